@@ -30,9 +30,10 @@ pub use bootstrap_users::BootstrapUser;
 pub use connection_limits::{AcceptLimits, AddressLimits, ConnectionLimits};
 pub use error::{ConfigError, Origin};
 pub use node::{
-    Authorizer, ClientAuth, Cluster, ConsoleMode, Exposure, Groups, HostPort, IdentityProvider,
-    Journal, LeaderRebalance, Listener, LogFormat, Memory, Network, NodeAuthentication, NodeConfig,
-    OidcClient, Quorum, Roles, Sasl, Store, Tls, TlsVersions, Voter, parse,
+    AdminListener, AdminUsers, Authorizer, ClientAuth, Cluster, ConsoleMode, Exposure, Groups,
+    HostPort, IdentityProvider, Journal, LeaderRebalance, Listener, LogFormat, Memory, Network,
+    NodeAuthentication, NodeConfig, OidcClient, Quorum, Roles, Sasl, Store, Tls, TlsVersions,
+    Voter, parse,
 };
 pub use show::{Row, rows};
 pub use sources::{ConfigFile, Machine, Sources, UnreadableConfig};

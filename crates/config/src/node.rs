@@ -1,5 +1,6 @@
 //! Typed configuration of a node.
 
+mod admin_listener;
 mod cluster;
 mod console;
 mod endpoint;
@@ -18,6 +19,7 @@ use chronik_config_keys::ConfigMap;
 use chronik_security::{jaas, quota::Windows};
 use chronik_types::{BrokerId, Secret};
 
+pub use self::admin_listener::{AdminListener, AdminUsers};
 pub use self::cluster::{Cluster, LeaderRebalance, Quorum, Roles, Voter};
 pub use self::console::{ConsoleMode, OidcClient};
 pub use self::exposures::Exposure;
@@ -43,8 +45,8 @@ pub struct NodeConfig {
     pub listeners: Vec<Listener>,
     /// How the nodes of the cluster authenticate each other.
     pub node_authentication: NodeAuthentication,
-    /// `admin.listener` as host and port; `None` if it is disabled.
-    pub admin_listener: Option<(String, u16)>,
+    /// `admin.listener`; `None` if it is disabled.
+    pub admin_listener: Option<AdminListener>,
     /// `console.mode`.
     pub console: ConsoleMode,
     /// `console.oidc.*`; `None` if users log in only with passwords.
@@ -123,6 +125,14 @@ pub struct Listener {
     pub tls: Option<Arc<Tls>>,
     /// SASL settings; `None` for a listener without login.
     pub sasl: Option<Arc<Sasl>>,
+}
+
+impl Listener {
+    /// Whether clients can use the listener.
+    #[must_use]
+    pub fn is_for_clients(&self) -> bool {
+        !self.controller && !self.nodes_only
+    }
 }
 
 impl Listener {
@@ -258,11 +268,13 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     );
     let authorizer = listener_security::authorizer(&mut values);
     let oidc_client = console::oidc_client(&mut values, &listeners.all);
+    let admin_listener = admin_listener::resolve(&mut values, &listeners.all);
     let exposures = exposures::find(
         &listeners.all,
         authorizer.as_ref(),
         &node_authentication,
         oidc_client.as_ref(),
+        admin_listener.as_ref(),
     );
     let config = NodeConfig {
         node_id,
@@ -270,7 +282,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         cluster: cluster::resolve(&mut values, roles, quorum, listeners.inter_broker),
         listeners: listeners.all,
         node_authentication,
-        admin_listener: listeners::admin(&mut values),
+        admin_listener,
         console: console::mode(&values),
         oidc_client,
         log_dirs: log_dirs(&mut values),

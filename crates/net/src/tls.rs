@@ -12,6 +12,7 @@
 //! - Sessions are never resumed, because rustls restores the client certificate of a resumed session
 //!   without verifying it again.
 
+mod acceptor;
 mod client_verifier;
 mod listener;
 mod node_client;
@@ -22,6 +23,7 @@ mod watch;
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub use acceptor::{TlsAcceptor, TlsStream};
 pub(crate) use listener::{TlsHandshakeError, TlsListener};
 pub use server_config::TlsError;
 pub(crate) use watch::watch;

@@ -1,7 +1,7 @@
 //! Access to the admin listener: which requests of browsers and of other machines are accepted.
 //!
 //! **Invariants**
-//! - Other machines reach only health and metrics, unless users must log in.
+//! - Other machines reach only health and metrics, unless users must log in or the console is public.
 //! - A web page of another origin can neither change anything nor read responses, also if its name is resolved to
 //!   this machine (DNS rebinding).
 
@@ -17,38 +17,21 @@ use axum::{
     middleware::Next,
     response::{IntoResponse, Response},
 };
-use chronik_config::{ClientAuth, Listener, NodeConfig};
+use chronik_config::AdminUsers;
 
 /// The paths that monitoring systems use.
 const FOR_MONITORING: [&str; 3] = ["/livez", "/readyz", "/metrics"];
 
-/// The rules of a listener.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Access {
-    /// Whether users must log in, which protects all other paths.
-    pub needs_login: bool,
-}
-
-/// Whether clients can use a listener.
-pub(crate) fn is_for_clients(listener: &Listener) -> bool {
-    !listener.controller && !listener.nodes_only
-}
-
-/// Whether the users of a listener are known.
-pub(crate) fn is_authenticated(listener: &Listener) -> bool {
-    let client_auth = listener.tls.as_ref().map(|tls| tls.client_auth);
-    listener.sasl.is_some() || client_auth == Some(ClientAuth::Required)
-}
-
 /// Rejects requests that are not allowed.
 pub(crate) async fn check(
-    State(access): State<Access>,
+    State(users): State<AdminUsers>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     request: Request,
     next: Next,
 ) -> Response {
     let is_local = peer.ip().to_canonical().is_loopback();
-    match access.reason_to_reject(
+    match reason_to_reject(
+        users,
         is_local,
         request.method(),
         request.uri().path(),
@@ -59,41 +42,33 @@ pub(crate) async fn check(
     }
 }
 
-impl Access {
-    /// Users must log in if clients of the node must do so on any listener.
-    pub fn new(config: &NodeConfig) -> Self {
-        let mut clients = config.listeners.iter().filter(|listener| is_for_clients(listener));
-        Self { needs_login: clients.any(is_authenticated) }
+fn reason_to_reject(
+    users: AdminUsers,
+    is_local: bool,
+    method: &Method,
+    path: &str,
+    headers: &HeaderMap,
+) -> Option<&'static str> {
+    let is_for_monitoring = FOR_MONITORING.contains(&path);
+    if !is_local && !is_for_monitoring && users == AdminUsers::Local {
+        return Some(
+            "other machines can only use /livez, /readyz and /metrics, because clients need no login; see console.public",
+        );
     }
-
-    fn reason_to_reject(
-        self,
-        is_local: bool,
-        method: &Method,
-        path: &str,
-        headers: &HeaderMap,
-    ) -> Option<&'static str> {
-        let is_for_monitoring = FOR_MONITORING.contains(&path);
-        if !is_local && !is_for_monitoring && !self.needs_login {
-            return Some(
-                "other machines can only use /livez, /readyz and /metrics, because clients need no login",
-            );
-        }
-        let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-        // The cookies of a session protect the other paths, because browsers do not send them to other names.
-        if is_local && (is_for_monitoring || !self.needs_login) && !is_this_machine(host) {
-            return Some("the Host header is neither localhost nor an IP address");
-        }
-        let is_change = !matches!(*method, Method::GET | Method::HEAD);
-        if is_change && let Some(origin) = headers.get(ORIGIN) {
-            let origin = origin.to_str().unwrap_or_default();
-            let authority = origin.split_once("://").map(|(_, authority)| authority);
-            if authority.is_none_or(|authority| !authority.eq_ignore_ascii_case(host)) {
-                return Some("the request comes from a web page of another origin");
-            }
-        }
-        None
+    let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    // The cookies of a session protect the other paths, because browsers do not send them to other names.
+    if is_local && (is_for_monitoring || users != AdminUsers::LoggedIn) && !is_this_machine(host) {
+        return Some("the Host header is neither localhost nor an IP address");
     }
+    let is_change = !matches!(*method, Method::GET | Method::HEAD);
+    if is_change && let Some(origin) = headers.get(ORIGIN) {
+        let origin = origin.to_str().unwrap_or_default();
+        let authority = origin.split_once("://").map(|(_, authority)| authority);
+        if authority.is_none_or(|authority| !authority.eq_ignore_ascii_case(host)) {
+            return Some("the request comes from a web page of another origin");
+        }
+    }
+    None
 }
 
 /// Whether the host is `localhost` or an IP address. Requests without a host do not come from browsers.
@@ -110,7 +85,7 @@ mod tests {
     use super::*;
 
     fn accepts(
-        access: Access,
+        users: AdminUsers,
         is_local: bool,
         method: Method,
         path: &str,
@@ -122,12 +97,12 @@ mod tests {
         if !origin.is_empty() {
             headers.insert(ORIGIN, HeaderValue::from_str(origin).unwrap());
         }
-        access.reason_to_reject(is_local, &method, path, &headers).is_none()
+        reason_to_reject(users, is_local, &method, path, &headers).is_none()
     }
 
     #[test]
     fn only_own_pages_can_change_something() {
-        let access = Access { needs_login: false };
+        let access = AdminUsers::Local;
         for (host, origin, expected) in [
             ("localhost:9644", "http://localhost:9644", true),
             ("127.0.0.1:9644", "", true),
@@ -164,15 +139,13 @@ mod tests {
             "/api/v1/topics",
             "/metrics/",
         ] {
-            let accepts = |needs_login| {
-                accepts(Access { needs_login }, false, Method::GET, path, "node-1:9644", "")
-            };
-            assert_eq!(accepts(false), FOR_MONITORING.contains(&path), "{path}");
-            assert!(accepts(true), "{path}");
+            let accepts = |users| accepts(users, false, Method::GET, path, "node-1:9644", "");
+            assert_eq!(accepts(AdminUsers::Local), FOR_MONITORING.contains(&path), "{path}");
+            assert!(accepts(AdminUsers::LoggedIn) && accepts(AdminUsers::Public), "{path}");
         }
-        let proxy = |needs_login| {
+        let proxy = |users| {
             accepts(
-                Access { needs_login },
+                users,
                 true,
                 Method::POST,
                 "/api/v1/topics",
@@ -180,6 +153,6 @@ mod tests {
                 "https://kafka.example",
             )
         };
-        assert!(proxy(true) && !proxy(false));
+        assert!(proxy(AdminUsers::LoggedIn) && !proxy(AdminUsers::Local));
     }
 }

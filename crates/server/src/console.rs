@@ -10,7 +10,9 @@ use std::{
 use chronik_broker::Node;
 use chronik_cli::{ConsoleArgs, Failure, Global};
 use chronik_client::{ClientTls, ConnectionOptions, TlsSettings};
-use chronik_config::{ConsoleMode, HostPort, Listener, NodeConfig, OidcClient, Store, Tls};
+use chronik_config::{
+    AdminUsers, ConsoleMode, HostPort, Listener, NodeConfig, OidcClient, Store, Tls,
+};
 pub(crate) use chronik_console::Console;
 use chronik_console::{
     ApiLatency, DiskTimes, IdentityProvider, Latency, LatencySource, Options, SlowRequest,
@@ -23,10 +25,7 @@ use chronik_security::{
 };
 use tokio::{runtime::Handle, sync::RwLock};
 
-use crate::{
-    access::{Access, is_authenticated, is_for_clients},
-    http,
-};
+use crate::http;
 
 const CLIENT_ID: &str = "chronik-console";
 /// Time limit of a request to the node.
@@ -44,14 +43,14 @@ pub(crate) fn of_node(
     if config.console == ConsoleMode::Off {
         return None;
     }
-    let access = Access::new(config);
+    let needs_login = config.admin_listener.as_ref()?.users == AdminUsers::LoggedIn;
     let listeners = config.listeners.iter().zip(bound);
-    let usable = listeners.filter(|(listener, _)| is_for_clients(listener));
+    let usable = listeners.filter(|(listener, _)| listener.is_for_clients());
     // Passwords are checked by a listener with SASL. TLS is not necessary within this machine.
     let (listener, bound) = usable.clone().min_by_key(|(listener, _)| {
         let accepts_passwords = mechanisms(listener).any(|one| one != Mechanism::OAuthBearer);
-        let is_suitable = accepts_passwords || !access.needs_login;
-        (!is_suitable, access.needs_login && listener.sasl.is_none(), listener.tls.is_some())
+        let is_suitable = accepts_passwords || !needs_login;
+        (!is_suitable, needs_login && listener.sasl.is_none(), listener.tls.is_some())
     })?;
     let provider = config.oidc_client.as_ref().and_then(|client| {
         let accepts_tokens =
@@ -63,7 +62,7 @@ pub(crate) fn of_node(
     let options = Options {
         client: client_of(env, listener, bound),
         own_address: Some(own_address(bound)),
-        login: access.needs_login.then(|| mechanisms(listener).collect()),
+        login: needs_login.then(|| mechanisms(listener).collect()),
         provider,
         is_read_only: config.console == ConsoleMode::ReadOnly,
         warnings: warnings(config),
@@ -171,22 +170,9 @@ fn client_tls(env: &Env, tls: &Tls) -> Option<ClientTls> {
     created.inspect_err(|error| tracing::warn!(%error, "the console cannot use TLS")).ok()
 }
 
-/// Listeners that other machines can use without authentication.
+/// Access that other machines have without protection.
 fn warnings(config: &NodeConfig) -> Vec<String> {
-    let is_local = |host: &str| {
-        host.eq_ignore_ascii_case("localhost")
-            || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
-    };
-    let exposed = config.listeners.iter().filter(|listener| {
-        is_for_clients(listener) && !is_local(&listener.host) && !is_authenticated(listener)
-    });
-    let text = |listener: &Listener| {
-        format!(
-            "Listener {} accepts clients of other machines without authentication.",
-            listener.name
-        )
-    };
-    exposed.map(text).collect()
+    config.exposures.iter().map(|found| format!("Security: {}.", found.text)).collect()
 }
 
 /// The address at which this machine reaches the listener.
@@ -217,7 +203,7 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<(), Failu
     let routes = Console::new(cluster.env, options).router();
     cluster.output.text(&format!("http://{address}/\n"))?;
     tokio::select! {
-        () = http::serve(listener, routes, Access { needs_login: false }) => {}
+        () = http::serve(listener, None, routes, AdminUsers::Local) => {}
         _ = tokio::signal::ctrl_c() => {}
     }
     Ok(())

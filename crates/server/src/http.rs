@@ -25,16 +25,15 @@ use axum::{
     middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Response},
     routing::{get, post},
+    serve::ListenerExt,
 };
 use chronik_broker::Node;
+use chronik_config::AdminUsers;
+use chronik_net::TlsAcceptor;
 use prometheus_client::encoding::text;
 use tokio::{net::TcpListener, runtime::Builder, sync::RwLock};
 
-use crate::{
-    access::{self, Access},
-    console::Console,
-    logging::LogLevel,
-};
+use crate::{access, console::Console, https::HttpsListener, logging::LogLevel};
 
 /// Size limit of request bodies.
 const BODY_BYTES_MAX: usize = 4096;
@@ -68,12 +67,17 @@ pub(crate) async fn bind(host: &str, port: u16) -> Result<net::TcpListener, Admi
 }
 
 /// Handles requests on other threads than the node, so that the console does not delay its clients.
-pub(crate) fn start(listener: net::TcpListener, routes: Router, access: Access) {
+pub(crate) fn start(
+    listener: net::TcpListener,
+    tls: Option<TlsAcceptor>,
+    routes: Router,
+    users: AdminUsers,
+) {
     let mut builder = Builder::new_multi_thread();
     let runtime = builder.worker_threads(THREADS).thread_name("admin").enable_all().build();
     let started = runtime.and_then(|runtime| {
         let thread = thread::Builder::new().name("admin".to_owned());
-        thread.spawn(move || runtime.block_on(serve(listener, routes, access)))
+        thread.spawn(move || runtime.block_on(serve(listener, tls, routes, users)))
     });
     if let Err(error) = started {
         tracing::error!(%error, "the threads of the admin listener cannot be started");
@@ -81,21 +85,35 @@ pub(crate) fn start(listener: net::TcpListener, routes: Router, access: Access) 
 }
 
 /// Handles requests until the process exits.
-pub(crate) async fn serve(listener: net::TcpListener, routes: Router, access: Access) {
-    let routes = routes.layer(from_fn_with_state(access, access::check));
+pub(crate) async fn serve(
+    listener: net::TcpListener,
+    tls: Option<TlsAcceptor>,
+    routes: Router,
+    users: AdminUsers,
+) {
+    let routes = routes.layer(from_fn_with_state(users, access::check));
     let service = routes.into_make_service_with_connect_info::<SocketAddr>();
-    let served = async { axum::serve(TcpListener::from_std(listener)?, service).await };
+    let served = async {
+        let listener = TcpListener::from_std(listener)?;
+        match tls {
+            None => axum::serve(listener, service).await,
+            // axum provides the address of the peer only for its own listeners and this wrapper.
+            Some(tls) => {
+                axum::serve(HttpsListener::new(listener, tls).tap_io(|_| {}), service).await
+            }
+        }
+    };
     if let Err(error) = served.await {
         tracing::error!(%error, "admin listener failed");
     }
 }
 
 /// The routes of a node.
-pub(crate) fn routes(admin: Admin, access: Access, console: Option<Console>) -> Router {
+pub(crate) fn routes(admin: Admin, users: AdminUsers, console: Option<Console>) -> Router {
     let administration = Router::new()
         .route("/loglevel", get(log_level).put(set_log_level))
         .route("/flush", post(flush));
-    let administration = match access.needs_login {
+    let administration = match users == AdminUsers::LoggedIn {
         true => {
             administration.route_layer(from_fn_with_state(console.clone(), check_administrator))
         }

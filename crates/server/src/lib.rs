@@ -21,6 +21,7 @@ mod config_command;
 #[cfg_attr(not(feature = "console"), path = "no_console.rs")]
 mod console;
 mod http;
+mod https;
 mod journal_command;
 mod logging;
 mod machine;

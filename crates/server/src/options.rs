@@ -52,8 +52,10 @@ fn http_response(config: &NodeConfig) -> Bytes {
         }
         host => Some(host.to_owned()),
     };
-    let address =
-        console.and_then(|(host, port)| Some(format!("http://{}:{port}/", host_of(host)?)));
+    let address = console.and_then(|admin| {
+        let scheme = if admin.tls.is_some() { "https" } else { "http" };
+        Some(format!("{scheme}://{}:{}/", host_of(&admin.host)?, admin.port))
+    });
     let link = address.map_or_else(String::new, |address| {
         format!(" The web console is at <a href=\"{address}\">{address}</a>.")
     });

@@ -7,14 +7,13 @@ use std::sync::Arc;
 use chronik_broker::{Node, Starting};
 use chronik_config::NodeConfig;
 use chronik_env::Env;
-use chronik_net::{ListenerInfo, Server};
+use chronik_net::{ListenerInfo, Server, TlsAcceptor};
 use tokio::{
     sync::{RwLock, oneshot},
     task::JoinHandle,
 };
 
 use crate::{
-    access::Access,
     console,
     http::{self, Admin},
     logging::LogLevel,
@@ -31,6 +30,9 @@ pub enum StartError {
     /// The admin listener cannot be bound.
     #[error(transparent)]
     Admin(#[from] http::AdminBindError),
+    /// The stores of the admin listener are invalid.
+    #[error("admin.listener: {0}")]
+    AdminTls(#[from] chronik_net::TlsError),
     /// The node itself cannot be started.
     #[error(transparent)]
     Node(#[from] chronik_broker::StartError),
@@ -58,12 +60,13 @@ impl Running {
     ) -> Result<Self, StartError> {
         let server = Server::bind(options::net(config, open_files), &env).await?;
         let node = Arc::new(RwLock::new(None));
-        if let (Some((host, port)), Some(level)) = (&config.admin_listener, level) {
-            let listener = http::bind(host, *port).await?;
-            let access = Access::new(config);
+        if let (Some(admin), Some(level)) = (&config.admin_listener, level.clone()) {
+            let tls = admin.tls.clone().map(|tls| TlsAcceptor::load(tls, Arc::clone(&env.disk)));
+            let listener = http::bind(&admin.host, admin.port).await?;
             let console = console::of_node(&env, config, &server.listeners(), &node);
-            let routes = http::routes(Admin { node: Arc::clone(&node), level }, access, console);
-            http::start(listener, routes, access);
+            let state = Admin { node: Arc::clone(&node), level };
+            let routes = http::routes(state, admin.users, console);
+            http::start(listener, tls.transpose()?, routes, admin.users);
         }
         let listeners = server.listeners();
         let mut options = options::broker(config, &server, open_files);

@@ -23,7 +23,9 @@ broker_table! { OWN;
     "cluster.secret.optional": Bool = Some("false"), Any, ReadOnly,
         "Whether nodes without cluster.secret are accepted. Only for the time in which a running cluster introduces the secret.";
     "admin.listener": String = Some("127.0.0.1:9644"), Any, ReadOnly,
-        "The HTTP address for the web console, health and metrics, as host:port; empty disables it.";
+        "The HTTP address for the web console, health and metrics, as host:port; empty disables it. With https://host:port it uses TLS with the keys ssl.* or listener.name.admin.ssl.*.";
+    "console.public": Bool = Some("false"), Any, ReadOnly,
+        "Whether other hosts can use the web console without a login. Only for temporary containers whose clients need no login.";
     "console.mode": String = Some("full"), OneOf(&["full", "read-only", "off"]), ReadOnly,
         "Whether the web console on the admin listener can change the cluster (full), can only show it (read-only), or does not exist (off).";
     "console.oidc.issuer": String = None, Any, ReadOnly,
@@ -75,7 +77,8 @@ mod tests {
     use super::OWN;
 
     /// The source files that read these keys.
-    const READERS: [&str; 8] = [
+    const READERS: [&str; 9] = [
+        include_str!("../../../config/src/node/admin_listener.rs"),
         include_str!("../../../config/src/node.rs"),
         include_str!("../../../config/src/node/cluster.rs"),
         include_str!("../../../config/src/node/console.rs"),

@@ -57,8 +57,7 @@ pub(super) fn oidc_client(values: &mut Values<'_>, listeners: &[Listener]) -> Op
     }
     let accepts_tokens = |listener: &Listener| {
         let mut mechanisms = listener.sasl.iter().flat_map(|sasl| &sasl.mechanisms);
-        !listener.controller
-            && !listener.nodes_only
+        listener.is_for_clients()
             && mechanisms.any(|(mechanism, _)| *mechanism == Mechanism::OAuthBearer)
     };
     if !listeners.iter().any(accepts_tokens) {

@@ -1,7 +1,7 @@
 //! Exposures: settings that are allowed, as in Kafka, but give other hosts more access than operators may expect.
 
 use super::{
-    Authorizer, Listener, NodeAuthentication, OidcClient,
+    AdminListener, AdminUsers, Authorizer, Listener, NodeAuthentication, OidcClient,
     listener_security::{is_authenticated, is_loopback},
 };
 use chronik_security::{Principal, sasl::Mechanism};
@@ -21,13 +21,14 @@ pub(super) fn find(
     authorizer: Option<&Authorizer>,
     nodes: &NodeAuthentication,
     oidc_client: Option<&OidcClient>,
+    admin: Option<&AdminListener>,
 ) -> Vec<Exposure> {
     let mut found = Vec::new();
     let mut add = |kind, text| found.push(Exposure { kind, text });
     let nodes_are_open = matches!(nodes, NodeAuthentication::None);
     for listener in listeners.iter().filter(|listener| !is_loopback(&listener.host)) {
         let name = &listener.name;
-        if !is_authenticated(listener) && !listener.nodes_only && !listener.controller {
+        if !is_authenticated(listener) && listener.is_for_clients() {
             add("open_listener", format!("any host can use listener {name} without a login"));
         }
         if listener.internal && nodes_are_open {
@@ -51,6 +52,17 @@ pub(super) fn find(
                 format!("the keys for tokens arrive without encryption from {url}"),
             );
         }
+    }
+    match admin.filter(|admin| !is_loopback(&admin.host)) {
+        Some(AdminListener { users: AdminUsers::Public, .. }) => {
+            let text = "any host can use the web console without a login while console.public=true";
+            add("open_console", text.to_owned());
+        }
+        Some(AdminListener { users: AdminUsers::LoggedIn, tls: None, .. }) => {
+            let text = "admin.listener receives passwords without encryption unless it begins with https://";
+            add("plain_passwords", text.to_owned());
+        }
+        _ => {}
     }
     let issuer = oidc_client.map_or("", |client| client.issuer.as_str());
     if is_unencrypted(issuer) {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::{
-    Listener, Sasl, Tls,
+    Listener, Sasl, Tls, admin_listener,
     endpoint::Endpoint,
     sasl,
     tls::{self, ClientAuth},
@@ -144,10 +144,10 @@ fn protocol_map(values: &mut Values<'_>, controllers: &[String]) -> BTreeMap<Str
 pub(super) fn report_unknown_listeners(values: &mut Values<'_>, endpoints: &[Endpoint]) {
     for key in values.set_keys() {
         let Some(rest) = key.strip_prefix("listener.name.") else { continue };
-        let is_of = |endpoint: &Endpoint| {
-            rest.strip_prefix(&endpoint.name.to_lowercase()).is_some_and(|key| key.starts_with('.'))
+        let is_of = |name: &str| {
+            rest.strip_prefix(&name.to_lowercase()).is_some_and(|key| key.starts_with('.'))
         };
-        if !endpoints.iter().any(is_of) {
+        if !is_of(admin_listener::NAME) && !endpoints.iter().any(|endpoint| is_of(&endpoint.name)) {
             values.notices.push(format!(
                 "{key} has no effect: `listeners` has no listener with this name (in lower case)"
             ));

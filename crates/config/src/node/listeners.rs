@@ -219,17 +219,3 @@ fn advertise(
     }
     address
 }
-
-/// `admin.listener`.
-pub(super) fn admin(values: &mut Values<'_>) -> Option<(String, u16)> {
-    const KEY: &str = "admin.listener";
-    let text = values.text(KEY);
-    if text.is_empty() {
-        return None;
-    }
-    let address = HostPort::parse_lax(&text).map(|address| (address.host, address.port));
-    if address.is_none() {
-        values.reject(KEY, format!("`{text}` is not of the form host:port"));
-    }
-    address
-}

@@ -39,7 +39,8 @@ fn the_default_is_one_node_on_the_loopback_address() {
     assert_eq!((listener.name.as_str(), listener.host.as_str()), ("PLAINTEXT", "127.0.0.1"));
     assert_eq!((listener.port, listener.advertised().to_string()), (9092, "127.0.0.1:9092".into()));
     assert!(!listener.controller && !listener.internal && listener.tls.is_none());
-    assert_eq!(config.admin_listener, Some(("127.0.0.1".into(), 9644)));
+    let admin = config.admin_listener.as_ref().unwrap();
+    assert_eq!((&*admin.host, admin.port, admin.users), ("127.0.0.1", 9644, AdminUsers::Local));
     assert_eq!(config.log_dirs, [PathBuf::from("./data")]);
     assert!(config.auto_create_topics);
     assert_eq!(config.static_configs, ConfigMap::new());
@@ -171,6 +172,12 @@ fn inconsistent_values_are_rejected() {
         ("log.dirs=/a,/a", "a directory is listed twice"),
         ("log.dirs=/a,", "a directory name is empty"),
         ("journal.max.bytes=134217728", "less than four times journal.file.bytes"),
+        ("admin.listener=ftp://a:1", "is not of the form host:port or https://host:port"),
+        ("admin.listener=https://:9644", "listener ADMIN uses TLS, which requires a key"),
+        (
+            "console.public=true\nlisteners=SASL_PLAINTEXT://localhost:1\nsasl.enabled.mechanisms=SCRAM-SHA-512",
+            "it would bypass the authentication of listener SASL_PLAINTEXT",
+        ),
         ("admin.listener=9644", "`9644` is not of the form host:port"),
         ("max.connections.per.ip.overrides=host:3", "`host:3` is not of the form address:count"),
         ("group.min.session.timeout.ms=1800001", "greater than group.max.session.timeout.ms"),
@@ -189,7 +196,7 @@ fn special_values_have_the_same_meaning_as_in_kafka() {
     );
     assert_eq!(config.node_id, BrokerId(7));
     assert_eq!(config.network.connections_max_idle, None);
-    assert_eq!(config.admin_listener, None);
+    assert!(config.admin_listener.is_none());
     assert_eq!(config.memory.request_bytes, 50_000_000);
 }
 

@@ -6,7 +6,7 @@ use chronik_config::Tls;
 use chronik_env::{Disk, net::TcpStream};
 use chronik_security::{Principal, PrincipalMapping, certificate_name};
 use parking_lot::Mutex;
-use rustls::{ClientConfig, InvalidMessage, server::Acceptor};
+use rustls::{ClientConfig, InvalidMessage, ServerConfig, server::Acceptor};
 use tokio_rustls::{LazyConfigAcceptor, server::TlsStream};
 
 use super::server_config::{LoadedTls, StoreBytes, TlsError, build, read_stores};
@@ -50,6 +50,13 @@ pub(super) enum Reload {
     Replaced { previous: Arc<LoadedTls>, active: Arc<LoadedTls> },
     /// The new stores are invalid, and the previous configuration stays active.
     Invalid(TlsError),
+}
+
+impl Reload {
+    /// Whether the stores on disk are the active ones.
+    pub(super) fn is_valid(&self) -> bool {
+        matches!(self, Self::Unchanged { valid: true } | Self::Replaced { .. })
+    }
 }
 
 impl TlsListener {
@@ -98,7 +105,7 @@ impl TlsListener {
     ) -> Result<(TlsStream<TcpStream>, Option<Principal>), TlsHandshakeError> {
         let hello = LazyConfigAcceptor::new(Acceptor::default(), stream);
         let hello = hello.await.map_err(handshake_error)?;
-        let config = Arc::clone(&self.state.lock().active.config);
+        let config = self.config();
         let accepted = place.exchange_keys(|| hello.into_stream(config)).await;
         let accepted = accepted.ok_or(io::ErrorKind::ConnectionAborted).map_err(io::Error::from)?;
         let stream = accepted.await.map_err(handshake_error)?;
@@ -108,6 +115,11 @@ impl TlsListener {
             None => None,
         };
         Ok((stream, principal))
+    }
+
+    /// The active configuration for handshakes.
+    pub(super) fn config(&self) -> Arc<ServerConfig> {
+        Arc::clone(&self.state.lock().active.config)
     }
 
     /// The active configuration for connections to other nodes, if they authenticate with certificates.

@@ -25,25 +25,11 @@ pub(crate) async fn watch(
     let mut revocation = Revocation::default();
     let mut valid = true;
     loop {
-        sleep(INTERVAL).await;
-        let stores = Arc::clone(&tls);
-        let reload = chronik_env::blocking(move || stores.reload()).await;
-        let now_valid = match &reload {
-            Reload::Unchanged { valid } => *valid,
-            Reload::Replaced { .. } => true,
-            Reload::Invalid(_) => false,
-        };
-        match reload {
-            Reload::Unchanged { .. } => {}
-            Reload::Replaced { previous, active } => {
-                tracing::info!(listener = name, "new keys and certificates are active");
-                revocation.on_change(&previous.trusted, &active.trusted, connections.last_id());
-            }
-            Reload::Invalid(error) if valid => {
-                tracing::error!(listener = name, %error, "the previous keys and certificates stay active");
-            }
-            Reload::Invalid(_) => {}
+        let reload = next_reload(&tls, name, valid).await;
+        if let Reload::Replaced { previous, active } = &reload {
+            revocation.on_change(&previous.trusted, &active.trusted, connections.last_id());
         }
+        let now_valid = reload.is_valid();
         if now_valid != valid {
             let failed = &metrics.tls_reload_failed;
             if now_valid {
@@ -61,4 +47,19 @@ pub(crate) async fn watch(
             }
         }
     }
+}
+
+/// Waits for the next check of the stores, and logs changes. `was_valid` is the result of the previous check.
+pub(super) async fn next_reload(tls: &Arc<TlsListener>, listener: &str, was_valid: bool) -> Reload {
+    sleep(INTERVAL).await;
+    let stores = Arc::clone(tls);
+    let reload = chronik_env::blocking(move || stores.reload()).await;
+    match &reload {
+        Reload::Replaced { .. } => tracing::info!(listener, "new keys and certificates are active"),
+        Reload::Invalid(error) if was_valid => {
+            tracing::error!(listener, %error, "the previous keys and certificates stay active");
+        }
+        Reload::Unchanged { .. } | Reload::Invalid(_) => {}
+    }
+    reload
 }

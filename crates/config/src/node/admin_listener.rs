@@ -1,0 +1,67 @@
+//! Settings of the admin listener: `admin.listener`, its `ssl.*` keys, and `console.public`.
+
+use std::sync::Arc;
+
+use super::{HostPort, Listener, Tls, listener_security::is_authenticated, tls, values::Values};
+
+/// The name in keys such as `listener.name.admin.ssl.keystore.location`.
+pub(super) const NAME: &str = "ADMIN";
+const KEY: &str = "admin.listener";
+const PUBLIC: &str = "console.public";
+
+/// The HTTP listener for the web console, health checks and metrics.
+#[derive(Clone)]
+pub struct AdminListener {
+    /// The host to bind; empty for all interfaces.
+    pub host: String,
+    /// The port.
+    pub port: u16,
+    /// The TLS settings, if the address begins with `https://`.
+    pub tls: Option<Arc<Tls>>,
+    /// Who can use more than health checks and metrics.
+    pub users: AdminUsers,
+}
+
+/// The users of the web console.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AdminUsers {
+    /// All users of this machine.
+    Local,
+    /// Users who log in, because a listener for clients is authenticated.
+    LoggedIn,
+    /// All hosts: `console.public`.
+    Public,
+}
+
+/// The settings; `None` if the listener is disabled.
+pub(super) fn resolve(values: &mut Values<'_>, listeners: &[Listener]) -> Option<AdminListener> {
+    let users = users(values, listeners);
+    let text = values.text(KEY);
+    if text.is_empty() {
+        return None;
+    }
+    let (scheme, address) = text.split_once("://").unwrap_or(("http", &text));
+    let address = HostPort::parse_lax(address).filter(|_| ["http", "https"].contains(&scheme));
+    let Some(HostPort { host, port }) = address else {
+        values.reject(KEY, format!("`{text}` is not of the form host:port or https://host:port"));
+        return None;
+    };
+    // As with SASL, users log in, and need a certificate only if it is required for this listener itself.
+    let tls = (scheme == "https").then(|| tls::resolve(&mut values.for_listener(NAME), NAME, true));
+    Some(AdminListener { host, port, tls: tls.flatten().map(Arc::new), users })
+}
+
+fn users(values: &mut Values<'_>, listeners: &[Listener]) -> AdminUsers {
+    let mut for_clients = listeners.iter().filter(|listener| listener.is_for_clients());
+    let is_public = values.flag(PUBLIC);
+    let Some(listener) = for_clients.find(|listener| is_authenticated(listener)) else {
+        return if is_public { AdminUsers::Public } else { AdminUsers::Local };
+    };
+    if is_public {
+        let name = &listener.name;
+        let reason =
+            format!("it would bypass the authentication of listener {name}; remove the key");
+        values.reject(PUBLIC, reason);
+    }
+    AdminUsers::LoggedIn
+}

@@ -1,0 +1,43 @@
+//! TLS for a listener with another protocol than Kafka's, with the same stores and the same reload.
+
+use std::{io, sync::Arc};
+
+use chronik_config::Tls;
+use chronik_env::Disk;
+use tokio::io::{AsyncRead, AsyncWrite};
+pub use tokio_rustls::server::TlsStream;
+
+use super::{TlsError, TlsListener, watch::next_reload};
+
+/// Performs the server side of handshakes. Clones share the active stores.
+#[derive(Clone)]
+pub struct TlsAcceptor(Arc<TlsListener>);
+
+impl TlsAcceptor {
+    /// Loads the stores.
+    ///
+    /// # Errors
+    /// See [`TlsError`].
+    pub fn load(settings: Arc<Tls>, disk: Arc<dyn Disk>) -> Result<Self, TlsError> {
+        Ok(Self(Arc::new(TlsListener::load(settings, None, disk)?)))
+    }
+
+    /// Performs a handshake with the active stores, without a time limit.
+    ///
+    /// # Errors
+    /// The handshake has failed.
+    pub async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
+        &self,
+        stream: S,
+    ) -> io::Result<TlsStream<S>> {
+        tokio_rustls::TlsAcceptor::from(self.0.config()).accept(stream).await
+    }
+
+    /// Activates changed stores forever. `listener` is the name in log lines.
+    pub async fn watch(self, listener: &str) {
+        let mut is_valid = true;
+        loop {
+            is_valid = next_reload(&self.0, listener, is_valid).await.is_valid();
+        }
+    }
+}
