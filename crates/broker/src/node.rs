@@ -14,6 +14,7 @@ pub(crate) mod flush_watch;
 pub(crate) mod identity;
 pub(crate) mod incarnations;
 pub(crate) mod latency;
+mod log_level;
 pub(crate) mod meta_properties;
 pub(crate) mod options;
 pub(crate) mod start;

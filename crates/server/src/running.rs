@@ -84,6 +84,14 @@ impl Running {
         }));
         let started = starting.start().await?;
         started.register_metrics(Box::new(counters));
+        if let Some(level) = level {
+            let configured = config.log_level.clone();
+            tokio::spawn(started.watch_log_level(move |dynamic| {
+                if let Err(error) = level.set(dynamic.unwrap_or(&configured)) {
+                    tracing::warn!(%error, "log.level is invalid; the previous level stays active");
+                }
+            }));
+        }
         *node.write().await = Some(started);
         Ok(Self { node, listeners, stop_serving, serving })
     }
