@@ -5,7 +5,7 @@ use chronik_protocol::messages::{
     DescribeQuorumReplicaState, DescribeQuorumRequest, DescribeQuorumRequestPartitionData,
     DescribeQuorumRequestTopicData, DescribeQuorumResponse,
 };
-use chronik_types::internal_topics::KAFKA_METADATA_TOPIC;
+use chronik_types::{Uuid, internal_topics::KAFKA_METADATA_TOPIC};
 use serde::Serialize;
 
 use crate::Result;
@@ -30,6 +30,8 @@ pub struct Quorum {
 pub struct Member {
     /// The ID of the node.
     pub node: i32,
+    /// The ID of its metadata directory.
+    pub directory: Uuid,
     /// The role.
     pub role: MetadataRole,
     /// The end offset of its log.
@@ -107,6 +109,7 @@ impl Quorum {
         let leader = leader.filter(|leader| leader.log_end_offset >= 0);
         let member = |state: &DescribeQuorumReplicaState, role| Member {
             node: state.replica_id,
+            directory: state.replica_directory_id,
             role: if state.replica_id == quorum.leader_id { MetadataRole::Leader } else { role },
             log_end: known(state.log_end_offset),
             lag: leader.and_then(|leader| lag(state, leader)),

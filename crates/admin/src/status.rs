@@ -140,7 +140,9 @@ impl Status {
             unhealthy: Vec::new(),
         };
         status.add_partitions(&mut nodes, metadata);
-        status.nodes = nodes.into_values().collect();
+        // The quorum still lists a removed node as an observer.
+        let has_duty = |node: &Node| node.broker || node.controller || node.replicas > 0;
+        status.nodes = nodes.into_values().filter(has_duty).collect();
         status
     }
 

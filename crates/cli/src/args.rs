@@ -159,7 +159,7 @@ pub enum Command {
     /// Limit users, client IDs and addresses
     #[command(subcommand, alias = "quotas")]
     Quota(QuotaCommand),
-    /// Show nodes and health of a cluster
+    /// Show the health of a cluster, and drain and remove nodes
     #[command(subcommand)]
     Cluster(ClusterCommand),
     /// List partitions, move replicas and elect leaders

@@ -1,6 +1,8 @@
 //! `chronik cluster`: nodes, metadata quorum and health of a cluster.
 
+mod drain;
 mod health;
+mod remove;
 mod show;
 mod voters;
 
@@ -8,10 +10,16 @@ use std::time::Duration;
 
 use chronik_admin::status::{self, Node, Status};
 use chronik_client::Client;
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 
 pub(crate) use self::show::state;
-use crate::{context::Context, failure::Result, units::parse_duration, watch::watch};
+use crate::{
+    context::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+    units::parse_duration,
+    watch::watch,
+};
 
 /// A command for a cluster.
 #[derive(Debug, Subcommand)]
@@ -24,8 +32,28 @@ pub enum ClusterCommand {
     },
     /// Report problems in one sentence; the exit code is 10 if there are any
     Health(health::HealthArgs),
-    /// List the voters of the metadata quorum
-    Voters,
+    /// List, add or remove the voters of the metadata quorum
+    Voters {
+        #[command(subcommand)]
+        command: Option<voters::VotersCommand>,
+    },
+    /// Move all replicas of a node to other brokers
+    Drain(drain::DrainArgs),
+    /// Remove a drained node from the cluster
+    Remove(remove::RemoveArgs),
+}
+
+/// Arguments of all changes of a node.
+#[derive(Args, Clone, Copy, Debug)]
+pub struct Change {
+    /// The ID of the node
+    node: i32,
+    /// Only show the effect
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
 }
 
 pub(crate) async fn run(context: &Context, command: &ClusterCommand) -> Result<()> {
@@ -40,12 +68,23 @@ pub(crate) async fn run(context: &Context, command: &ClusterCommand) -> Result<(
             .await
         }
         ClusterCommand::Health(args) => health::run(context, args).await,
-        ClusterCommand::Voters => voters::run(context).await,
+        ClusterCommand::Voters { command: None } => voters::list(context).await,
+        ClusterCommand::Voters { command: Some(command) } => voters::change(context, command).await,
+        ClusterCommand::Drain(args) => drain::run(context, args).await,
+        ClusterCommand::Remove(args) => remove::run(context, args).await,
     }
 }
 
 async fn read(client: &Client) -> Result<Status> {
     Ok(status::read(client).await?.0)
+}
+
+async fn find(client: &Client, id: i32) -> Result<Node> {
+    let found = read(client).await?.nodes.into_iter().find(|node| node.id == id);
+    found.ok_or_else(|| {
+        Failure::new(Exit::NotFound, format!("the cluster has no node {id}"))
+            .help("`chronik cluster status` shows all nodes.")
+    })
 }
 
 /// The nodes of a cluster, as in `cluster status`, and its problems in one sentence.

@@ -39,6 +39,7 @@ mod profile;
 mod profile_command;
 mod progress;
 mod quota;
+mod reassignment;
 mod records;
 mod security;
 mod settings;

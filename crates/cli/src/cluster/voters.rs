@@ -1,16 +1,34 @@
 //! `chronik cluster voters`.
 
+use chronik_admin::{
+    membership::{self, Endpoint},
+    quorum::MetadataRole,
+    status::Node,
+};
+use clap::Subcommand;
 use serde::Serialize;
 
-use chronik_admin::{quorum::MetadataRole, status::Node};
-
-use super::read;
+use super::{Change, read};
 use crate::{
     columns::{Align, Cell, Column},
     context::Context,
     failure::Result,
     units,
 };
+
+/// A change of the voters.
+#[derive(Debug, Subcommand)]
+pub enum VotersCommand {
+    /// Make an observer a voter
+    Add {
+        #[command(flatten)]
+        change: Change,
+        /// Its controller listener, such as `CONTROLLER://kafka-4:9093`
+        endpoint: Endpoint,
+    },
+    /// Make a voter an observer
+    Remove(Change),
+}
 
 #[derive(Debug, Serialize)]
 struct Voter {
@@ -36,7 +54,7 @@ const COLUMNS: [Column<Voter>; 4] = [
     Column { title: "ADDRESS", align: Align::Left, cell: |row| Cell::known(row.address.as_ref()) },
 ];
 
-pub(super) async fn run(context: &Context) -> Result<()> {
+pub(super) async fn list(context: &Context) -> Result<()> {
     let status = read(&context.client().await?).await?;
     let is_voter =
         |node: &&Node| matches!(node.metadata, Some(MetadataRole::Leader | MetadataRole::Voter));
@@ -49,4 +67,23 @@ pub(super) async fn run(context: &Context) -> Result<()> {
     };
     let voters: Vec<Voter> = status.nodes.iter().filter(is_voter).map(voter).collect();
     context.output.rows(&COLUMNS, &voters)
+}
+
+pub(super) async fn change(context: &Context, command: &VotersCommand) -> Result<()> {
+    let (&Change { node, dry_run, yes }, role) = match command {
+        VotersCommand::Add { change, .. } => (change, "a voter"),
+        VotersCommand::Remove(change) => (change, "an observer"),
+    };
+    if dry_run {
+        return context.output.text(&format!("Node {node} would become {role}.\n"));
+    }
+    context.confirm_change(&format!("Node {node} will become {role}."), yes)?;
+    let client = context.client().await?;
+    match command {
+        VotersCommand::Add { endpoint, .. } => {
+            membership::add_voter(&client, node, endpoint).await?
+        }
+        VotersCommand::Remove(_) => membership::remove_voter(&client, node).await?,
+    }
+    context.output.text(&format!("Node {node} is {role}.\n"))
 }

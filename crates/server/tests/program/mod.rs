@@ -126,7 +126,7 @@ impl Drop for Node {
 pub struct Cluster {
     directory: Directory,
     /// The ports for clients and for other nodes.
-    ports: Vec<(u16, u16)>,
+    pub ports: Vec<(u16, u16)>,
     pub nodes: [Option<Child>; 3],
 }
 
@@ -214,6 +214,19 @@ impl Cluster {
                 Err(error) if started.elapsed() > TIMEOUT => panic!("{command}: {error}"),
                 Err(_) => sleep(Duration::from_millis(100)),
             }
+        }
+    }
+
+    /// Repeats a command until its result or its error contains a text.
+    pub fn wait_for_output(&self, command: &str, text: &str) {
+        let started = Instant::now();
+        loop {
+            let (Ok(output) | Err(output)) = self.try_run(command);
+            if output.contains(text) {
+                return;
+            }
+            assert!(started.elapsed() < TIMEOUT, "{command}: {output}");
+            sleep(Duration::from_millis(100));
         }
     }
 

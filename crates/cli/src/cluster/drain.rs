@@ -1,0 +1,62 @@
+//! `chronik cluster drain`.
+
+use chronik_admin::reassignments;
+use clap::Args;
+
+use super::{Change, find};
+use crate::{
+    context::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+    reassignment::{self, parse_throttle},
+    units::plural,
+};
+
+/// Arguments of `cluster drain`.
+#[derive(Args, Debug)]
+pub struct DrainArgs {
+    #[command(flatten)]
+    change: Change,
+    /// Show the progress until the node has no replicas
+    #[arg(long)]
+    wait: bool,
+    /// Limit the replication traffic of each broker per second, such as 50MB
+    #[arg(long, value_name = "SIZE", value_parser = parse_throttle, requires = "wait")]
+    throttle: Option<u64>,
+    /// Accept one replica less for partitions that already are on all other brokers
+    #[arg(long)]
+    reduce_replicas: bool,
+}
+
+pub(super) async fn run(context: &Context, args: &DrainArgs) -> Result<()> {
+    let Change { node, dry_run, yes } = args.change;
+    let client = context.client().await?;
+    find(&client, node).await?;
+    let moves = reassignments::plan_drain(&client, node).await?;
+    if moves.is_empty() {
+        return context.output.text(&format!("Node {node} has no replicas.\n"));
+    }
+    let not_met = |text: String| Failure::new(Exit::ConditionNotMet, text);
+    if moves.iter().any(|one| one.to.is_empty()) {
+        let failure = not_met(format!("node {node} is the only active broker"));
+        return Err(failure.help("Start another broker, which receives the replicas."));
+    }
+    let reduced = moves.iter().filter(|one| one.is_reduction()).count();
+    if reduced > 0 && !args.reduce_replicas {
+        let partitions = plural(reduced, "partition");
+        let failure = not_met(format!("no broker can replace node {node} in {partitions}"));
+        return Err(failure.help("Start another broker, or add `--reduce-replicas`."));
+    }
+    if dry_run {
+        return context.output.text(&reassignment::plan(&moves));
+    }
+    let effect = format!("{} of node {node} to other brokers.", plural(moves.len(), "partition"));
+    context.confirm_change(&format!("Move {effect}"), yes)?;
+    reassignment::start(&client, &moves, args.throttle).await?;
+    context.output.text(&format!("Moving {effect}\n"))?;
+    if args.wait {
+        return reassignment::complete(context, &client, &moves, args.throttle).await;
+    }
+    context.output.note("The same command with `--wait` shows the progress.");
+    Ok(())
+}

@@ -1,0 +1,86 @@
+//! `chronik cluster remove`.
+
+use std::time::Duration;
+
+use chronik_admin::membership;
+use chronik_client::{Client, Topics};
+use clap::Args;
+
+use super::{Change, find};
+use crate::{
+    context::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+    units::plural,
+};
+
+/// Pause between two checks whether the node has stopped.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Arguments of `cluster remove`.
+#[derive(Args, Debug)]
+pub struct RemoveArgs {
+    #[command(flatten)]
+    change: Change,
+    /// Wait until the process of the node has stopped
+    #[arg(long)]
+    wait: bool,
+}
+
+pub(super) async fn run(context: &Context, args: &RemoveArgs) -> Result<()> {
+    let Change { node: id, dry_run, yes } = args.change;
+    let client = context.client().await?;
+    let node = find(&client, id).await?;
+    check_drained(id, node.replicas)?;
+    let vote = if node.controller { " and its vote in the metadata quorum" } else { "" };
+    if dry_run {
+        return context.output.text(&format!("Would remove node {id}{vote}.\n"));
+    }
+    context.confirm_change(&format!("Remove node {id}{vote}."), yes)?;
+    // Before the node stops, because the majority can depend on it.
+    if node.controller {
+        membership::remove_voter(&client, id).await?;
+        context.output.text(&format!("Node {id} is no longer a voter.\n"))?;
+    }
+    if node.broker {
+        wait_until_stopped(context, &client, id, args.wait).await?;
+        // Topics can have been created meanwhile.
+        check_drained(id, find(&client, id).await?.replicas)?;
+        membership::unregister(&client, id).await?;
+    }
+    context.output.text(&format!("Removed node {id}.\n"))
+}
+
+fn check_drained(node: i32, replicas: usize) -> Result<()> {
+    if replicas == 0 {
+        return Ok(());
+    }
+    let text = format!("node {node} still has {}", plural(replicas, "replica"));
+    let help = format!("`chronik cluster drain {node} --wait` moves them to other brokers.");
+    Err(Failure::new(Exit::ConditionNotMet, text).help(help))
+}
+
+/// A running broker would register again.
+async fn wait_until_stopped(
+    context: &Context,
+    client: &Client,
+    node: i32,
+    can_wait: bool,
+) -> Result<()> {
+    let is_running = async || -> Result<bool> {
+        let metadata = client.metadata(Topics::Named(&[])).await?;
+        Ok(metadata.brokers.iter().any(|broker| broker.id == node))
+    };
+    if !is_running().await? {
+        return Ok(());
+    }
+    if !can_wait {
+        let failure = Failure::new(Exit::ConditionNotMet, format!("node {node} is still running"));
+        return Err(failure.help("Stop its process, then repeat this command."));
+    }
+    context.output.note(&format!("Waiting until the process of node {node} is stopped …"));
+    while is_running().await? {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
+    Ok(())
+}
