@@ -7,7 +7,7 @@ Builds the release binaries, starts three nodes on free ports of this machine wi
 directory), and stops all processes at the end. Each figure is the median of the rounds, with minimum and maximum. Every topic has three
 replicas. Topic creation is measured with both values of `metadata.acks`.
 
-PART: `topics` (topic creation), `produce` (acks=all), `failover` (a leader is killed or stopped); only once, not in every round:
+PART: `topics` (topic creation), `produce` (acks=all), `failover` (a leader is killed, silent or stopped); only once, not in every round:
 `idle` (100,000 partitions without traffic) and `recovery` (restart of the cluster with a long metadata log). `coordinators` (failover of
 a coordinator with 100,000 groups or transactional IDs) has a new cluster in each round.
 """
@@ -27,7 +27,6 @@ from rig import BENCH, Broker, Table, bench, floors, free_port, number
 MODES = ("leader", "quorum")
 EVERY_ROUND = ["topics", "produce", "failover"]
 PARTS = [*EVERY_ROUND, "coordinators", "idle", "recovery"]
-SESSION_TIMEOUT_MS = 3000
 STABLE_FOR_S = 10
 IDLE_SETTLE_S = 5
 IDLE_FOR_S = 10
@@ -53,8 +52,6 @@ class Cluster:
                 f"listeners=PLAINTEXT://127.0.0.1:{node.port},CONTROLLER://127.0.0.1:{controller}",
                 f"controller.quorum.voters={voters}",
                 "controller.listener.names=CONTROLLER",
-                f"broker.session.timeout.ms={SESSION_TIMEOUT_MS}",
-                "broker.heartbeat.interval.ms=500",
                 "default.replication.factor=3",
                 "min.insync.replicas=2",
                 # Three nodes share this machine.
@@ -130,10 +127,11 @@ def topics(table, cluster, floor, quick):
     for mode in MODES:
         bench("config", "--bootstrap", cluster.bootstrap, "metadata.acks", mode)
 
-        def create(topics, per_request, clients):
+        def create(topics, per_request, clients, through=None):
             cluster.await_rest()
+            target = [through.address, "--forwarded"] if through else [cluster.bootstrap]
             return bench(
-                "topics", "--bootstrap", cluster.bootstrap, "--topics", topics, "--per-request", per_request, "--clients", clients,
+                "topics", "--bootstrap", *target, "--topics", topics, "--per-request", per_request, "--clients", clients,
                 "--replication-factor", 3, "--prefix", f"bench-{mode}", "--delete",
             )
 
@@ -149,7 +147,11 @@ def topics(table, cluster, floor, quick):
         table.add(f"one topic per request: p50 / (sync + round trip), {mode}", goal, "×", p50 / floor)
         out = create(count * 1000, 1, 10)
         goal = {"leader": "10,000 topics/s", "quorum": "within 20 % of leader"}[mode]
-        table.add(f"10 clients, one topic per request, {mode}", goal, "topics/s", number(out, r"([\d.,]+) topics/s"))
+        rate = number(out, r"([\d.,]+) topics/s")
+        table.add(f"10 clients, one topic per request, {mode}", goal, "topics/s", rate)
+        follower = cluster.nodes[cluster.await_controller() % 3 + 1]
+        out = create(count * 1000, 1, 10, through=follower)
+        table.add(f"the same through a follower / at the leader, {mode}", "at least 0.8", "×", number(out, r"([\d.,]+) topics/s") / rate)
 
 
 def produce(table, cluster, floor, quick):
@@ -163,13 +165,14 @@ def produce(table, cluster, floor, quick):
 
 
 def failover(table, cluster):
-    for how, end, goal in [
-        ("killed", Broker.kill, f"session timeout ({SESSION_TIMEOUT_MS} ms) + 500 ms"),
-        ("stopped", Broker.stop, "under 200 ms"),
+    for how, end, goals in [
+        ("killed", Broker.kill, ("under 100 ms", "under 2 s")),
+        ("silent", Broker.pause, ("under 3.5 s", "under 3.5 s")),
+        ("stopped", Broker.stop, ("under 200 ms", "under 200 ms")),
     ]:
         for what, is_controller in [("the controller too", True), ("not the controller", False)]:
             after, before = end_a_leader(cluster, end, is_controller)
-            table.add(f"leader, {what}, {how}: interruption of writes", goal, "ms", after)
+            table.add(f"leader, {what}, {how}: interruption of writes", goals[is_controller], "ms", after)
             table.add(f"longest interruption before that, {how}", "", "ms", before)
 
 
@@ -179,7 +182,7 @@ def end_a_leader(cluster, end, is_controller):
         cluster.await_in_sync()
         controller = cluster.await_controller()
         leader = controller if is_controller else next(id for id in cluster.nodes if id != controller)
-        command = [str(BENCH), "failover", "--bootstrap", cluster.bootstrap, "--leader", str(leader), "--seconds", "20"]
+        command = [str(BENCH), "failover", "--bootstrap", cluster.bootstrap, "--leader", str(leader), "--seconds", "8"]
         writer = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         rig.STARTED.append(writer)
         found = int(number(writer.stdout.readline(), r"leader (\d+)"))
@@ -194,6 +197,7 @@ def end_a_leader(cluster, end, is_controller):
     node = cluster.nodes[leader]
     end(node)
     out = writer.communicate()[0]
+    node.kill()
     node.start()
     return number(out, r"longest interruption ([\d.]+) ms"), number(out, r"([\d.]+) ms before")
 

@@ -87,6 +87,10 @@ class Broker:
         self.process.send_signal(signal.SIGKILL)
         self.process.wait()
 
+    def pause(self):
+        """The process responds to nothing and refuses no connection, like a host that has failed."""
+        self.process.send_signal(signal.SIGSTOP)
+
     def stop(self):
         self.process.send_signal(signal.SIGTERM)
         self.process.wait(60)

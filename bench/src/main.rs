@@ -49,8 +49,11 @@ enum Command {
         #[arg(long, value_parser = clap::value_parser!(u8).range(2..))]
         nodes: Option<u8>,
     },
-    /// Measure a limit of the machine: the time of a message that threads pass on, at a low rate.
+    /// Measure a limit of the machine: the time of a message that threads pass on with one fdatasync, at a low rate.
     HandOvers {
+        /// Directory on the disk of the broker.
+        #[arg(long, default_value = ".")]
+        dir: PathBuf,
         #[arg(long, default_value_t = 3)]
         seconds: u64,
     },
@@ -159,7 +162,7 @@ async fn main() -> Result<(), client::Failed> {
             floors::run(&dir, measured).await?;
             nodes.map_or(Ok(()), |nodes| replicated::run(&dir, nodes.into(), measured))
         }
-        Command::HandOvers { seconds } => hand_overs::run(Duration::from_secs(seconds)),
+        Command::HandOvers { dir, seconds } => hand_overs::run(&dir, Duration::from_secs(seconds)),
         Command::Produce {
             bootstrap,
             producers,
