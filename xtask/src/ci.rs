@@ -81,14 +81,19 @@ const CI: &[Stage] = &[
     SIM,
 ];
 
+/// The mutations that no test of a crate detects.
+const SIMULATED_MUTATIONS: &str =
+    "acknowledge_before_high_watermark,activate_early,resume_term,lead_unregistered";
+
 /// Long campaigns, for a release or a night.
 const SOAK: &[Stage] = &[
     RELEASE,
     stage("properties", &["env", "PROPTEST_CASES=5000", "cargo", "test", "--workspace", "--lib"]),
     stage("fuzz", &["fuzz/run"]),
     stage("sim-hour", &["cargo", "xtask", "sim", "--minutes", "60"]),
-    stage("mutations", &["cargo", "xtask", "sim", "--mutations"]),
+    stage("mutations", &["cargo", "xtask", "sim", "--detect", SIMULATED_MUTATIONS]),
     stage("chaos-full", &["tests/chaos/run", "--full"]),
+    stage("false-alarms", &["tests/chaos/false_alarms.py"]),
     stage("transactions-long", &["tests/transactions/run", "--long"]),
     stage("tls", &["tests/tls/run"]),
     stage(

@@ -6,8 +6,8 @@ use std::io::Write as _;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 const USAGE: &str = "usage: cargo xtask sim [what] [options]
@@ -16,6 +16,7 @@ const USAGE: &str = "usage: cargo xtask sim [what] [options]
   --seed N         one seed; with --trace print all events, with --debug also debug events
   --seeds A..B     a range of seeds
   --mutations      run each mutation with a range of seeds (default 1..41) and count how often it is detected
+  --detect A,B     fail unless one of the 400 seeds detects each of these mutations
 
   --nodes N        number of nodes, instead of the one that follows from the seed
   --mutation NAME  switch on a mutation
@@ -36,6 +37,7 @@ struct Options {
     seed: Option<u64>,
     seeds: Option<Range<u64>>,
     mutations: bool,
+    detect: Option<String>,
     minutes: Option<u64>,
     jobs: Option<usize>,
     /// Arguments for every run.
@@ -56,6 +58,7 @@ fn options(words: &[String]) -> Result<Options, String> {
                 options.seeds = Some(number(from.to_owned())?..number(to.to_owned())?);
             }
             "--mutations" => options.mutations = true,
+            "--detect" => options.detect = Some(value()?),
             "--minutes" => options.minutes = Some(number(value()?)?),
             "--jobs" => options.jobs = usize::try_from(number(value()?)?).ok(),
             "--trace" | "--debug" | "--calm" => {
@@ -99,6 +102,9 @@ pub fn run(root: &Path, words: &[String]) -> Result<(), String> {
     let runner = Runner { program, run_arguments: options.run_arguments.clone(), jobs };
     if let Some(seed) = options.seed {
         return runner.one(seed);
+    }
+    if let Some(names) = options.detect {
+        return names.split(',').try_for_each(|name| runner.detect(name));
     }
     if options.mutations {
         return runner.mutations(options.seeds.unwrap_or(1..41));
@@ -236,6 +242,30 @@ impl Runner {
         summary(&totals, begin)
     }
 
+    /// The failure of a seed with a mutation.
+    fn failure_with(&self, mutation: &str, seed: u64) -> Option<String> {
+        let run = Run { seed, extra: vec!["--mutation".to_owned(), mutation.to_owned()] };
+        let output = self.output(&run, &["--quiet"]).ok()?;
+        (output.status.code() == Some(FOUND))
+            .then(|| reason(&String::from_utf8_lossy(&output.stdout)))
+    }
+
+    /// Runs the regular seeds until one detects the mutation.
+    fn detect(&self, mutation: &str) -> Result<(), String> {
+        let detected = OnceLock::new();
+        self.parallel(|at| {
+            let seed = REGULAR.start + at as u64;
+            let is_needed = REGULAR.contains(&seed) && detected.get().is_none();
+            if is_needed && let Some(reason) = self.failure_with(mutation, seed) {
+                let _ = detected.set((seed, reason));
+            }
+            is_needed
+        });
+        let (seed, reason) = detected.get().ok_or_else(|| format!("no seed detects {mutation}"))?;
+        println!("{mutation}: seed {seed}: {reason}");
+        Ok(())
+    }
+
     /// Prints for each mutation how many seeds detect it.
     fn mutations(&self, seeds: Range<u64>) -> Result<(), String> {
         let listed = Command::new(&self.program).arg("--list-mutations").output();
@@ -253,12 +283,10 @@ impl Runner {
                 if seed >= seeds.end {
                     return false;
                 }
-                let run = Run { seed, extra: vec!["--mutation".to_owned(), name.to_owned()] };
-                if let Ok(output) = self.output(&run, &["--quiet"])
-                    && !matches!(output.status.code(), Some(0 | TOO_LITTLE))
+                if let Some(reason) = self.failure_with(name, seed)
                     && let Ok(mut detected) = detected.lock()
                 {
-                    detected.push((seed, reason(&String::from_utf8_lossy(&output.stdout))));
+                    detected.push((seed, reason));
                 }
                 true
             });
