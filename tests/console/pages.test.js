@@ -24,9 +24,9 @@ const PAGES = [
   ["topic-settings", "/topics/orders/settings", /retention\.ms/],
   ["groups", "/groups", /billing/],
   ["group", "/groups/billing", /Stable/],
-  ["nodes", "/nodes", /Broker, controller/],
+  ["nodes", "/nodes", /Busiest clients/],
   ["latency", "/latency", /Produce requests take/],
-  ["metadata", "/metadata", /3 voters/],
+  ["metadata", "/metadata", /Newest entries/],
   ["configuration", "/configuration", /compression\.type/],
   ["events", "/events", /ABOUT|No event was recorded/],
   ["access-open", "/access", /does not check rights/],
@@ -82,7 +82,7 @@ test("each node reports its slowest requests", async () => {
   while (nodes.size < cluster.nodes.length) {
     assert.ok(Date.now() < deadline, `only nodes ${[...nodes]} report requests`);
     const response = await fetch(`${cluster.url}/api/v1/latency`);
-    const latency = /** @type {import("../../crates/console/web/api").Latency} */ (await response.json());
+    const latency = /** @type {import("../../crates/console/web/api").LatencyDetail} */ (await response.json());
     for (const { node } of latency.slowest) nodes.add(node);
     await new Promise((resolve) => setTimeout(resolve, 200));
   }
@@ -365,6 +365,22 @@ async function manageQuotas(page) {
   await complete(page, { fields: {}, command: /^chronik quota unset user\/ann producer_byte_rate/, action: "Remove" });
   await page.getByText("No quota exists").waitFor({ timeout: WAIT_MS });
 }
+
+test("a voter is removed, and a node is not drained without another broker", async () => {
+  const { page, errors } = await openPage(browser, cluster.url);
+  await page.goto("/nodes");
+  await page.getByRole("button", { name: "Drain node 3" }).click({ timeout: WAIT_MS });
+  await page.getByText(/No broker can replace node 3/).waitFor({ timeout: WAIT_MS });
+  await checkForms(page, "drain");
+  assert.ok(await page.getByRole("button", { name: "Drain", exact: true }).isDisabled());
+  await page.goto("/metadata");
+  await page.getByRole("button", { name: "Remove voter 3" }).click({ timeout: WAIT_MS });
+  await complete(page, { fields: {}, command: /^chronik cluster voters remove 3/, action: "Remove voter" });
+  await page.getByRole("button", { name: "Add voter 3" }).waitFor({ timeout: WAIT_MS });
+  await page.getByText(/voters: 1,2$/).first().waitFor({ timeout: WAIT_MS });
+  assert.deepEqual(errors, []);
+  await page.context().close();
+});
 
 test("a killed node is reported", async () => {
   const { page } = await openPage(browser, cluster.url);

@@ -1,20 +1,27 @@
 //! Findings: reasons for the state of a group or of partitions, with the evidence and a command that helps.
 
+mod consumers;
 mod group;
+mod latency;
 mod partitions;
 
+pub use consumers::{CONSUMER_CHECKS, findings_of_consumers};
 pub use group::{GROUP_CHECKS, Trend, findings_of_group, is_behind};
+pub use latency::{LATENCY_CHECKS, findings_of_latency, state_of_latency};
 pub use partitions::{PARTITION_CHECKS, findings_of_partitions};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-use crate::{command_line::command, units::plural};
+use crate::{
+    command_line::command,
+    units::{duration, plural},
+};
 
 /// Limit of the names in a sentence.
 const NAMES_MAX: usize = 3;
 
 /// A reason for the state of an object.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Finding {
     /// The reason.
@@ -47,4 +54,9 @@ fn enumerate(names: impl ExactSizeIterator<Item = String>) -> String {
         0 => named,
         _ => format!("{named} and {}", plural(others, "other")),
     }
+}
+
+/// A time that can be shorter than a millisecond.
+fn short_time(millis: f64) -> String {
+    if millis < 10.0 { format!("{millis:.1} ms") } else { duration(millis.round() as i64) }
 }

@@ -13,6 +13,7 @@ pub mod filter;
 pub mod findings;
 pub mod groups;
 pub mod lag;
+pub mod measurements;
 pub mod membership;
 pub mod quorum;
 pub mod quotas;

@@ -36,12 +36,14 @@ mod request;
 mod testing;
 mod transaction;
 
+pub use metrics::clients::{ClientName, ClientReport, Usage};
 pub use metrics::disk_times::DiskTimes;
 pub use metrics::recent_requests::{ApiLatency, Latency, SlowRequest};
 pub use node::Node;
 pub use node::broker_lifecycle::RegistrationError;
 pub use node::identity::{Identity, IdentityError};
 pub use node::meta_properties::MetaProperties;
+pub use node::metadata_log::MetadataEntry;
 pub use node::options::{Endpoint, Options};
 pub use node::start::{StartError, Starting};
 

@@ -1,6 +1,7 @@
 //! Metrics of a node, with Prometheus units. All names have the prefix `chronik_`, except two of the metadata
 //! log that existing dashboards use.
 
+pub(crate) mod clients;
 mod cluster;
 pub(crate) mod disk_times;
 mod image;
@@ -27,6 +28,7 @@ use crate::Broker;
 
 pub(crate) use crate::metrics::cluster::ClusterMetrics;
 
+use crate::metrics::clients::Clients;
 use crate::metrics::disk_times::DiskTimes;
 use crate::metrics::image::ImageMetrics;
 use crate::metrics::phases::PhaseMetrics;
@@ -63,6 +65,7 @@ pub(crate) struct Metrics {
     pub request_seconds: Family<ApiLabel, Histogram>,
     pub phases: Arc<PhaseMetrics>,
     pub disk_times: Arc<Mutex<DiskTimes>>,
+    pub clients: Arc<Clients>,
     pub cluster: ClusterMetrics,
     pub produced_bytes: Counter,
     pub fetched_bytes: Counter,
@@ -79,6 +82,7 @@ impl Metrics {
             request_seconds: Family::new_with_constructor(buckets),
             phases: Arc::new(PhaseMetrics::register(root.sub_registry_with_prefix(PREFIX))),
             disk_times: Arc::default(),
+            clients: Arc::default(),
             cluster: ClusterMetrics::register(&mut root),
             produced_bytes: Counter::default(),
             fetched_bytes: Counter::default(),

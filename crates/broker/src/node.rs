@@ -13,9 +13,10 @@ mod compaction;
 pub(crate) mod flush_watch;
 pub(crate) mod identity;
 pub(crate) mod incarnations;
-pub(crate) mod latency;
 mod log_level;
+pub(crate) mod measurements;
 pub(crate) mod meta_properties;
+pub(crate) mod metadata_log;
 pub(crate) mod options;
 pub(crate) mod start;
 

@@ -171,7 +171,7 @@ pub enum Command {
     /// Manage users with SCRAM passwords
     #[command(subcommand, alias = "users")]
     User(UserCommand),
-    /// Find the reason why a group is behind or a partition is not in sync
+    /// Find the reason why a group is behind, a partition is not in sync or requests are slow
     #[command(subcommand)]
     Why(WhyCommand),
     /// Show changes and faults of a Chronik Stream cluster with their causes

@@ -1,6 +1,8 @@
-//! `chronik why`: reasons for the state of a group or of a partition, with the next command.
+//! `chronik why`: reasons for the state of a group, of a partition or of requests, with the next command.
 
+mod console;
 mod group;
+mod latency;
 mod partition;
 
 use std::{fmt::Write as _, io::IsTerminal, time::Duration};
@@ -18,12 +20,15 @@ pub enum WhyCommand {
     Group(group::GroupArgs),
     /// Show why a partition lacks in-sync replicas or a leader
     Partition(partition::PartitionArgs),
+    /// Show where the time of requests went in the last ten minutes (Chronik Stream only)
+    Latency(latency::LatencyArgs),
 }
 
 pub(crate) async fn run(context: &Context, command: &WhyCommand) -> Result<()> {
     let diagnosis = match command {
         WhyCommand::Group(args) => group::diagnose(context, args).await?,
         WhyCommand::Partition(args) => partition::diagnose(context, args).await?,
+        WhyCommand::Latency(args) => latency::diagnose(context, args).await?,
     };
     context.output.object(&diagnosis, || diagnosis.text())
 }
@@ -38,7 +43,7 @@ struct Diagnosis {
     /// The most urgent ones first.
     findings: Vec<Finding>,
     /// What was checked.
-    checks: &'static [&'static str],
+    checks: Vec<&'static str>,
 }
 
 impl Diagnosis {

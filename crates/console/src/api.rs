@@ -1,6 +1,7 @@
 //! API of the console: `/api/v1`.
 
 pub(crate) mod acls;
+pub(crate) mod clients;
 mod events;
 pub(crate) mod groups;
 pub(crate) mod latency;
@@ -67,6 +68,7 @@ pub(crate) fn router(sessions: Arc<Sessions>) -> Router {
         .merge(users::routes())
         .merge(quotas::routes())
         .merge(metadata::routes())
+        .merge(clients::routes())
         .merge(latency::routes());
     // Live values are requested again and again with the session of the user, so that they end with it.
     let identify = middleware::from_fn_with_state(Arc::clone(&sessions), session::identify);

@@ -24,6 +24,7 @@ mod event_log;
 mod events;
 mod failure;
 mod history;
+mod own_node;
 mod problems;
 mod provider;
 mod provider_login;
@@ -44,8 +45,10 @@ use chronik_env::Env;
 use chronik_security::sasl::Mechanism;
 use chronik_types::HostPort;
 
-pub use api::latency::{ApiLatency, DiskTimes, Latency, LatencySource, SlowRequest};
+pub use api::metadata::MetadataEntry;
+pub use chronik_admin::measurements;
 pub use failure::ApiError;
+pub use own_node::{NodeResponse, OwnNode};
 pub use provider::IdentityProvider;
 
 /// Settings of a console.
@@ -63,8 +66,8 @@ pub struct Options {
     pub is_read_only: bool,
     /// Findings about the configuration, which the overview shows.
     pub warnings: Vec<String>,
-    /// The latency of requests, which only nodes of Chronik Stream measure.
-    pub latency: Option<LatencySource>,
+    /// The node that serves the console; `None` for the console of another cluster.
+    pub own_node: Option<Arc<dyn OwnNode>>,
 }
 
 impl Options {

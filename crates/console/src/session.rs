@@ -363,7 +363,7 @@ mod tests {
             provider: None,
             is_read_only: false,
             warnings: Vec::new(),
-            latency: None,
+            own_node: None,
         };
         Sessions::new(Env::real(), options)
     }

@@ -15,12 +15,12 @@ use tokio::sync::{Notify, OnceCell, Semaphore, watch};
 
 use crate::{
     Options,
-    api::latency::LatencySource,
     catch_up::CatchUp,
     event_log::EventLog,
     events::Events,
     failure::{ApiError, Result},
     history::{History, Key},
+    own_node::OwnNode,
     sampler::Sampler,
     snapshot::{Snapshot, sum},
 };
@@ -149,9 +149,9 @@ impl View {
         &self.options.warnings
     }
 
-    /// The latency of requests, if the cluster measures it.
-    pub fn latency(&self) -> Option<&LatencySource> {
-        self.options.latency.as_ref()
+    /// The node that serves the console, if there is one.
+    pub fn own_node(&self) -> Option<&dyn OwnNode> {
+        self.options.own_node.as_deref()
     }
 
     /// The client of the user, which connects with the first request.

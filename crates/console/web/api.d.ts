@@ -664,9 +664,121 @@ lag_ms: number | null, };
 export type MetadataRole = "leader" | "voter" | "observer";
 
 /**
- * The requests of the last ten minutes. Nodes measure one in 64.
+ * An entry of the metadata log, without secrets.
  */
-export type Latency = { 
+export type MetadataEntry = { 
+/**
+ * The offset.
+ */
+offset: number, 
+/**
+ * The time at which the node of the console appended it.
+ */
+time: number, 
+/**
+ * One line for each record.
+ */
+changes: Array<string>, };
+
+/**
+ * The effect of draining a node.
+ */
+export type Drain = { 
+/**
+ * The partitions that move.
+ */
+partitions: number, 
+/**
+ * Those that already are on all other brokers.
+ */
+without_replacement: number, };
+
+/**
+ * The clients of all nodes.
+ */
+export type Clients = { 
+/**
+ * Those with the most bytes first, at most 50. A client has a row for each node.
+ */
+busiest: Array<ClientUsage>, 
+/**
+ * The number of rows that are left out.
+ */
+omitted: number, 
+/**
+ * The open connections of each library and version, the most first.
+ */
+libraries: Array<[string | null, number]>, };
+
+/**
+ * The usage of a node by one client in the last one to two minutes.
+ */
+export type ClientUsage = { 
+/**
+ * The node.
+ */
+node: number, 
+/**
+ * The client ID, possibly shortened; `null` for the sum of the clients beyond the first 1,000 of a node.
+ */
+client_id: string | null, 
+/**
+ * The user.
+ */
+principal: string | null, 
+/**
+ * The IP address.
+ */
+host: string | null, 
+/**
+ * The name and version of the client library.
+ */
+software: string | null, 
+/**
+ * The open connections.
+ */
+connections: number, 
+/**
+ * Requests per second.
+ */
+request_rate: number, 
+/**
+ * Bytes of requests per second.
+ */
+received_rate: number, 
+/**
+ * Bytes of responses per second.
+ */
+sent_rate: number, 
+/**
+ * Bytes per second that are read from segments instead of memory.
+ */
+segment_rate: number, 
+/**
+ * Partitions with an error in responses to Produce and Fetch.
+ */
+errors: number, 
+/**
+ * The share of the time for which quotas delay the client, from 0 to 1.
+ */
+throttled: number, 
+/**
+ * The mean time until the client fetches again, while more records are available.
+ */
+fetch_pause_ms: number | null, 
+/**
+ * The mean time of the responses before these pauses.
+ */
+fetch_response_ms: number | null, };
+
+/**
+ * The measured requests with their diagnosis.
+ */
+export type LatencyDetail = { 
+/**
+ * A summary.
+ */
+state: string, findings: Array<Finding>, 
 /**
  * The time of each API.
  */

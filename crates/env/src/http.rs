@@ -1,4 +1,4 @@
-//! HTTP client for the small documents of identity providers, such as keys and tokens.
+//! HTTP client for small documents: keys and tokens of identity providers, and the API of the web console.
 //!
 //! The functions block; see [`blocking`](crate::blocking). The certificates of the operating system are trusted.
 
@@ -35,6 +35,53 @@ pub fn post_form(url: &str, authorization: Option<&str>, form: &str) -> Result<V
         .into_iter()
         .fold(request, |request, credentials| request.header("Authorization", credentials));
     read(request.send(form).map_err(|error| error.to_string())?)
+}
+
+/// A session of the web console.
+pub struct ConsoleSession {
+    agent: Agent,
+    api: String,
+    cookie: String,
+}
+
+impl ConsoleSession {
+    /// A session without a login at the console with this URL.
+    #[must_use]
+    pub fn new(url: &str) -> Self {
+        let api = format!("{}/api/v1", url.trim_end_matches('/'));
+        Self { agent: agent(), api, cookie: String::new() }
+    }
+
+    /// The document at the path with these parts.
+    ///
+    /// # Errors
+    /// As [`post_form`].
+    pub fn get(&self, path: &[String]) -> Result<Vec<u8>, String> {
+        let mut url = self.api.clone();
+        for part in path {
+            url.push('/');
+            encode(part, &mut url);
+        }
+        let response = self.agent.get(url).header("Cookie", &self.cookie).call();
+        read(response.map_err(|error| error.to_string())?)
+    }
+
+    /// Sends JSON to `login` or `logout`, and keeps the cookie of the response.
+    ///
+    /// # Errors
+    /// As [`post_form`].
+    pub fn post(&mut self, path: &str, json: &str) -> Result<(), String> {
+        let request =
+            self.agent.post(format!("{}/{path}", self.api)).content_type("application/json");
+        let request = request.header("X-Chronik", "1").header("Cookie", &self.cookie);
+        let response = request.send(json).map_err(|error| error.to_string())?;
+        let cookie = response.headers().get("Set-Cookie").and_then(|value| value.to_str().ok());
+        cookie
+            .and_then(|cookie| cookie.split(';').next())
+            .unwrap_or_default()
+            .clone_into(&mut self.cookie);
+        read(response).map(drop)
+    }
 }
 
 /// Encodes fields for the body of a form or the query of a URL.

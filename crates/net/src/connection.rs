@@ -1,6 +1,7 @@
 //! Handle of a client connection: address, listener, client software, and close requests.
 
 use std::{
+    any::Any,
     fmt,
     future::poll_fn,
     net::SocketAddr,
@@ -57,6 +58,8 @@ pub struct Connection {
     pub accepted_at: Timestamp,
     /// The login, on a listener that requires one.
     pub login: Mutex<Login>,
+    /// A value that the service keeps for as long as the connection exists.
+    pub attachment: OnceLock<Box<dyn Any + Send + Sync>>,
     software: OnceLock<ClientSoftware>,
     principal: OnceLock<Principal>,
     /// The time in milliseconds for which the connection task must not read; 0 if it has started to wait.
@@ -91,6 +94,7 @@ impl Connection {
             listener,
             accepted_at,
             login: Mutex::default(),
+            attachment: OnceLock::new(),
             software: OnceLock::new(),
             principal: OnceLock::new(),
             throttle_ms: AtomicU64::new(0),

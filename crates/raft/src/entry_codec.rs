@@ -139,6 +139,8 @@ pub(crate) fn encode(
 pub(crate) struct StoredEntry {
     pub entry: Entry,
     pub committed_end: Offset,
+    /// The time at which this node appended the entry.
+    pub time: Timestamp,
 }
 
 /// Decodes the entries in `chunk`, which holds whole batches.
@@ -161,7 +163,7 @@ pub(crate) fn decode(chunk: &Bytes) -> Result<Vec<StoredEntry>, EntryError> {
         let committed_end = Offset(body.committed_end);
         let payload = payload(body).map_err(|reason| error(offset, reason))?;
         let entry = Entry { log_id: log_id(header.leader_epoch, offset), payload };
-        entries.push(StoredEntry { entry, committed_end });
+        entries.push(StoredEntry { entry, committed_end, time: Timestamp(header.max_timestamp) });
     }
     Ok(entries)
 }

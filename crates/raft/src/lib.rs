@@ -10,6 +10,7 @@
 
 mod append_times;
 pub mod bootstrap;
+mod committed_entries;
 mod departed_voters;
 mod durability_waiters;
 mod endpoint;
@@ -39,6 +40,7 @@ mod type_config;
 mod vote_codec;
 mod voted_marker;
 
+pub use committed_entries::{CommittedEntry, EntryContent};
 pub use departed_voters::DepartedVoters;
 pub use lease::{LeadershipStatus, Lease};
 pub use log_store::ElectionCounts;

@@ -116,7 +116,7 @@ impl LogStore {
         Ok(Self { shared: Arc::new(shared) })
     }
 
-    fn reader(&self) -> LogReader {
+    pub fn reader(&self) -> LogReader {
         LogReader::new(Arc::clone(&self.shared))
     }
 

@@ -1,7 +1,8 @@
 //! Web console: of this node on the admin listener, and of any cluster with `chronik console`.
 
+mod node_data;
+
 use std::{
-    collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
     sync::Arc,
     time::Duration,
@@ -14,17 +15,16 @@ use chronik_config::{
     AdminUsers, ConsoleMode, HostPort, Listener, NodeConfig, OidcClient, Store, Tls,
 };
 pub(crate) use chronik_console::Console;
-use chronik_console::{
-    ApiLatency, DiskTimes, IdentityProvider, Latency, LatencySource, Options, SlowRequest,
-};
+use chronik_console::{IdentityProvider, Options};
 use chronik_env::Env;
 use chronik_net::ListenerInfo;
 use chronik_security::{
     key_store::{StoreContents, parse_store},
     sasl::Mechanism,
 };
-use tokio::{runtime::Handle, sync::RwLock};
+use tokio::sync::RwLock;
 
+use self::node_data::NodeData;
 use crate::http;
 
 const CLIENT_ID: &str = "chronik-console";
@@ -66,7 +66,7 @@ pub(crate) fn of_node(
         provider,
         is_read_only: config.console == ConsoleMode::ReadOnly,
         warnings: warnings(config),
-        latency: Some(latency_of(node)),
+        own_node: Some(Arc::new(NodeData::new(node))),
     };
     Some(Console::new(env.clone(), options))
 }
@@ -105,48 +105,6 @@ fn identity_provider(
         own_address: Some(own_address(bound)),
         rules: listener.sasl.as_ref()?.identity_provider.as_ref()?.rules.clone(),
     })
-}
-
-/// The latency of requests at all nodes, requested by the own one.
-fn latency_of(node: &Arc<RwLock<Option<Node>>>) -> LatencySource {
-    // The console has other threads, which must not serve the connections between nodes.
-    let (node, runtime) = (Arc::clone(node), Handle::current());
-    LatencySource::new(move || {
-        let (node, runtime) = (Arc::clone(&node), runtime.clone());
-        Box::pin(async move {
-            let latency = node.read().await.as_ref()?.latency();
-            let (latency, missing) = runtime.spawn(latency).await.ok()?;
-            let apis = latency.apis.into_iter().map(|api| ApiLatency {
-                phases: mean(api.phases, api.requests),
-                api: api.api,
-                requests: api.requests,
-            });
-            let slowest = latency.slowest.into_iter().map(|request| SlowRequest {
-                time: request.time,
-                node: request.node,
-                api: request.api,
-                client_id: request.client_id,
-                topic: request.topic,
-                phases: request.phases.into_iter().collect(),
-            });
-            let disks = latency.disks.into_iter().map(|disk| DiskTimes {
-                node: disk.node,
-                sync: disk.sync_ms,
-                sync_p99: disk.sync_p99_ms,
-                write_p99: disk.write_p99_ms,
-            });
-            Some(Latency {
-                apis: apis.collect(),
-                slowest: slowest.collect(),
-                disks: disks.collect(),
-                missing,
-            })
-        })
-    })
-}
-
-fn mean(phases: Vec<(String, f64)>, requests: u64) -> BTreeMap<String, f64> {
-    phases.into_iter().map(|(phase, total)| (phase, total / requests as f64)).collect()
 }
 
 /// Trusts the certificates of the listener itself.
@@ -198,7 +156,7 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<(), Failu
         provider: None,
         is_read_only: cluster.is_read_only || args.read_only,
         warnings: Vec::new(),
-        latency: None,
+        own_node: None,
     };
     let routes = Console::new(cluster.env, options).router();
     cluster.output.text(&format!("http://{address}/\n"))?;

@@ -402,6 +402,74 @@ fn the_command_serves_the_console_of_another_cluster() {
 }
 
 #[test]
+fn clients_and_metadata_entries_are_listed() {
+    let browser = Browser::start("console-own-node", &[]);
+    browser.change("POST", "/topics", &json!({"topic": "t", "partitions": 2, "replicas": 1}));
+    browser.change("POST", "/users", &json!({"user": "eve", "password": "x"}));
+    let produce = "chronik produce t -X client.id=shop $(printf 'x%.0s' {1..100000})";
+    assert_eq!(browser.node.shell(produce, &browser.directory.0).code, 0);
+    let is_closed = |row: &Value| row["client_id"] == "shop" && row["connections"] == 0;
+    browser.wait("/clients", |clients| is_closed(&clients["busiest"][0]));
+
+    let entries = browser.get("/metadata/entries");
+    let is_user = |entry: &&Value| entry.to_string().contains("\"Set a password of user eve\"");
+    let offset = &entries.as_array().unwrap().iter().find(is_user).unwrap()["offset"];
+    let older = browser.get(&format!("/metadata/entries?before={offset}")).to_string();
+    assert!(older.contains("Added partitions to t: 2") && !older.contains("user eve"), "{older}");
+    assert_eq!(browser.get(&format!("/metadata/entries?before={}", i64::MIN)), json!([]));
+}
+
+#[test]
+fn a_new_log_level_of_the_cluster_is_applied() {
+    let browser = Browser::start("console-log-level", &[]);
+    for (change, expected) in [
+        (json!({"set": {"log.level": "warn"}, "unset": []}), "warn\n"),
+        (json!({"set": {}, "unset": ["log.level"]}), "info\n"),
+    ] {
+        browser.change("PATCH", "/settings", &change);
+        let begin = Instant::now();
+        while !browser
+            .request("GET /loglevel", &browser.headers(), "")
+            .body
+            .ends_with(expected.as_bytes())
+        {
+            assert!(begin.elapsed() < TIMEOUT, "{change}");
+            sleep(Duration::from_millis(50));
+        }
+    }
+}
+
+#[test]
+fn the_command_line_logs_in_over_tls() {
+    let stores = concat!(env!("CARGO_MANIFEST_DIR"), "/../net/src/tls/tests/stores");
+    let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let settings = [
+        "listeners=SASL_PLAINTEXT://127.0.0.1:0",
+        "sasl.enabled.mechanisms=SCRAM-SHA-512",
+        "bootstrap.scram.credentials=SCRAM-SHA-512=[name=admin,password=secret]",
+        &format!("admin.listener=https://{address}"),
+        &format!("listener.name.admin.ssl.keystore.location={stores}/server.pem"),
+    ];
+    let directory = Directory::new("console-tls");
+    let node = Node::start_with(&directory.0.join("data"), &settings);
+    let _without_handshake = TcpStream::connect(address).unwrap();
+    for (scheme, trusted, password, expected) in [
+        ("https", "ca", "secret", r#""about": "cluster""#),
+        ("https", "ca", "wrong", "the user or the password is wrong"),
+        ("https", "other-ca", "secret", "certificate"),
+        ("http", "ca", "secret", "cannot be read"),
+    ] {
+        let command = format!(
+            "SSL_CERT_FILE={stores}/{trusted}.pem chronik why latency -f json --console {scheme}://{address} \
+             -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=SCRAM-SHA-512 \
+             -X sasl.username=admin -X sasl.password={password}"
+        );
+        let output = node.shell(&command, &directory.0).text;
+        assert!(output.contains(expected), "{command}: {output}");
+    }
+}
+
+#[test]
 fn a_read_only_console_changes_nothing() {
     let browser = Browser::start("console-read-only", &["console.mode=read-only"]);
     assert_eq!(browser.get("/session")["mode"], json!("read-only"));
@@ -526,6 +594,11 @@ fn users_log_in_and_keep_their_rights() {
         ("DELETE", "/users/admin", &json!({})),
         ("GET", "/quotas", &Value::Null),
         ("GET", "/metadata", &Value::Null),
+        ("GET", "/metadata/entries", &Value::Null),
+        ("DELETE", "/metadata/voters/1", &json!({})),
+        ("POST", "/nodes/1/drain", &json!({})),
+        ("GET", "/clients", &Value::Null),
+        ("GET", "/latency", &Value::Null),
         ("PATCH", "/quotas", &json!({"entity": "user/ben", "unset": ["request_percentage"]})),
     ] {
         let response = browser.send(method, path, body);

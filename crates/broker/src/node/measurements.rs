@@ -1,12 +1,15 @@
-//! Latency of the whole cluster: requests the measured phases of all nodes.
+//! Measurements of the whole cluster: requests the latency and the clients of all nodes.
+//!
+//! The futures must run on the runtime of the node, because they can open connections.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_controller::Codec;
 use chronik_peer::{Channel, Message};
-use chronik_types::BrokerId;
 use futures_util::future::join_all;
 
+use crate::metrics::clients::ClientReport;
 use crate::metrics::recent_requests::Latency;
 use crate::transaction::messages::{decode, encode};
 use crate::{Broker, Node};
@@ -15,46 +18,80 @@ use crate::{Broker, Node};
 pub(crate) const DESCRIBE_LATENCY: u16 = 0x0209;
 /// The kind of the response, [`Latency`].
 const LATENCY: u16 = 0x020A;
+/// The kind of a request for the clients of a node.
+pub(crate) const DESCRIBE_CLIENTS: u16 = 0x020D;
+/// The kind of the response, a list of [`ClientReport`].
+const CLIENTS: u16 = 0x020E;
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Handles the request of another node.
-pub(crate) fn handle(broker: &Broker) -> Message {
-    encode(LATENCY, &own(broker))
+/// Handles [`DESCRIBE_LATENCY`].
+pub(crate) fn describe_latency(broker: &Broker) -> Message {
+    encode(LATENCY, &own_latency(broker))
 }
 
-fn own(broker: &Broker) -> Latency {
+/// Handles [`DESCRIBE_CLIENTS`].
+pub(crate) fn describe_clients(broker: &Broker) -> Message {
+    encode(CLIENTS, &own_clients(broker))
+}
+
+fn own_latency(broker: &Broker) -> Latency {
     let now = broker.env.clock.monotonic();
     let mut latency = broker.metrics.phases.recent.summary(now, broker.options.node_id.0);
     latency.disks.push(broker.metrics.disk_times.lock().clone());
     latency
 }
 
+fn own_clients(broker: &Broker) -> Vec<ClientReport> {
+    broker.metrics.clients.reports(broker.options.node_id.0, broker.env.clock.monotonic())
+}
+
 impl Node {
-    /// The measured requests of all brokers, and the brokers that do not respond. The future must run on the runtime
-    /// of the node, because it can open connections.
+    /// The measured requests of all brokers, and the brokers that do not respond.
     pub fn latency(&self) -> impl Future<Output = (Latency, Vec<i32>)> + Send + use<> {
         let broker = Arc::clone(&self.broker);
         async move {
-            let image = broker.committed.borrow().image.clone();
-            let others = image.brokers().map(|other| other.id);
-            let others = others.filter(|other| *other != broker.options.node_id);
-            let responses = others.map(async |other| (other, request(&broker, other).await));
-            let mut latency = own(&broker);
-            let mut missing = Vec::new();
-            for (node, response) in join_all(responses).await {
-                match response {
-                    Some(response) => latency.merge(response),
-                    None => missing.push(node.0),
-                }
-            }
+            let (others, missing) = request_others(&broker, DESCRIBE_LATENCY, LATENCY).await;
+            let mut latency = own_latency(&broker);
+            others.into_iter().for_each(|other| latency.merge(other));
             (latency, missing)
+        }
+    }
+
+    /// The clients of all brokers that respond.
+    pub fn clients(&self) -> impl Future<Output = Vec<ClientReport>> + Send + use<> {
+        let broker = Arc::clone(&self.broker);
+        async move {
+            let (mut clients, _) = request_others(&broker, DESCRIBE_CLIENTS, CLIENTS).await;
+            clients.push(own_clients(&broker));
+            clients.into_iter().flatten().collect()
         }
     }
 }
 
-async fn request(broker: &Broker, node: BrokerId) -> Option<Latency> {
+/// The responses of the other brokers, and the brokers that are fenced or do not respond.
+async fn request_others<T: Codec>(
+    broker: &Broker,
+    request: u16,
+    response: u16,
+) -> (Vec<T>, Vec<i32>) {
+    let image = broker.committed.borrow().image.clone();
+    let others = image.brokers().filter(|other| other.id != broker.options.node_id);
+    let others: Vec<_> = others.map(|other| (other.id, other.fenced)).collect();
     let deadline = broker.env.clock.monotonic().after(TIMEOUT);
-    let message = Message::new(DESCRIBE_LATENCY, Vec::new());
-    let response = broker.controller.peers().call(node, Channel::Control, message, deadline).await;
-    decode(LATENCY, &response.ok()?).ok()
+    let calls = others.into_iter().map(|(node, is_fenced)| async move {
+        if is_fenced {
+            return Err(node.0);
+        }
+        let message = Message::new(request, Vec::new());
+        let reply = broker.controller.peers().call(node, Channel::Control, message, deadline).await;
+        reply.ok().and_then(|reply| decode(response, &reply).ok()).ok_or(node.0)
+    });
+    let (mut responses, mut missing) = (Vec::new(), Vec::new());
+    for result in join_all(calls).await {
+        match result {
+            Ok(response) => responses.push(response),
+            Err(node) => missing.push(node),
+        }
+    }
+    (responses, missing)
 }

@@ -33,7 +33,7 @@ use tokio::sync::watch;
 use crate::api::cluster::relayed_requests;
 use crate::audit::Kind;
 use crate::controller::{forwarding, quorum_relay};
-use crate::node::latency;
+use crate::node::measurements;
 use crate::node::options::Options;
 use crate::request::processing_time::measured;
 use crate::request::router;
@@ -146,7 +146,8 @@ impl Inner {
                 Some(broker.controller.handle_forwarded(from.node_id, &request).await)
             }
             quorum_relay::RELAY => Some(relayed_requests::handle(&broker, &request).await),
-            latency::DESCRIBE_LATENCY => Some(latency::handle(&broker)),
+            measurements::DESCRIBE_LATENCY => Some(measurements::describe_latency(&broker)),
+            measurements::DESCRIBE_CLIENTS => Some(measurements::describe_clients(&broker)),
             messages::ADD_PARTITIONS => {
                 let request = messages::decode(messages::ADD_PARTITIONS, &request).ok()?;
                 let added = broker.transactions.add_partitions(&broker, request).await;

@@ -127,6 +127,10 @@ pub(super) fn respond(ctx: &RequestContext, mut response: impl Encode) -> Option
     let encoded = header::encode_response(ctx.api_key, ctx.version, ctx.correlation_id, &response);
     record_metrics(ctx);
     encoded
+        .inspect(|response| {
+            let bytes = response.total_bytes() as u64;
+            ctx.count_usage(|usage| usage.sent_bytes += bytes);
+        })
         .map(|response| ctx.measure_write(response))
         .inspect_err(|error| {
             tracing::error!(

@@ -123,6 +123,7 @@ impl RequestContext {
             };
         }
         if let Ok(wait @ 1..) = u64::try_from(*throttle_time_ms) {
+            self.count_usage(|usage| usage.throttled_ms += wait);
             self.connection.throttle(Duration::from_millis(wait));
         }
     }

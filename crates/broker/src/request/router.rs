@@ -124,6 +124,10 @@ pub(crate) async fn route(
     match parse_header(broker, conn, &frame.bytes) {
         Some(Header::Supported(mut ctx, body)) => {
             ctx.phase_timer = PhaseTimer::start(&ctx, &frame);
+            ctx.count_usage(|usage| {
+                usage.requests += 1;
+                usage.received_bytes += frame.bytes.len() as u64;
+            });
             dispatch(ctx, frame, body).await
         }
         Some(Header::UnsupportedApiVersions(ctx)) => {

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use chronik_admin::{
-    findings::{GROUP_CHECKS, Trend, findings_of_group, is_behind},
+    findings::{CONSUMER_CHECKS, GROUP_CHECKS, Trend, findings_of_group, is_behind},
     groups::{self, Description},
     retention::{self, Retention},
 };
 use chronik_client::Client;
 use clap::Args;
 
-use super::{Diagnosis, observe};
+use super::{Diagnosis, console, observe};
 use crate::{context::Context, failure::Result, group::summary, units::parse_duration};
 
 /// Arguments of `why group`.
@@ -22,6 +22,9 @@ pub struct GroupArgs {
     /// How long the progress of a late group is measured. Most consumers commit every 5 s
     #[arg(long = "for", value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
     time: Duration,
+    /// The console of a Chronik Stream node, which also knows how fast the consumers fetch
+    #[arg(long, value_name = "URL", env = "CHRONIK_CONSOLE", hide_env = true)]
+    console: Option<String>,
 }
 
 pub(super) async fn diagnose(context: &Context, args: &GroupArgs) -> Result<Diagnosis> {
@@ -41,11 +44,18 @@ pub(super) async fn diagnose(context: &Context, args: &GroupArgs) -> Result<Diag
     let of_topic = |name: &str| -> Option<&Retention> {
         retention.get(topics.iter().position(|topic| *topic == name)?)
     };
+    let mut findings = findings_of_group(&group, of_topic, trend);
+    let mut checks = GROUP_CHECKS.to_vec();
+    if let Some(url) = &args.console {
+        findings
+            .append(&mut console::get(context, url, &["groups", &args.group, "consumers"]).await?);
+        checks.extend(CONSUMER_CHECKS);
+    }
     Ok(Diagnosis {
         about: format!("group/{}", args.group),
         state: format!("{}: {}", args.group, summary(&group)),
-        findings: findings_of_group(&group, of_topic, trend),
-        checks: GROUP_CHECKS,
+        findings,
+        checks,
     })
 }
 

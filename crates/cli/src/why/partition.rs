@@ -75,7 +75,7 @@ pub(super) async fn diagnose(context: &Context, args: &PartitionArgs) -> Result<
             is_active,
             &reports,
         ),
-        checks: PARTITION_CHECKS,
+        checks: PARTITION_CHECKS.to_vec(),
     })
 }
 

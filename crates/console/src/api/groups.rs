@@ -9,7 +9,7 @@ use axum::{
 };
 use chronik_admin::{
     extent,
-    findings::{Finding, Trend, findings_of_group},
+    findings::{Finding, Trend, findings_of_consumers, findings_of_group, is_behind},
     groups::{self, Description, Destination, Move},
 };
 use chronik_client::{GroupOffsets, PartitionName, Rejection, Topics};
@@ -25,7 +25,7 @@ use crate::{
     failure::{ApiError, Result, check},
     history::{Key, Series},
     snapshot::GroupState,
-    view::NextSnapshot,
+    view::{NextSnapshot, View},
 };
 
 /// The steps of the history that show the trend: two minutes.
@@ -75,6 +75,7 @@ pub(crate) fn routes() -> Router {
     Router::new()
         .route("/groups", get(list))
         .route("/groups/{group}", get(describe).delete(delete))
+        .route("/groups/{group}/consumers", get(describe_consumers))
         .route("/groups/{group}/seek", post(seek))
 }
 
@@ -127,17 +128,35 @@ async fn describe(Extension(view): Caller, Path(id): Path<String>) -> Result<Jso
         let history = view.history.lock();
         (history.figure(&key, lag), history.slope(&key, GROWTH_STEPS))
     };
+    let mut findings = findings_of_group(
+        &description,
+        |topic| snapshot.topic(topic).map(|topic| &topic.retention),
+        growth.map(|growth| Trend { growth, is_stalled: false }),
+    );
+    findings.extend(diagnose_consumers(&view, &description).await?);
     Ok(Json(GroupDetail {
         kind: snapshot.group(&id).map_or_else(|| "classic".to_owned(), |group| group.kind.clone()),
         coordinator: snapshot.nodes.iter().find(is_coordinator).map(|node| node.id),
         lag_history: figure.series,
-        findings: findings_of_group(
-            &description,
-            |topic| snapshot.topic(topic).map(|topic| &topic.retention),
-            growth.map(|growth| Trend { growth, is_stalled: false }),
-        ),
+        findings,
         description,
     }))
+}
+
+/// The findings that `chronik why group` cannot derive from Kafka's protocol.
+async fn describe_consumers(
+    Extension(view): Caller,
+    Path(id): Path<String>,
+) -> Result<Json<Vec<Finding>>> {
+    let (group, lags) = groups::read(view.client().await?, &id, view.env().clock.wall()).await?;
+    Ok(Json(diagnose_consumers(&view, &Description::new(&id, group, lags)).await?))
+}
+
+async fn diagnose_consumers(view: &View, group: &Description) -> Result<Vec<Finding>> {
+    match view.own_node().filter(|_| is_behind(group) && !group.members.is_empty()) {
+        Some(node) => Ok(findings_of_consumers(&group.members, &node.clients().await?)),
+        None => Ok(Vec::new()),
+    }
 }
 
 async fn delete(Extension(view): Caller, Path(group): Path<String>) -> Result<Json<Done>> {

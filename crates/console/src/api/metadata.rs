@@ -1,11 +1,21 @@
-//! Metadata quorum.
+//! Metadata quorum: its members and the entries of its log.
 
-use axum::{Extension, Json, Router, routing::get};
-use chronik_admin::quorum::{self, Member, MetadataRole};
-use serde::Serialize;
+use axum::{
+    Extension, Json, Router,
+    extract::{Path, Query},
+    routing::{get, post},
+};
+use chronik_admin::{
+    membership::{self, Endpoint},
+    quorum::{self, Member, MetadataRole},
+};
+use serde::{Deserialize, Serialize};
 
-use super::Caller;
-use crate::failure::{ApiError, Result};
+use super::{Caller, DONE, Done};
+use crate::{
+    failure::{ApiError, Result},
+    own_node,
+};
 
 /// The metadata quorum.
 #[derive(Debug, Serialize)]
@@ -34,8 +44,23 @@ pub(crate) struct QuorumMember {
     lag_ms: Option<i64>,
 }
 
+/// An entry of the metadata log, without secrets.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub struct MetadataEntry {
+    /// The offset.
+    pub offset: i64,
+    /// The time at which the node of the console appended it.
+    pub time: i64,
+    /// One line for each record.
+    pub changes: Vec<String>,
+}
+
 pub(crate) fn routes() -> Router {
-    Router::new().route("/metadata", get(describe))
+    Router::new()
+        .route("/metadata", get(describe))
+        .route("/metadata/entries", get(entries))
+        .route("/metadata/voters/{node}", post(add_voter).delete(remove_voter))
 }
 
 async fn describe(Extension(view): Caller) -> Result<Json<Quorum>> {
@@ -62,4 +87,39 @@ async fn describe(Extension(view): Caller) -> Result<Json<Quorum>> {
         high_watermark: quorum.high_watermark,
         members: quorum.members.iter().map(member).collect(),
     }))
+}
+
+#[derive(Debug, Deserialize)]
+struct EntriesQuery {
+    before: Option<i64>,
+}
+
+async fn entries(
+    Extension(view): Caller,
+    Query(query): Query<EntriesQuery>,
+) -> Result<Json<Vec<MetadataEntry>>> {
+    let node = own_node::of(&view, "the entries of the metadata log").await?;
+    Ok(Json(node.metadata_entries(query.before.unwrap_or(i64::MAX)).await?))
+}
+
+#[derive(Debug, Deserialize)]
+struct NewVoter {
+    endpoint: String,
+}
+
+async fn add_voter(
+    Extension(view): Caller,
+    Path(node): Path<i32>,
+    Json(voter): Json<NewVoter>,
+) -> Result<Json<Done>> {
+    let endpoint: Endpoint = voter.endpoint.parse().map_err(ApiError::invalid)?;
+    membership::add_voter(view.client().await?, node, &endpoint).await?;
+    view.changed().await;
+    Ok(DONE)
+}
+
+async fn remove_voter(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<Done>> {
+    membership::remove_voter(view.client().await?, node).await?;
+    view.changed().await;
+    Ok(DONE)
 }

@@ -1,10 +1,14 @@
 //! Nodes of the cluster.
 
-use axum::{Extension, Json, Router, routing::get};
+use axum::{Extension, Json, Router, extract::Path, routing::get};
+use chronik_admin::reassignments::{self, Reassignment};
 use serde::Serialize;
 
-use super::Caller;
-use crate::{failure::Result, history::Key};
+use super::{Caller, DONE, Done};
+use crate::{
+    failure::{ApiError, Result, check},
+    history::Key,
+};
 
 /// A node.
 #[derive(Debug, Serialize)]
@@ -32,7 +36,9 @@ pub(crate) struct NodeRow {
 }
 
 pub(crate) fn routes() -> Router {
-    Router::new().route("/nodes", get(list))
+    Router::new()
+        .route("/nodes", get(list))
+        .route("/nodes/{node}/drain", get(plan_drain).post(drain))
 }
 
 async fn list(Extension(view): Caller) -> Result<Json<Vec<NodeRow>>> {
@@ -55,4 +61,33 @@ async fn list(Extension(view): Caller) -> Result<Json<Vec<NodeRow>>> {
         }
     };
     Ok(Json(snapshot.nodes.iter().map(row).collect()))
+}
+
+/// The effect of draining a node.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct Drain {
+    /// The partitions that move.
+    partitions: usize,
+    /// Those that already are on all other brokers.
+    without_replacement: usize,
+}
+
+async fn plan_drain(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<Drain>> {
+    let moves = reassignments::plan_drain(view.client().await?, node).await?;
+    let without_replacement = moves.iter().filter(|one| one.is_reduction()).count();
+    Ok(Json(Drain { partitions: moves.len(), without_replacement }))
+}
+
+async fn drain(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<Done>> {
+    let client = view.client().await?;
+    let moves = reassignments::plan_drain(client, node).await?;
+    if moves.iter().any(Reassignment::is_reduction) {
+        let error =
+            ApiError::invalid(format!("no broker can replace node {node} in all partitions"));
+        return Err(error.hint("Start another broker."));
+    }
+    check(reassignments::start(client, &moves).await?)?;
+    view.changed().await;
+    Ok(DONE)
 }

@@ -6,14 +6,15 @@ import { place } from "../lib/location.js";
 import { path, withQuery } from "../lib/route.js";
 import { recent } from "../lib/time.js";
 import { count, latency, UNKNOWN } from "../lib/units.js";
+import { Diagnosis } from "../parts/findings.js";
 import { Head, section } from "../parts/page.js";
-import { Empty, Incomplete, whenLoaded } from "../parts/states.js";
+import { Empty, whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { Name, RowLink } from "../parts/text.js";
 
 /** @typedef {import("../api").ApiLatency} ApiLatency */
 /** @typedef {import("../api").SlowRequest} SlowRequest */
-/** @typedef {{ name: string, part: keyof typeof PARTS, work: string }} Phase `work` completes a sentence */
+/** @typedef {{ name: string, part: keyof typeof PARTS, work: string }} Phase `work` explains it */
 
 const REFRESH_MS = 5000;
 /** The colours of the bars. */
@@ -38,24 +39,16 @@ const longestOf = ({ phases }) => phasesOf(phases).reduce((longest, phase) => (p
 
 export function Latency() {
   const api = place.value.query.get("api");
-  const data = /** @type {import("../lib/data.js").Data<import("../api").Latency>} */ (useOnce("/latency", REFRESH_MS));
+  const data = /** @type {import("../lib/data.js").Data<import("../api").LatencyDetail>} */ (useOnce("/latency", REFRESH_MS));
   return [
-    use(Head, { title: "Latency", state: data.value && stateOf(data.value.apis) }),
-    whenLoaded(data, ({ apis, slowest, missing }) => [
-      use(Incomplete, { text: missing.map((node) => `Node ${node} does not respond. Its requests are missing.`).join(" ") || null }),
+    use(Head, { title: "Latency", state: data.value?.state }),
+    whenLoaded(data, ({ apis, slowest, findings }) => [
+      use(Diagnosis, { findings }),
       apis.length === 0
-        ? use(Empty, { text: "No request was measured in the last ten minutes. The nodes measure one request in 64." })
+        ? use(Empty, { text: "The nodes measure one request in 64." })
         : [times(apis), slowRequests(slowest, api)],
     ]),
   ];
-}
-
-/** @param {ApiLatency[]} apis */
-function stateOf(apis) {
-  const row = apis.find(({ api }) => api === "Produce") ?? byTotal(apis)[0];
-  if (!row) return null;
-  const longest = longestOf(row);
-  return `${row.api} requests take ${latency(workOf(row))} on average. The largest part is ${longest.work}: ${latency(longest.time)}.`;
 }
 
 /** Those that use most time first. @param {ApiLatency[]} apis */

@@ -2,10 +2,14 @@
 
 import { useLive } from "../lib/data.js";
 import { el, use } from "../lib/element.js";
+import { writable } from "../lib/session.js";
 import { count, duration, plural, UNKNOWN } from "../lib/units.js";
+import { AddVoter, RemoveVoter } from "../dialogs/change-voter.js";
+import { openDialog } from "../parts/dialog.js";
 import { Head, section } from "../parts/page.js";
 import { whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
+import { Entries } from "./metadata/entries.js";
 
 /** @typedef {import("../api").Quorum} Quorum */
 /** @typedef {import("../api").QuorumMember} Member */
@@ -29,7 +33,8 @@ export function Metadata() {
         { class: "properties" },
         propertiesOf(quorum).map(([name, value]) => el("div", { key: name }, el("dt", null, name), el("dd", null, value))),
       ),
-      section("Nodes with the metadata log", members(quorum), safety(quorum)),
+      section("Nodes with the metadata log", members(quorum), safety(votersOf(quorum).length)),
+      use(Entries, {}),
     ]),
   ];
 }
@@ -53,9 +58,8 @@ function propertiesOf({ leader, epoch, high_watermark: committed }) {
   ];
 }
 
-/** How many voters can fail. @param {Quorum} quorum */
-function safety(quorum) {
-  const voters = votersOf(quorum).length;
+/** How many voters can fail. @param {number} voters */
+function safety(voters) {
   const spare = Math.floor((voters - 1) / 2);
   if (voters === 1) return "Without its only voter, the cluster cannot change. With three voters, one can fail.";
   return spare > 0
@@ -64,10 +68,10 @@ function safety(quorum) {
 }
 
 /** @param {Quorum} quorum */
-function members({ members: rows }) {
+function members(quorum) {
   return table({
     label: "Nodes with the metadata log",
-    rows,
+    rows: quorum.members,
     id: (row) => row.node,
     columns: [
       { title: "NODE", width: 88, cell: (row) => String(row.node) },
@@ -76,6 +80,7 @@ function members({ members: rows }) {
       { title: "END OFFSET", width: 128, number: true, from: 720, cell: (row) => count(row.log_end) },
       { title: "MISSING ENTRIES", width: 136, number: true, from: 720, cell: (row) => count(row.lag) },
       { title: "BEHIND", width: 112, number: true, cell: behind },
+      { title: "ACTION", width: 128, from: 720, cell: (row) => action(row, votersOf(quorum).length) },
     ],
   });
 }
@@ -84,4 +89,13 @@ function members({ members: rows }) {
 function behind(member) {
   if (member.role === "leader") return UNKNOWN;
   return isBehind(member) ? el("span", { class: "warn" }, `! ${duration(member.lag_ms)}`) : duration(member.lag_ms);
+}
+
+/** @param {Member} member @param {number} voters */
+function action({ node, role }, voters) {
+  const isVoter = role !== "observer";
+  if (!writable.value || (isVoter && voters === 1)) return UNKNOWN;
+  const text = isVoter ? "Remove voter" : "Add voter";
+  const open = () => (isVoter ? openDialog(RemoveVoter, { node, after: safety(voters - 1) }) : openDialog(AddVoter, { node }));
+  return el("button", { class: "link", "aria-label": `${text} ${node}`, onClick: open }, text);
 }

@@ -2,11 +2,15 @@
 
 import { useLive, useOnce } from "../lib/data.js";
 import { el, use } from "../lib/element.js";
+import { writable } from "../lib/session.js";
 import { bytes, count, duration, latency, plural, UNKNOWN } from "../lib/units.js";
+import { DrainNode } from "../dialogs/drain-node.js";
+import { openDialog } from "../parts/dialog.js";
 import { Head } from "../parts/page.js";
 import { whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { RowLink } from "../parts/text.js";
+import { Clients } from "./nodes/clients.js";
 
 /** @typedef {import("../api").NodeRow} NodeRow */
 
@@ -18,27 +22,35 @@ const columns = (disks) => [
   { title: "NODE", width: 64, cell: (row) => use(RowLink, { href: `/configuration?node=${row.node}`, name: String(row.node) }) },
   { title: "STATE", width: 160, cell: (row) => (row.active ? "Active" : el("span", { class: "bad" }, "! Does not respond")) },
   { title: "ADDRESS", code: true, cell: (row) => row.address ?? UNKNOWN },
-  { title: "RACK", width: 80, from: 1100, cell: (row) => row.rack ?? UNKNOWN },
-  { title: "ROLE", width: 144, from: 720, cell: (row) => (row.controller ? "Broker, controller" : "Broker") },
+  { title: "RACK", width: 64, from: 1100, cell: (row) => row.rack ?? UNKNOWN },
+  { title: "VOTER", width: 68, from: 720, cell: (row) => (row.controller ? "Yes" : "No") },
   { title: "PARTITIONS", width: 104, number: true, from: 720, cell: (row) => count(row.partitions) },
   { title: "LEADS", width: 72, number: true, from: 720, cell: (row) => count(row.led) },
   { title: "SYNC P99", width: 96, number: true, from: 1100, cell: (row) => syncTime(disks.find((disk) => disk.node === row.node)) },
   { title: "STORED", width: 88, number: true, from: 1100, cell: (row) => bytes(row.size_bytes) },
   { title: "DISK FREE", width: 148, number: true, from: 1100, cell: diskFree },
   { title: "FULL IN", width: 88, number: true, from: 1100, cell: fullIn },
+  { title: "ACTION", width: 72, from: 720, cell: drain },
 ];
 
 export function Nodes() {
   const data = /** @type {import("../lib/data.js").Data<NodeRow[]>} */ (useLive("/nodes"));
   // Only the nodes of Chronik Stream measure them.
-  const times = /** @type {import("../lib/data.js").Data<import("../api").Latency>} */ (useOnce("/latency", DISK_TIMES_MS));
+  const times = /** @type {import("../lib/data.js").Data<import("../api").LatencyDetail>} */ (useOnce("/latency", DISK_TIMES_MS));
   const inactive = data.value?.filter((node) => !node.active).length ?? 0;
   const state =
     inactive > 0 ? el("span", { class: "bad" }, `${plural(inactive, "node")} without response.`) : "All nodes are active.";
   return [
     use(Head, { title: "Nodes", state: data.value && state }),
     whenLoaded(data, (rows) => table({ label: "Nodes", columns: columns(times.value?.disks ?? []), rows, id: (row) => row.node })),
+    use(Clients, {}),
   ];
+}
+
+/** @param {NodeRow} row */
+function drain({ node, partitions }) {
+  if (!writable.value || partitions === 0) return UNKNOWN;
+  return el("button", { class: "link", "aria-label": `Drain node ${node}`, onClick: () => openDialog(DrainNode, { node }) }, "Drain");
 }
 
 /** @param {import("../api").DiskTimes | undefined} disk */

@@ -77,6 +77,8 @@ struct FetchedPartition {
     bytes: usize,
     /// The response contains only a part of the readable records, because of its limits.
     is_partial: bool,
+    /// The records were no longer in memory.
+    is_from_segment: bool,
     /// The aborted transactions in the records.
     aborted: Vec<AbortedTransaction>,
 }
@@ -286,6 +288,7 @@ async fn read_one(
         chunks: Vec::new(),
         bytes: 0,
         is_partial: false,
+        is_from_segment: false,
         aborted: Vec::new(),
     };
     let found = find(broker, requested, params);
@@ -386,6 +389,7 @@ async fn read_into(
         let fetched = match partition.log.read(at, limit).map_err(|e| read_error_code(&e))? {
             LogRead::Memory(fetched) => fetched,
             LogRead::Segment(read) => {
+                result.is_from_segment = true;
                 let fetched = broker.fetch_memory.read(broker, read).await;
                 fetched.map_err(|e| read_error_code(&e))?
             }

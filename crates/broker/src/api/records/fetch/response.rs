@@ -82,6 +82,14 @@ pub(super) fn response(
         })
         .collect();
     let now = broker.env.clock.monotonic();
+    ctx.count_fetch(now, fetched.iter().any(|part| part.is_partial));
+    let errors = fetched.iter().filter(|part| part.error.is_error()).count() as u64;
+    let segment_bytes: usize =
+        fetched.iter().filter(|part| part.is_from_segment).map(|part| part.bytes).sum();
+    ctx.count_usage(|usage| {
+        usage.errors += errors;
+        usage.segment_bytes += segment_bytes as u64;
+    });
     let draw = || i32::from_be_bytes(broker.env.rng.bytes::<4>());
     let (session_id, included) = {
         let mut sessions = broker.fetch_sessions.lock();

@@ -90,6 +90,9 @@ pub(super) fn response(
         let Some(topic) = responses.get_mut(outcome.topic) else { continue };
         let mut partition = partition_response(outcome.index, outcome.result);
         let code = ErrorCode::from_code(partition.error_code).unwrap_or(ErrorCode::None);
+        if code.is_error() {
+            ctx.count_usage(|usage| usage.errors += 1);
+        }
         let named = match topic.topic_id {
             Uuid::ZERO => TopicRef::Name(&topic.name),
             id => TopicRef::Id(TopicId(id)),

@@ -1,0 +1,109 @@
+//! Reasons why requests are slow, from their phases and the disks of the nodes.
+
+use super::{Finding, short_time};
+use crate::measurements::{ApiLatency, Latency};
+
+/// What [`findings_of_latency`] checks.
+pub const LATENCY_CHECKS: &[&str] = &["nodes", "disk syncs", "network", "memory", "followers"];
+
+/// Requests that take less on average are not slow.
+const SLOW_REQUEST_MS: f64 = 20.0;
+/// Disks whose median sync takes less are not slow.
+const SLOW_SYNC_MS: f64 = 10.0;
+/// The APIs whose time applications notice, the most important first.
+const APIS: [&str; 3] = ["Produce", "Fetch", "OffsetCommit"];
+/// The phases except the wait that a client requests, with their meaning and a command that helps.
+const PHASES: [(&str, &str, &[&str]); 7] = [
+    ("read", "receiving the request", &["doctor"]),
+    (
+        "queue",
+        "waiting for memory, for space in the journal or for a transaction",
+        &["events", "--since", "1h"],
+    ),
+    ("append", "checking and appending the records", &["top"]),
+    ("journal", "the sync of the journal", &["events", "--since", "1h"]),
+    ("followers", "waiting for the slowest follower", &["cluster", "status"]),
+    ("process", "the work of the node", &["top"]),
+    ("write", "sending the response", &["doctor"]),
+];
+
+/// The time of the most important API that has requests, and its largest part.
+#[must_use]
+pub fn state_of_latency(latency: &Latency) -> String {
+    match important(latency).chain(&latency.apis).find_map(explain) {
+        Some(Finding { text, evidence, .. }) => format!("{text} {}", evidence.unwrap_or_default()),
+        None => "No request was measured in the last ten minutes.".to_owned(),
+    }
+}
+
+/// The reasons for slow requests, the most urgent ones first.
+#[must_use]
+pub fn findings_of_latency(latency: &Latency) -> Vec<Finding> {
+    let missing =
+        latency.missing.iter().map(|node| {
+            Finding::new(format!("Node {node} does not respond. Its requests are missing."))
+                .command(&["events", "--about", &format!("node/{node}")])
+        });
+    let disks = latency.disks.iter().filter_map(|disk| {
+        let (node, sync) = (disk.node, disk.sync.filter(|sync| *sync >= SLOW_SYNC_MS)?);
+        let evidence =
+            "Each acknowledged record waits for a sync. journal.dir on a faster disk shortens it.";
+        let text = format!("Disk syncs on node {node} take {}.", short_time(sync));
+        Some(Finding::new(text).evidence(evidence.to_owned()))
+    });
+    let slow = important(latency).filter(|api| work(api) >= SLOW_REQUEST_MS).filter_map(explain);
+    missing.chain(disks).chain(slow).collect()
+}
+
+fn important(latency: &Latency) -> impl Iterator<Item = &ApiLatency> {
+    APIS.iter().filter_map(|name| latency.apis.iter().find(|api| api.api == *name))
+}
+
+fn work(api: &ApiLatency) -> f64 {
+    PHASES.iter().filter_map(|(phase, ..)| api.phases.get(*phase)).sum()
+}
+
+fn explain(api: &ApiLatency) -> Option<Finding> {
+    let measured = PHASES.iter().filter_map(|phase| Some((*api.phases.get(phase.0)?, phase)));
+    let (time, (_, meaning, command)) = measured.max_by(|a, b| a.0.total_cmp(&b.0))?;
+    let text = format!("{} requests take {} on average.", api.api, short_time(work(api)));
+    let evidence = format!("The largest part is {meaning}: {}.", short_time(time));
+    Some(Finding::new(text).evidence(evidence).command(command))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::measurements::DiskTimes;
+
+    fn latency(followers: f64, sync: f64, missing: &[i32]) -> Latency {
+        let phases = [("journal", 0.5), ("followers", followers), ("wait", 500.0)];
+        let phases = phases.map(|(phase, time)| (phase.to_owned(), time)).into();
+        Latency {
+            apis: vec![ApiLatency { api: "Produce".to_owned(), requests: 9, phases }],
+            slowest: Vec::new(),
+            disks: vec![DiskTimes { node: 3, sync: Some(sync), sync_p99: None, write_p99: None }],
+            missing: missing.to_vec(),
+        }
+    }
+
+    #[test]
+    fn a_requested_wait_is_not_slow() {
+        let latency = latency(0.2, 0.4, &[]);
+        assert_eq!(findings_of_latency(&latency), []);
+        let state = "Produce requests take 0.7 ms on average. The largest part is the sync of the journal: 0.5 ms.";
+        assert_eq!(state_of_latency(&latency), state);
+    }
+
+    #[test]
+    fn lost_nodes_slow_disks_and_slow_requests_are_found() {
+        let findings = findings_of_latency(&latency(211.5, 210.0, &[2]));
+        let texts: Vec<_> = findings.iter().map(|finding| &finding.text).collect();
+        let expected = [
+            "Node 2 does not respond. Its requests are missing.",
+            "Disk syncs on node 3 take 210 ms.",
+            "Produce requests take 212 ms on average.",
+        ];
+        assert_eq!(texts, expected);
+    }
+}

@@ -1,0 +1,136 @@
+//! Entries of the metadata log as text, for the web console.
+//!
+//! **Invariant:** the text contains no credentials, and no values of settings and quotas, which require other rights.
+
+use std::io;
+
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::{AccessControlEntry, Change, PartitionChange, WireUuid};
+use chronik_raft::{CommittedEntry, EntryContent};
+use chronik_types::{Offset, TopicId};
+
+use crate::Node;
+
+const ENTRIES_MAX: i64 = 25;
+/// Further records of an entry are only counted.
+const RECORDS_MAX: usize = 8;
+
+/// An entry of the metadata log.
+#[derive(Debug)]
+pub struct MetadataEntry {
+    /// The offset.
+    pub offset: i64,
+    /// The time at which this node appended it, in milliseconds since the Unix epoch.
+    pub time: i64,
+    /// One line for each record.
+    pub changes: Vec<String>,
+}
+
+impl Node {
+    /// The last committed entries below the offset `end`, the newest first.
+    pub fn metadata_entries(
+        &self,
+        end: i64,
+    ) -> impl Future<Output = io::Result<Vec<MetadataEntry>>> + Send + use<> {
+        let metadata = self.broker.metadata.clone();
+        async move {
+            let entries = metadata.committed_entries(Offset(end), ENTRIES_MAX).await?;
+            let image = metadata.image();
+            Ok(entries.iter().rev().map(|entry| describe_entry(entry, &image)).collect())
+        }
+    }
+}
+
+fn describe_entry(entry: &CommittedEntry, image: &MetadataImage) -> MetadataEntry {
+    let changes = match &entry.content {
+        EntryContent::NewLeader => vec![format!("A leader began epoch {}", entry.epoch.0)],
+        EntryContent::Voters(voters) => {
+            vec![format!("Changed the members; voters: {}", list(voters))]
+        }
+        EntryContent::Changes(batch) => {
+            let shown =
+                batch.records.iter().take(RECORDS_MAX).filter_map(|one| one.change.as_ref());
+            let others = batch.records.len().saturating_sub(RECORDS_MAX);
+            let others = (others > 0).then(|| format!("… and {others} more"));
+            shown.map(|change| describe(change, image)).chain(others).collect()
+        }
+    };
+    MetadataEntry { offset: entry.offset.0, time: entry.time.0, changes }
+}
+
+fn describe(change: &Change, image: &MetadataImage) -> String {
+    // A deleted topic has only its ID.
+    let topic = |id: WireUuid| {
+        let id = TopicId::from(id);
+        image.topic(id).map_or_else(|| id.to_string(), |topic| topic.name.to_string())
+    };
+    let right = |entry: &AccessControlEntry| {
+        format!("an access control entry of {} for {}", entry.principal, entry.resource)
+    };
+    let verb = |is_set: bool| if is_set { "Set" } else { "Removed" };
+    match change {
+        Change::NoOp(_) | Change::Counters(_) => "No change".to_owned(),
+        Change::ClusterId(one) => format!("Created cluster {}", one.cluster_id),
+        Change::FeatureLevel(one) => format!("Set feature {} to level {}", one.name, one.level),
+        Change::RegisterBroker(one) => {
+            format!("Registered broker {} in epoch {}", one.broker_id, one.broker_epoch)
+        }
+        Change::UnregisterBroker(one) => format!("Removed broker {}", one.broker_id),
+        Change::FenceBroker(one) => format!("Fenced broker {}", one.broker_id),
+        Change::UnfenceBroker(one) => format!("Unfenced broker {}", one.broker_id),
+        Change::BrokerInControlledShutdown(one) => {
+            format!("Began the shutdown of broker {}", one.broker_id)
+        }
+        Change::Topic(one) => {
+            format!("Created topic {} with ID {}", one.name, TopicId::from(one.topic_id))
+        }
+        Change::Partition(one) => format!("Replaced {}-{}", topic(one.topic_id), one.partition),
+        Change::AddPartitions(one) => {
+            let count = one.replicas.len() / (one.replication_factor as usize).max(1);
+            format!("Added partitions to {}: {count}", topic(one.topic_id))
+        }
+        Change::PartitionChange(one) => {
+            format!("Changed {}-{}: {}", topic(one.topic_id), one.partition, changed_fields(one))
+        }
+        Change::RemoveTopic(one) => format!("Deleted the topic with ID {}", topic(one.topic_id)),
+        Change::Config(one) => {
+            let resource =
+                if one.resource_name.is_empty() { "all brokers" } else { &one.resource_name };
+            format!("{} {} of {resource}", verb(one.value.is_some()), one.name)
+        }
+        Change::ProducerIds(one) => format!(
+            "Gave the producer IDs below {} to broker {}",
+            one.next_producer_id, one.broker_id
+        ),
+        Change::ScramCredential(one) => format!("Set a password of user {}", one.user),
+        Change::RemoveScramCredential(one) => format!("Removed a password of user {}", one.user),
+        Change::UnknownUserKey(_) => "Set the key for logins of unknown users".to_owned(),
+        Change::CreateAcl(one) => format!("Created {}", right(one)),
+        Change::DeleteAcl(one) => format!("Deleted {}", right(one)),
+        Change::ClientQuota(one) => format!("{} a quota {}", verb(one.value.is_some()), one.key),
+    }
+}
+
+fn changed_fields(change: &PartitionChange) -> String {
+    let leader = change
+        .leader
+        .map(|id| if id < 0 { "no leader".to_owned() } else { format!("leader {id}") });
+    let lists = [
+        ("replicas", &change.replicas),
+        ("in sync", &change.isr),
+        ("eligible leaders", &change.elr),
+        ("adding", &change.adding_replicas),
+        ("removing", &change.removing_replicas),
+    ];
+    let lists = lists
+        .into_iter()
+        .filter_map(|(name, brokers)| Some(format!("{name} {}", list(&brokers.as_ref()?.ids))));
+    leader.into_iter().chain(lists).collect::<Vec<_>>().join("; ")
+}
+
+fn list(brokers: &[impl ToString]) -> String {
+    match brokers {
+        [] => "none".to_owned(),
+        _ => brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(","),
+    }
+}

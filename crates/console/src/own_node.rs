@@ -1,0 +1,46 @@
+//! The node that serves the console, as the source of data that Kafka's protocol does not contain.
+
+use std::{fmt, pin::Pin};
+
+use chronik_admin::{
+    measurements::{ClientUsage, Latency},
+    quorum,
+};
+
+use crate::{
+    api::metadata::MetadataEntry,
+    failure::{ApiError, Result},
+    view::View,
+};
+
+/// The response of the node.
+pub type NodeResponse<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
+
+/// See the module.
+pub trait OwnNode: Send + Sync {
+    /// The measured requests of all nodes.
+    fn latency(&self) -> NodeResponse<'_, Latency>;
+    /// The clients of all nodes that respond.
+    fn clients(&self) -> NodeResponse<'_, Vec<ClientUsage>>;
+    /// The last entries of the metadata log below the offset `end`, the newest first.
+    fn metadata_entries(&self, end: i64) -> NodeResponse<'_, Vec<MetadataEntry>>;
+}
+
+impl fmt::Debug for dyn OwnNode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("OwnNode")
+    }
+}
+
+/// The node, for a user who may describe the cluster: its data contains the names of clients, users and topics.
+/// `data` is what the user requests.
+pub(crate) async fn of<'v>(view: &'v View, data: &str) -> Result<&'v dyn OwnNode> {
+    let node = view.own_node().ok_or_else(|| {
+        ApiError::invalid(format!("only the console of a Chronik Stream node knows {data}")).hint(
+            "Open the console on the admin listener of a node, by default http://127.0.0.1:9644.",
+        )
+    })?;
+    // The cluster checks the right with this request.
+    quorum::read(view.client().await?).await?;
+    Ok(node)
+}

@@ -1,0 +1,113 @@
+//! Data of the own node in the types of the console.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use axum::http::StatusCode;
+use chronik_broker::{ClientReport, Node};
+use chronik_console::{
+    ApiError, MetadataEntry, NodeResponse, OwnNode,
+    measurements::{ApiLatency, ClientUsage, DiskTimes, Latency, SlowRequest},
+};
+use tokio::{runtime::Handle, sync::RwLock};
+
+pub(super) struct NodeData {
+    node: Arc<RwLock<Option<Node>>>,
+    /// The runtime of the node. The console has other threads, which must not serve the connections between nodes.
+    runtime: Handle,
+}
+
+impl NodeData {
+    pub fn new(node: &Arc<RwLock<Option<Node>>>) -> Self {
+        Self { node: Arc::clone(node), runtime: Handle::current() }
+    }
+
+    async fn read<F>(&self, read: impl FnOnce(&Node) -> F) -> Result<F::Output, ApiError>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        let stopped = || unavailable("the node is starting or stopping");
+        let reading = read(self.node.read().await.as_ref().ok_or_else(stopped)?);
+        self.runtime.spawn(reading).await.map_err(|_| stopped())
+    }
+}
+
+fn unavailable(reason: &str) -> ApiError {
+    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, reason)
+}
+
+impl OwnNode for NodeData {
+    fn latency(&self) -> NodeResponse<'_, Latency> {
+        Box::pin(async move { self.read(Node::latency).await.map(latency) })
+    }
+
+    fn clients(&self) -> NodeResponse<'_, Vec<ClientUsage>> {
+        Box::pin(
+            async move { Ok(self.read(Node::clients).await?.into_iter().map(client).collect()) },
+        )
+    }
+
+    fn metadata_entries(&self, end: i64) -> NodeResponse<'_, Vec<MetadataEntry>> {
+        Box::pin(async move {
+            let entries = self.read(|node| node.metadata_entries(end)).await?;
+            let entries = entries.map_err(|error| {
+                unavailable(&format!("the metadata log cannot be read: {error}"))
+            })?;
+            let entry = |chronik_broker::MetadataEntry { offset, time, changes }| MetadataEntry {
+                offset,
+                time,
+                changes,
+            };
+            Ok(entries.into_iter().map(entry).collect())
+        })
+    }
+}
+
+fn latency((latency, missing): (chronik_broker::Latency, Vec<i32>)) -> Latency {
+    let apis = latency.apis.into_iter().map(|api| ApiLatency {
+        phases: mean(api.phases, api.requests),
+        api: api.api,
+        requests: api.requests,
+    });
+    let slowest = latency.slowest.into_iter().map(|request| SlowRequest {
+        time: request.time,
+        node: request.node,
+        api: request.api,
+        client_id: request.client_id,
+        topic: request.topic,
+        phases: request.phases.into_iter().collect(),
+    });
+    let disks = latency.disks.into_iter().map(|disk| DiskTimes {
+        node: disk.node,
+        sync: disk.sync_ms,
+        sync_p99: disk.sync_p99_ms,
+        write_p99: disk.write_p99_ms,
+    });
+    Latency { apis: apis.collect(), slowest: slowest.collect(), disks: disks.collect(), missing }
+}
+
+fn mean(phases: Vec<(String, f64)>, requests: u64) -> BTreeMap<String, f64> {
+    phases.into_iter().map(|(phase, total)| (phase, total / requests as f64)).collect()
+}
+
+fn client(ClientReport { node, name, connections, seconds, usage }: ClientReport) -> ClientUsage {
+    // The first requests of a client are not a rate yet.
+    let rate = |total: u64| total as f64 / seconds.max(1.0);
+    let per_fetch =
+        |total: f64| (usage.late_fetches > 0).then(|| total / usage.late_fetches as f64);
+    ClientUsage {
+        node,
+        client_id: name.as_ref().map(|name| name.client_id.clone()),
+        principal: name.as_ref().map(|name| name.principal.clone()),
+        host: name.as_ref().map(|name| name.host.clone()),
+        software: name.and_then(|name| name.software),
+        connections,
+        request_rate: rate(usage.requests),
+        received_rate: rate(usage.received_bytes),
+        sent_rate: rate(usage.sent_bytes),
+        segment_rate: rate(usage.segment_bytes),
+        errors: usage.errors,
+        throttled: (rate(usage.throttled_ms) / 1_000.0).min(1.0),
+        fetch_pause_ms: per_fetch(usage.pause_ms),
+        fetch_response_ms: per_fetch(usage.response_ms),
+    }
+}
