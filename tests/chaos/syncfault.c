@@ -1,7 +1,7 @@
-/* Preloaded into an unmodified broker: lets fsync and fdatasync of chosen files do nothing, or fail.
+/* Preloaded into an unmodified broker: lets fsync and fdatasync of chosen files do nothing, fail, or stall.
  *
  *   SYNCFAULT_PATH   the call is meant only if the file's path contains this text (a directory's path ends with '/')
- *   SYNCFAULT_MODE   skip: say 0 and do nothing;  fail: EIO and do nothing
+ *   SYNCFAULT_MODE   skip: say 0 and do nothing;  fail: EIO and do nothing;  stall: wait until SYNCFAULT_WHEN is removed
  *   SYNCFAULT_WHEN   only while this file exists (always, when not set)
  *   SYNCFAULT_STATS  a file of two u64: how many calls were hit, and CLOCK_MONOTONIC of the first one in nanoseconds
  */
@@ -56,6 +56,10 @@ static int hit(int fd, const char *name) {
         struct timespec t;
         clock_gettime(CLOCK_MONOTONIC, &t);
         stats[1] = (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+    }
+    if (strcmp(mode, "stall") == 0) {
+        while (when && access(when, F_OK) == 0) usleep(10000);
+        return real(fd);
     }
     errno = error;
     if (strcmp(mode, "fail") == 0) {

@@ -1,4 +1,4 @@
-"""Skips or fails syncs of an unmodified broker with a preloaded library."""
+"""Skips, fails or stalls syncs of an unmodified broker with a preloaded library."""
 
 import mmap
 import os
@@ -27,7 +27,7 @@ def library():
 
 
 class SyncFault:
-    """`mode` is skip or fail; `path` selects files by a part of their path. With `armed=False` it starts with `arm()`."""
+    """`mode` is skip, fail or stall; `path` selects files by a part of their path. With `armed=False` it starts with `arm()`."""
 
     def __init__(self, folder, mode, path, armed=True):
         self.path = path
@@ -42,6 +42,9 @@ class SyncFault:
 
     def arm(self):
         self.when.touch()
+
+    def disarm(self):
+        self.when.unlink()
 
     def hits(self):
         return struct.unpack_from("=Q", self.stats)[0]
