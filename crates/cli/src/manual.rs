@@ -16,8 +16,13 @@ use crate::{
 
 /// Writes a page for each command to a directory, such as `chronik-topic-create.1`.
 pub(crate) fn write(env: &Env, directory: &Path) -> Result<()> {
-    let write =
-        |(name, page): (String, Vec<u8>)| env.disk.write_atomically(&directory.join(name), &page);
+    let write = |(name, page): (String, Vec<u8>)| {
+        let path = directory.join(name);
+        env.disk.write_atomically(&path, &page)?;
+        // New files are private, but manual pages are for all users.
+        rustix::fs::chmod(&path, rustix::fs::Mode::from_raw_mode(0o644))
+            .map_err(std::io::Error::from)
+    };
     let written = env.disk.create_dir_all(directory);
     written
         .and_then(|()| pages()?.into_iter().try_for_each(write))

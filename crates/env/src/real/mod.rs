@@ -28,7 +28,8 @@ impl DiskLock for RealLock {}
 impl Disk for RealDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
         let mut options = OpenOptions::new();
-        options.read(true);
+        // The journal, the metadata log and its snapshots contain credentials.
+        options.read(true).mode(0o600);
         match mode.access {
             FileAccess::Read => &mut options,
             FileAccess::ReadWrite => options.write(true),
@@ -109,6 +110,16 @@ impl Disk for RealDisk {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_owner_can_read_new_files() {
+        use std::os::unix::fs::MetadataExt as _;
+        let path = std::env::temp_dir().join(format!("chronik-env-mode-{}", std::process::id()));
+        RealDisk.open(&path, OpenMode::CREATE).unwrap();
+        let mode = fs::metadata(&path).unwrap().mode();
+        RealDisk.remove_file(&path).unwrap();
+        assert_eq!(mode & 0o777, 0o600);
+    }
 
     #[test]
     fn real_disk_conforms() {
