@@ -23,6 +23,7 @@ mod environment;
 mod error;
 mod node;
 mod properties;
+mod providers;
 mod show;
 mod sources;
 

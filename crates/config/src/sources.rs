@@ -10,7 +10,7 @@ use chronik_config_keys::{ConfigKey, broker_key, broker_keys, topic_key};
 use chronik_env::{Disk, env_vars};
 use chronik_types::Secret;
 
-use crate::{ConfigError, Origin, credential_files, environment, properties};
+use crate::{ConfigError, Origin, credential_files, environment, properties, providers};
 
 /// The maximum size of a configuration file.
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -74,17 +74,21 @@ impl Default for Machine {
     }
 }
 
+type ReadFile = fn(&Path) -> Result<ConfigFile, UnreadableConfig>;
+
 /// The configuration sources of a node; later ones have precedence.
 #[derive(Clone, Debug, Default)]
 pub struct Sources {
     /// `--config`.
     pub file: Option<ConfigFile>,
-    /// The environment; only `KAFKA_*` variables are used.
+    /// The environment; only `KAFKA_*` variables and those in placeholders are used.
     pub environment: Vec<(String, String)>,
     /// `--override`, each `key=value`.
     pub overrides: Vec<String>,
     /// The JAAS file that `KAFKA_OPTS` names.
     pub jaas_file: Option<ConfigFile>,
+    /// Reads the files that placeholders name. Without it, such placeholders are errors.
+    pub read_file: Option<ReadFile>,
     /// `--data-dir`, which is `log.dirs`.
     pub data_dir: Option<String>,
     /// The machine, for defaults.
@@ -134,10 +138,20 @@ pub(crate) fn settings(
     errors: &mut Vec<ConfigError>,
 ) -> BTreeMap<String, Setting> {
     let mut settings = BTreeMap::new();
+    let mut classes = BTreeMap::new();
+    // Resolved last, because a later source can replace the value or declare its provider.
+    let mut unresolved = BTreeMap::new();
     let mut set = |key: String, value: String, origin: Origin, errors: &mut Vec<ConfigError>| {
-        check(&key, &value, &origin, errors);
-        let setting = Setting::new(&key, value, origin);
-        settings.insert(key, setting);
+        if let Some(name) = providers::declared_by(&key) {
+            classes.insert(name.to_owned(), value);
+        } else if value.contains("${") {
+            unresolved.insert(key, (value, origin));
+        } else {
+            unresolved.remove(&key);
+            check(&key, &value, &origin, errors);
+            let setting = Setting::new(&key, value, origin);
+            settings.insert(key, setting);
+        }
     };
     if let Some(file) = &sources.file {
         for entry in properties::parse(&file.text) {
@@ -167,6 +181,16 @@ pub(crate) fn settings(
     }
     if let Some(dir) = &sources.data_dir {
         set("log.dirs".to_owned(), dir.clone(), Origin::DataDir, errors);
+    }
+    for (key, (value, origin)) in unresolved {
+        match providers::resolve(&value, &classes, sources) {
+            Ok(value) => {
+                check(&key, &value, &origin, errors);
+                let setting = Setting::new(&key, value, origin);
+                settings.insert(key, setting);
+            }
+            Err(reason) => errors.push(ConfigError::Rule { origin, key, reason }),
+        }
     }
     settings
 }

@@ -45,6 +45,7 @@ pub(crate) fn load(args: &NodeArgs) -> Result<NodeConfig, NoConfig> {
     let sources = Sources {
         file,
         overrides: args.overrides.clone(),
+        read_file: Some(|path| chronik_config::ConfigFile::read(&RealDisk, path)),
         data_dir,
         machine: machine::detect(disk),
         ..Sources::from_environment(disk)?

@@ -69,7 +69,7 @@ broker_table! { CLUSTER;
     "alter.config.policy.class.name": Class = None, Any, ReadOnly,
         "Accepted for compatibility: Java policies cannot be loaded.";
     "config.providers": List = Some(""), Any, ClusterWide,
-        "Accepted for compatibility: Java classes cannot be loaded.";
+        "Accepted for compatibility: the providers env, file and directory are always available.";
     "background.threads": Int = Some("10"), AtLeast(1), ClusterWide,
         "Accepted for compatibility: background work shares one pool.";
     "metadata.log.dir": String = None, Any, ReadOnly,

@@ -224,3 +224,24 @@ fn memory_defaults_have_a_maximum() {
     let memory = parse(&sources).unwrap().memory;
     assert_eq!((memory.unflushed_bytes, memory.cached_bytes), (256 << 20, 32 << 20));
 }
+
+#[test]
+fn placeholders_are_resolved_or_rejected() {
+    const KEY: &str = "ssl.key.password";
+    let file = "ssl.key.password=${env:A}-${own:/a:b}-${directory:/a:b}-${c}\n\
+        config.providers.own.class=org.apache.kafka.common.config.provider.FileConfigProvider\n\
+        node.id=${env:A}\nbroker.rack=${env:UNSET}";
+    let mut sources = sources(file, &[("A", "7")], &["broker.rack=a"]);
+    sources.read_file = Some(|path| Ok(ConfigFile { path: path.into(), text: "b=8\n".into() }));
+    let config = parse(&sources).unwrap();
+    assert_eq!(config.node_id, BrokerId(7));
+    assert_eq!(config.settings[KEY].secret.as_ref().unwrap().expose(), "7-8-b=8-${c}");
+    assert_eq!(config.static_configs[KEY], "[hidden]");
+    for (value, reason) in [
+        ("${env:A}", "A is not set"),
+        ("${file:/a:b}", "cannot read /a"),
+        ("${vault:a:b}", "not supported"),
+    ] {
+        assert!(errors_of(&format!("{KEY}={value}")).contains(reason), "{value}");
+    }
+}
