@@ -259,7 +259,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     let only_voter = quorum.voters.iter().all(|voter| voter.id == node_id);
     let only_voter = only_voter && !quorum.voters.is_empty();
     listener_security::check_super_users(&mut values);
-    node_authentication::restrict_listeners(&mut listeners.all);
+    node_authentication::restrict_listeners(&values, &mut listeners.all);
     let node_authentication = node_authentication::resolve(
         &mut values,
         &listeners.all,

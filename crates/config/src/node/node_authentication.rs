@@ -110,9 +110,12 @@ fn has_mutual_tls(listener: &Listener) -> bool {
 }
 
 /// Marks the listeners on which clients could bypass the authentication of another listener: controller listeners
-/// without authentication, if other hosts can reach them.
-pub(super) fn restrict_listeners(listeners: &mut [Listener]) {
-    let authenticated = listeners.iter().any(is_authenticated);
+/// without authentication, if other hosts can reach them. A node that is only a controller does not know the
+/// listeners of the brokers; with a secret, it assumes that they are authenticated.
+pub(super) fn restrict_listeners(values: &Values<'_>, listeners: &mut [Listener]) {
+    let only_controller = listeners.iter().all(|listener| listener.controller);
+    let authenticated = listeners.iter().any(is_authenticated)
+        || (only_controller && values.secret(SECRET).is_some());
     for listener in listeners {
         listener.nodes_only = authenticated
             && listener.controller

@@ -113,3 +113,11 @@ fn clients_cannot_use_an_open_controller_listener_to_bypass_their_authentication
     assert!(!nodes_only("", "SASL_SSL", &[THREE, SECRET, SASL]));
     assert!(!nodes_only("", "PLAINTEXT", &[THREE, SECRET, "ssl.client.auth=none"]));
 }
+
+#[test]
+fn a_controller_with_a_secret_rejects_anonymous_clients() {
+    let file = "node.id=1\nprocess.roles=controller\nlisteners=CONTROLLER://:9093\n\
+        controller.listener.names=CONTROLLER";
+    assert!(from_file(&[file, THREE, SECRET].join("\n")).listeners[0].nodes_only);
+    assert!(!from_file(&[file, THREE].join("\n")).listeners[0].nodes_only);
+}
