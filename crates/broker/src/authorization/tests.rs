@@ -238,3 +238,23 @@ pub(crate) async fn a_fetch_session_belongs_to_its_user() {
     assert_eq!(ask(&cluster, "alice", 11, &next).await.error_code, 0);
     cluster.stop().await;
 }
+
+#[tokio::test]
+async fn a_topic_that_only_the_controller_knows_is_not_deleted_by_id() {
+    let cluster = cluster(&["alice Delete topic open"]).await;
+    let topic_id = Uuid([7; 16]);
+    let topics = vec![chronik_controller::CreatableTopic {
+        name: "new".to_owned(),
+        topic_id: TopicId(topic_id),
+        num_partitions: 1,
+        replication_factor: 1,
+        ..Default::default()
+    }];
+    let creation = chronik_controller::CreateTopics { topics, validate_only: false, client: None };
+    cluster.controller.precede_next_request(Request::CreateTopics(creation));
+    let topics = vec![DeleteTopicState { name: None, topic_id }];
+    let request = DeleteTopicsRequest { topics, timeout_ms: 10_000, ..Default::default() };
+    assert_eq!(ask(&cluster, "alice", 6, &request).await.responses[0].error_code, 100);
+    assert!(cluster.controller.image().topic_named("new").is_some());
+    cluster.stop().await;
+}

@@ -301,6 +301,20 @@ impl<'a> Authorize<'a> for DeleteTopicsRequest<'a> {
         if ctx.allows_cluster(Operation::Delete) {
             return Ok(Vec::new());
         }
+        // The controller can know a topic that this broker does not know yet, whose rights cannot be checked.
+        let image = ctx.broker.committed.borrow().image.clone();
+        let (unknown, known): (Vec<_>, Vec<_>) =
+            std::mem::take(&mut self.topics).into_iter().partition(|topic| {
+                let id = TopicId(topic.topic_id);
+                topic.name.is_none() && !id.is_zero() && image.topic(id).is_none()
+            });
+        self.topics = known;
+        let unknown = unknown.iter().map(|topic| DeletableTopicResult {
+            name: None,
+            topic_id: topic.topic_id,
+            error_code: ErrorCode::UnknownTopicId.code(),
+            error_message: None,
+        });
         let may_delete = |name: &str| ctx.allows_topic(Operation::Delete, name);
         let names = ctx.remove_denied(&mut self.topic_names, |name| may_delete(name));
         let topics = ctx.remove_denied(&mut self.topics, |topic| match &topic.name {
@@ -314,14 +328,13 @@ impl<'a> Authorize<'a> for DeleteTopicsRequest<'a> {
             error_message: None,
         };
         let names = names.iter().map(|name| error(Some(name), Uuid::ZERO));
-        let image = ctx.broker.committed.borrow().image.clone();
         let topics = topics.iter().map(|topic| {
             // A response by ID contains the name only if the client may see it.
             let known = image.topic(TopicId(topic.topic_id)).map(|topic| &*topic.name);
             let visible = known.filter(|name| ctx.allows_topic(Operation::Describe, name));
             error(topic.name.as_deref().or(visible), topic.topic_id)
         });
-        Ok(names.chain(topics).collect())
+        Ok(names.chain(topics).chain(unknown).collect())
     }
 }
 
