@@ -258,3 +258,23 @@ async fn a_topic_that_only_the_controller_knows_is_not_deleted_by_id() {
     assert!(cluster.controller.image().topic_named("new").is_some());
     cluster.stop().await;
 }
+
+fn auto_creation_of(topics: &[&'static str]) -> MetadataRequest<'static> {
+    let topic = |name: &&'static str| MetadataRequestTopic {
+        name: Some((*name).into()),
+        ..Default::default()
+    };
+    let topics = Some(topics.iter().map(topic).collect());
+    MetadataRequest { topics, allow_auto_topic_creation: true, ..Default::default() }
+}
+
+#[tokio::test]
+async fn the_order_of_topics_does_not_reveal_whether_a_hidden_one_exists() {
+    let cluster = cluster(&["alice Describe topic open"]).await;
+    for hidden in ["secret", "missing"] {
+        let response = ask(&cluster, "alice", 12, &auto_creation_of(&[hidden, "open"])).await;
+        let errors: Vec<_> = response.topics.iter().map(|topic| topic.error_code).collect();
+        assert_eq!(errors, [0, 29], "{hidden}");
+    }
+    cluster.stop().await;
+}

@@ -96,7 +96,7 @@ pub(crate) struct VisibleTopics {
     all: bool,
     /// The request identifies topics by ID, so that the response must not have their names.
     ids: Vec<Uuid>,
-    /// Topics that do not exist and that the client may not create.
+    /// Topics that are hidden, or that do not exist and that the client may not create.
     not_creatable: Vec<String>,
 }
 
@@ -121,16 +121,15 @@ impl<'a> Authorize<'a> for MetadataRequest<'a> {
             && let Some(topics) = named
         {
             let image = ctx.broker.committed.borrow().image.clone();
-            let creates = |name: &str| {
+            // Hidden topics are removed whether they exist or not, so that their order reveals nothing.
+            let is_allowed = |name: &str| {
                 ctx.allows_topic(Operation::Describe, name)
-                    && (ctx.allows_cluster(Operation::Create)
+                    && (image.topic_named(name).is_some()
+                        || ctx.allows_cluster(Operation::Create)
                         || ctx.allows_topic(Operation::Create, name))
             };
-            let exists_or_creates = |topic: &MetadataRequestTopic<'_>| {
-                let name = topic.name.as_deref();
-                name.is_none_or(|name| image.topic_named(name).is_some() || creates(name))
-            };
-            let denied = ctx.remove_denied(topics, exists_or_creates);
+            let denied =
+                ctx.remove_denied(topics, |topic| topic.name.as_deref().is_none_or(is_allowed));
             let names = denied.iter().filter_map(|topic| topic.name.as_deref());
             not_creatable.extend(names.map(str::to_owned));
             if topics.is_empty() {
