@@ -278,3 +278,15 @@ async fn the_order_of_topics_does_not_reveal_whether_a_hidden_one_exists() {
     }
     cluster.stop().await;
 }
+
+#[tokio::test]
+async fn pages_continue_after_a_deleted_topic() {
+    let cluster = cluster(&["alice Describe topic *"]).await;
+    let cursor = Some(Cursor { topic_name: "removed".into(), partition_index: 1 });
+    let request = DescribeTopicPartitionsRequest { cursor, ..Default::default() };
+    let topics = ask(&cluster, "alice", 0, &request).await.topics;
+    let found: Vec<_> =
+        topics.iter().map(|topic| (topic.name.as_deref(), topic.partitions.len())).collect();
+    assert_eq!(found, [(Some("secret"), 1)]);
+    cluster.stop().await;
+}

@@ -9,6 +9,7 @@ use chronik_types::{ErrorCode, TopicId, Uuid};
 use super::{
     Authorize, Restricted, TOPIC_DENIED, cluster::restrict_cluster_operations, unrestricted,
 };
+use crate::api::topics::describe_topic_partitions::is_cursor_invalid;
 use crate::request::context::RequestContext;
 
 // Authorize each partition when they use it.
@@ -202,6 +203,7 @@ impl<'a> Authorize<'a> for DescribeTopicPartitionsRequest<'a> {
         }
         let is_visible = |name: &str| ctx.allows_topic(Operation::Describe, name);
         let mut topics = Vec::new();
+        let was_cursor_valid = !is_cursor_invalid(self);
         if self.topics.is_empty() {
             // An empty list requests all topics, so that the visible ones are named.
             let image = ctx.broker.committed.borrow().image.clone();
@@ -218,6 +220,13 @@ impl<'a> Authorize<'a> for DescribeTopicPartitionsRequest<'a> {
                 name: Some(topic.name.into_owned().into()),
                 ..Default::default()
             }));
+        }
+        if was_cursor_valid
+            && is_cursor_invalid(self)
+            && let Some(cursor) = self.cursor.take()
+        {
+            // The topic of the cursor is deleted or hidden, so the page starts with the next one.
+            self.topics.retain(|topic| topic.name > cursor.topic_name);
         }
         if self.topics.is_empty() {
             return Err(DescribeTopicPartitionsResponse { topics, ..Default::default() });

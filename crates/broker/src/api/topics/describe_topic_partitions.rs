@@ -64,7 +64,7 @@ pub(crate) async fn handle(
 }
 
 /// Whether the cursor points outside the requested topics.
-fn is_cursor_invalid(request: &DescribeTopicPartitionsRequest<'_>) -> bool {
+pub(crate) fn is_cursor_invalid(request: &DescribeTopicPartitionsRequest<'_>) -> bool {
     let Some(cursor) = &request.cursor else { return false };
     let named = request.topics.iter().any(|topic| topic.name == cursor.topic_name);
     cursor.partition_index < 0 || (!request.topics.is_empty() && !named)
