@@ -124,8 +124,10 @@ impl RequestContext {
         let principal = self.principal();
         let image = self.broker.committed.borrow().image.clone();
         let client = self.connection.peer.ip();
+        // As in Kafka, this name stands for the topics that have no entries of their own.
+        let other = Action { operation, resource_type: ResourceType::Topic, resource: "hardcode" };
         authorizer.super_users.contains(principal.as_str())
-            || authorizer.allow_without_acl
+            || image.acls().allows(principal, client, other, authorizer.allow_without_acl)
             || image.acls().allows_any(principal, client, operation, ResourceType::Topic)
     }
 

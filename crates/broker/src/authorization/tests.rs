@@ -290,3 +290,17 @@ async fn pages_continue_after_a_deleted_topic() {
     assert_eq!(found, [(Some("secret"), 1)]);
     cluster.stop().await;
 }
+
+#[tokio::test]
+async fn a_denial_of_all_topics_applies_although_resources_without_entries_are_open() {
+    let super_users = ["User:admin".to_owned()].into();
+    let cluster = Cluster::restricted(Authorizer { super_users, allow_without_acl: true }).await;
+    let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
+    for (entry, denied) in
+        [("bob Alter cluster kafka-cluster", false), ("alice !Write topic *", true)]
+    {
+        cluster.controller.handle(Request::CreateAcls(CreateAcls { acls: acls(&[entry]) }));
+        assert_eq!(ask(&cluster, "alice", 4, &request).await.error_code == 31, denied, "{entry}");
+    }
+    cluster.stop().await;
+}
