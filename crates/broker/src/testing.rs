@@ -264,6 +264,7 @@ impl Cluster {
         let mut options = options(id, self.replica_lag_time_max, self.cached_bytes);
         options.retention_check = self.retention_check;
         options.authorizer = self.authorizer.clone();
+        options.audit = self.authorizer.is_some();
         options.auto_create_topics = self.authorizer.is_some();
         options.journal_max_bytes = self.journal_bytes;
         options.journal_file_bytes = u32::try_from(self.journal_bytes / 16).unwrap();

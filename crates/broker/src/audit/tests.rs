@@ -2,6 +2,15 @@
 
 use super::*;
 
+impl AuditLog {
+    /// The actions of the events of one kind in this period.
+    pub(crate) fn actions(&self, kind: Kind) -> Vec<String> {
+        let state = self.state.lock();
+        let events = state.repeated.keys().filter(|event| event.event == kind);
+        events.map(|event| event.action.clone()).collect()
+    }
+}
+
 fn event(kind: Kind, action: &str) -> Event {
     Event { event: kind, principal: "User:a".to_owned(), address: None, action: action.to_owned() }
 }

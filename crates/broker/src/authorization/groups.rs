@@ -350,8 +350,10 @@ impl Restricted for OffsetFetchResponse<'_> {
 
     fn restrict(&mut self, denied: DeniedOffsets) {
         let Some(ctx) = denied.ctx else { return };
-        let is_visible =
-            |name: &str, id| ctx.check_topic(Operation::Describe, name, TopicId(id)).is_ok();
+        let is_visible = |name: &str, id: Uuid| match id == Uuid::ZERO {
+            true => ctx.allows_topic(Operation::Describe, name),
+            false => ctx.allows_topic_id(Operation::Describe, TopicId(id)),
+        };
         self.topics.retain(|topic| is_visible(&topic.name, Uuid::ZERO));
         for group in &mut self.groups {
             group.topics.retain(|topic| is_visible(&topic.name, topic.topic_id));

@@ -2,11 +2,12 @@
 
 use chronik_config::Authorizer;
 use chronik_controller::{CreateAcls, DeleteAcls, Request};
-use chronik_protocol::codec::Request as ProtocolRequest;
+use chronik_protocol::batch::BatchBuilder;
+use chronik_protocol::codec::{Records, Request as ProtocolRequest};
 use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::*;
 use chronik_security::acl::{Acl, AclFilter, PatternType, Permission};
-use chronik_types::Uuid;
+use chronik_types::{ProducerEpoch, ProducerId, Timestamp, Uuid};
 
 use super::*;
 use crate::testing::{Cluster, send_as};
@@ -302,5 +303,28 @@ async fn a_denial_of_all_topics_applies_although_resources_without_entries_are_o
         cluster.controller.handle(Request::CreateAcls(CreateAcls { acls: acls(&[entry]) }));
         assert_eq!(ask(&cluster, "alice", 4, &request).await.error_code == 31, denied, "{entry}");
     }
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn denied_transactions_and_automatic_creations_are_recorded() {
+    let cluster = cluster(&["alice Write topic open"]).await;
+    let mut batch =
+        BatchBuilder::new().producer(ProducerId(7), ProducerEpoch(0), 0).transactional();
+    batch.append(Timestamp(1), None, Some(b"value"), &[]).unwrap();
+    let records = Records::Chunks(vec![batch.build().unwrap().freeze()]);
+    let partition_data = vec![PartitionProduceData { index: 0, records }];
+    let topic_data =
+        vec![TopicProduceData { name: "open".into(), partition_data, ..Default::default() }];
+    let produce = ProduceRequest {
+        transactional_id: Some("a".into()),
+        acks: 1,
+        timeout_ms: 1_000,
+        topic_data,
+    };
+    ask(&cluster, "alice", 9, &produce).await;
+    assert_eq!(cluster.broker(1).audit_log.actions(Kind::Denied), ["Write TransactionalId:a"]);
+    ask(&cluster, "admin", 12, &auto_creation_of(&["new"])).await;
+    assert_eq!(cluster.broker(1).audit_log.actions(Kind::Change), ["create topic new"]);
     cluster.stop().await;
 }

@@ -231,6 +231,7 @@ async fn append(
     let valid = validate(ctx, &partition, batch).await?;
     let needs_id = valid.header.attributes.is_transactional();
     if needs_id && !is_transactional && !mutations::ignore_transactional_flag() {
+        ctx.audit_denial();
         return Err(RequestError::from(ErrorCode::TransactionalIdAuthorizationFailed).into());
     }
     let bytes = valid.batch.len();

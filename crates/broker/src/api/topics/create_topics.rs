@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::{
-    CreatableTopic, CreateTopicResult, CreateTopics, MutatingClient, ReplicaAssignment, Request,
-    Response,
+    CreatableTopic, CreateTopicResult, CreateTopics, ReplicaAssignment, Request, Response,
 };
 use chronik_protocol::messages::{
     self, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
@@ -14,7 +13,7 @@ use chronik_types::internal_topics::{AUDIT, CONSUMER_OFFSETS, HISTORY, TRANSACTI
 use chronik_types::{BrokerId, ErrorCode, TopicId};
 
 use crate::Broker;
-use crate::controller::code_of;
+use crate::controller::{ControllerError, code_of};
 use crate::request::context::RequestContext;
 
 /// The first version with an error for an exceeded mutation quota.
@@ -121,12 +120,17 @@ pub(crate) async fn auto_create(ctx: &RequestContext, names: Vec<String>) {
         });
     }
     // The client sends its request again, so exceeding the quota can be an error.
-    create(broker, topics, ctx.mutating_client(0)).await;
+    let change = CreateTopics { topics, validate_only: false, client: ctx.mutating_client(0) };
+    let deadline = broker.env.clock.monotonic().after(AUTO_CREATE_TIMEOUT);
+    log_failures(ctx.send_limited(Request::CreateTopics(change), deadline).await.0);
 }
 
 /// Creates a topic of this cluster, such as `__consumer_offsets`.
 pub(crate) async fn create_internal_topic(broker: &Arc<Broker>, name: &str) {
-    create(broker, vec![internal_topic(broker, name)], None).await;
+    let topics = vec![internal_topic(broker, name)];
+    let change = CreateTopics { topics, validate_only: false, client: None };
+    let deadline = broker.env.clock.monotonic().after(AUTO_CREATE_TIMEOUT);
+    log_failures(broker.controller.send(Request::CreateTopics(change), deadline).await);
 }
 
 fn internal_topic(broker: &Broker, name: &str) -> CreatableTopic {
@@ -141,13 +145,7 @@ fn internal_topic(broker: &Broker, name: &str) -> CreatableTopic {
     }
 }
 
-async fn create(broker: &Arc<Broker>, topics: Vec<CreatableTopic>, client: Option<MutatingClient>) {
-    let deadline = broker.env.clock.monotonic().after(AUTO_CREATE_TIMEOUT);
-    let request = Request::CreateTopics(CreateTopics { topics, validate_only: false, client });
-    let response = match broker.controller.send(request, deadline).await {
-        Ok(Response::Throttled { response, .. }) => Ok(*response),
-        response => response,
-    };
+fn log_failures(response: Result<Response, ControllerError>) {
     match response {
         Ok(Response::CreateTopics(Ok(results))) => {
             for result in results {
@@ -161,7 +159,7 @@ async fn create(broker: &Arc<Broker>, topics: Vec<CreatableTopic>, client: Optio
         Ok(Response::CreateTopics(Err(error))) => {
             tracing::warn!(%error, "failed to create topics automatically");
         }
-        Ok(_) => {}
+        Ok(_) | Err(ControllerError::RightsChanged) => {}
         Err(error) => tracing::warn!(%error, "failed to create topics automatically"),
     }
 }
