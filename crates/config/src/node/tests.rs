@@ -245,3 +245,8 @@ fn placeholders_are_resolved_or_rejected() {
         assert!(errors_of(&format!("{KEY}={value}")).contains(reason), "{value}");
     }
 }
+
+#[test]
+fn the_key_of_delegation_tokens_causes_a_notice() {
+    assert!(from_file("delegation.token.secret.key=a").notices.concat().contains("use SCRAM"));
+}

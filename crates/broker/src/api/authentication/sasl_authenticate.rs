@@ -50,7 +50,7 @@ pub(crate) async fn handle(
         Some(Err(failure)) => {
             let message = match failure {
                 LoginError::DelegationToken => {
-                    "Authentication failed: delegation tokens are not supported"
+                    "Authentication failed: delegation tokens are not supported; use a SCRAM user instead"
                 }
                 _ => "Authentication failed: invalid user name or password",
             };
