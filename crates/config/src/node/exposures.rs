@@ -11,7 +11,7 @@ use chronik_security::{Principal, sasl::Mechanism};
 pub struct Exposure {
     /// A word for metrics.
     pub kind: &'static str,
-    /// What other hosts can do, for the operator.
+    /// What other hosts can do and, in parentheses, how the operator prevents it.
     pub text: String,
 }
 
@@ -29,10 +29,20 @@ pub(super) fn find(
     for listener in listeners.iter().filter(|listener| !is_loopback(&listener.host)) {
         let name = &listener.name;
         if !is_authenticated(listener) && listener.is_for_clients() {
-            add("open_listener", format!("any host can use listener {name} without a login"));
+            add(
+                "open_listener",
+                format!(
+                    "any host can use listener {name} without a login (use SASL_SSL, or bind it to 127.0.0.1)"
+                ),
+            );
         }
         if listener.internal && nodes_are_open {
-            add("open_cluster", format!("any host can join the cluster through listener {name}"));
+            add(
+                "open_cluster",
+                format!(
+                    "any host can join the cluster through listener {name} (set the same cluster.secret on all nodes)"
+                ),
+            );
         }
         let sends_secret = |(mechanism, _): &(Mechanism, _)| {
             matches!(mechanism, Mechanism::Plain | Mechanism::OAuthBearer)
@@ -41,7 +51,7 @@ pub(super) fn find(
         if sasl.is_some_and(|sasl| sasl.mechanisms.iter().any(sends_secret)) {
             add(
                 "plain_passwords",
-                format!("listener {name} receives passwords without encryption"),
+                format!("listener {name} receives passwords without encryption (use SASL_SSL)"),
             );
         }
         let provider = listener.sasl.as_ref().and_then(|sasl| sasl.identity_provider.as_ref());
@@ -49,33 +59,39 @@ pub(super) fn find(
         if is_unencrypted(url) {
             add(
                 "open_token_keys",
-                format!("the keys for tokens arrive without encryption from {url}"),
+                format!(
+                    "the keys for tokens arrive without encryption from {url} (use https:// in sasl.oauthbearer.jwks.endpoint.url)"
+                ),
             );
         }
     }
     match admin.filter(|admin| !is_loopback(&admin.host)) {
         Some(AdminListener { users: AdminUsers::Public, .. }) => {
-            let text = "any host can use the web console without a login while console.public=true";
+            let text = "any host can use the web console without a login while console.public=true (remove this setting)";
             add("open_console", text.to_owned());
         }
         Some(AdminListener { users: AdminUsers::LoggedIn, tls: None, .. }) => {
-            let text = "admin.listener receives passwords without encryption unless it begins with https://";
+            let text = "admin.listener receives passwords without encryption (use https://)";
             add("plain_passwords", text.to_owned());
         }
         _ => {}
     }
     let issuer = oidc_client.map_or("", |client| client.issuer.as_str());
     if is_unencrypted(issuer) {
-        let text = format!("the console receives tokens without encryption from {issuer}");
+        let text = format!(
+            "the console receives tokens without encryption from {issuer} (use https:// in console.oidc.issuer)"
+        );
         add("open_token_keys", text);
     }
     if matches!(nodes, NodeAuthentication::Secret { optional: true, .. }) {
-        let text = "any host can join the cluster while cluster.secret.optional=true";
+        let text = "any host can join the cluster while cluster.secret.optional=true (remove this setting when all nodes have the secret)";
         add("open_cluster", text.to_owned());
     }
     let anonymous = Principal::anonymous();
     if authorizer.is_some_and(|authorizer| authorizer.super_users.contains(anonymous.as_str())) {
-        let text = format!("clients without a login have all rights: super.users has {anonymous}");
+        let text = format!(
+            "clients without a login have all rights: super.users has {anonymous} (remove this user)"
+        );
         add("anonymous_super_user", text);
     }
     found

@@ -5,6 +5,9 @@ use super::*;
 fn exposures(listener: &str, lines: &[&str]) -> Vec<&'static str> {
     let lines = lines.join("\n");
     let config = from_file(&format!("node.id=1\nlisteners={listener}\n{lines}"));
+    for Exposure { text, .. } in &config.exposures {
+        assert!(text.ends_with(')'), "no remedy: {text}");
+    }
     config.exposures.iter().map(|exposure| exposure.kind).collect()
 }
 
