@@ -5,7 +5,7 @@
 use std::path::Path;
 
 /// Variables of Kafka's scripts and images that are not configuration keys.
-const NOT_KEYS: [&str; 15] = [
+const NOT_KEYS: [&str; 16] = [
     "KAFKA_CFG_FILE",
     "KAFKA_CLUSTER_ID",
     "KAFKA_DEBUG",
@@ -20,6 +20,7 @@ const NOT_KEYS: [&str; 15] = [
     "KAFKA_LOG4J_OPTS",
     "KAFKA_LOG4J_ROOT_LOGLEVEL",
     "KAFKA_OPTS",
+    "KAFKA_SECURITY_PROTOCOL",
     "KAFKA_VERSION",
 ];
 

@@ -3,6 +3,7 @@
 mod cluster;
 mod console;
 mod exposures;
+mod migration;
 mod node_authentication;
 mod sasl;
 mod tls;
