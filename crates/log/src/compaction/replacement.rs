@@ -120,6 +120,19 @@ impl Candidate {
         Ok(shared.sync_dir(&self.dir)?)
     }
 
+    /// Removes the files of a new segment that replaces nothing.
+    pub(crate) fn remove_output(&self) {
+        let shared = &self.log.shared;
+        let _maintenance = shared.maintenance.lock();
+        // The directory of a closed log can belong to a new log of the same name.
+        if shared.is_stopped() || self.log.lock().closed {
+            return;
+        }
+        if let Err(error) = swap::remove_temporary(&shared.env, &self.dir) {
+            tracing::warn!(%error, "failed to remove the temporary files of a compaction");
+        }
+    }
+
     /// Records that everything below `end` is compacted.
     pub(crate) fn set_compacted(&self, end: Offset) -> Result<(), CompactionError> {
         self.current(&mut self.log.lock())?.compaction.compacted_end = end;

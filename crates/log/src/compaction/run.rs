@@ -109,7 +109,7 @@ impl Compaction {
     /// # Errors
     /// See [`CompactionError`]. The compaction has ended; the groups that it has replaced stay.
     pub fn step(&mut self) -> Result<CompactionStep, CompactionError> {
-        self.candidate.check_current()?;
+        self.candidate.check_current().inspect_err(|_| self.candidate.remove_output())?;
         let mut bytes = 0;
         let stepped = match std::mem::replace(&mut self.phase, Phase::Finished) {
             Phase::Map(mapping) => self.map(mapping, &mut bytes),
@@ -128,6 +128,7 @@ impl Compaction {
             Err(error) => {
                 // Files can disappear while they are read.
                 let error = self.candidate.check_current().err().unwrap_or(error);
+                self.candidate.remove_output();
                 let log = &self.candidate.log;
                 log.shared.on_compaction_error(self.id, log, &error);
                 Err(error)

@@ -40,7 +40,7 @@ impl SegmentOutput {
     ) -> Result<Self, DiskError> {
         let create = |suffix| {
             let path = temporary_path(dir, base, suffix);
-            // Left by a compaction that was cancelled.
+            // Left by an earlier attempt.
             match env.disk.remove_file(&path) {
                 Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                     return Err(DiskError::io(&path)(error));

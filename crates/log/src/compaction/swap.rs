@@ -78,9 +78,8 @@ pub(crate) fn complete(env: &Env, dir: &Path, base: Offset, end: Offset) -> Resu
 pub(crate) fn recover(env: &Env, dir: &Path) -> Result<Vec<DirEntry>, DiskError> {
     let list = || env.disk.read_dir(dir).map_err(DiskError::io(dir));
     let entries = list()?;
-    let is_temporary = |entry: &&DirEntry| entry.name.ends_with(TEMPORARY);
     let swaps: Vec<_> = entries.iter().filter_map(|entry| parse_swap_name(&entry.name)).collect();
-    if swaps.is_empty() && !entries.iter().any(|entry| is_temporary(&entry)) {
+    if swaps.is_empty() && !entries.iter().any(|entry| entry.name.ends_with(TEMPORARY)) {
         return Ok(entries);
     }
     if !swaps.is_empty() {
@@ -90,9 +89,19 @@ pub(crate) fn recover(env: &Env, dir: &Path) -> Result<Vec<DirEntry>, DiskError>
     for (base, end) in swaps {
         complete(env, dir, base, end)?;
     }
-    for entry in list()?.iter().filter(is_temporary) {
+    remove_temporary(env, dir)?;
+    list()
+}
+
+/// Removes the files of step 1, unless there is a `.swap` file: then step 3 needs them.
+pub(crate) fn remove_temporary(env: &Env, dir: &Path) -> Result<(), DiskError> {
+    let entries = env.disk.read_dir(dir).map_err(DiskError::io(dir))?;
+    if entries.iter().any(|entry| parse_swap_name(&entry.name).is_some()) {
+        return Ok(());
+    }
+    for entry in entries.iter().filter(|entry| entry.name.ends_with(TEMPORARY)) {
         let path = dir.join(&entry.name);
         env.disk.remove_file(&path).map_err(DiskError::io(&path))?;
     }
-    list()
+    Ok(())
 }

@@ -3,10 +3,10 @@
 use chronik_env::{Clock as _, CrashKind, Rng, SimDisk};
 use chronik_types::{LeaderEpoch, Offset, Purged};
 
-use super::check;
 use super::disk_log::{DiskLog, OPTIONS};
 use super::generated::GeneratedLog;
-use crate::compaction::CompactionOptions;
+use super::{check, check_from};
+use crate::compaction::{CompactionOptions, CompactionStep, swap};
 use crate::{CompactionError, LogConfig, mutations};
 
 fn config() -> LogConfig {
@@ -187,4 +187,51 @@ fn tombstones_remain_while_a_coordinator_reads_the_log() {
     assert_eq!(disk_log.log.position().purged, purged);
     check_content(3, &generated, &disk_log).unwrap();
     drop(hold);
+}
+
+#[test]
+fn retention_between_steps_keeps_later_records_and_leaves_no_temporary_files() {
+    let mut cancelled_with_files = 0;
+    'runs: for steps in 0..1_000 {
+        let (generated, mut disk_log) = prepared(3);
+        let both = LogConfig { cleanup_delete: true, retention_bytes: 2_000, ..config() };
+        disk_log.log.set_config(both.into());
+        let mut compaction = disk_log.storage.start_compaction(&OPTIONS).unwrap();
+        for _ in 0..steps {
+            if compaction.step().unwrap() == CompactionStep::Finished {
+                break 'runs;
+            }
+            disk_log.sync_journal();
+        }
+        let had_files = !disk_log.temporary_files().is_empty();
+        // The first round advances the log start offset, the second removes the segments.
+        for _ in 0..2 {
+            assert!(disk_log.storage.retention_round().errors.is_empty());
+            disk_log.sync_journal();
+        }
+        if let Err(error) = disk_log.run(&mut compaction) {
+            assert!(matches!(error, CompactionError::Cancelled), "{error}");
+            cancelled_with_files += usize::from(had_files);
+        }
+        drop(compaction);
+        assert_eq!(disk_log.temporary_files(), [""; 0], "after {steps} steps");
+        disk_log.sync_journal();
+        disk_log.compact().unwrap();
+        let start = disk_log.log.start().0;
+        check_from([start], &generated, &disk_log.content().unwrap()).unwrap();
+        let reopened = disk_log.crash(CrashKind::PowerCut).unwrap();
+        check_from([start], &generated, &reopened.content().unwrap()).unwrap();
+    }
+    assert!(cancelled_with_files > 0);
+}
+
+#[test]
+fn temporary_files_of_a_decided_swap_remain() {
+    let (_, disk_log) = prepared(3);
+    let closed = disk_log.log.closed_segments().unwrap().unwrap();
+    let candidate = closed.candidate(disk_log.clock.wall().0).unwrap();
+    candidate.create_output(Offset(0), 100).unwrap();
+    swap::decide(&disk_log.log.shared.env, &candidate.dir, Offset(0), Offset(1)).unwrap();
+    candidate.remove_output();
+    assert_eq!(disk_log.temporary_files().len(), 4);
 }
