@@ -130,6 +130,9 @@ impl Compaction {
                 let error = self.candidate.check_current().err().unwrap_or(error);
                 self.candidate.remove_output();
                 let log = &self.candidate.log;
+                if !matches!(error, CompactionError::Cancelled) {
+                    log.shared.compactions.postpone(self.id);
+                }
                 log.shared.on_compaction_error(self.id, log, &error);
                 Err(error)
             }

@@ -23,6 +23,8 @@ struct Lists {
     by_time: BTreeSet<(i64, LogId)>,
     waiting: BTreeMap<LogId, Backlog>,
     running: BTreeSet<LogId>,
+    /// Logs whose last compaction failed. They run only when no other log waits.
+    postponed: BTreeSet<LogId>,
     /// Logs whose last compaction failed because of their content.
     failed: BTreeSet<LogId>,
 }
@@ -71,12 +73,20 @@ impl CompactionSchedule {
         lists.by_time.extend(next.map(|at| (at, id)));
     }
 
-    /// Takes the log with the highest ratio of dirty bytes, whose compaction then runs.
+    /// Takes the log with the highest ratio of dirty bytes, whose compaction then runs. Postponed logs are last.
     pub(crate) fn start(&self) -> Option<LogId> {
         let mut lists = self.lists.lock();
         let ratio = |(_, backlog): &(&LogId, &Backlog)| backlog.dirty_ratio;
-        let dirtiest = lists.waiting.iter().max_by(|a, b| ratio(a).total_cmp(&ratio(b)));
-        let id = dirtiest.map(|(id, _)| *id)?;
+        let goes_first = |(id, _): &(&LogId, &Backlog)| !lists.postponed.contains(*id);
+        let next = lists
+            .waiting
+            .iter()
+            .max_by(|a, b| goes_first(a).cmp(&goes_first(b)).then(ratio(a).total_cmp(&ratio(b))));
+        let id = next.map(|(id, _)| *id)?;
+        if lists.postponed.contains(&id) {
+            // All waiting logs have failed. Each gets another attempt before this one is repeated.
+            lists.postponed.clear();
+        }
         lists.waiting.remove(&id);
         lists.running.insert(id);
         Some(id)
@@ -87,6 +97,11 @@ impl CompactionSchedule {
         let mut lists = self.lists.lock();
         lists.running.remove(&id);
         lists.changed.insert(id);
+    }
+
+    /// Gives other logs precedence over one whose compaction has failed.
+    pub(crate) fn postpone(&self, id: LogId) {
+        self.lists.lock().postponed.insert(id);
     }
 
     /// Excludes a log from later checks, because its content cannot be compacted.
@@ -127,6 +142,19 @@ mod tests {
         schedule.failed(a);
         schedule.ended(a);
         assert_eq!(schedule.take_changed(0), [], "the log cannot be compacted");
+    }
+
+    #[test]
+    fn failing_logs_take_turns() {
+        let schedule = CompactionSchedule::default();
+        let (a, b) = (LogId(1), LogId(2));
+        for id in [b, a, b, a] {
+            schedule.checked(a, backlog(0.6), None);
+            schedule.checked(b, backlog(0.9), None);
+            assert_eq!(schedule.start(), Some(id));
+            schedule.postpone(id);
+            schedule.ended(id);
+        }
     }
 
     #[test]

@@ -1,11 +1,13 @@
 //! Tests of the files of a compaction: crashes at every disk call, truncations and resets.
 
 use chronik_env::{Clock as _, CrashKind, Rng, SimDisk};
+use chronik_journal::LogId;
 use chronik_types::{LeaderEpoch, Offset, Purged};
 
 use super::disk_log::{DiskLog, OPTIONS};
 use super::generated::GeneratedLog;
 use super::{check, check_from};
+use crate::compaction::schedule::Backlog;
 use crate::compaction::{CompactionOptions, CompactionStep, swap};
 use crate::{CompactionError, LogConfig, mutations};
 
@@ -234,4 +236,17 @@ fn temporary_files_of_a_decided_swap_remain() {
     swap::decide(&disk_log.log.shared.env, &candidate.dir, Offset(0), Offset(1)).unwrap();
     candidate.remove_output();
     assert_eq!(disk_log.temporary_files().len(), 4);
+}
+
+#[test]
+fn log_without_disk_space_runs_after_less_dirty_logs() {
+    let (_, mut disk_log) = prepared(3);
+    disk_log.disk.set_capacity(0);
+    assert!(matches!(disk_log.compact(), Err(CompactionError::DiskFull { .. })));
+    let failed = disk_log.log.lock().written.as_ref().unwrap().id;
+    let schedule = &disk_log.log.shared.compactions;
+    for (id, dirty_ratio) in [(failed, 0.9), (LogId(99), 0.6)] {
+        schedule.checked(id, Some(Backlog { dirty_ratio, dirty_bytes: 10 }), None);
+    }
+    assert_eq!([schedule.start(), schedule.start()], [Some(LogId(99)), Some(failed)]);
 }
