@@ -284,6 +284,26 @@ async fn operator_aborts_a_transaction() {
     cluster.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn repeated_partitions_get_one_marker() {
+    let (cluster, topic_id) = start(&[1]).await;
+    let leader = cluster.broker(1);
+    assert_eq!(produce(leader, 11, &[0], (0, 0)).await, [ErrorCode::None]);
+    let topic =
+        WritableTxnMarkerTopic { name: TOPIC.into(), partition_indexes: [0, 2].repeat(100) };
+    let topics = vec![topic; 2];
+    let abort = WritableTxnMarker { producer_id: PRODUCER.0, topics, ..Default::default() };
+    let request = WriteTxnMarkersRequest { markers: vec![abort] };
+    let frame = send(leader, 1, &request).await.expect("a response");
+    let (_, response) = decode_response::<WriteTxnMarkersRequest<'_>>(&frame, 1).unwrap();
+    let results = response.markers[0].topics.iter().flat_map(|topic| &topic.partitions);
+    let codes: Vec<_> = results.map(|p| (p.partition_index, p.error_code)).collect();
+    assert_eq!(codes, [(0, 0), (2, ErrorCode::UnknownTopicOrPartition.code())]);
+    let tp = TopicPartition { topic_id, partition: 0 };
+    assert_eq!(leader.partitions.by_id(tp).unwrap().log.end(), Offset(2));
+    cluster.stop().await;
+}
+
 /// The last stable offset and the aborted transactions of a replica.
 fn transactions(cluster: &Cluster, id: i32, tp: TopicPartition) -> (Offset, Vec<Offset>) {
     let log = cluster.broker(id).storage.log(tp).expect("the log is open");

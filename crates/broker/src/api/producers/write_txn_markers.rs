@@ -1,12 +1,13 @@
 //! WriteTxnMarkers: ends transactions that an operator aborts. Transaction coordinators use the protocol
 //! between nodes instead.
 
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use chronik_protocol::messages::{
     WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult,
-    WritableTxnMarkerTopic, WritableTxnMarkerTopicResult, WriteTxnMarkersRequest,
-    WriteTxnMarkersResponse,
+    WritableTxnMarkerTopicResult, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
 use chronik_types::{
     ErrorCode, LeaderEpoch, Monotonic, PartitionId, ProducerId, TransactionProtocol,
@@ -27,9 +28,14 @@ pub(crate) async fn handle<'r>(
     let deadline = ctx.broker.env.clock.monotonic().after(TIMEOUT);
     let mut results = Vec::with_capacity(request.markers.len());
     for mut marker in request.markers {
-        let mut topics = Vec::with_capacity(marker.topics.len());
+        // A repeated partition gets one marker and one result.
+        let mut partitions: BTreeMap<_, BTreeSet<PartitionId>> = BTreeMap::new();
         for topic in std::mem::take(&mut marker.topics) {
-            topics.push(write(ctx, &marker, topic, deadline).await);
+            partitions.entry(topic.name).or_default().extend(topic.partition_indexes);
+        }
+        let mut topics = Vec::with_capacity(partitions.len());
+        for (name, indexes) in partitions {
+            topics.push(write(ctx, &marker, name, indexes, deadline).await);
         }
         results.push(WritableTxnMarkerResult { producer_id: marker.producer_id, topics });
     }
@@ -40,13 +46,19 @@ pub(crate) async fn handle<'r>(
 async fn write<'r>(
     ctx: &RequestContext,
     marker: &WritableTxnMarker<'r>,
-    topic: WritableTxnMarkerTopic<'r>,
+    name: Cow<'r, str>,
+    indexes: BTreeSet<PartitionId>,
     deadline: Monotonic,
 ) -> WritableTxnMarkerTopicResult<'r> {
-    let WritableTxnMarkerTopic { name, partition_indexes } = topic;
-    let topic_id = ctx.broker.committed.borrow().image.topic_named(&name).map(|topic| topic.id);
+    let image = ctx.broker.committed.borrow().image.clone();
+    let topic = image.topic_named(&name);
+    // The size of the topic limits the number of concurrent appends.
+    let (known, unknown): (Vec<PartitionId>, Vec<PartitionId>) = indexes
+        .into_iter()
+        .partition(|index| topic.and_then(|topic| topic.partitions.get(*index)).is_some());
+    let topic_id = topic.map(|topic| topic.id);
     let results = match topic_id {
-        None => vec![Err(ErrorCode::UnknownTopicOrPartition); partition_indexes.len()],
+        None => Vec::new(),
         Some(topic_id) => {
             let to_partition = |partition: &PartitionId| TransactionMarker {
                 topic_id,
@@ -62,11 +74,12 @@ async fn write<'r>(
                 coordinator_epoch: marker.coordinator_epoch,
                 prepare_offset: None,
             };
-            let markers = partition_indexes.iter().map(to_partition).collect();
+            let markers = known.iter().map(to_partition).collect();
             markers::write(&ctx.broker, markers, deadline).await
         }
     };
-    let results = partition_indexes.into_iter().zip(results);
+    let unknown = unknown.into_iter().map(|index| (index, Err(ErrorCode::UnknownTopicOrPartition)));
+    let results = known.into_iter().zip(results).chain(unknown);
     let partitions = results.map(|(partition_index, result)| WritableTxnMarkerPartitionResult {
         partition_index,
         error_code: result.err().unwrap_or(ErrorCode::None).code(),
