@@ -19,13 +19,13 @@
 
 mod groups;
 mod load;
-mod marker_queue;
+pub(crate) mod marker_queue;
 mod marker_sender;
 mod running_clock;
 mod runtime;
 mod shard_driver;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod transactions;
 
 use std::net::{IpAddr, Ipv4Addr};

@@ -33,7 +33,7 @@ chronik_types::define_mutations! {
 mod tests {
     use chronik_types::mutations::is_detected_by;
 
-    use crate::{api, authorization, controller, request};
+    use crate::{api, authorization, controller, coordinator, request, transaction};
 
     #[test]
     fn mutations_of_access_control_are_detected() {
@@ -67,7 +67,30 @@ mod tests {
                 controller::forwarding::tests::a_node_cannot_act_for_another_broker,
             ),
         ];
-        for (mutation, test) in detected_by {
+        assert_detected(&detected_by);
+    }
+
+    #[test]
+    fn mutations_of_transactions_are_detected() {
+        let detected_by: [(&str, fn()); 3] = [
+            (
+                "release_before_replicated",
+                coordinator::tests::a_commit_has_no_effect_before_it_is_replicated,
+            ),
+            (
+                "report_markers_before_replicated",
+                transaction::tests::a_marker_is_not_reported_before_it_is_replicated,
+            ),
+            (
+                "skip_partitions_without_leader",
+                coordinator::marker_queue::tests::a_marker_waits_until_its_partition_has_a_leader,
+            ),
+        ];
+        assert_detected(&detected_by);
+    }
+
+    fn assert_detected(detected_by: &[(&'static str, fn())]) {
+        for &(mutation, test) in detected_by {
             assert!(super::ALL.contains(&mutation), "there is no mutation {mutation}");
             test();
             assert!(is_detected_by(mutation, test), "mutation {mutation} is not detected");

@@ -10,5 +10,5 @@
 pub(crate) mod markers;
 pub(crate) mod messages;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 pub(crate) mod verification;

@@ -198,4 +198,4 @@ impl MarkerQueue {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

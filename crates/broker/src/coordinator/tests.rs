@@ -68,8 +68,19 @@ impl Producer {
             transaction_timeout_ms: 60_000,
             ..Default::default()
         };
-        let frame = call(coordinator, 5, &request).await;
-        let (_, response) = decode_response::<InitProducerIdRequest<'_>>(&frame, 5).unwrap();
+        let loaded = async {
+            loop {
+                let frame = call(coordinator, 5, &request).await;
+                let (_, response) =
+                    decode_response::<InitProducerIdRequest<'_>>(&frame, 5).unwrap();
+                if code(response.error_code) != ErrorCode::CoordinatorLoadInProgress {
+                    break response;
+                }
+                tokio::task::yield_now().await;
+            }
+        };
+        let response =
+            tokio::time::timeout(Duration::from_secs(60), loaded).await.expect("the shard loads");
         assert_eq!(code(response.error_code), ErrorCode::None);
         let (id, epoch) = (response.producer_id, response.producer_epoch);
         Self { protocol, id, epoch, sequences: [0, 0] }
@@ -365,5 +376,19 @@ async fn request_of_a_disconnected_client_is_completed() {
     let ended = async { while producer.end(coordinator, true).await != ErrorCode::None {} };
     tokio::time::timeout(Duration::from_secs(60), ended).await.expect("the transaction ends");
     assert_eq!(consume_all(&cluster).await, ["value"]);
+    cluster.stop().await;
+}
+
+/// Runs on one thread, because mutations are enabled per thread.
+#[tokio::test]
+pub(crate) async fn a_commit_has_no_effect_before_it_is_replicated() {
+    let mut cluster = start().await;
+    let mut producer = Producer::start(cluster.broker(1), TransactionProtocol::V2).await;
+    producer.produce(&cluster, "value").await;
+    // Broker 2 is not fenced and stays in the in-sync set.
+    cluster.power_cut(2).await;
+    assert_eq!(producer.end(cluster.broker(1), true).await, ErrorCode::NotCoordinator);
+    let (values, is_stable) = consume(cluster.broker(3), "invoices").await;
+    assert!(values.is_empty() && !is_stable, "the transaction is open");
     cluster.stop().await;
 }

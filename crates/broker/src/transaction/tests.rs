@@ -345,3 +345,21 @@ async fn replicas_agree_on_transactions_after_a_power_failure_and_a_leader_chang
     .await;
     cluster.stop().await;
 }
+
+/// Runs on one thread, because mutations are enabled per thread.
+#[tokio::test]
+pub(crate) async fn a_marker_is_not_reported_before_it_is_replicated() {
+    let (mut cluster, topic_id) = start(&[1, 3]).await;
+    assert_eq!(produce(cluster.broker(1), 11, &[0], (0, 0)).await, [ErrorCode::None]);
+    // Broker 3 is not fenced and stays in the in-sync set.
+    cluster.power_cut(3).await;
+    let leader = cluster.broker(1);
+    for attempt in ["first", "repeated"] {
+        let soon = leader.env.clock.monotonic().after(Duration::from_millis(100));
+        let written = markers::write(leader, vec![marker(topic_id, 1, true)], soon).await;
+        assert_eq!(written, [Err(ErrorCode::RequestTimedOut)], "{attempt}");
+    }
+    let tp = TopicPartition { topic_id, partition: 0 };
+    assert_eq!(leader.partitions.by_id(tp).unwrap().log.end(), Offset(2));
+    cluster.stop().await;
+}

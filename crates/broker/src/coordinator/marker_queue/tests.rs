@@ -73,7 +73,7 @@ fn markers_of_deleted_partitions_are_unnecessary() {
 }
 
 #[test]
-fn a_marker_waits_until_its_partition_has_a_leader() {
+pub(crate) fn a_marker_waits_until_its_partition_has_a_leader() {
     let mut queue = MarkerQueue::default();
     assert!(add(&mut queue, &image(&[-1]), markers("t", 0..1)).is_empty());
     assert!(queue.take_messages().is_empty());
