@@ -52,7 +52,7 @@ scenarios! {
     describe: producers, log_dirs, quorum, resources;
     groups: joining, membership, static_members, generations, administration;
     offsets: commits, fetches, deletion;
-    transactions: producers, partitions, endings, administration;
+    transactions: producers, partitions, many_partitions, markers, endings, administration;
     transactional_data: records, offsets;
     malformed: frames, headers, bodies;
 }

@@ -257,6 +257,47 @@ fn several(s: &mut Session, version: i16, first: &Producer) -> Result<(), Failur
     s.call_with_short_timeout(&format!("no transactions v{version}"), version, &none)
 }
 
+/// A very long list of partitions, after which the coordinator still serves other producers.
+pub fn many_partitions(s: &mut Session) -> Result<(), Failure> {
+    topic(s, "many-added", 1, &[])?;
+    transaction_coordinator(s)?;
+    // Not a repeated partition: Kafka does not respond to it.
+    let unknown: Vec<i32> = (1..=10_000).collect();
+    let producer = Producer::start(s, "many")?;
+    s.call("unknown", 3, &producer.add(3, &[("many-added", unknown.as_slice())], false))?;
+    s.call("described", 0, &describe(&[&producer.name]))?;
+    let mut other = Producer::start(s, "after-many")?;
+    s.call("another one adds", 3, &other.add(3, &[("many-added", &[0])], false))?;
+    other.finish(s, 4, true, "another one commits")?;
+    Ok(())
+}
+
+/// Abort markers of an operator.
+pub fn markers(s: &mut Session) -> Result<(), Failure> {
+    topic(s, "marked", 1, &[])?;
+    transaction_coordinator(s)?;
+    for version in versions(ApiKey::WriteTxnMarkers) {
+        let producer = Producer::start(s, &format!("marking-v{version}"))?;
+        for (label, partition_indexes, producer_epoch, coordinator_epoch) in [
+            ("known partition", vec![0], 5, 5),
+            ("unknown partition", vec![0, 1], 5, 5),
+            ("stale producer epoch", vec![0], 4, 5),
+            ("stale coordinator epoch", vec![0], 5, 4),
+        ] {
+            let marker = WritableTxnMarker {
+                producer_id: producer.id,
+                producer_epoch,
+                coordinator_epoch,
+                topics: vec![WritableTxnMarkerTopic { name: "marked".into(), partition_indexes }],
+                ..Default::default()
+            };
+            let request = WriteTxnMarkersRequest { markers: vec![marker] };
+            s.call(&format!("{label} v{version}"), version, &request)?;
+        }
+    }
+    Ok(())
+}
+
 /// Commits and aborts in every state.
 pub fn endings(s: &mut Session) -> Result<(), Failure> {
     topic(s, "ended", 2, &[])?;
