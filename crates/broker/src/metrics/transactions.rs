@@ -25,7 +25,7 @@ impl Collector for TransactionMetrics {
         let Some(broker) = self.0.upgrade() else { return Ok(()) };
         let late = late_transactions(&broker, broker.options.transactions.timeout_max);
         let gauge = ConstGauge::new(u64::try_from(late).unwrap_or(u64::MAX));
-        let help = "Transactions in partitions led by this broker that are open for longer than transaction.max.timeout.ms";
+        let help = "Open transactions in partitions led by this broker that are idle for longer than transaction.max.timeout.ms";
         let kind = gauge.metric_type();
         gauge.encode(encoder.encode_descriptor("late_transactions", help, None, kind)?)
     }
