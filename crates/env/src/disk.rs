@@ -241,6 +241,16 @@ pub trait DiskFile: Send + Sync {
         }
     }
 
+    /// Reads `len` bytes from `position` into a new buffer.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::read_exact_at`].
+    fn read_to_vec(&self, len: usize, position: u64) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; len];
+        self.read_exact_at(&mut bytes, position).map(|()| bytes)
+    }
+
     /// Writes all slices, one after the other, from `position`; the file grows as needed. Accepts
     /// any number of slices and continues short writes.
     ///

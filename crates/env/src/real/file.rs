@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 
 use parking_lot::Mutex;
+use rustix::buffer::spare_capacity;
 use rustix::fs::Advice;
 
 use super::direct::AlignedWriter;
@@ -54,6 +55,21 @@ impl DiskFile for RealFile {
             }
         }
         Ok(filled)
+    }
+
+    /// Does not fill the buffer with zeros first, which takes as long as a read from the page cache.
+    fn read_to_vec(&self, len: usize, position: u64) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::with_capacity(len);
+        while bytes.len() < len {
+            let at = position.saturating_add(bytes.len() as u64);
+            let read = || rustix::io::pread(&self.file, spare_capacity(&mut bytes), at);
+            if rustix::io::retry_on_intr(read)? == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+        }
+        // The capacity can be larger than requested.
+        bytes.truncate(len);
+        Ok(bytes)
     }
 
     fn write_all_at(&self, slices: &[IoSlice<'_>], mut position: u64) -> io::Result<()> {

@@ -164,8 +164,8 @@ impl SegmentView {
             return Ok(Some(fetched));
         }
         let left = usize::try_from(viewed.segment.bytes - at).unwrap_or(usize::MAX);
-        let mut bytes = vec![0; limit.max_bytes.max(first_bytes).min(left)];
-        file.read_exact_at(&mut bytes, at).map_err(DiskError::io(&path))?;
+        let len = limit.max_bytes.max(first_bytes).min(left);
+        let mut bytes = file.read_to_vec(len, at).map_err(DiskError::io(&path))?;
         let (whole, next) = valid_prefix(&bytes, limit.end);
         bytes.truncate(whole);
         let split = split_placeholder(&first, from);
