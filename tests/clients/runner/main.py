@@ -74,7 +74,7 @@ def report(table, slowest):
 
 def main(arguments=None):
     options = parse(arguments)
-    # The security suite starts a broker of its own.
+    # The security suite starts brokers of its own.
     shared = [name for name in SUITES if name != "security"]
     names = options.suite or (shared if options.target.endswith("cluster") else list(SUITES))
     try:

@@ -12,6 +12,10 @@ from .results import FAILED, Case, from_go_json, from_junit
 SUITE_TIMEOUT_S = 600
 PYTHON = CACHE / "python/bin/python"
 JAVA_CLASSES = CACHE / "java/classes"
+JAVA = [
+    "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-Dlog.level=ERROR", f"-Dlog4j2.configurationFile={HERE / 'kafka/log4j2.properties'}",
+    "-cp", f"{JAVA_CLASSES}:{CACHE / 'kafka/lib'}/*",
+]
 
 
 @dataclass
@@ -93,7 +97,7 @@ def install_go():
     sources = [*folder.rglob("*.go"), folder / "go.mod", folder / "go.sum"]
 
     def build():
-        for program in ("interop", "teller"):
+        for program in ("interop", "roundtrip", "teller"):
             command(["go", "build", "-o", CACHE / "go" / program, f"./{program}"], cwd=folder)
         for package in ("franz", "sarama"):
             command(["go", "test", "-c", "-o", CACHE / f"go/{package}.test", f"./{package}"], cwd=folder)
@@ -131,10 +135,8 @@ class Java(Suite):
         install_java()
 
     def run(self, env, pattern, results):
-        log4j = f"-Dlog4j2.configurationFile={HERE / 'kafka/log4j2.properties'}"
         arguments = [
-            "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-Dlog.level=ERROR", log4j, "-cp", f"{JAVA_CLASSES}:{CACHE / 'kafka/lib'}/*",
-            "org.junit.platform.console.ConsoleLauncher", "execute", "--scan-classpath", JAVA_CLASSES,
+            *JAVA, "org.junit.platform.console.ConsoleLauncher", "execute", "--scan-classpath", JAVA_CLASSES,
             "--config=junit.jupiter.execution.timeout.default=60s", "--disable-banner", "--details=summary",
             f"--reports-dir={results}",
         ]
@@ -173,11 +175,12 @@ class Go(Suite):
         return outcome(code, output, from_go_json(output))
 
 
+ALL_LANGUAGES = (install_java, install_node, install_go, install_kcat)
 SUITES = {
     suite.name: suite
     for suite in (
-        Pytest("python"), Java(), Pytest("tools", install_java), Pytest("security", install_java), Node(), Go("franz"), Go("sarama"),
-        Pytest("kcat", install_kcat), Pytest("interop", install_java, install_node, install_go, install_kcat),
+        Pytest("python"), Java(), Pytest("tools", install_java), Pytest("security", *ALL_LANGUAGES), Node(), Go("franz"), Go("sarama"),
+        Pytest("kcat", install_kcat), Pytest("interop", *ALL_LANGUAGES),
     )
 }
 
