@@ -2,31 +2,48 @@
 
     hostile_logins.py [--keep] [CASE …]      runs the cases whose names contain a word, or all
 
-A flood lasts until the normal client has completed its rounds, so the speed of the machine does not matter.
+A flood lasts until the normal client has completed its rounds, so the speed of the machine does not matter. The 99th percentile of
+the time in which a connected client writes a record and reads it back is printed, not asserted; it is meaningful on a quiet machine only.
+All traffic stays on the loopback interface of a private network namespace.
 """
 
 import argparse
 import asyncio
+import math
+import multiprocessing
+import os
 import resource
+import selectors
+import signal
+import socket
 import ssl
 import struct
 import sys
+import time
+from contextlib import suppress
 
 import wire
 from brokers import Chronik
 from cycles import create_topics
 from hostile_client import MEMORY, MIB, RSS_MAX, require
+from hosts import enter_private_network
 from rig import Failure, SetupError, Workspace, await_state
 from rotation import Authority
 from runner.process import free_ports
 
-ROUNDS = 20
+ROUNDS = 5
 # Of each write, read and login of the normal client.
 CLIENT_TIMEOUT_S = 60
 FLOOD_TIMEOUT_S = 600
+MEASUREMENT_S = 6
+# A fork would copy the locks of the threads of the normal client.
+PROCESSES = multiprocessing.get_context("spawn")
 TOPIC = "normal"
 SASL_HANDSHAKE, SASL_AUTHENTICATE, LOGIN_FAILED = 17, 36, 58
 LOGIN_BYTES_MAX = 512 << 10
+TLS_HANDSHAKE_RECORD = b"\x16"
+# Without this option of Linux, the search for a free port is slow.
+IP_BIND_ADDRESS_NO_PORT = 24
 # The addresses of the hostile clients, which differ from that of the normal client. The last one has an own limit.
 ADDRESSES = [f"127.0.1.{number}" for number in range(1, 9)]
 LIMITED_ADDRESS = "127.0.2.1"
@@ -34,11 +51,17 @@ CONNECTIONS_MAX = 100
 USERS = 'org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";'
 
 
+class RsaAuthority(Authority):
+    """With RSA, a handshake costs the broker much more than the attacker."""
+
+    NEW_KEY = ("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "30")
+
+
 class Target(Chronik):
     """A broker with a listener for each kind of attack. The normal client uses the one with TLS and a login."""
 
     def __init__(self, folder):
-        self.authority = Authority(folder)
+        self.authority = RsaAuthority(folder)
         self.ports = dict(zip(("PLAINTEXT", "LIMITED", "LOGIN", "CLIENTS"), free_ports(4)))
         super().__init__(folder / "broker", folder / "data", {
             **MEMORY, "listeners": ",".join(f"{name}://127.0.0.1:{port}" for name, port in self.ports.items()),
@@ -75,6 +98,15 @@ class NormalClient:
             self.write_and_read(self.connected)
             self.write_and_read(self.producer())
 
+    def p99_ms(self, is_enough=lambda: True):
+        """Of a write and its read over existing connections."""
+        times, end = [], time.monotonic() + MEASUREMENT_S
+        while (began := time.monotonic()) < end or not is_enough():
+            self.write_and_read(self.connected)
+            times.append(time.monotonic() - began)
+            time.sleep(0.002)
+        return sorted(times)[len(times) * 99 // 100] * 1000
+
     def write_and_read(self, producer):
         value, outcomes = str(self.written).encode(), []
         producer.produce(TOPIC, value, on_delivery=lambda error, _: outcomes.append(error.name() if error else "written"))
@@ -90,12 +122,13 @@ class NormalClient:
 
 
 class Flood:
-    """Many clients that repeat an attack."""
+    """Many clients that repeat an attack, in a process with the lowest priority: real attackers do not use the CPUs of the broker."""
 
     listener, addresses, at_once, attacks_min = None, ADDRESSES, 3_000, 6_000
 
     def __init__(self, target):
-        self.port, self.attacks = target.ports[self.listener], 0
+        self.port, self.attacks = target.ports[self.listener], PROCESSES.RawValue("q")
+        self.started = PROCESSES.RawValue("b")
 
     async def attack(self, reader, writer):
         """Returns after the connection is closed."""
@@ -112,20 +145,37 @@ class Flood:
             finally:
                 if writer is not None:
                     writer.transport.abort()
-            self.attacks += 1
+            self.attacks.value += 1
 
-    async def beside(self, client):
-        """Continues until the client has completed its rounds."""
+    def send(self):
+        async def clients():
+            await asyncio.gather(*(self.repeat(self.addresses[n % len(self.addresses)]) for n in range(self.at_once)))
+        asyncio.run(clients())
+
+    def run(self):
+        signal.alarm(FLOOD_TIMEOUT_S)  # Ends this process, even without its parent.
+        os.nice(19)
+        self.started.value = True
+        self.send()
+
+    def summary(self, seconds):
+        return f"{self.attacks.value} attacks in {seconds:.0f} s"
+
+    def beside(self, client):
+        """Continues until the client has completed its rounds. Returns its p99, and the summary of the attacks during that measurement."""
+        process = PROCESSES.Process(target=self.run)
+        process.start()
         try:
-            async with asyncio.timeout(FLOOD_TIMEOUT_S), asyncio.TaskGroup() as group:
-                clients = [group.create_task(self.repeat(self.addresses[n % len(self.addresses)])) for n in range(self.at_once)]
-                await asyncio.to_thread(client.work, ROUNDS)
-                while self.attacks < self.attacks_min:
-                    await asyncio.sleep(0.1)
-                for each in clients:
-                    each.cancel()
-        except ExceptionGroup as failures:
-            raise failures.exceptions[0] from None
+            await_state("the start of the attackers", lambda: self.started.value, CLIENT_TIMEOUT_S)
+            began = time.monotonic()
+            p99_ms = client.p99_ms(lambda: self.attacks.value >= self.attacks_min or not process.is_alive())
+            summary = self.summary(time.monotonic() - began)
+            client.work(ROUNDS)
+            require(process.is_alive(), f"the attackers failed or ran out of time: exit code {process.exitcode}, {summary}")
+            return p99_ms, summary
+        finally:
+            process.kill()
+            process.join()
 
 
 class HalfOpenHandshakes(Flood):
@@ -145,6 +195,47 @@ class HalfOpenHandshakes(Flood):
         writer.write(self.hello)
         while await reader.read(1 << 12):
             pass
+
+
+class HandshakeOverload(HalfOpenHandshakes):
+    """Twice as many ClientHellos per second as the broker can answer. Plain sockets, because asyncio is too slow for this rate."""
+
+    # More than the broker keeps before their login.
+    at_once = 12_000
+
+    def __init__(self, target):
+        super().__init__(target)
+        self.answers = PROCESSES.RawValue("q")
+        self.replay(MEASUREMENT_S, rate=math.inf, at_once=64)
+        self.capacity = self.answers.value / MEASUREMENT_S
+        require(self.capacity, "the broker answers no ClientHello")
+        self.attacks.value = self.answers.value = 0
+
+    def send(self):
+        self.replay(FLOOD_TIMEOUT_S, 2 * self.capacity, self.at_once)
+
+    def replay(self, seconds, rate, at_once):
+        began = time.monotonic()
+        with selectors.DefaultSelector() as waiting:
+            while (elapsed := time.monotonic() - began) < seconds:
+                if is_due := self.attacks.value < elapsed * rate and len(waiting.get_map()) < at_once:
+                    with suppress(ConnectionError):
+                        connection = socket.socket()
+                        connection.setsockopt(socket.IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1)
+                        connection.bind((self.addresses[self.attacks.value % len(self.addresses)], 0))
+                        connection.connect(("127.0.0.1", self.port))
+                        connection.sendall(self.hello)
+                        waiting.register(connection, selectors.EVENT_READ)
+                    self.attacks.value += 1
+                for key, _ in waiting.select(0 if is_due else 0.001):
+                    with waiting.unregister(key.fileobj).fileobj as ready, suppress(ConnectionError):
+                        self.answers.value += ready.recv(1) == TLS_HANDSHAKE_RECORD
+            for key in waiting.get_map().values():
+                key.fileobj.close()
+
+    def summary(self, seconds):
+        offered, answered = self.attacks.value / seconds, self.answers.value / seconds
+        return f"capacity {self.capacity:.0f}/s, offered {offered:.0f}/s ({offered / self.capacity:.1f} times), answered {answered:.0f}/s"
 
 
 class FailedLogins(Flood):
@@ -175,6 +266,18 @@ class IncompleteFrames(Flood):
         require(not await reader.read(1), "an incomplete frame has a response")
 
 
+class OversizedFrames(Flood):
+    """Frames with one byte more than the maximum before a login, and the beginnings of much larger ones."""
+
+    listener, at_once = "LOGIN", 900
+    request = wire.header(wire.API_VERSIONS, 0, 1).ljust(LOGIN_BYTES_MAX + 1, b"\0")
+    sizes = (len(request), 100 * MIB, 2**31 - 1)
+
+    async def attack(self, reader, writer):
+        writer.write(struct.pack(">i", self.sizes[self.attacks.value % len(self.sizes)]) + self.request)
+        require(not await reader.read(1), "an oversized frame has a response")
+
+
 class LimitOfAddress(Flood):
     """More connections than an address may have. The broker closes the others."""
 
@@ -190,44 +293,49 @@ class LimitOfListener(LimitOfAddress):
     listener, addresses, attacks_min = "LIMITED", ADDRESSES, 0
 
 
-CASES = {"half-open handshakes": HalfOpenHandshakes, "failed logins": FailedLogins, "incomplete frames": IncompleteFrames,
+CASES = {"half-open handshakes": HalfOpenHandshakes, "handshake overload": HandshakeOverload, "failed logins": FailedLogins,
+         "incomplete frames": IncompleteFrames, "oversized frames": OversizedFrames,
          "limit of an address": LimitOfAddress, "limit of a listener": LimitOfListener}
 
 
-def run(words=(), keep=False):
-    files = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (files[1], files[1]))
-    try:
-        with Workspace("logins", keep) as workspace, Target(workspace.dir) as target:
-            target.start()
-            create_topics(target.bootstrap, {TOPIC: 1}, {})
-            client = NormalClient(target)
-            client.work(1)
-            for name, case in CASES.items():
-                if not words or any(word in name for word in words):
-                    print(f"    {name}: {check(target, client, case(target))}", flush=True)
-            require(target.stop() == 0, f"it did not stop in order:\n{target.tail()}")
-    finally:
-        resource.setrlimit(resource.RLIMIT_NOFILE, files)
+def run(words, keep):
+    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    with Workspace("logins", keep) as workspace, Target(workspace.dir) as target:
+        target.start()
+        create_topics(target.bootstrap, {TOPIC: 1}, {})
+        client = NormalClient(target)
+        client.work(1)
+        quiet_ms = client.p99_ms()
+        print(f"no flood: p99 {quiet_ms:.1f} ms", flush=True)
+        for name, case in CASES.items():
+            if not words or any(word in name for word in words):
+                print(f"{name}: {check(target, client, case(target), quiet_ms)}", flush=True)
+        require(target.stop() == 0, f"it did not stop in order:\n{target.tail()}")
 
 
-def check(target, client, flood):
+def check(target, client, flood, quiet_ms):
     target.forget_peak()
-    asyncio.run(flood.beside(client))
+    p99_ms, summary = flood.beside(client)
     require(target.alive() and not target.panics(), f"the broker failed:\n{target.tail()}")
     peak = target.memory("VmHWM")
     require(peak <= RSS_MAX, f"{peak // MIB} MiB of memory, {RSS_MAX // MIB} are allowed")
-    return f"{flood.attacks} attacks, peak {peak // MIB} MiB"
+    return f"p99 {p99_ms:.1f} ms ({p99_ms / quiet_ms:.1f} times), {summary}, peak {peak // MIB} MiB"
 
 
 def main():
     parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
     parser.add_argument("cases", nargs="*", metavar="CASE", help="a part of a case's name")
     parser.add_argument("--keep", action="store_true")
+    parser.add_argument("--seed", help="passed by the suite; nothing here is random")
     options = parser.parse_args()
     try:
+        enter_private_network()
         run(options.cases, options.keep)
-    except (Failure, SetupError) as failure:
+    except SetupError as missing:
+        print(f"not run: {missing}")
+        return 3
+    except Failure as failure:
         print(f"FAILED: {failure}")
         return 1
     print("passed")

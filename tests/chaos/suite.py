@@ -11,7 +11,6 @@ import diskfaults
 import kill9
 import powercut
 import hostile_client
-import hostile_logins
 from cycles import Plan
 from rig import HERE, Failure, SetupError, filesystems
 
@@ -80,10 +79,6 @@ def hostile_clients(options):
     hostile_client.run(options.seed, keep=options.keep)
 
 
-def hostile_login_floods(options):
-    hostile_logins.run(keep=options.keep)
-
-
 def disk(name):
     def test(_):
         wrong = diskfaults.run(name)
@@ -108,7 +103,7 @@ def tests(level):
     for name in diskfaults.TESTS:
         yield name.replace("_", " "), disk(name)
     if level == "full":
-        yield "floods of handshakes and logins do not delay connected clients", hostile_login_floods
+        yield "floods of handshakes and logins do not delay connected clients", lambda options: cluster(options, "hostile_logins.py")
         yield "no write fails during rotations of certificates and secrets", lambda options: cluster(options, "rotation.py")
         yield "lost records of Kafka after a power cut are detected", kafka_loses
 
