@@ -104,8 +104,13 @@ const SOAK: &[Stage] = &[
 ];
 
 /// Programs that the suites need, with the Debian packages that have them.
-const TOOLS: &[(&str, &str)] =
-    &[("cc", "build-essential"), ("kcat", "kcat"), ("strace", "strace"), ("iptables", "iptables")];
+const TOOLS: &[(&str, &str)] = &[
+    ("cc", "build-essential"),
+    ("kcat", "kcat"),
+    ("strace", "strace"),
+    ("iptables", "iptables"),
+    ("tmux", "tmux"),
+];
 
 /// Runs the whole suite, or the named stages one after the other.
 pub fn ci(root: &Path, names: &[String]) -> Result<(), String> {
