@@ -120,7 +120,7 @@ impl Broker {
             marker_sender: MarkerSender::default(),
             fetch_sessions: Mutex::new(FetchSessions::new(options.fetch_session_slots)),
             producer_ids: ProducerIds::default(),
-            lost_brokers: LostBrokers::default(),
+            lost_brokers: LostBrokers::new(options.node_id),
             segment_reads: Semaphore::new(SEGMENT_READS_MAX),
             fetch_memory: FetchMemory::default(),
             scram_sessions: ScramSessions::default(),
