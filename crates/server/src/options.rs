@@ -65,6 +65,7 @@ fn http_response(config: &NodeConfig) -> Bytes {
     let length = body.len();
     Bytes::from(format!(
         "HTTP/1.1 400 Bad Request\r\nContent-Type: text/html; charset=utf-8\r\n\
+         Content-Security-Policy: default-src 'none'\r\nX-Content-Type-Options: nosniff\r\n\
          Content-Length: {length}\r\nConnection: close\r\n\r\n{body}"
     ))
 }
