@@ -13,7 +13,7 @@ import rig
 
 sys.path.insert(0, str(rig.ROOT / "tests/clients"))
 from runner.broker import Broker, ChronikNode, KafkaNode  # noqa: E402
-from runner.common import CACHE, KAFKA_SH  # noqa: E402
+from runner.common import CACHE, KAFKA_SH, await_state  # noqa: E402
 
 CHRONIK = pathlib.Path(os.environ.setdefault("CHRONIK_BIN", str(rig.ROOT / "target/release/chronik")))
 # The heap of Kafka's start script.
@@ -72,6 +72,9 @@ class Cluster:
     def create_topic(self, name, partitions, settings=()):
         configs = [word for key, value in settings for word in ("-c", f"{key}={value}")]
         self.run("topic", "create", name, "-y", "-p", partitions, *configs)
+        # Kafka responds before its brokers know the topic.
+        listing = self.client("partition", "list", name)
+        await_state(f"topic {name}", lambda: subprocess.run(listing, capture_output=True).returncode == 0, 60, every_s=0.1)
 
     def resources(self):
         """CPU seconds and written bytes of all nodes, and the CPU time that the host has withheld."""
