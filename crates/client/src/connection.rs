@@ -93,9 +93,22 @@ struct Inner {
     close: Arc<Notify>,
 }
 
-/// An encoded request.
+/// An encoded request, which can be sent repeatedly. Clones share the bytes.
+#[derive(Clone)]
+pub struct EncodedRequest {
+    api: &'static str,
+    frame: Bytes,
+}
+
+/// A request whose response is pending, for [`Connection::receive`].
+pub struct StartedRequest {
+    api: &'static str,
+    frame: oneshot::Receiver<Bytes>,
+}
+
+/// A request that waits for the socket.
 struct Outgoing {
-    frame: BytesMut,
+    frame: Bytes,
     /// `None` if the broker does not respond.
     respond: Option<oneshot::Sender<Bytes>>,
 }
@@ -220,7 +233,44 @@ impl Connection {
         request: &M,
     ) -> Result<(), Error> {
         let version = self.version::<M>(max).ok_or_else(|| self.unsupported(M::KEY.name()))?;
-        self.inner.enqueue(version, request, None).await
+        let request = self.inner.encode(version, request)?;
+        self.inner.enqueue(request, None).await
+    }
+
+    /// Encodes a request in exactly this version, for [`Self::start`].
+    ///
+    /// # Errors
+    /// [`Error::Unsupported`] and [`Error::Encode`].
+    pub fn encode<'m, M: Request<'m> + Versioned>(
+        &self,
+        version: i16,
+        request: &M,
+    ) -> Result<EncodedRequest, Error> {
+        if self.version::<M>(version) != Some(version) {
+            return Err(self.unsupported(M::KEY.name()));
+        }
+        self.inner.encode(version, request)
+    }
+
+    /// Sends a request without copying it and without waiting for the response.
+    ///
+    /// # Errors
+    /// [`Error::Closed`] and [`Error::TimedOut`].
+    pub async fn start(&self, request: &EncodedRequest) -> Result<StartedRequest, Error> {
+        let (respond, frame) = oneshot::channel();
+        let queued = self.inner.enqueue(request.clone(), Some(respond));
+        self.inner.within(self.inner.options.timeout, request.api, queued).await?;
+        Ok(StartedRequest { api: request.api, frame })
+    }
+
+    /// Waits for the encoded response to a request that was started on this connection.
+    ///
+    /// # Errors
+    /// [`Error::Closed`] and [`Error::TimedOut`].
+    pub async fn receive(&self, pending: StartedRequest) -> Result<Bytes, Error> {
+        let StartedRequest { api, frame } = pending;
+        let response = async { frame.await.map_err(|_| self.inner.closed(api)) };
+        self.inner.within(self.inner.options.timeout, api, response).await
     }
 
     fn unsupported(&self, api: &'static str) -> Error {
@@ -326,33 +376,53 @@ impl Inner {
         let api = M::KEY.name();
         let (respond, response) = oneshot::channel();
         tracing::debug!(address = %self.address, version, "request {api}");
+        let request = self.encode(version, request)?;
         let exchange = async {
-            self.enqueue(version, request, Some(respond)).await?;
-            response.await.map_err(|_| Error::Closed { address: self.address.clone(), api })
+            self.enqueue(request, Some(respond)).await?;
+            response.await.map_err(|_| self.closed(api))
         };
-        let result = tokio::time::timeout(timeout, exchange).await.unwrap_or_else(|_| {
-            self.close.notify_one();
-            Err(Error::TimedOut { address: self.address.clone(), api, after: timeout })
-        });
-        if let Ok(frame) = &result {
-            tracing::debug!(address = %self.address, bytes = frame.len(), "response {api}");
-        }
-        result
+        let frame = self.within(timeout, api, exchange).await?;
+        tracing::debug!(address = %self.address, bytes = frame.len(), "response {api}");
+        Ok(frame)
     }
 
-    async fn enqueue<'m, M: Request<'m>>(
+    /// Closes the connection if `wait` does not end in time.
+    async fn within<T>(
+        &self,
+        timeout: Duration,
+        api: &'static str,
+        wait: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        tokio::time::timeout(timeout, wait).await.unwrap_or_else(|_| {
+            self.close.notify_one();
+            Err(Error::TimedOut { address: self.address.clone(), api, after: timeout })
+        })
+    }
+
+    fn encode<'m, M: Request<'m>>(
         &self,
         version: i16,
         request: &M,
-        respond: Option<oneshot::Sender<Bytes>>,
-    ) -> Result<(), Error> {
+    ) -> Result<EncodedRequest, Error> {
         let api = M::KEY.name();
         let correlation_id = self.next_correlation_id.fetch_add(1, Ordering::Relaxed);
         let client_id = Some(self.options.client_id.as_str());
         let frame = header::encode_request(correlation_id, client_id, version, request)
             .map_err(|error| Error::Encode { api, error })?;
-        let queued = self.requests.send(Outgoing { frame, respond }).await;
-        queued.map_err(|_| Error::Closed { address: self.address.clone(), api })
+        Ok(EncodedRequest { api, frame: frame.freeze() })
+    }
+
+    async fn enqueue(
+        &self,
+        request: EncodedRequest,
+        respond: Option<oneshot::Sender<Bytes>>,
+    ) -> Result<(), Error> {
+        let EncodedRequest { api, frame } = request;
+        self.requests.send(Outgoing { frame, respond }).await.map_err(|_| self.closed(api))
+    }
+
+    fn closed(&self, api: &'static str) -> Error {
+        Error::Closed { address: self.address.clone(), api }
     }
 }
 
@@ -422,5 +492,28 @@ async fn read_responses(
         let Some(respond) = awaited.recv().await else { return Ok(()) };
         // The caller can have stopped waiting.
         let _ = respond.send(frame.freeze());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn started_requests_are_pipelined_and_a_late_response_closes_the_connection() {
+        let (stream, mut broker) = tokio::io::duplex(64);
+        let options = ConnectionOptions::new("test", Duration::from_secs(1));
+        let inner = Arc::new(Inner::start(stream, &HostPort::default(), &options));
+        let connection = Connection { inner };
+        let request = EncodedRequest { api: "Produce", frame: Bytes::from_static(b"r") };
+        let first = connection.start(&request).await.unwrap();
+        let second = connection.start(&request).await.unwrap();
+        broker.write_all(&[0, 0, 0, 1, 7]).await.unwrap();
+        assert_eq!(connection.receive(first).await.unwrap().to_vec(), [7u8]);
+        assert!(matches!(connection.receive(second).await, Err(Error::TimedOut { .. })));
+        let mut sent = String::new();
+        let closed = tokio::time::timeout(options.timeout, broker.read_to_string(&mut sent));
+        closed.await.unwrap().unwrap();
+        assert_eq!(sent, "rr");
     }
 }

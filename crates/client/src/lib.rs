@@ -55,7 +55,9 @@ mod tasks;
 mod tls;
 
 pub use client::{Client, Options, Topics};
-pub use connection::{Connection, ConnectionOptions, Reply, Security};
+pub use connection::{
+    Connection, ConnectionOptions, EncodedRequest, Reply, Security, StartedRequest,
+};
 pub use error::{ConnectError, ConnectFailure, Error, Rejection};
 pub use groups::{Committed, Group, GroupListing, GroupMember, GroupOffsets};
 pub use member::Member;
