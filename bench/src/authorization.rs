@@ -8,7 +8,7 @@ use chronik_security::acl::{
     Acl, AclIndex, Action, Operation, PatternType, Permission, ResourceType,
 };
 
-use crate::client::Failed;
+use crate::failed::Failed;
 use crate::stats::cpu_time;
 
 #[derive(Clone, Copy, clap::Args)]

@@ -1,23 +1,20 @@
 //! Cluster operations for the measurements: leaders, coordinators, topics, configurations.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use chronik_protocol::header::decode_response;
+use chronik_client::{Client, Connection, ConnectionOptions, Metadata, Options, Partition, Topics};
+use chronik_env::Env;
 use chronik_protocol::messages::{
     CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest, DeleteTopicsRequest,
     FindCoordinatorRequest, IncrementalAlterConfigsAlterableConfig, IncrementalAlterConfigsRequest,
-    IncrementalAlterConfigsResource, MetadataRequest, MetadataRequestTopic, MetadataResponse,
+    IncrementalAlterConfigsResource,
 };
-use tokio::net::lookup_host;
+use chronik_types::HostPort;
 
-use crate::client::{Client, Failed, Retries, check_code};
+use crate::failed::{Failed, Retries, check_code};
 
-const METADATA_VERSION: i16 = 9;
-const CREATE_TOPICS_VERSION: i16 = 7;
 const DELETE_TOPICS_VERSION: i16 = 5;
-const ALTER_CONFIGS_VERSION: i16 = 1;
 const FIND_COORDINATOR_VERSION: i16 = 4;
 const TOPIC_RESOURCE: i8 = 2;
 const BROKER_RESOURCE: i8 = 4;
@@ -27,75 +24,59 @@ pub const TRANSACTION: i8 = 1;
 const TOPICS_PER_DELETION: usize = 500;
 /// Time limit until all partitions of a new topic have a leader.
 const LEADERS_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time limit of a request; longer than the limits in the requests.
+const TIMEOUT: Duration = Duration::from_secs(120);
+const CLIENT_ID: &str = "chronik-bench";
 
-/// The addresses of the nodes and of the controller.
-pub struct Nodes {
-    pub addresses: BTreeMap<i32, SocketAddr>,
-    pub controller: SocketAddr,
+pub fn host_port(address: SocketAddr) -> HostPort {
+    HostPort { host: address.ip().to_string(), port: address.port() }
+}
+
+/// A connection for measured requests, which are neither routed nor repeated.
+pub async fn connect(to: &HostPort) -> Result<Connection, Failed> {
+    Ok(Connection::open(to, &ConnectionOptions::new(CLIENT_ID, TIMEOUT)).await?)
+}
+
+/// A client that requests metadata from this node.
+pub async fn client(node: HostPort) -> Result<Client, Failed> {
+    let connection = ConnectionOptions::new(CLIENT_ID, TIMEOUT);
+    Ok(Client::connect(&Env::real(), Options { bootstrap: vec![node], connection }).await?)
 }
 
 /// Requests the nodes of the cluster.
-pub async fn nodes(bootstrap: SocketAddr) -> Result<Nodes, Failed> {
-    let mut client = Client::connect(bootstrap).await?;
-    let request = MetadataRequest {
-        topics: Some(Vec::new()),
-        allow_auto_topic_creation: false,
-        ..Default::default()
-    };
-    let frame = client.call(METADATA_VERSION, &request).await?;
-    let (_, metadata) = decode_response::<MetadataRequest<'_>>(&frame, METADATA_VERSION)?;
-    let addresses = addresses(&metadata).await?;
-    let controller = addresses.get(&metadata.controller_id).copied();
-    let controller = controller.ok_or_else(|| Failed("the cluster has no controller".into()))?;
-    Ok(Nodes { addresses, controller })
+pub async fn nodes(bootstrap: SocketAddr) -> Result<Metadata, Failed> {
+    Ok(client(host_port(bootstrap)).await?.metadata(Topics::None).await?)
 }
 
-async fn addresses(metadata: &MetadataResponse<'_>) -> Result<BTreeMap<i32, SocketAddr>, Failed> {
-    let mut addresses = BTreeMap::new();
-    for broker in &metadata.brokers {
-        addresses.insert(broker.node_id, resolve(&broker.host, broker.port).await?);
-    }
-    Ok(addresses)
-}
-
-async fn resolve(host: &str, port: i32) -> Result<SocketAddr, Failed> {
-    // Test nodes listen on 127.0.0.1 only, but advertise `localhost`.
-    let all: Vec<SocketAddr> = lookup_host((host, u16::try_from(port)?)).await?.collect();
-    let v4 = all.iter().find(|address| address.is_ipv4()).or(all.first());
-    v4.copied().ok_or_else(|| Failed(format!("{host} cannot be resolved")))
+/// Requests the address of the controller.
+pub async fn controller(bootstrap: SocketAddr) -> Result<HostPort, Failed> {
+    let nodes = nodes(bootstrap).await?;
+    let controller = nodes.controller.and_then(|id| nodes.broker(id));
+    Ok(controller.ok_or_else(|| Failed("the cluster has no controller".into()))?.address.clone())
 }
 
 /// The leader of a partition, or a coordinator.
 pub struct Leader {
     pub id: i32,
-    pub address: SocketAddr,
+    pub address: HostPort,
 }
 
 /// Requests the leaders of a topic's partitions, in order.
-pub async fn leaders(client: &mut Client, topic: &str) -> Result<Vec<Option<Leader>>, Failed> {
-    let topic = MetadataRequestTopic { name: Some(topic.into()), ..Default::default() };
-    let request = MetadataRequest {
-        topics: Some(vec![topic]),
-        allow_auto_topic_creation: false,
-        ..Default::default()
+pub async fn leaders(client: &Client, topic: &str) -> Result<Vec<Option<Leader>>, Failed> {
+    let metadata = client.metadata(Topics::Named(&[topic])).await?;
+    let leader = |partition: &Partition| {
+        let broker = metadata.broker(partition.leader?)?;
+        Some(Leader { id: broker.id, address: broker.address.clone() })
     };
-    let frame = client.call(METADATA_VERSION, &request).await?;
-    let (_, metadata) = decode_response::<MetadataRequest<'_>>(&frame, METADATA_VERSION)?;
-    let addresses = addresses(&metadata).await?;
-    let mut partitions: Vec<_> = metadata.topics.iter().flat_map(|t| &t.partitions).collect();
-    partitions.sort_by_key(|partition| partition.partition_index);
-    let leader = |partition: &&chronik_protocol::messages::MetadataResponsePartition| {
-        let address = addresses.get(&partition.leader_id)?;
-        Some(Leader { id: partition.leader_id, address: *address })
-    };
-    Ok(partitions.iter().map(leader).collect())
+    Ok(metadata.topics.iter().flat_map(|topic| &topic.partitions).map(leader).collect())
 }
 
 /// Waits for the coordinator of a group or of a transactional ID. The first request creates its internal topic.
-pub async fn coordinator(client: &mut Client, key_type: i8, key: &str) -> Result<Leader, Failed> {
+pub async fn coordinator(bootstrap: SocketAddr, key_type: i8, key: &str) -> Result<Leader, Failed> {
+    let client = client(host_port(bootstrap)).await?;
     let retries = Retries::new();
     loop {
-        match find_coordinator(client, key_type, key).await {
+        match find_coordinator(&client, key_type, key).await {
             Err(error) => retries.after(error).await?,
             found => return found,
         }
@@ -103,23 +84,20 @@ pub async fn coordinator(client: &mut Client, key_type: i8, key: &str) -> Result
 }
 
 /// Requests the coordinator of a group or of a transactional ID.
-pub async fn find_coordinator(
-    client: &mut Client,
-    key_type: i8,
-    key: &str,
-) -> Result<Leader, Failed> {
+pub async fn find_coordinator(client: &Client, key_type: i8, key: &str) -> Result<Leader, Failed> {
     let request = FindCoordinatorRequest {
         key_type,
         coordinator_keys: vec![key.into()],
         ..Default::default()
     };
-    let frame = client.call(FIND_COORDINATOR_VERSION, &request).await?;
-    let (_, response) =
-        decode_response::<FindCoordinatorRequest<'_>>(&frame, FIND_COORDINATOR_VERSION)?;
+    let connection = client.any().await?;
+    let reply = connection.call_up_to(FIND_COORDINATOR_VERSION, &request, Duration::ZERO).await?;
+    let response = reply.decode()?;
     let found = response.coordinators.first();
     let found = found.ok_or_else(|| Failed("no coordinator in the response".into()))?;
     check_code("FindCoordinator", found.error_code)?;
-    Ok(Leader { id: found.node_id, address: resolve(&found.host, found.port).await? })
+    let address = HostPort { host: found.host.to_string(), port: u16::try_from(found.port)? };
+    Ok(Leader { id: found.node_id, address })
 }
 
 /// Creates a topic, waits until every partition has a leader, and returns the leaders.
@@ -161,17 +139,17 @@ async fn create(
     topic: CreatableTopic<'_>,
     partitions: usize,
 ) -> Result<Vec<Leader>, Failed> {
-    let mut client = Client::connect(nodes(bootstrap).await?.controller).await?;
+    let client = client(controller(bootstrap).await?).await?;
     let request =
         CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: false };
-    let frame = client.call(CREATE_TOPICS_VERSION, &request).await?;
-    let (_, response) = decode_response::<CreateTopicsRequest<'_>>(&frame, CREATE_TOPICS_VERSION)?;
+    let reply = client.call(&request).await?;
+    let response = reply.decode()?;
     if let Some(code) = response.topics.iter().map(|t| t.error_code).find(|code| *code != 0) {
         return Err(Failed(format!("the topic was not created: error {code}")));
     }
     let begin = Instant::now();
     loop {
-        let found: Option<Vec<_>> = leaders(&mut client, name).await?.into_iter().collect();
+        let found: Option<Vec<_>> = leaders(&client, name).await?.into_iter().collect();
         match found {
             Some(found) if found.len() == partitions => return Ok(found),
             _ if begin.elapsed() > LEADERS_TIMEOUT => {
@@ -183,17 +161,16 @@ async fn create(
 }
 
 /// Deletes topics.
-pub async fn delete_topics(controller: SocketAddr, names: &[String]) -> Result<(), Failed> {
-    let mut client = Client::connect(controller).await?;
+pub async fn delete_topics(controller: &HostPort, names: &[String]) -> Result<(), Failed> {
+    let connection = connect(controller).await?;
     for names in names.chunks(TOPICS_PER_DELETION) {
         let request = DeleteTopicsRequest {
             topic_names: names.iter().map(|name| name.as_str().into()).collect(),
             timeout_ms: 60_000,
             ..Default::default()
         };
-        let frame = client.call(DELETE_TOPICS_VERSION, &request).await?;
-        let (_, response) =
-            decode_response::<DeleteTopicsRequest<'_>>(&frame, DELETE_TOPICS_VERSION)?;
+        let reply = connection.call_up_to(DELETE_TOPICS_VERSION, &request, Duration::ZERO).await?;
+        let response = reply.decode()?;
         if let Some(code) = response.responses.iter().map(|t| t.error_code).find(|code| *code != 0)
         {
             return Err(Failed(format!("a topic was not deleted: error {code}")));
@@ -209,7 +186,7 @@ pub async fn set_config(
     key: &str,
     value: &str,
 ) -> Result<(), Failed> {
-    let mut client = Client::connect(nodes(bootstrap).await?.controller).await?;
+    let client = client(controller(bootstrap).await?).await?;
     let config = IncrementalAlterConfigsAlterableConfig {
         name: key.into(),
         config_operation: 0,
@@ -222,8 +199,7 @@ pub async fn set_config(
     };
     let request =
         IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-    let frame = client.call(ALTER_CONFIGS_VERSION, &request).await?;
-    let (_, response) =
-        decode_response::<IncrementalAlterConfigsRequest<'_>>(&frame, ALTER_CONFIGS_VERSION)?;
+    let reply = client.call(&request).await?;
+    let response = reply.decode()?;
     response.responses.iter().try_for_each(|one| check_code("AlterConfigs", one.error_code))
 }

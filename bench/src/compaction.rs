@@ -15,7 +15,7 @@ use chronik_types::{
     BrokerId, DirectoryId, LeaderEpoch, Offset, Timestamp, TopicId, TopicPartition, Uuid,
 };
 
-use crate::client::Failed;
+use crate::failed::Failed;
 use crate::keyed;
 use crate::stats::cpu_time;
 

@@ -5,13 +5,13 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use chronik_client::Connection;
 use chronik_protocol::batch::batches;
 use chronik_protocol::codec::Records;
-use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::{FetchPartition, FetchRequest, FetchTopic};
 
-use crate::client::{Client, Failed, check_code};
 use crate::cluster;
+use crate::failed::{Failed, check_code};
 use crate::stats::Times;
 use crate::transactional_producer::TransactionalProducer;
 
@@ -42,14 +42,14 @@ pub async fn run(bootstrap: SocketAddr, load: Load) -> Result<(), Failed> {
         let is_committed = transaction % ABORTED_EVERY != 0;
         producer.write(load.records, &[b'v'; VALUE_BYTES], is_committed).await?;
     }
-    let mut client = Client::connect(leader.address).await?;
+    let connection = cluster::connect(&leader.address).await?;
     let levels = ["read_uncommitted", "read_committed"];
     let mut times = levels.map(|_| Vec::new());
     let mut bytes = 0;
     for read in 0..=load.reads {
         for (isolation_level, times) in (0..).zip(&mut times) {
             let before = Instant::now();
-            bytes = read_all(&mut client, &topic, isolation_level).await?;
+            bytes = read_all(&connection, &topic, isolation_level).await?;
             // The first one is the warm-up.
             if read > 0 {
                 times.push(before.elapsed());
@@ -65,7 +65,11 @@ pub async fn run(bootstrap: SocketAddr, load: Load) -> Result<(), Failed> {
 }
 
 /// Reads the log from the start to the last stable offset. Returns the number of bytes.
-async fn read_all(client: &mut Client, topic: &str, isolation_level: i8) -> Result<usize, Failed> {
+async fn read_all(
+    connection: &Connection,
+    topic: &str,
+    isolation_level: i8,
+) -> Result<usize, Failed> {
     let (mut offset, mut bytes) = (0, 0);
     loop {
         let partition = FetchPartition {
@@ -86,8 +90,8 @@ async fn read_all(client: &mut Client, topic: &str, isolation_level: i8) -> Resu
             topics,
             ..Default::default()
         };
-        let frame = client.call(FETCH_VERSION, &request).await?;
-        let (_, response) = decode_response::<FetchRequest<'_>>(&frame, FETCH_VERSION)?;
+        let reply = connection.call_up_to(FETCH_VERSION, &request, Duration::ZERO).await?;
+        let response = reply.decode()?;
         let data = response.responses.first().and_then(|topic| topic.partitions.first());
         let data = data.ok_or_else(|| Failed("no partition in the response".into()))?;
         check_code("Fetch", data.error_code)?;

@@ -13,7 +13,7 @@ use chronik_controller::{
 use chronik_metadata::{MetadataDelta, MetadataImage, StorageHealth, decode_batch, encode_batch};
 use chronik_types::{BrokerId, DirectoryId, Monotonic, TopicId, Uuid};
 
-use crate::client::Failed;
+use crate::failed::Failed;
 use crate::stats::cpu_time;
 
 #[derive(Clone, Copy, clap::Args)]

@@ -3,13 +3,13 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use chronik_protocol::header::decode_response;
+use chronik_client::{Client, Connection};
 use chronik_protocol::messages::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 
-use crate::client::{Client, Failed, Retries, check_code};
 use crate::cluster::{self, Leader};
+use crate::failed::{Failed, Retries, check_code};
 use crate::failover::{self, Target};
 use crate::transactional_producer::init_producer_id;
 
@@ -39,14 +39,14 @@ struct Key {
 }
 
 impl Target for Key {
-    async fn write(&self, client: &mut Client) -> Result<(), Failed> {
+    async fn write(&self, connection: &Connection) -> Result<(), Failed> {
         match self.kind {
-            Kind::Groups => commit_offset(client, &self.name, &self.topic).await,
-            Kind::Transactions => init_producer_id(client, &self.name).await.map(|_| ()),
+            Kind::Groups => commit_offset(connection, &self.name, &self.topic).await,
+            Kind::Transactions => init_producer_id(connection, &self.name).await.map(|_| ()),
         }
     }
 
-    async fn leader(&self, client: &mut Client) -> Result<Leader, Failed> {
+    async fn leader(&self, client: &Client) -> Result<Leader, Failed> {
         cluster::find_coordinator(client, self.kind.key_type(), &self.name).await
     }
 }
@@ -75,27 +75,26 @@ pub async fn run(
 /// Writes to each key once. All have the same coordinator.
 async fn write_all(bootstrap: SocketAddr, keys: Vec<Key>) -> Result<(), Failed> {
     let Some(first) = keys.first() else { return Ok(()) };
-    let mut client = Client::connect(bootstrap).await?;
     let key_type = first.kind.key_type();
-    let coordinator = cluster::coordinator(&mut client, key_type, &first.name).await?;
-    let mut client = Client::connect(coordinator.address).await?;
+    let coordinator = cluster::coordinator(bootstrap, key_type, &first.name).await?;
+    let connection = cluster::connect(&coordinator.address).await?;
     for key in &keys {
         let retries = Retries::new();
-        while let Err(error) = key.write(&mut client).await {
+        while let Err(error) = key.write(&connection).await {
             retries.after(error).await?;
         }
     }
     Ok(())
 }
 
-async fn commit_offset(client: &mut Client, group: &str, topic: &str) -> Result<(), Failed> {
+async fn commit_offset(connection: &Connection, group: &str, topic: &str) -> Result<(), Failed> {
     let partition = OffsetCommitRequestPartition { committed_offset: 1, ..Default::default() };
     let partitions = vec![partition];
     let topics =
         vec![OffsetCommitRequestTopic { name: topic.into(), partitions, ..Default::default() }];
     let request = OffsetCommitRequest { group_id: group.into(), topics, ..Default::default() };
-    let frame = client.call(OFFSET_COMMIT_VERSION, &request).await?;
-    let (_, response) = decode_response::<OffsetCommitRequest<'_>>(&frame, OFFSET_COMMIT_VERSION)?;
+    let reply = connection.call_up_to(OFFSET_COMMIT_VERSION, &request, Duration::ZERO).await?;
+    let response = reply.decode()?;
     let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
     partitions.try_for_each(|partition| check_code("OffsetCommit", partition.error_code))
 }

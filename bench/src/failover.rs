@@ -9,12 +9,11 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use bytes::BytesMut;
-use tokio::io::AsyncWriteExt;
+use chronik_client::{Broker, Client, Connection, EncodedRequest};
 use tokio::time::timeout;
 
-use crate::client::{Client, Failed};
 use crate::cluster::{self, Leader};
+use crate::failed::Failed;
 use crate::produce;
 
 /// Time limit of a request.
@@ -28,23 +27,22 @@ const ALL: i16 = -1;
 /// The partition or coordinator that gets the writes.
 pub trait Target {
     /// Writes something durable.
-    async fn write(&self, client: &mut Client) -> Result<(), Failed>;
-    async fn leader(&self, client: &mut Client) -> Result<Leader, Failed>;
+    async fn write(&self, connection: &Connection) -> Result<(), Failed>;
+    async fn leader(&self, client: &Client) -> Result<Leader, Failed>;
 }
 
 struct Partition {
     topic: String,
     /// A produce request with one record.
-    frame: BytesMut,
+    request: EncodedRequest,
 }
 
 impl Target for Partition {
-    async fn write(&self, client: &mut Client) -> Result<(), Failed> {
-        client.stream.write_all(&self.frame).await?;
-        produce::check(&client.receive().await?)
+    async fn write(&self, connection: &Connection) -> Result<(), Failed> {
+        produce::write(connection, &self.request).await
     }
 
-    async fn leader(&self, client: &mut Client) -> Result<Leader, Failed> {
+    async fn leader(&self, client: &Client) -> Result<Leader, Failed> {
         let mut leaders = cluster::leaders(client, &self.topic).await?;
         leaders.pop().flatten().ok_or_else(|| Failed("no leader".into()))
     }
@@ -61,15 +59,16 @@ pub async fn run(
     match preferred_leader {
         None => cluster::create_topic(bootstrap, &topic, 1, replication_factor).await?,
         Some(preferred) => {
-            let known = cluster::nodes(bootstrap).await?.addresses;
-            let others = known.into_keys().filter(|id| *id != preferred);
+            let known = cluster::nodes(bootstrap).await?.brokers;
+            let others = known.into_iter().map(|node| node.id).filter(|id| *id != preferred);
             let count = usize::try_from(replication_factor)?;
             let replicas = std::iter::once(preferred).chain(others).take(count).collect();
             cluster::create_on(bootstrap, &topic, replicas).await?
         }
     };
-    let frame = produce::frame(&topic, 0, 1024, ALL)?;
-    measure(bootstrap, &Partition { topic, frame }, measured).await
+    let connection = cluster::connect(&cluster::host_port(bootstrap)).await?;
+    let request = produce::one_record(&connection, &topic, 0, 1024, ALL)?;
+    measure(bootstrap, &Partition { topic, request }, measured).await
 }
 
 /// Writes to the target until its leader has changed.
@@ -78,10 +77,10 @@ pub async fn measure(
     target: &impl Target,
     measured: Duration,
 ) -> Result<(), Failed> {
-    let nodes: Vec<_> = cluster::nodes(bootstrap).await?.addresses.into_values().collect();
+    let nodes = cluster::nodes(bootstrap).await?.brokers;
     let (mut leader, mut writer) = find_leader(&nodes, target).await;
     // The first write opens the partition everywhere.
-    while write(&mut writer, target).await.is_err() {
+    while write(&writer, target).await.is_err() {
         (leader, writer) = find_leader(&nodes, target).await;
     }
     println!("leader {}", leader.id);
@@ -91,7 +90,7 @@ pub async fn measure(
     let (mut before, mut longest, mut latest) = (Duration::ZERO, Duration::ZERO, Duration::ZERO);
     let mut changed: Option<Instant> = None;
     while begin.elapsed() < measured && changed.is_none_or(|at| at.elapsed() < AFTER_FAILOVER) {
-        match write(&mut writer, target).await {
+        match write(&writer, target).await {
             Ok(()) => {
                 latest = last.elapsed();
                 let counted = if failed == 0 { &mut before } else { &mut longest };
@@ -122,22 +121,24 @@ pub async fn measure(
     Ok(())
 }
 
-async fn write(client: &mut Client, target: &impl Target) -> Result<(), Failed> {
-    timeout(REQUEST_TIMEOUT, target.write(client)).await?
+async fn write(connection: &Connection, target: &impl Target) -> Result<(), Failed> {
+    timeout(REQUEST_TIMEOUT, target.write(connection)).await?
 }
 
 /// Requests the leader from all nodes until a connection to it succeeds.
-async fn find_leader(nodes: &[SocketAddr], target: &impl Target) -> (Leader, Client) {
+async fn find_leader(nodes: &[Broker], target: &impl Target) -> (Leader, Connection) {
     loop {
         for node in nodes {
             let attempt = timeout(REQUEST_TIMEOUT, async {
-                let leader = target.leader(&mut Client::connect(*node).await?).await?;
-                let client = Client::connect(leader.address).await?;
-                Ok::<_, Failed>((leader, client))
+                target.leader(&cluster::client(node.address.clone()).await?).await
             });
-            if let Ok(Ok(found)) = attempt.await {
+            let Ok(Ok(leader)) = attempt.await else { continue };
+            let connected = timeout(REQUEST_TIMEOUT, cluster::connect(&leader.address)).await;
+            // The leader is silent. As after a write that timed out, the search starts with the first node.
+            let Ok(connected) = connected else { break };
+            if let Ok(connection) = connected {
                 tokio::time::sleep(RETRY_BACKOFF).await;
-                return found;
+                return (leader, connection);
             }
         }
         tokio::time::sleep(RETRY_BACKOFF).await;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::client::Failed;
+use crate::failed::Failed;
 use crate::stats::Times;
 
 /// Size of a produce request with a record of 1 KiB, and of its response.

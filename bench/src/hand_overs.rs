@@ -8,7 +8,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::client::Failed;
+use crate::failed::Failed;
 use crate::floors::Wal;
 use crate::stats::Times;
 

@@ -1,14 +1,13 @@
 //! Records with keys, for compaction.
 
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 
 use bytes::BytesMut;
 use chronik_protocol::batch::BatchBuilder;
-use chronik_protocol::header::encode_request;
-use tokio::io::AsyncWriteExt;
 
-use crate::client::{Client, Failed, Retries};
 use crate::cluster;
+use crate::failed::Failed;
 use crate::produce;
 
 const RECORDS_PER_BATCH: u64 = 64;
@@ -47,29 +46,26 @@ impl Records {
 pub async fn run(bootstrap: SocketAddr, topic: &str, records: Records) -> Result<(), Failed> {
     let leaders = cluster::create_topic(bootstrap, topic, 1, 1).await?;
     let leader = leaders.first().ok_or_else(|| Failed("no partition".into()))?;
-    let mut client = Client::connect(leader.address).await?;
-    let mut in_flight = 0;
+    let connection = cluster::connect(&leader.address).await?;
+    let mut in_flight = VecDeque::new();
     for (at, batch) in records.batches().enumerate() {
         let batch = batch?;
         let request = produce::request(topic, 0, 1, &batch)?;
+        let request = connection.encode(produce::PRODUCE_VERSION, &request)?;
         if at == 0 {
             // A new leader accepts writes after a short delay.
-            let retries = Retries::new();
-            while let Err(error) = produce::write(&mut client, &request).await {
-                retries.after(error).await?;
-            }
+            produce::write_with_retries(&connection, &request).await?;
             continue;
         }
-        let frame = encode_request(1, Some("chronik-bench"), produce::PRODUCE_VERSION, &request)?;
-        client.stream.write_all(&frame).await?;
-        in_flight += 1;
-        if in_flight == IN_FLIGHT_MAX {
-            produce::check(&client.receive().await?)?;
-            in_flight -= 1;
+        in_flight.push_back(connection.start(&request).await?);
+        if in_flight.len() == IN_FLIGHT_MAX
+            && let Some(pending) = in_flight.pop_front()
+        {
+            produce::check(&connection.receive(pending).await?)?;
         }
     }
-    for _ in 0..in_flight {
-        produce::check(&client.receive().await?)?;
+    for pending in in_flight {
+        produce::check(&connection.receive(pending).await?)?;
     }
     println!("{} keys, {} records of {} bytes each", records.keys, records.updates, records.bytes);
     Ok(())

@@ -6,12 +6,12 @@
 #![allow(clippy::disallowed_methods, reason = "a benchmark that runs on the real machine")]
 
 mod authorization;
-mod client;
 mod cluster;
 mod compaction;
 mod consume;
 mod controller;
 mod coordinators;
+mod failed;
 mod failover;
 mod floors;
 mod hand_overs;
@@ -29,6 +29,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand};
+use tokio::runtime::Builder;
+
+use crate::failed::Failed;
 
 #[derive(Parser)]
 struct Arguments {
@@ -63,7 +66,7 @@ enum Command {
         bootstrap: SocketAddr,
         #[arg(long, default_value_t = 1)]
         producers: usize,
-        /// Requests in flight per producer.
+        /// Requests in flight per producer; more than 64 wait in the client.
         #[arg(long, default_value_t = 1)]
         in_flight: usize,
         /// Size of the record value; each request has one record.
@@ -154,9 +157,22 @@ enum Command {
     },
 }
 
-#[tokio::main]
-async fn main() -> Result<(), client::Failed> {
-    match Arguments::parse().command {
+fn main() -> Result<(), Failed> {
+    let command = Arguments::parse().command;
+    // A request must not change threads between its sender and the task of its connection. A worker thread runs the
+    // task that it has woken, but these commands send from the main thread.
+    let mut builder = match command {
+        Command::Consume { .. }
+        | Command::Keyed { .. }
+        | Command::Failover { .. }
+        | Command::CoordinatorFailover { .. } => Builder::new_current_thread(),
+        _ => Builder::new_multi_thread(),
+    };
+    builder.enable_all().build()?.block_on(run(command))
+}
+
+async fn run(command: Command) -> Result<(), Failed> {
+    match command {
         Command::Floors { dir, seconds, nodes } => {
             let measured = Duration::from_secs(seconds);
             floors::run(&dir, measured).await?;

@@ -4,16 +4,15 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use bytes::BytesMut;
+use chronik_client::{Connection, EncodedRequest};
 use chronik_protocol::batch::BatchBuilder;
 use chronik_protocol::codec::Records;
 use chronik_protocol::header;
 use chronik_protocol::messages::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use chronik_types::Timestamp;
-use tokio::io::AsyncWriteExt;
+use chronik_types::{HostPort, Timestamp};
 
-use crate::client::{Client, Failed, Retries};
 use crate::cluster;
+use crate::failed::{Failed, Retries};
 use crate::stats::Times;
 
 /// The newest version with topic names, so that no metadata request is necessary.
@@ -35,7 +34,7 @@ pub async fn run(bootstrap: SocketAddr, load: Load) -> Result<(), Failed> {
     let factor = load.replication_factor;
     let leaders = cluster::create_topic(bootstrap, &topic, load.producers, factor).await?;
     let mut tasks = Vec::new();
-    for (partition, leader) in leaders.iter().enumerate() {
+    for (partition, leader) in leaders.into_iter().enumerate() {
         tasks.push(tokio::spawn(produce(leader.address, topic.clone(), partition, load)));
     }
     let mut times = Vec::new();
@@ -56,31 +55,25 @@ pub async fn run(bootstrap: SocketAddr, load: Load) -> Result<(), Failed> {
 
 /// Runs one producer. Returns the latencies of the requests that complete within the measured time.
 async fn produce(
-    to: SocketAddr,
+    to: HostPort,
     topic: String,
     partition: usize,
     load: Load,
 ) -> Result<Vec<Duration>, Failed> {
-    let mut client = Client::connect(to).await?;
-    let frame = frame(&topic, partition, load.bytes, load.acks)?;
+    let connection = cluster::connect(&to).await?;
+    let request = one_record(&connection, &topic, partition, load.bytes, load.acks)?;
     // A new leader accepts writes after a short delay.
-    let retries = Retries::new();
-    client.stream.write_all(&frame).await?;
-    while let Err(error) = check(&client.receive().await?) {
-        retries.after(error).await?;
-        client.stream.write_all(&frame).await?;
-    }
+    write_with_retries(&connection, &request).await?;
     let begin = Instant::now();
     let (from, until) = (begin + load.warmup, begin + load.warmup + load.measured);
     let mut sent = VecDeque::new();
     let mut times = Vec::new();
     loop {
         while sent.len() < load.in_flight && Instant::now() < until {
-            sent.push_back(Instant::now());
-            client.stream.write_all(&frame).await?;
+            sent.push_back((Instant::now(), connection.start(&request).await?));
         }
-        let Some(at) = sent.pop_front() else { return Ok(times) };
-        let response = client.receive().await?;
+        let Some((at, pending)) = sent.pop_front() else { return Ok(times) };
+        let response = connection.receive(pending).await?;
         let now = Instant::now();
         check(&response)?;
         if now >= from && now < until {
@@ -89,14 +82,20 @@ async fn produce(
     }
 }
 
-/// A frame that writes one record.
-pub fn frame(topic: &str, partition: usize, bytes: usize, acks: i16) -> Result<BytesMut, Failed> {
+/// A request that writes one record.
+pub fn one_record(
+    connection: &Connection,
+    topic: &str,
+    partition: usize,
+    bytes: usize,
+    acks: i16,
+) -> Result<EncodedRequest, Failed> {
     let mut builder = BatchBuilder::new();
     let value: Vec<u8> = (0..bytes).map(|at| (at * 31 % 251) as u8).collect();
     builder.append(now()?, None, Some(&value), &[])?;
     let batch = builder.build()?;
     let request = request(topic, partition, acks, &batch)?;
-    Ok(header::encode_request(1, Some("chronik-bench"), PRODUCE_VERSION, &request)?)
+    Ok(connection.encode(PRODUCE_VERSION, &request)?)
 }
 
 /// A request that writes `batch`.
@@ -116,8 +115,21 @@ pub fn request<'a>(
 }
 
 /// Sends a request and checks the response.
-pub async fn write(client: &mut Client, request: &ProduceRequest<'_>) -> Result<(), Failed> {
-    check(&client.call(PRODUCE_VERSION, request).await?)
+pub async fn write(connection: &Connection, request: &EncodedRequest) -> Result<(), Failed> {
+    let pending = connection.start(request).await?;
+    check(&connection.receive(pending).await?)
+}
+
+/// Repeats a request until it is accepted.
+pub async fn write_with_retries(
+    connection: &Connection,
+    request: &EncodedRequest,
+) -> Result<(), Failed> {
+    let retries = Retries::new();
+    while let Err(error) = write(connection, request).await {
+        retries.after(error).await?;
+    }
+    Ok(())
 }
 
 /// The time for new records.

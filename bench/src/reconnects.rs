@@ -11,7 +11,7 @@ use chronik_security::sasl::{ClientCredentials, Mechanism};
 use chronik_types::{HostPort, Secret};
 use tokio::task::JoinSet;
 
-use crate::client::Failed;
+use crate::failed::Failed;
 use crate::stats::Times;
 
 #[derive(Clone, clap::Args)]

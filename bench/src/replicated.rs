@@ -14,7 +14,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::client::Failed;
+use crate::failed::Failed;
 use crate::floors::{REQUEST_BYTES, RESPONSE_BYTES, Wal};
 use crate::stats::Times;
 

@@ -4,12 +4,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::{CreatableTopic, CreateTopicsRequest};
+use chronik_types::HostPort;
 use tokio::sync::Barrier;
 
-use crate::client::{Client, Failed};
 use crate::cluster;
+use crate::failed::Failed;
 use crate::stats::Times;
 
 const CREATE_TOPICS_VERSION: i16 = 7;
@@ -39,11 +39,11 @@ pub struct Load {
 }
 
 pub async fn run(bootstrap: SocketAddr, load: Load) -> Result<(), Failed> {
-    let controller = cluster::nodes(bootstrap).await?.controller;
+    let controller = cluster::controller(bootstrap).await?;
     let start = Arc::new(Barrier::new(load.clients + 1));
     let mut tasks = Vec::new();
     for client in 0..load.clients {
-        let to = if load.forwarded { bootstrap } else { controller };
+        let to = if load.forwarded { cluster::host_port(bootstrap) } else { controller.clone() };
         tasks.push(tokio::spawn(create(to, load.clone(), client, Arc::clone(&start))));
     }
     start.wait().await;
@@ -64,7 +64,7 @@ pub async fn run(bootstrap: SocketAddr, load: Load) -> Result<(), Failed> {
     println!("requests: {}", Times::new(times).line(over));
     if load.delete {
         let names: Vec<_> = (0..load.clients).flat_map(|client| names(&load, client)).collect();
-        cluster::delete_topics(controller, &names).await?;
+        cluster::delete_topics(&controller, &names).await?;
     }
     Ok(())
 }
@@ -77,14 +77,14 @@ fn names(load: &Load, client: usize) -> Vec<String> {
 }
 
 async fn create(
-    to: SocketAddr,
+    to: HostPort,
     load: Load,
     number: usize,
     start: Arc<Barrier>,
 ) -> Result<Vec<Duration>, Failed> {
-    let connected = Client::connect(to).await;
+    let connected = cluster::connect(&to).await;
     start.wait().await;
-    let mut client = connected?;
+    let connection = connected?;
     let names = names(&load, number);
     let mut times = Vec::new();
     for names in names.chunks(load.per_request) {
@@ -100,10 +100,9 @@ async fn create(
             validate_only: false,
         };
         let before = Instant::now();
-        let frame = client.call(CREATE_TOPICS_VERSION, &request).await?;
+        let reply = connection.call_up_to(CREATE_TOPICS_VERSION, &request, Duration::ZERO).await?;
         times.push(before.elapsed());
-        let (_, response) =
-            decode_response::<CreateTopicsRequest<'_>>(&frame, CREATE_TOPICS_VERSION)?;
+        let response = reply.decode()?;
         let failed = response.topics.iter().map(|topic| topic.error_code).find(|code| *code != 0);
         if let Some(code) = failed {
             return Err(Failed(format!("a topic was not created: error {code}")));

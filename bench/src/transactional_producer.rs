@@ -2,14 +2,15 @@
 //! partition to the transaction, and EndTxn returns the identity for the next one.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
+use chronik_client::Connection;
 use chronik_protocol::batch::BatchBuilder;
-use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::{EndTxnRequest, InitProducerIdRequest};
 use chronik_types::{ProducerEpoch, ProducerId};
 
-use crate::client::{Client, Failed, Retries, check_code};
 use crate::cluster::{self, Leader};
+use crate::failed::{Failed, Retries, check_code};
 use crate::produce;
 
 const INIT_PRODUCER_ID_VERSION: i16 = 5;
@@ -19,8 +20,8 @@ pub struct TransactionalProducer {
     transactional_id: String,
     topic: String,
     partition: usize,
-    coordinator: Client,
-    leader: Client,
+    coordinator: Connection,
+    leader: Connection,
     id: ProducerId,
     epoch: ProducerEpoch,
 }
@@ -34,13 +35,12 @@ impl TransactionalProducer {
         partition: usize,
     ) -> Result<Self, Failed> {
         let transactional_id = format!("{topic}-{partition}");
-        let mut client = Client::connect(bootstrap).await?;
         let coordinator =
-            cluster::coordinator(&mut client, cluster::TRANSACTION, &transactional_id).await?;
-        let mut coordinator = Client::connect(coordinator.address).await?;
+            cluster::coordinator(bootstrap, cluster::TRANSACTION, &transactional_id).await?;
+        let coordinator = cluster::connect(&coordinator.address).await?;
         let retries = Retries::new();
         let (id, epoch) = loop {
-            match init_producer_id(&mut coordinator, &transactional_id).await {
+            match init_producer_id(&coordinator, &transactional_id).await {
                 Ok(producer) => break producer,
                 Err(error) => retries.after(error).await?,
             }
@@ -50,7 +50,7 @@ impl TransactionalProducer {
             topic: topic.to_owned(),
             partition,
             coordinator,
-            leader: Client::connect(leader.address).await?,
+            leader: cluster::connect(&leader.address).await?,
             id,
             epoch,
         })
@@ -70,19 +70,17 @@ impl TransactionalProducer {
         let batch = builder.build()?;
         let mut request = produce::request(&self.topic, self.partition, -1, &batch)?;
         request.transactional_id = Some(self.transactional_id.as_str().into());
+        let request = self.leader.encode(produce::PRODUCE_VERSION, &request)?;
         // A broker can reject the batch until the previous transaction is complete.
-        let retries = Retries::new();
-        while let Err(error) = produce::write(&mut self.leader, &request).await {
-            retries.after(error).await?;
-        }
+        produce::write_with_retries(&self.leader, &request).await?;
         let request = EndTxnRequest {
             transactional_id: self.transactional_id.as_str().into(),
             producer_id: self.id.0,
             producer_epoch: self.epoch.0,
             committed,
         };
-        let frame = self.coordinator.call(END_TXN_VERSION, &request).await?;
-        let (_, response) = decode_response::<EndTxnRequest<'_>>(&frame, END_TXN_VERSION)?;
+        let reply = self.coordinator.call_up_to(END_TXN_VERSION, &request, Duration::ZERO).await?;
+        let response = reply.decode()?;
         check_code("EndTxn", response.error_code)?;
         self.id = ProducerId(response.producer_id);
         self.epoch = ProducerEpoch(response.producer_epoch);
@@ -92,7 +90,7 @@ impl TransactionalProducer {
 
 /// Requests a new epoch. This ends a transaction of the previous one.
 pub async fn init_producer_id(
-    coordinator: &mut Client,
+    coordinator: &Connection,
     transactional_id: &str,
 ) -> Result<(ProducerId, ProducerEpoch), Failed> {
     let request = InitProducerIdRequest {
@@ -100,9 +98,8 @@ pub async fn init_producer_id(
         transaction_timeout_ms: 60_000,
         ..Default::default()
     };
-    let frame = coordinator.call(INIT_PRODUCER_ID_VERSION, &request).await?;
-    let (_, response) =
-        decode_response::<InitProducerIdRequest<'_>>(&frame, INIT_PRODUCER_ID_VERSION)?;
+    let reply = coordinator.call_up_to(INIT_PRODUCER_ID_VERSION, &request, Duration::ZERO).await?;
+    let response = reply.decode()?;
     check_code("InitProducerId", response.error_code)?;
     Ok((ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch)))
 }

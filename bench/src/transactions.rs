@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use crate::client::Failed;
 use crate::cluster;
+use crate::failed::Failed;
 use crate::stats::Times;
 use crate::transactional_producer::TransactionalProducer;
 
