@@ -12,9 +12,10 @@ mod replication;
 mod storage;
 pub(crate) mod transactions;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use chronik_protocol::api::{ApiKey, SUPPORTED_APIS};
 use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::EncodeLabelSet;
@@ -63,6 +64,8 @@ struct KindLabel {
 pub(crate) struct Metrics {
     pub requests: Family<ApiLabel, Counter>,
     pub request_seconds: Family<ApiLabel, Histogram>,
+    /// The members of both families by API key, so that a request needs no hash and no lock to find them.
+    by_api: Arc<[OnceLock<(Counter, Histogram)>]>,
     pub phases: Arc<PhaseMetrics>,
     pub disk_times: Arc<Mutex<DiskTimes>>,
     pub clients: Arc<Clients>,
@@ -77,9 +80,11 @@ impl Metrics {
     pub fn new() -> (Self, Arc<Mutex<Registry>>) {
         let buckets = || Histogram::new(exponential_buckets(0.000_05, 2.0, 18));
         let mut root = Registry::default();
+        let key_max = SUPPORTED_APIS.last().map_or(0, |(key, _)| *key as usize);
         let metrics = Self {
             requests: Family::default(),
             request_seconds: Family::new_with_constructor(buckets),
+            by_api: (0..=key_max).map(|_| OnceLock::new()).collect(),
             phases: Arc::new(PhaseMetrics::register(root.sub_registry_with_prefix(PREFIX))),
             disk_times: Arc::default(),
             clients: Arc::default(),
@@ -119,10 +124,16 @@ impl Metrics {
     }
 
     /// Counts a request and its duration.
-    pub fn request_completed(&self, api: &'static str, duration: Duration) {
-        let label = ApiLabel { api };
-        self.requests.get_or_create(&label).inc();
-        self.request_seconds.get_or_create(&label).observe(duration.as_secs_f64());
+    pub fn request_completed(&self, api: ApiKey, duration: Duration) {
+        let Some(members) = self.by_api.get(api as usize) else { return };
+        let (requests, seconds) = members.get_or_init(|| {
+            let label = ApiLabel { api: api.name() };
+            let requests = self.requests.get_or_create(&label).clone();
+            let seconds = self.request_seconds.get_or_create(&label).clone();
+            (requests, seconds)
+        });
+        requests.inc();
+        seconds.observe(duration.as_secs_f64());
     }
 }
 

@@ -2,6 +2,7 @@
 //! requests whose phases are measured are counted.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::impl_codec;
@@ -97,8 +98,8 @@ impl SlowRequest {
 pub(crate) struct MeasuredRequest {
     pub api: &'static str,
     pub time: Timestamp,
-    pub client_id: Option<String>,
-    pub topic: Option<String>,
+    pub client_id: Option<Arc<str>>,
+    pub topic: Option<Arc<str>>,
     pub phases: PhaseTimes,
 }
 
@@ -119,6 +120,7 @@ pub(crate) struct RecentRequests {
 struct Minute {
     start: Monotonic,
     apis: BTreeMap<&'static str, (u64, PhaseTimes)>,
+    /// The slowest first, so that most requests are compared only with the last one.
     slowest: Vec<(Duration, MeasuredRequest)>,
 }
 
@@ -156,12 +158,10 @@ impl Minute {
             *phases.entry(*phase).or_default() += *time;
         }
         let work = request.work();
-        if self.slowest.len() < SLOWEST_MAX {
-            self.slowest.push((work, request));
-        } else if let Some(fastest) = self.slowest.iter_mut().min_by_key(|(work, _)| *work)
-            && fastest.0 < work
-        {
-            *fastest = (work, request);
+        if self.slowest.get(SLOWEST_MAX - 1).is_none_or(|(fastest, _)| *fastest < work) {
+            self.slowest.truncate(SLOWEST_MAX - 1);
+            let position = self.slowest.partition_point(|(other, _)| *other >= work);
+            self.slowest.insert(position, (work, request));
         }
     }
 
@@ -175,8 +175,8 @@ impl Minute {
             node,
             time: request.time.0,
             api: request.api.to_owned(),
-            client_id: request.client_id.clone(),
-            topic: request.topic.clone(),
+            client_id: request.client_id.as_deref().map(str::to_owned),
+            topic: request.topic.as_deref().map(str::to_owned),
             phases: millis(&request.phases),
         };
         Latency {

@@ -75,7 +75,7 @@ impl RequestContext {
 
     /// Whether the output of the handler must be dropped and the request authorized again.
     pub fn must_authorize_again(&mut self) -> bool {
-        let waited = self.broker.env.clock.monotonic().since(self.received);
-        self.rights_changed.take().is_some() && waited < AUTHORIZATION_TIMEOUT
+        self.rights_changed.take().is_some()
+            && self.broker.env.clock.monotonic().since(self.received) < AUTHORIZATION_TIMEOUT
     }
 }

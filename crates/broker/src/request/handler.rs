@@ -149,5 +149,5 @@ pub(super) fn close(ctx: &RequestContext) -> ServiceResponse {
 
 fn record_metrics(ctx: &RequestContext) {
     let duration = ctx.broker.env.clock.monotonic().since(ctx.received);
-    ctx.broker.metrics.request_completed(ctx.api_key.name(), duration);
+    ctx.broker.metrics.request_completed(ctx.api_key, duration);
 }

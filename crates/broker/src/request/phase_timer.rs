@@ -25,7 +25,7 @@ const CLIENT_ID_MAX: usize = 256;
 /// See the module. The request and its response share it.
 pub(crate) struct PhaseTimer {
     api: ApiKey,
-    client_id: Option<String>,
+    client_id: Option<Arc<str>>,
     clock: Arc<dyn Clock>,
     metrics: Arc<PhaseMetrics>,
     state: Mutex<TimerState>,
@@ -43,7 +43,10 @@ impl PhaseTimer {
     pub fn start(ctx: &RequestContext, frame: &RequestFrame) -> Option<Arc<Self>> {
         let metrics = &ctx.broker.metrics.phases;
         metrics.selects_next().then(|| {
-            let shorten = |id: &Arc<str>| id.chars().take(CLIENT_ID_MAX).collect();
+            let shorten = |id: &Arc<str>| match id.len() <= CLIENT_ID_MAX {
+                true => Arc::clone(id),
+                false => Arc::from(id.chars().take(CLIENT_ID_MAX).collect::<String>()),
+            };
             let phases = [(Phase::Read, frame.read_time)].into();
             Arc::new(Self {
                 api: ctx.api_key,
@@ -64,13 +67,13 @@ impl PhaseTimer {
     }
 
     fn finish(&self) {
-        let state = self.state.lock();
+        let mut state = self.state.lock();
         let request = MeasuredRequest {
             api: self.api.name(),
             time: self.clock.wall(),
             client_id: self.client_id.clone(),
-            topic: state.topic.as_deref().map(str::to_owned),
-            phases: state.phases.clone(),
+            topic: state.topic.take(),
+            phases: std::mem::take(&mut state.phases),
         };
         self.metrics.add(state.phase_start, request);
     }

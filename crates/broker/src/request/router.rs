@@ -11,6 +11,7 @@ use chronik_net::{Connection, RequestFrame, ServiceResponse};
 use chronik_protocol::api::ApiKey;
 use chronik_protocol::header::{RequestPrefix, parse_request_header};
 use chronik_security::sasl::FrameKind;
+use chronik_types::Monotonic;
 
 use crate::Broker;
 use crate::api;
@@ -114,14 +115,15 @@ pub(crate) async fn route(
     conn: &Arc<Connection>,
     frame: RequestFrame,
 ) -> ServiceResponse {
-    match login_frames::classify(conn, &frame.bytes, broker.env.clock.monotonic()) {
+    let received = broker.env.clock.monotonic();
+    match login_frames::classify(conn, &frame.bytes, received) {
         FrameKind::Request => {}
         FrameKind::Token => {
             return sasl_authenticate::handle_token(broker, conn, &frame.bytes).await;
         }
         FrameKind::Rejected => return ServiceResponse::CloseConnection,
     }
-    match parse_header(broker, conn, &frame.bytes) {
+    match parse_header(broker, conn, &frame.bytes, received) {
         Some(Header::Supported(mut ctx, body)) => {
             ctx.phase_timer = PhaseTimer::start(&ctx, &frame);
             ctx.count_usage(|usage| {
@@ -148,7 +150,12 @@ enum Header {
 
 /// Parses the header. `None` closes the connection. As in Kafka, this includes unsupported APIs and versions,
 /// because the client could not read a response.
-fn parse_header(broker: &Arc<Broker>, conn: &Arc<Connection>, frame: &[u8]) -> Option<Header> {
+fn parse_header(
+    broker: &Arc<Broker>,
+    conn: &Arc<Connection>,
+    frame: &[u8],
+    received: Monotonic,
+) -> Option<Header> {
     let prefix = RequestPrefix::parse(frame).ok()?;
     let api_key = ApiKey::from_i16(prefix.api_key)?;
     if broker.is_controller_listener(&conn.listener.name) && !api_key.is_controller_api() {
@@ -165,7 +172,7 @@ fn parse_header(broker: &Arc<Broker>, conn: &Arc<Connection>, frame: &[u8]) -> O
         correlation_id: prefix.correlation_id,
         client_id,
         connection: Arc::clone(conn),
-        received: broker.env.clock.monotonic(),
+        received,
         phase_timer: None,
         acls: None,
         rights_changed: OnceLock::new(),
