@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use chronik_metadata::record::{BrokerIdAndEpoch, Change};
 use chronik_metadata::{MetadataBatch, MetadataImage};
-use chronik_types::{BrokerId, Monotonic};
+use chronik_types::{BrokerId, Monotonic, Timestamp};
 
 use crate::acknowledged::acknowledged;
 use crate::durability::{Durability, Release, required};
+use crate::features::{AUTHORS_LEVEL, RECORD_VERSION};
 use crate::handlers::Handlers;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutation_quota::MutationQuotas;
@@ -157,6 +158,19 @@ impl Controller {
     /// [`NotActive`] if this node is not the active controller; the request must be sent to the active
     /// controller.
     pub fn handle(&mut self, context: &Context, request: Request) -> Result<Outcome, NotActive> {
+        self.handle_with_author(context, request, None)
+    }
+
+    /// The same with `author`: the principal of the client and the time, which are stored with the records.
+    ///
+    /// # Errors
+    /// As for [`Self::handle`].
+    pub fn handle_with_author(
+        &mut self,
+        context: &Context,
+        request: Request,
+        author: Option<(&str, Timestamp)>,
+    ) -> Result<Outcome, NotActive> {
         let proposals = self.proposals.as_mut().ok_or(NotActive)?;
         self.sessions.observe(context.now);
         if let Some(response) = request_bytes::check(&request) {
@@ -180,7 +194,13 @@ impl Controller {
         };
         let response = handlers.handle(&mut update, context, request);
         if !validate_only {
+            let start = proposals.record_count();
             add_to_batch(proposals, &mut self.speculative, update, durability);
+            if let Some((principal, time)) = author
+                && self.speculative.feature(RECORD_VERSION) >= Some(AUTHORS_LEVEL)
+            {
+                proposals.set_author(start, principal, time);
+            }
         }
         // A response without records depends on earlier proposals as well: "topic already exists" is
         // true only when the creation is committed.

@@ -9,6 +9,11 @@ use crate::options::Options;
 use crate::partition_change::ELR_FEATURE;
 
 pub(crate) const METADATA_VERSION: &str = "metadata.version";
+/// The version of the records in the metadata log. `metadata.version` cannot express it, because its
+/// levels are defined by Kafka.
+pub(crate) const RECORD_VERSION: &str = "chronik.metadata.version";
+/// The level of [`RECORD_VERSION`] from which batches have authors.
+pub(crate) const AUTHORS_LEVEL: i16 = 1;
 
 /// A feature that this version supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,12 +28,13 @@ pub struct SupportedFeature {
     pub initial: i16,
 }
 
-/// The features that this version supports; the levels are those of Kafka 4.4.
+/// The features that this version supports; those of Kafka have the levels of Kafka 4.4.
 pub const FEATURES: &[SupportedFeature] = &[
     SupportedFeature { name: METADATA_VERSION, min: 7, max: 33, initial: 33 },
     SupportedFeature { name: ELR_FEATURE, min: 0, max: 1, initial: 1 },
     // From level 2 on, producers let partition leaders add partitions to transactions (KIP-890).
     SupportedFeature { name: "transaction.version", min: 0, max: 2, initial: 2 },
+    SupportedFeature { name: RECORD_VERSION, min: 0, max: AUTHORS_LEVEL, initial: AUTHORS_LEVEL },
 ];
 
 /// The supported levels, for the registration of a broker.

@@ -7,7 +7,12 @@
 
 use std::collections::VecDeque;
 
+use chronik_metadata::record::Author;
 use chronik_metadata::{BatchId, MetadataBatch, MetadataImage, MetadataRecord};
+use chronik_types::Timestamp;
+
+/// Longer principals are truncated, because the size limit of a batch does not count them.
+const PRINCIPAL_BYTES_MAX: usize = 256;
 
 /// A proposed batch that is not committed yet.
 #[derive(Debug)]
@@ -29,6 +34,7 @@ pub(crate) struct Proposals {
     /// The sequence of the batch that the next one is based on; 0 for the first batch of the term.
     last: u64,
     records: Vec<MetadataRecord>,
+    authors: Vec<Author>,
     topic_records: Vec<MetadataRecord>,
     in_flight: VecDeque<InFlight>,
 }
@@ -43,6 +49,7 @@ impl Proposals {
             next: last.max(used) + 1,
             last,
             records: Vec::new(),
+            authors: Vec::new(),
             topic_records: Vec::new(),
             in_flight: VecDeque::new(),
         }
@@ -76,6 +83,27 @@ impl Proposals {
         self.records.extend(records);
     }
 
+    /// The number of records in the next batch.
+    pub(crate) fn record_count(&self) -> u64 {
+        self.records.len() as u64
+    }
+
+    /// Sets the author of the records from the index `start` on. Consecutive requests of a principal
+    /// share an entry, so that only the first one allocates.
+    pub(crate) fn set_author(&mut self, start: u64, principal: &str, time: Timestamp) {
+        let end = self.record_count();
+        let (principal, _) = principal.split_at(principal.floor_char_boundary(PRINCIPAL_BYTES_MAX));
+        if let Some(last) = self.authors.last_mut()
+            && last.end == start
+            && last.principal == principal
+        {
+            last.end = end;
+        } else if start < end {
+            let principal = principal.to_owned();
+            self.authors.push(Author { principal, time_ms: time.0, start, end });
+        }
+    }
+
     /// Takes the next batch, if it has records. `speculative` is the image after this batch.
     pub(crate) fn next_batch(&mut self, speculative: &MetadataImage) -> Option<MetadataBatch> {
         if self.records.is_empty() {
@@ -94,7 +122,8 @@ impl Proposals {
             image_after,
             leader_synced: false,
         });
-        Some(MetadataBatch { term: self.term, sequence, previous_sequence, records })
+        let authors = std::mem::take(&mut self.authors);
+        Some(MetadataBatch { term: self.term, sequence, previous_sequence, records, authors })
     }
 
     /// Removes the committed batches, up to `sequence`. Returns false if `sequence` was not in flight:

@@ -1,8 +1,8 @@
 //! Records of the metadata log, as Protocol Buffers messages.
 //!
 //! **Tags are permanent**: a tag is never reused and never gets another type. New records and
-//! fields require a new `metadata.version` of the cluster, because a node that does not know them
-//! stops (see [`crate::decode_batch`]).
+//! fields require a new level of the feature `chronik.metadata.version`, because a node that does not
+//! know them stops (see [`crate::decode_batch`]).
 //!
 //! Fields that can be -1 for "none" use zigzag encoding (`sint32`), so that -1 takes one byte.
 
@@ -30,6 +30,37 @@ pub struct MetadataBatch {
     /// The records, in order.
     #[prost(message, repeated, tag = "4")]
     pub records: Vec<MetadataRecord>,
+    /// The authors of the records that clients requested, in order. They do not affect the image.
+    #[prost(message, repeated, tag = "5")]
+    pub authors: Vec<Author>,
+}
+
+impl MetadataBatch {
+    /// The changes in order, each with the principal of its author.
+    pub fn changes(&self) -> impl Iterator<Item = (&Change, Option<&str>)> {
+        self.records.iter().zip(0u64..).filter_map(|(record, index)| {
+            let author = self.authors.get(self.authors.partition_point(|one| one.end <= index));
+            let author = author.filter(|author| author.start <= index);
+            Some((record.change.as_ref()?, author.map(|author| author.principal.as_str())))
+        })
+    }
+}
+
+/// The client that requested consecutive records of a batch.
+#[derive(Clone, PartialEq, Eq, ::prost::Message)]
+pub struct Author {
+    /// Its principal, such as `User:alice`.
+    #[prost(string, tag = "1")]
+    pub principal: String,
+    /// The time at which the active controller handled the request, in milliseconds since the Unix epoch.
+    #[prost(int64, tag = "2")]
+    pub time_ms: i64,
+    /// The index of the first record.
+    #[prost(uint64, tag = "3")]
+    pub start: u64,
+    /// The index after the last record.
+    #[prost(uint64, tag = "4")]
+    pub end: u64,
 }
 
 /// A record of the metadata log.

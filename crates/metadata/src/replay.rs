@@ -49,6 +49,20 @@ pub enum BatchOutcome {
     Ignored,
 }
 
+impl MetadataBatch {
+    /// Whether this batch takes effect if `last` is the last applied one.
+    #[must_use]
+    pub fn follows(&self, last: BatchId) -> bool {
+        match self.term.cmp(&last.term) {
+            std::cmp::Ordering::Greater => self.previous_sequence == 0,
+            std::cmp::Ordering::Equal => {
+                self.previous_sequence == last.sequence && self.sequence > last.sequence
+            }
+            std::cmp::Ordering::Less => false,
+        }
+    }
+}
+
 impl MetadataImage {
     /// Applies a committed batch if it is the first of a newer term or directly follows the last
     /// applied batch of the same term. There is a gap within a term if Raft rejected a proposal after
@@ -57,15 +71,7 @@ impl MetadataImage {
     /// # Errors
     /// [`ReplayError`]; the image is then unchanged.
     pub fn apply_batch(&mut self, batch: &MetadataBatch) -> Result<BatchOutcome, ReplayError> {
-        let is_next = match batch.term.cmp(&self.last_batch.term) {
-            std::cmp::Ordering::Greater => batch.previous_sequence == 0,
-            std::cmp::Ordering::Equal => {
-                batch.previous_sequence == self.last_batch.sequence
-                    && batch.sequence > self.last_batch.sequence
-            }
-            std::cmp::Ordering::Less => false,
-        };
-        if !is_next && !mutations::apply_gaps() {
+        if !batch.follows(self.last_batch) && !mutations::apply_gaps() {
             return Ok(BatchOutcome::Ignored);
         }
         let mut next = self.clone();

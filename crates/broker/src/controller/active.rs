@@ -217,7 +217,9 @@ impl ActiveController {
             return;
         }
         let context = runtime.context();
-        let Ok(handled) = runtime.controller.handle(&context, request.request) else {
+        let author = request.principal.as_deref().map(|name| (name, runtime.env.clock.wall()));
+        let handled = runtime.controller.handle_with_author(&context, request.request, author);
+        let Ok(handled) = handled else {
             let _ = outcome.send(ForwardOutcome::NotController);
             return;
         };

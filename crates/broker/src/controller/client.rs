@@ -107,7 +107,8 @@ impl ControllerHandle {
         request: Request,
         deadline: Monotonic,
     ) -> Result<Response, ControllerError> {
-        self.send_authorized(AuthorizedRequest { request, acls: None }, deadline).await
+        let request = AuthorizedRequest { request, acls: None, principal: None };
+        self.send_authorized(request, deadline).await
     }
 
     /// The same for a request of a client. Nothing is sent if the deadline has already passed, as with a timeout of 0.

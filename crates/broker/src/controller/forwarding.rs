@@ -8,8 +8,10 @@
 //! **Not here:** the encoding of requests and responses (`chronik_controller::Codec`); routing and
 //! retries (`client`); connections (`chronik-peer`).
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use chronik_controller::{Codec, DecodeError, Request, Response, impl_codec};
 use chronik_metadata::MetadataImage;
 use chronik_peer::Message;
@@ -53,6 +55,8 @@ impl_codec!(enum ForwardOutcome {
 pub(crate) struct AuthorizedRequest {
     pub request: Request,
     pub acls: Option<u64>,
+    /// The author of the change; `None` for requests of nodes. It grants no rights.
+    pub principal: Option<Arc<str>>,
 }
 
 impl AuthorizedRequest {
@@ -67,7 +71,9 @@ pub(crate) fn encode_request(authorized: &AuthorizedRequest, timeout: Duration) 
     let mut head = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX).to_bytes();
     authorized.acls.encode(&mut head);
     authorized.request.encode(&mut head);
-    Message::new(FORWARD, head)
+    // Nodes that do not record authors ignore the payload.
+    let principal = authorized.principal.iter().map(|name| Bytes::copy_from_slice(name.as_bytes()));
+    Message::new(FORWARD, head).with_payload(principal.collect())
 }
 
 /// Decodes a forwarded request and its timeout.
@@ -81,7 +87,10 @@ pub(crate) fn decode_request(
         return Err(DecodeError);
     }
     let (timeout_ms, (acls, request)) = Codec::from_bytes(&message.head)?;
-    Ok((AuthorizedRequest { request, acls }, Duration::from_millis(timeout_ms)))
+    let payload = message.body();
+    let name = str::from_utf8(&payload).map_err(|_| DecodeError)?;
+    let principal = (!name.is_empty()).then(|| Arc::from(name));
+    Ok((AuthorizedRequest { request, acls, principal }, Duration::from_millis(timeout_ms)))
 }
 
 /// The message with the outcome of a forwarded request.

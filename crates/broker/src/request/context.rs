@@ -58,7 +58,8 @@ impl RequestContext {
         deadline: Monotonic,
     ) -> Result<Response, ControllerError> {
         let change = self.broker.options.audit.then(|| audit::describe(&request)).flatten();
-        let request = AuthorizedRequest { request, acls: self.acls };
+        let principal = Some(Arc::clone(self.principal().as_shared()));
+        let request = AuthorizedRequest { request, acls: self.acls, principal };
         let response = self.broker.controller.send_authorized(request, deadline).await;
         if matches!(response, Err(ControllerError::RightsChanged)) {
             let mut committed = self.broker.committed.clone();

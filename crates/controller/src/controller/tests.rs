@@ -43,6 +43,41 @@ fn an_inactive_controller_rejects_requests() {
     assert_eq!((controller.next_batch(), controller.next_deadline()), (None, None));
 }
 
+/// The batch of requests of these principals.
+fn batch_of(cluster: &mut Cluster, requests: Vec<(Option<&str>, Request)>) -> MetadataBatch {
+    let context = Context { now: Monotonic::default(), seed: 0 };
+    for (principal, request) in requests {
+        let author = principal.map(|principal| (principal, Timestamp(7)));
+        cluster.controller.handle_with_author(&context, request, author).unwrap();
+    }
+    cluster.controller.next_batch().unwrap()
+}
+
+#[test]
+fn records_of_a_shared_batch_have_their_own_authors() {
+    let mut cluster = Cluster::of(1);
+    let (ann, ben) = (Some("User:ann"), Some("User:ben"));
+    // The second request is rejected.
+    let requests = [(ann, 1), (ben, 1), (ann, 2), (None, 3), (ann, 4), (ben, 5)];
+    let batch = batch_of(&mut cluster, requests.map(|(by, n)| (by, create(n))).into());
+    let topics = batch.changes().filter(|(change, _)| matches!(change, Change::Topic(_)));
+    assert_eq!(topics.map(|(_, by)| by).collect::<Vec<_>>(), [ann, ann, None, ann, ben]);
+    assert_eq!(batch.authors.iter().map(|author| author.time_ms).collect::<Vec<_>>(), [7; 3]);
+
+    let long = "€".repeat(1_000);
+    let batch = batch_of(&mut cluster, vec![(Some(long.as_str()), create(6))]);
+    assert_eq!(batch.authors[0].principal, "€".repeat(85));
+}
+
+#[test]
+fn authors_are_not_written_without_their_feature_level() {
+    let mut cluster = Cluster::of(1);
+    let disable = FeatureUpdate { name: RECORD_VERSION.to_owned(), level: 0, upgrade_type: 2 };
+    let request = UpdateFeatures { updates: vec![disable], validate_only: false };
+    cluster.commit_request(Request::UpdateFeatures(request));
+    assert!(batch_of(&mut cluster, vec![(Some("User:ann"), create(1))]).authors.is_empty());
+}
+
 #[test]
 fn requests_share_a_batch_and_batches_name_their_predecessor() {
     let mut cluster = Cluster::of(1);
@@ -205,8 +240,13 @@ fn a_batch_of_another_controller_deactivates_the_controller() {
     let mut cluster = Cluster::of(1);
     let term = cluster.controller.term().unwrap();
     let record = Change::NoOp(Default::default()).into();
-    let foreign =
-        MetadataBatch { term: term + 1, sequence: 1, previous_sequence: 0, records: vec![record] };
+    let foreign = MetadataBatch {
+        term: term + 1,
+        sequence: 1,
+        previous_sequence: 0,
+        records: vec![record],
+        authors: vec![],
+    };
     cluster.apply(&foreign);
     assert!(!cluster.controller.applied(&cluster.committed));
 }

@@ -128,6 +128,7 @@ fn batch_encoding_is_stable() {
         sequence: 2,
         previous_sequence: 1,
         records: vec![Change::NoOp(NoOp {}).into()],
+        authors: vec![],
     };
     let bytes = encode_batch(&batch);
     assert_eq!(hex(&bytes), "0108ac0210021801220 20a00".replace(' ', ""));
@@ -135,9 +136,19 @@ fn batch_encoding_is_stable() {
 }
 
 #[test]
+fn author_encoding_is_stable() {
+    let author = Author { principal: "U:a".to_owned(), time_ms: 9, start: 1, end: 2 };
+    let batch = MetadataBatch { authors: vec![author], ..MetadataBatch::default() };
+    let bytes = encode_batch(&batch);
+    assert_eq!(hex(&bytes), "012a0b0a03553a61100918012002");
+    assert_eq!(decode_batch(&bytes), Ok(batch));
+}
+
+#[test]
 fn all_record_types_round_trip() {
     let records = all_record_types().into_iter().map(Into::into).collect();
-    let batch = MetadataBatch { term: 1, sequence: 1, previous_sequence: 0, records };
+    let batch =
+        MetadataBatch { term: 1, sequence: 1, previous_sequence: 0, records, authors: vec![] };
     assert_eq!(decode_batch(&encode_batch(&batch)), Ok(batch));
 }
 
@@ -173,7 +184,7 @@ proptest::proptest! {
     #[test]
     fn damaged_batches_do_not_panic(at in 1usize..400, with: u8) {
         let records = all_record_types().into_iter().map(Into::into).collect();
-        let batch = MetadataBatch { term: 1, sequence: 1, previous_sequence: 0, records };
+        let batch = MetadataBatch { term: 1, sequence: 1, previous_sequence: 0, records, authors: vec![] };
         let mut bytes = encode_batch(&batch).to_vec();
         let at = at % bytes.len();
         bytes[at] = with;

@@ -11,7 +11,13 @@ fn id(n: u8) -> WireUuid {
 fn batch(term: u64, sequence: u64, previous_sequence: u64) -> MetadataBatch {
     let name = format!("f{term}.{sequence}");
     let change = Change::FeatureLevel(FeatureLevel { name, level: 1 });
-    MetadataBatch { term, sequence, previous_sequence, records: vec![change.into()] }
+    MetadataBatch {
+        term,
+        sequence,
+        previous_sequence,
+        records: vec![change.into()],
+        authors: vec![],
+    }
 }
 
 #[test]

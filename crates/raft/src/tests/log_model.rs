@@ -165,6 +165,7 @@ impl LogModel {
             sequence: index,
             previous_sequence: 0,
             records: vec![],
+            authors: vec![],
         };
         let (proposal, synced) = Proposal::new(batch);
         (Entry { log_id, payload: EntryPayload::Normal(proposal) }, Some(synced))

@@ -370,6 +370,7 @@ impl Proposer {
             sequence: self.sequence,
             previous_sequence,
             records: vec![Change::NoOp(NoOp {}).into()],
+            authors: vec![],
         };
         self.node.propose(self.epoch, batch).await.unwrap()
     }

@@ -14,7 +14,7 @@ const REQUESTS: usize = 18;
 const TIMEOUT: Duration = Duration::from_millis(1500);
 
 fn authorized(request: Request) -> AuthorizedRequest {
-    AuthorizedRequest { request, acls: Some(7) }
+    AuthorizedRequest { request, acls: Some(7), principal: Some("User:ann".into()) }
 }
 
 fn completed(response: Response) -> ForwardOutcome {
@@ -45,7 +45,8 @@ pub(crate) async fn a_node_cannot_act_for_another_broker() {
     let broker_id = broker.options.node_id;
     let broker_epoch = broker.controller.broker_epoch().borrow().unwrap();
     let request = Request::AllocateProducerIds(AllocateProducerIds { broker_id, broker_epoch });
-    let message = encode_request(&AuthorizedRequest { request, acls: None }, TIMEOUT);
+    let message =
+        encode_request(&AuthorizedRequest { request, acls: None, principal: None }, TIMEOUT);
     let outcome = async |from| {
         decode_outcome(&broker.controller.handle_forwarded(BrokerId(from), &message).await)
     };
@@ -69,6 +70,14 @@ fn a_request_with_an_unknown_kind_or_field_does_not_decode() {
     more_fields.push(1);
     assert!(decode_request(&Message::new(FORWARD, more_fields)).is_err());
     assert!(decode_request(&Message { kind: FORWARDED, ..heartbeat }).is_err());
+}
+
+#[test]
+fn the_head_of_a_request_does_not_depend_on_its_principal() {
+    let message = encode_request(&authorized(request(1, &mut Samples::new(1))), TIMEOUT);
+    let (received, _) = decode_request(&Message::new(FORWARD, message.head.clone())).unwrap();
+    assert_eq!(received.principal, None);
+    assert_eq!(encode_request(&received, TIMEOUT).head, message.head);
 }
 
 #[test]
