@@ -13,6 +13,7 @@
 //! - A cluster without problems and consumers does not need the topic: minor events wait in memory until it exists.
 //! - The topic itself causes no events.
 
+mod authors;
 mod disk;
 mod metadata_changes;
 #[cfg(test)]
@@ -26,12 +27,13 @@ use chronik_coordinator::group::Rebalance;
 use chronik_log::RecoveryReport;
 use chronik_metadata::MetadataImage;
 use chronik_types::internal_topics::HISTORY;
-use chronik_types::{BrokerId, ErrorCode, Timestamp};
+use chronik_types::{BrokerId, ErrorCode, Offset, Timestamp};
 use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::MissedTickBehavior;
 
+use crate::event_log::authors::Authors;
 use crate::event_log::disk::DiskWatch;
 use crate::{Broker, internal_log};
 
@@ -178,7 +180,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             _ = disk_check.tick() => disk.check(&broker),
         }
         tokio::time::sleep(LINGER).await;
-        cluster.check(&broker);
+        cluster.check(&broker).await;
         if let Err(error) = write(&broker).await {
             tracing::debug!(%error, "events not written; trying again");
             // Otherwise the topic needs more brokers. It is created after the next change or check.
@@ -228,26 +230,28 @@ async fn write(broker: &Arc<Broker>) -> Result<(), ErrorCode> {
 /// The last metadata image whose changes are written, on every node, because each can become the active controller.
 struct ClusterWatch {
     image: MetadataImage,
+    /// The offset in the metadata log after the last entry of `image`.
+    end: Offset,
     controller: BrokerId,
 }
 
 impl ClusterWatch {
     fn new(broker: &Broker) -> Self {
-        let image = broker.committed.borrow().image.clone();
-        Self { image, controller: broker.controller_id() }
+        let controller = broker.controller_id();
+        let committed = broker.committed.borrow();
+        Self { image: committed.image.clone(), end: committed.end(), controller }
     }
 
     /// Adds the changes since the last call, if this node is the active controller.
-    fn check(&mut self, broker: &Broker) {
-        let image = broker.committed.borrow().image.clone();
-        let controller = broker.controller_id();
+    async fn check(&mut self, broker: &Broker) {
+        let Self { image, end, controller } = Self::new(broker);
         let is_stopping =
             |node: BrokerId| image.broker(node).is_some_and(|broker| broker.in_controlled_shutdown);
         if controller == BrokerId::NONE || is_stopping(controller) {
             // A stopping controller cannot write its last changes. The next one writes them.
             return;
         }
-        let before = std::mem::replace(self, Self { image: image.clone(), controller });
+        let before = std::mem::replace(self, Self { image: image.clone(), end, controller });
         if !broker.leads_quorum() {
             return;
         }
@@ -261,7 +265,14 @@ impl ClusterWatch {
             broker.event_log.add(at, Event { about, severity: Severity::Info, text });
         }
         let lag_time_max = broker.options.cluster.replica_lag_time_max;
-        for event in metadata_changes::events(&before.image, &image, lag_time_max) {
+        let events = metadata_changes::events(&before.image, &image, lag_time_max);
+        let subjects = events.iter().flat_map(|(_, subjects)| subjects.clone()).collect();
+        let authors = Authors::new(subjects, before.image.last_batch());
+        let authors = authors.read(&broker.metadata, before.end..end).await;
+        for (mut event, subjects) in events {
+            if let Some(names) = authors.as_ref().and_then(|authors| authors.names(&subjects)) {
+                event.text = format!("{} Requested by {names}.", event.text);
+            }
             broker.event_log.add(at, event);
         }
     }

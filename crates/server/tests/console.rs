@@ -612,6 +612,43 @@ fn users_log_in_and_keep_their_rights() {
     assert_eq!(browser.get("/topics")["total"], json!(2));
 }
 
+#[test]
+fn authors_of_changes_are_shown_to_users_with_the_right() {
+    let mut browser = Browser::start(
+        "console-authors",
+        &[
+            "listeners=SASL_PLAINTEXT://127.0.0.1:0",
+            "sasl.enabled.mechanisms=SCRAM-SHA-512",
+            "bootstrap.scram.credentials=SCRAM-SHA-512=[name=admin,password=secret]",
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "super.users=User:admin",
+        ],
+    );
+    assert_eq!(browser.log_in("admin", "secret").status, 200);
+    for topic in ["__chronik_history", "t"] {
+        browser.change("POST", "/topics", &json!({"topic": topic, "partitions": 1, "replicas": 1}));
+    }
+    let events = "/events?about=topic/t";
+    let wait = |text: &str| browser.wait(events, |events| events[0]["text"] == text);
+    wait("Topic t was created. Requested by User:admin.");
+    browser.change("PATCH", "/topics/t/settings", &json!({"set": {"retention.ms": "5000"}}));
+    wait("Topic t was configured: retention.ms=5000. Requested by User:admin.");
+
+    let entries = browser.get("/metadata/entries");
+    let author = |change: &str| {
+        let has_change = |entry: &&Value| entry["changes"][0].as_str().unwrap().starts_with(change);
+        entries.as_array().unwrap().iter().find(has_change).unwrap()["authors"][0].clone()
+    };
+    assert_eq!(author("Set retention.ms of t"), "User:admin");
+    assert_eq!(author("Created cluster"), Value::Null);
+
+    browser.change("POST", "/users", &json!({"user": "ben", "password": "x"}));
+    let entry = json!({"user": "ben", "operations": ["read"], "resource": "topic:t"});
+    browser.change("POST", "/acls", &entry);
+    assert_eq!(browser.log_in("ben", "x").status, 200);
+    assert!(!browser.get(events).to_string().contains("User:admin"));
+}
+
 /// A node whose users log in at this provider, with alice as administrator.
 fn start_with(provider: &IdentityProvider, name: &str) -> Browser {
     let issuer = &provider.issuer;

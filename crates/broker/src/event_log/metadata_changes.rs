@@ -11,22 +11,26 @@ use chronik_metadata::{
 use chronik_types::BrokerId;
 use chronik_types::internal_topics::HISTORY;
 
+use crate::event_log::authors::Subject;
 use crate::event_log::{Event, Severity};
 
 /// The maximum number of topics that an event names, and of events for the same kind of change of topics.
 const TOPICS_MAX: usize = 20;
 
-/// The events of the changes from `old` to `new`. `lag_time_max` is `replica.lag.time.max.ms`.
+/// The events of the changes from `old` to `new`, each with the changes whose authors it names.
+/// `lag_time_max` is `replica.lag.time.max.ms`.
 pub(super) fn events(
     old: &MetadataImage,
     new: &MetadataImage,
     lag_time_max: Duration,
-) -> Vec<Event> {
+) -> Vec<(Event, Vec<Subject>)> {
     let delta = MetadataDelta::between(old, new);
     let mut events = Vec::new();
     for id in &delta.brokers {
         let change = node_change(*id, old.broker(*id), new.broker(*id));
-        events.extend(change.map(|(severity, text)| event(&[node(*id)], severity, text)));
+        let Some((severity, text)) = change else { continue };
+        let subjects = Vec::from_iter(new.broker(*id).is_none().then_some(Subject::Removed(*id)));
+        events.push((event(&[node(*id)], severity, text), subjects));
     }
     let mut sums: BTreeMap<PartitionEvent, Sum> = BTreeMap::new();
     for topic in &delta.changed {
@@ -38,17 +42,20 @@ pub(super) fn events(
             }
         }
     }
-    events.extend(sums.iter().map(|(change, sum)| change.event(sum, lag_time_max)));
+    events.extend(sums.iter().map(|(change, sum)| (change.event(sum, lag_time_max), Vec::new())));
     for (what, changes) in topic_changes(&delta) {
         if changes.len() > TOPICS_MAX {
             let text = format!("{} topics were {what}.", changes.len());
-            events.push(event(&["cluster".to_owned()], Severity::Info, text));
+            // The log is not read again while topics are created at a high rate.
+            let subjects = changes.into_iter().map(|change| change.subject);
+            let subjects = subjects.filter(|one| !matches!(one, Subject::Created(_))).collect();
+            events.push((event(&["cluster".to_owned()], Severity::Info, text), subjects));
             continue;
         }
-        events.extend(changes.into_iter().map(|(topic, detail)| {
+        events.extend(changes.into_iter().map(|TopicChange { topic, subject, detail }| {
             let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
             let text = format!("Topic {} was {what}{detail}.", topic.name);
-            event(&[format!("topic/{}", topic.name)], Severity::Info, text)
+            (event(&[format!("topic/{}", topic.name)], Severity::Info, text), vec![subject])
         }));
     }
     for resource in &delta.configs {
@@ -59,28 +66,44 @@ pub(super) fn events(
             ConfigResource::Group(group) => (format!("group/{group}"), format!("Group {group}")),
             _ => ("cluster".to_owned(), "The cluster".to_owned()),
         };
-        events.push(event(&[about], Severity::Info, format!("{whose} was configured: {changed}.")));
+        let text = format!("{whose} was configured: {changed}.");
+        let subjects = vec![Subject::Configured(resource.clone())];
+        events.push((event(&[about], Severity::Info, text), subjects));
     }
     events
 }
 
+struct TopicChange<'d> {
+    topic: &'d Topic,
+    subject: Subject,
+    detail: Option<String>,
+}
+
 /// The changed topics with details, by the kind of the change.
-fn topic_changes(delta: &MetadataDelta) -> BTreeMap<&str, Vec<(&Topic, Option<String>)>> {
+fn topic_changes(delta: &MetadataDelta) -> BTreeMap<&str, Vec<TopicChange<'_>>> {
     let mut changes: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    changes.insert("created", delta.created.iter().map(|topic| (&**topic, None)).collect());
-    changes.insert("deleted", delta.deleted.iter().map(|topic| (&**topic, None)).collect());
+    let mut add = |what, topic, subject, detail| {
+        changes.entry(what).or_default().push(TopicChange { topic, subject, detail });
+    };
+    for topic in delta.created.iter().map(|topic| &**topic) {
+        add("created", topic, Subject::Created(topic.id), None);
+    }
+    for topic in delta.deleted.iter().map(|topic| &**topic) {
+        add("deleted", topic, Subject::Deleted(topic.id), None);
+    }
     for topic in &delta.changed {
         let (old, new) = (&topic.old, &*topic.new);
         if old.partitions.len() != new.partitions.len() {
             let detail = format!("{} partitions", new.partitions.len());
-            changes.entry("extended").or_default().push((new, Some(detail)));
+            add("extended", new, Subject::Extended(new.id), Some(detail));
         }
         if topic.configs {
             let detail = changed_configs(&old.configs, &new.configs, true);
-            changes.entry("configured").or_default().push((new, Some(detail)));
+            let resource = ConfigResource::Topic(Arc::clone(&new.name));
+            add("configured", new, Subject::Configured(resource), Some(detail));
         }
     }
-    changes.values_mut().for_each(|topics| topics.retain(|(topic, _)| *topic.name != *HISTORY));
+    changes.values_mut().for_each(|topics| topics.retain(|one| *one.topic.name != *HISTORY));
     changes
 }
 

@@ -14,7 +14,7 @@ fn event(about: &str, severity: Severity, text: &str) -> Event {
 
 /// The severity and text of the events between two images.
 fn shown(old: &MetadataImage, new: &MetadataImage) -> Vec<String> {
-    let events = metadata_changes::events(old, new, LAG_TIME_MAX).into_iter();
+    let events = metadata_changes::events(old, new, LAG_TIME_MAX).into_iter().map(|one| one.0);
     events.map(|event| format!("{:?} {} {}", event.severity, event.about[0], event.text)).collect()
 }
 

@@ -20,10 +20,12 @@ const RECORDS_MAX: usize = 8;
 pub struct MetadataEntry {
     /// The offset.
     pub offset: i64,
-    /// The time at which this node appended it, in milliseconds since the Unix epoch.
+    /// The time of the request, or else the time at which this node appended it, in milliseconds since the Unix epoch.
     pub time: i64,
     /// One line for each record.
     pub changes: Vec<String>,
+    /// For each line, the principal of the client that requested the change, if it is known.
+    pub authors: Vec<Option<String>>,
 }
 
 impl Node {
@@ -42,20 +44,23 @@ impl Node {
 }
 
 fn describe_entry(entry: &CommittedEntry, image: &MetadataImage) -> MetadataEntry {
-    let changes = match &entry.content {
-        EntryContent::NewLeader => vec![format!("A leader began epoch {}", entry.epoch.0)],
+    let mut time = entry.time.0;
+    let lines = match &entry.content {
+        EntryContent::NewLeader => vec![(format!("A leader began epoch {}", entry.epoch.0), None)],
         EntryContent::Voters(voters) => {
-            vec![format!("Changed the members; voters: {}", list(voters))]
+            vec![(format!("Changed the members; voters: {}", list(voters)), None)]
         }
         EntryContent::Changes(batch) => {
-            let shown =
-                batch.records.iter().take(RECORDS_MAX).filter_map(|one| one.change.as_ref());
+            time = batch.authors.first().map_or(time, |author| author.time_ms);
+            let shown = batch.changes().take(RECORDS_MAX);
+            let shown = shown.map(|(change, by)| (describe(change, image), by.map(str::to_owned)));
             let others = batch.records.len().saturating_sub(RECORDS_MAX);
-            let others = (others > 0).then(|| format!("… and {others} more"));
-            shown.map(|change| describe(change, image)).chain(others).collect()
+            let others = (others > 0).then(|| (format!("… and {others} more"), None));
+            shown.chain(others).collect()
         }
     };
-    MetadataEntry { offset: entry.offset.0, time: entry.time.0, changes }
+    let (changes, authors) = lines.into_iter().unzip();
+    MetadataEntry { offset: entry.offset.0, time, changes, authors }
 }
 
 fn describe(change: &Change, image: &MetadataImage) -> String {

@@ -50,10 +50,12 @@ pub(crate) struct QuorumMember {
 pub struct MetadataEntry {
     /// The offset.
     pub offset: i64,
-    /// The time at which the node of the console appended it.
+    /// The time of the request, or else the time at which the node of the console appended it.
     pub time: i64,
     /// One line for each record.
     pub changes: Vec<String>,
+    /// For each line, the principal of the client that requested the change, if it is known.
+    pub authors: Vec<Option<String>>,
 }
 
 pub(crate) fn routes() -> Router {

@@ -52,10 +52,8 @@ impl OwnNode for NodeData {
             let entries = entries.map_err(|error| {
                 unavailable(&format!("the metadata log cannot be read: {error}"))
             })?;
-            let entry = |chronik_broker::MetadataEntry { offset, time, changes }| MetadataEntry {
-                offset,
-                time,
-                changes,
+            let entry = |chronik_broker::MetadataEntry { offset, time, changes, authors }| {
+                MetadataEntry { offset, time, changes, authors }
             };
             Ok(entries.into_iter().map(entry).collect())
         })

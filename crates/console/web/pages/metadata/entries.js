@@ -5,10 +5,11 @@ import { el, use } from "../../lib/element.js";
 import { place } from "../../lib/location.js";
 import { withQuery } from "../../lib/route.js";
 import { recent } from "../../lib/time.js";
+import { UNKNOWN } from "../../lib/units.js";
 import { section } from "../../parts/page.js";
 import { Empty } from "../../parts/states.js";
 import { table } from "../../parts/table.js";
-import { Readable } from "../../parts/text.js";
+import { Name, Readable } from "../../parts/text.js";
 
 /** @typedef {import("../../api").MetadataEntry} MetadataEntry */
 
@@ -29,7 +30,9 @@ export function Entries() {
     before !== null && el("a", { href: "/metadata" }, "Newest"),
   ];
   if (value.length === 0) return section(title, use(Empty, { text: "A snapshot has replaced these entries." }), links);
-  const rows = value.flatMap(({ offset, time, changes }) => changes.map((text, line) => ({ offset, time, text, line })));
+  const rows = value.flatMap(({ offset, time, changes, authors }) =>
+    changes.map((text, line) => ({ offset, time, text, line, author: authors[line] ?? UNKNOWN })),
+  );
   const list = table({
     label: title,
     rows,
@@ -38,6 +41,7 @@ export function Entries() {
       { title: "OFFSET", width: 88, code: true, cell: (row) => (row.line === 0 ? String(row.offset) : "") },
       { title: "TIME", width: 176, from: 720, cell: (row) => (row.line === 0 ? recent(row.time) : "") },
       { title: "CHANGE", cell: (row) => use(Readable, { text: row.text }) },
+      { title: "AUTHOR", width: 200, from: 720, cell: (row) => use(Name, { name: row.author }) },
     ],
   });
   return section(title, list, links);
