@@ -3,19 +3,21 @@
 //! ```text
 //! active controller: metadata images ─┐
 //! coordinators: rebalances ───────────┼─► events ─► topic
-//! every node: start, disk ────────────┘
+//! every node: start, disk, summaries ─┘
 //! ```
 //!
 //! **Invariants**
 //! - Requests never wait for the event log. The newest events are kept, and the number of the others is written.
 //! - Only the active controller writes changes of the cluster, and only the node itself writes its own faults, so that
 //!   no event is written twice.
-//! - A cluster without problems and consumers does not need the topic: minor events wait in memory until it exists.
-//! - The topic itself causes no events.
+//! - A cluster without problems, consumers and lasting traffic does not need the topic: minor events and minute
+//!   summaries wait in memory until it exists.
+//! - The topic itself causes no events and no summaries.
 
 mod authors;
 mod disk;
 mod metadata_changes;
+mod summary;
 #[cfg(test)]
 mod tests;
 
@@ -35,14 +37,17 @@ use tokio::time::MissedTickBehavior;
 
 use crate::event_log::authors::Authors;
 use crate::event_log::disk::DiskWatch;
+use crate::event_log::summary::{Summarizer, Summary};
 use crate::{Broker, internal_log};
 
 /// The time in which new events are collected before they are written together. Changes in this time are summed.
 const LINGER: Duration = Duration::from_millis(500);
 /// The maximum delay of the end of a failed node.
 const FAILURE_TIMEOUT: Duration = Duration::from_millis(200);
-/// The maximum number of events that wait for the topic.
+/// The maximum number of events and summaries that wait for the topic.
 const EVENTS_MAX: usize = 2_000;
+/// The number of waiting summaries for which the topic is created.
+const SUMMARIES_FOR_TOPIC: usize = 10;
 
 /// The significance of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -72,6 +77,23 @@ impl Event {
     }
 }
 
+/// The content of a record.
+#[derive(Debug, Serialize)]
+#[serde(untagged)]
+enum Entry {
+    Event(Event),
+    Summary(Summary),
+}
+
+impl Entry {
+    fn key(&self, node: BrokerId) -> Option<String> {
+        match self {
+            Self::Event(event) => event.about.first().cloned(),
+            Self::Summary(_) => Some(format!("summary/{node}")),
+        }
+    }
+}
+
 /// The value of a record.
 #[derive(Serialize)]
 struct Line<'e> {
@@ -79,7 +101,7 @@ struct Line<'e> {
     /// The node that wrote it.
     node: i32,
     #[serde(flatten)]
-    event: &'e Event,
+    entry: &'e Entry,
 }
 
 /// The events that are not written yet.
@@ -92,7 +114,7 @@ pub(crate) struct EventLog {
 #[derive(Default)]
 struct Waiting {
     /// The oldest first.
-    events: VecDeque<(Timestamp, Event)>,
+    events: VecDeque<(Timestamp, Entry)>,
     dropped: u64,
 }
 
@@ -105,14 +127,14 @@ impl Waiting {
     }
 
     /// Removes the events, which are written now. They include the number of dropped ones.
-    fn take(&mut self, at: Timestamp, node: BrokerId) -> VecDeque<(Timestamp, Event)> {
+    fn take(&mut self, at: Timestamp, node: BrokerId) -> VecDeque<(Timestamp, Entry)> {
         let mut events = std::mem::take(&mut self.events);
         let dropped = std::mem::take(&mut self.dropped);
         if dropped > 0 {
             let text =
-                format!("{dropped} earlier events are missing because they could not be written.");
+                format!("{dropped} earlier entries are missing because they could not be written.");
             let about = vec![format!("node/{node}")];
-            events.push_front((at, Event { about, severity: Severity::Warn, text }));
+            events.push_front((at, Entry::Event(Event { about, severity: Severity::Warn, text })));
         }
         events
     }
@@ -120,8 +142,12 @@ impl Waiting {
 
 impl EventLog {
     pub fn add(&self, at: Timestamp, event: Event) {
+        self.add_entry(at, Entry::Event(event));
+    }
+
+    fn add_entry(&self, at: Timestamp, entry: Entry) {
         let mut waiting = self.waiting.lock();
-        waiting.events.push_back((at, event));
+        waiting.events.push_back((at, entry));
         waiting.limit();
         self.added.notify_one();
     }
@@ -129,8 +155,14 @@ impl EventLog {
     /// Whether there are events to write.
     fn is_due(&self, has_topic: bool) -> bool {
         let waiting = self.waiting.lock();
-        let is_due = |(_, event): &(Timestamp, Event)| has_topic || event.creates_topic();
-        waiting.events.iter().any(is_due)
+        let mut summaries = 0;
+        waiting.events.iter().any(|(_, entry)| match entry {
+            Entry::Event(event) => has_topic || event.creates_topic(),
+            Entry::Summary(_) => {
+                summaries += 1;
+                has_topic || summaries >= SUMMARIES_FOR_TOPIC
+            }
+        })
     }
 }
 
@@ -191,6 +223,17 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     }
 }
 
+/// Adds a summary after each minute with traffic. Slow writes in [`run`] do not delay it.
+pub(crate) async fn summarize(broker: Arc<Broker>) {
+    let mut summarizer = Summarizer::default();
+    loop {
+        tokio::time::sleep(summary::INTERVAL).await;
+        if let Some(summary) = summarizer.take(&broker) {
+            broker.event_log.add_entry(broker.env.clock.wall(), Entry::Summary(summary));
+        }
+    }
+}
+
 fn has_topic(broker: &Broker) -> bool {
     broker.committed.borrow().image.topic_named(HISTORY).is_some()
 }
@@ -211,9 +254,9 @@ async fn write(broker: &Arc<Broker>) -> Result<(), ErrorCode> {
     }
     let node = broker.options.node_id;
     let mut events = broker.event_log.waiting.lock().take(broker.env.clock.wall(), node);
-    let lines = events.iter().map(|(at, event)| {
-        (*at, event.about.first().cloned(), Line { time_ms: at.0, node: node.0, event })
-    });
+    let lines = events
+        .iter()
+        .map(|(at, entry)| (*at, entry.key(node), Line { time_ms: at.0, node: node.0, entry }));
     let written = match internal_log::batch(lines) {
         Ok(batch) => internal_log::append(broker, HISTORY, batch).await,
         Err(error) => Err(error),

@@ -10,6 +10,7 @@ mod quorum;
 pub(crate) mod recent_requests;
 mod replication;
 mod storage;
+pub(crate) mod traffic;
 pub(crate) mod transactions;
 
 use std::sync::{Arc, OnceLock};
@@ -36,6 +37,7 @@ use crate::metrics::phases::PhaseMetrics;
 use crate::metrics::quorum::QuorumMetrics;
 use crate::metrics::replication::ReplicationMetrics;
 use crate::metrics::storage::StorageMetrics;
+use crate::metrics::traffic::TrafficCounters;
 use crate::metrics::transactions::TransactionMetrics;
 
 /// The prefix of metric names.
@@ -69,6 +71,7 @@ pub(crate) struct Metrics {
     pub phases: Arc<PhaseMetrics>,
     pub disk_times: Arc<Mutex<DiskTimes>>,
     pub clients: Arc<Clients>,
+    pub traffic: Arc<TrafficCounters>,
     pub cluster: ClusterMetrics,
     pub produced_bytes: Counter,
     pub fetched_bytes: Counter,
@@ -88,6 +91,7 @@ impl Metrics {
             phases: Arc::new(PhaseMetrics::register(root.sub_registry_with_prefix(PREFIX))),
             disk_times: Arc::default(),
             clients: Arc::default(),
+            traffic: Arc::default(),
             cluster: ClusterMetrics::register(&mut root),
             produced_bytes: Counter::default(),
             fetched_bytes: Counter::default(),

@@ -8,7 +8,7 @@ use std::{
 
 use chronik_client::{Client, ConnectionOptions, Options};
 use chronik_env::Env;
-use chronik_types::{HostPort, Timestamp};
+use chronik_types::{CONSOLE_CLIENT_ID, HostPort, Timestamp};
 
 use crate::{
     Cluster,
@@ -85,7 +85,10 @@ impl Context {
         Ok(Client::connect(&self.env, self.options.clone()).await?)
     }
 
-    pub(crate) fn into_cluster(self) -> Cluster {
+    pub(crate) fn into_cluster(mut self) -> Cluster {
+        if self.options.connection.client_id == CLIENT_ID {
+            self.options.connection.client_id = CONSOLE_CLIENT_ID.to_owned();
+        }
         let is_read_only = self.protection == Protection::ReadOnly;
         Cluster { env: self.env, options: self.options, is_read_only, output: self.output }
     }

@@ -9,6 +9,8 @@ use crate::failure::Result;
 
 /// Limit of the events in memory.
 const EVENTS_MAX: usize = 5_000;
+/// Limit of the records that are read. Most are minute summaries, of which five nodes write this number in a week.
+const RECORDS_MAX: i64 = 50_000;
 
 /// The newest events, the oldest first.
 #[derive(Default)]
@@ -29,15 +31,15 @@ impl EventLog {
             // The topic was deleted and created again.
             *self = Self::default();
         }
-        let newest = end.saturating_sub(i64::try_from(EVENTS_MAX).unwrap_or(i64::MAX));
+        let newest = end.saturating_sub(RECORDS_MAX);
         let from = range.from.max(self.next).max(newest);
         let mut reader = EventReader::new(client, Range { from, ..range });
         while let Some(events) = reader.next().await? {
             self.events.extend(events);
+            let surplus = self.events.len().saturating_sub(EVENTS_MAX);
+            self.events.drain(..surplus);
         }
         self.next = end;
-        let surplus = self.events.len().saturating_sub(EVENTS_MAX);
-        self.events.drain(..surplus);
         Ok(&self.events)
     }
 }

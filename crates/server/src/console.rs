@@ -22,12 +22,12 @@ use chronik_security::{
     key_store::{StoreContents, parse_store},
     sasl::Mechanism,
 };
+use chronik_types::CONSOLE_CLIENT_ID;
 use tokio::sync::RwLock;
 
 use self::node_data::NodeData;
 use crate::http;
 
-const CLIENT_ID: &str = "chronik-console";
 /// Time limit of a request to the node.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Size limit of a store.
@@ -78,7 +78,7 @@ fn mechanisms(listener: &Listener) -> impl Iterator<Item = Mechanism> {
 
 /// A client that uses this listener.
 fn client_of(env: &Env, listener: &Listener, bound: &ListenerInfo) -> chronik_client::Options {
-    let mut connection = ConnectionOptions::new(CLIENT_ID, TIMEOUT);
+    let mut connection = ConnectionOptions::new(CONSOLE_CLIENT_ID, TIMEOUT);
     connection.security.tls = listener.tls.as_ref().and_then(|tls| client_tls(env, tls));
     chronik_client::Options { bootstrap: vec![reachable(bound)], connection }
 }

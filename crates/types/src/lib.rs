@@ -29,3 +29,6 @@ pub use secret::Secret;
 pub use time::{Monotonic, Timestamp};
 pub use transaction::TransactionProtocol;
 pub use uuid::{ParseUuidError, Uuid};
+
+/// The client ID of the web console, whose reads do not count as traffic of applications.
+pub const CONSOLE_CLIENT_ID: &str = "chronik-console";

@@ -1,9 +1,12 @@
 //! Events of the cluster, and their way to the topic.
 
 use chronik_controller::{AlterPartition, AlterPartitionData, Request};
-use chronik_types::{BrokerEpoch, TopicPartition};
+use chronik_types::{BrokerEpoch, CONSOLE_CLIENT_ID, TopicPartition};
+use serde_json::json;
 
 use super::*;
+use crate::metrics::phases::Phase;
+use crate::metrics::recent_requests::MeasuredRequest;
 use crate::testing::{Cluster, content, eventually};
 
 const LAG_TIME_MAX: Duration = Duration::from_secs(30);
@@ -104,6 +107,56 @@ fn the_newest_events_are_kept_and_the_others_counted() {
     }
     let events = log.waiting.lock().take(Timestamp(2), BrokerId(1));
     assert_eq!(events.len(), EVENTS_MAX + 1);
-    assert!(events[0].1.text.starts_with("3 earlier events are missing"), "{:?}", events[0]);
-    assert_eq!(events[1].1.text, "3");
+    assert!(
+        json!(events[0].1).to_string().contains("3 earlier entries are missing"),
+        "{:?}",
+        events[0]
+    );
+    assert_eq!(json!(events[1].1)["text"], "3");
+}
+
+#[test]
+fn only_lasting_traffic_creates_the_topic() {
+    let log = EventLog::default();
+    for _ in 0..SUMMARIES_FOR_TOPIC {
+        assert!(!log.is_due(false));
+        log.add_entry(Timestamp(1), Entry::Summary(Summary::default()));
+        assert!(log.is_due(true));
+    }
+    assert!(log.is_due(false));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_minutes_with_traffic_of_applications_have_a_summary() {
+    let cluster = Cluster::start(1, LAG_TIME_MAX).await;
+    let broker = cluster.broker(1);
+    let measure_fetch = |millis| {
+        let phases = [(Phase::Process, Duration::from_millis(millis))].into();
+        let request = MeasuredRequest {
+            api: "Fetch",
+            time: Timestamp(0),
+            client_id: None,
+            topic: None,
+            phases,
+        };
+        broker.metrics.phases.add(broker.env.clock.monotonic(), request);
+    };
+    let (traffic, mut summarizer) = (&broker.metrics.traffic, Summarizer::default());
+    traffic.consumed(Some(CONSOLE_CLIENT_ID), "orders", 5);
+    traffic.consumed(None, HISTORY, 5);
+    traffic.replicated(HISTORY, 5);
+    measure_fetch(100);
+    assert!(summarizer.take(broker).is_none());
+
+    traffic.consumed(None, "orders", 7);
+    measure_fetch(1);
+    measure_fetch(4);
+    let summary = json!(summarizer.take(broker));
+    assert_eq!(summary["consumed_bytes"], 7);
+    assert_eq!(
+        summary["apis"],
+        json!([{"api": "Fetch", "requests": 2, "phases": {"process": 2.5}}])
+    );
+    assert!(summarizer.take(broker).is_none());
+    cluster.stop().await;
 }

@@ -103,7 +103,18 @@ pub(crate) struct MeasuredRequest {
     pub phases: PhaseTimes,
 }
 
+/// The number of requests and the total time of their phases, by API.
+type ApiTotals = BTreeMap<&'static str, (u64, PhaseTimes)>;
+
 impl MeasuredRequest {
+    fn add_to(&self, totals: &mut ApiTotals) {
+        let (requests, phases) = totals.entry(self.api).or_default();
+        *requests += 1;
+        for (phase, time) in &self.phases {
+            *phases.entry(*phase).or_default() += *time;
+        }
+    }
+
     /// The whole time without a wait that the client requested.
     fn work(&self) -> Duration {
         let work = self.phases.iter().filter(|(phase, _)| **phase != Phase::Wait);
@@ -115,17 +126,20 @@ impl MeasuredRequest {
 #[derive(Default)]
 pub(crate) struct RecentRequests {
     minutes: Mutex<VecDeque<Minute>>,
+    /// Since the last minute summary.
+    totals: Mutex<ApiTotals>,
 }
 
 struct Minute {
     start: Monotonic,
-    apis: BTreeMap<&'static str, (u64, PhaseTimes)>,
+    apis: ApiTotals,
     /// The slowest first, so that most requests are compared only with the last one.
     slowest: Vec<(Duration, MeasuredRequest)>,
 }
 
 impl RecentRequests {
     pub fn add(&self, now: Monotonic, request: MeasuredRequest) {
+        request.add_to(&mut self.totals.lock());
         let mut minutes = self.minutes.lock();
         if minutes.back().is_none_or(|minute| now.since(minute.start) >= MINUTE) {
             if minutes.len() == MINUTES {
@@ -136,6 +150,11 @@ impl RecentRequests {
         if let Some(minute) = minutes.back_mut() {
             minute.add(request);
         }
+    }
+
+    /// The requests since the last call.
+    pub fn take_totals(&self) -> ApiTotals {
+        std::mem::take(&mut *self.totals.lock())
     }
 
     /// The requests of the last ten minutes on this node.
@@ -152,11 +171,7 @@ impl RecentRequests {
 
 impl Minute {
     fn add(&mut self, request: MeasuredRequest) {
-        let (requests, phases) = self.apis.entry(request.api).or_default();
-        *requests += 1;
-        for (phase, time) in &request.phases {
-            *phases.entry(*phase).or_default() += *time;
-        }
+        request.add_to(&mut self.apis);
         let work = request.work();
         if self.slowest.get(SLOWEST_MAX - 1).is_none_or(|(fastest, _)| *fastest < work) {
             self.slowest.truncate(SLOWEST_MAX - 1);

@@ -34,6 +34,7 @@ pub(crate) fn spawn(
 ) {
     spawn_unregistered(broker, stop);
     tokio::spawn(until(stop.clone(), event_log::run(Arc::clone(broker))));
+    tokio::spawn(until(stop.clone(), event_log::summarize(Arc::clone(broker))));
     if broker.options.cluster.roles.broker {
         tokio::spawn(until(stop.clone(), Arc::clone(lifecycle).maintain_registration()));
     }

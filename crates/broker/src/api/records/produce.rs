@@ -241,6 +241,7 @@ async fn append(
     let mut permit = permit.map_err(RequestError::from)?;
     let appended = append_valid(acks, partition, valid, &mut permit)?;
     ctx.broker.metrics.produced_bytes.inc_by(bytes as u64);
+    ctx.broker.metrics.traffic.produced(bytes as u64);
     Ok(appended)
 }
 

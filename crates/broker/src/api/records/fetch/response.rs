@@ -83,13 +83,7 @@ pub(super) fn response(
         .collect();
     let now = broker.env.clock.monotonic();
     ctx.count_fetch(now, fetched.iter().any(|part| part.is_partial));
-    let errors = fetched.iter().filter(|part| part.error.is_error()).count() as u64;
-    let segment_bytes: usize =
-        fetched.iter().filter(|part| part.is_from_segment).map(|part| part.bytes).sum();
-    ctx.count_usage(|usage| {
-        usage.errors += errors;
-        usage.segment_bytes += segment_bytes as u64;
-    });
+    count_partitions(ctx, &fetched);
     let draw = || i32::from_be_bytes(broker.env.rng.bytes::<4>());
     let (session_id, included) = {
         let mut sessions = broker.fetch_sessions.lock();
@@ -178,5 +172,21 @@ fn partition_data(
         // Never null: librdkafka breaks on it (KAFKA-18646).
         records: Records::Chunks(part.chunks),
         ..Default::default()
+    }
+}
+
+/// Adds a response to the usage of the client and to the traffic of the node.
+fn count_partitions(ctx: &RequestContext, fetched: &[FetchedPartition]) {
+    let errors = fetched.iter().filter(|part| part.error.is_error()).count() as u64;
+    let segment_bytes: usize =
+        fetched.iter().filter(|part| part.is_from_segment).map(|part| part.bytes).sum();
+    ctx.count_usage(|usage| {
+        usage.errors += errors;
+        usage.segment_bytes += segment_bytes as u64;
+    });
+    let traffic = &ctx.broker.metrics.traffic;
+    for part in fetched {
+        let Some(partition) = &part.partition else { continue };
+        traffic.consumed(ctx.client_id.as_deref(), &partition.topic, part.bytes as u64);
     }
 }

@@ -105,6 +105,7 @@ impl Link {
         let bytes = batches.len() as u64;
         match replica.partition.append_replicated(permit, batches) {
             Ok(()) => {
+                broker.metrics.traffic.replicated(&replica.partition.topic, bytes);
                 out.to_pause.extend(pause(broker, &replica.partition, part.subscription, bytes));
                 let position = log_position(&replica.partition.log);
                 let update = replica.follower.on_appended(part, position);
