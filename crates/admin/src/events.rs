@@ -45,7 +45,7 @@ impl Event {
         self.about.iter().any(|about| about == object)
     }
 
-    /// The event in a record of the topic; `None` if it is malformed.
+    /// The event in a record of the topic; `None` if it is a minute summary or malformed.
     fn parse(record: &ConsumedRecord) -> Option<Self> {
         serde_json::from_slice(record.record.value.as_deref()?).ok()
     }

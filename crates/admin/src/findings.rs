@@ -7,6 +7,7 @@ mod partitions;
 
 pub use consumers::{CONSUMER_CHECKS, findings_of_consumers};
 pub use group::{GROUP_CHECKS, Trend, findings_of_group, is_behind};
+pub(crate) use latency::findings_of_minute;
 pub use latency::{LATENCY_CHECKS, findings_of_latency, state_of_latency};
 pub use partitions::{PARTITION_CHECKS, findings_of_partitions};
 

@@ -2,7 +2,7 @@
 //!
 //! The types are those of the JSON output, in which fields are added, but never renamed or removed.
 //!
-//! **Not here:** routing and retries (`client`), tables and confirmations (`cli`), history (`console`).
+//! **Not here:** routing and retries (`client`), tables and confirmations (`cli`), time series (`console`).
 
 pub mod acls;
 pub mod command_line;
@@ -12,6 +12,7 @@ pub mod extent;
 pub mod filter;
 pub mod findings;
 pub mod groups;
+pub mod history;
 pub mod lag;
 pub mod measurements;
 pub mod membership;

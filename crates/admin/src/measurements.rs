@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The requests of the last ten minutes. Nodes measure one in 64.
 #[derive(Debug, Serialize)]
@@ -33,7 +33,7 @@ pub struct DiskTimes {
 }
 
 /// The time of the requests of one API.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct ApiLatency {
     /// The name of the API.

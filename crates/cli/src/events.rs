@@ -101,7 +101,7 @@ fn print(context: &Context, times: &TimeFormat, event: &Event) -> Result<()> {
     }
 }
 
-fn line(times: &TimeFormat, event: &Event) -> String {
+pub(crate) fn line(times: &TimeFormat, event: &Event) -> String {
     let (quiet, name) = (style::QUIET, style::NAME);
     let time = times.format(Timestamp(event.time_ms));
     let about = event.about.first().map(String::as_str).unwrap_or_default();

@@ -2,16 +2,18 @@
 
 mod console;
 mod group;
+mod history;
 mod latency;
 mod partition;
 
 use std::{fmt::Write as _, io::IsTerminal, time::Duration};
 
-use chronik_admin::findings::Finding;
+use chronik_admin::{findings::Finding, history::History};
+use chronik_types::Timestamp;
 use clap::Subcommand;
 use serde::Serialize;
 
-use crate::{context::Context, failure::Result, style, units};
+use crate::{context::Context, failure::Result, records::highlight::printable, style, units};
 
 /// A question about the state of the cluster.
 #[derive(Debug, Subcommand)]
@@ -30,7 +32,7 @@ pub(crate) async fn run(context: &Context, command: &WhyCommand) -> Result<()> {
         WhyCommand::Partition(args) => partition::diagnose(context, args).await?,
         WhyCommand::Latency(args) => latency::diagnose(context, args).await?,
     };
-    context.output.object(&diagnosis, || diagnosis.text())
+    context.output.object(&diagnosis, || diagnosis.text(context.now()))
 }
 
 /// The answer.
@@ -44,10 +46,13 @@ struct Diagnosis {
     findings: Vec<Finding>,
     /// What was checked.
     checks: Vec<&'static str>,
+    /// The period of `--since`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    history: Option<History>,
 }
 
 impl Diagnosis {
-    fn text(&self) -> String {
+    fn text(&self, now: Timestamp) -> String {
         let mut text = format!("{}\n", self.state);
         if self.findings.is_empty() {
             let _ = writeln!(text, "\nNo cause found. Checked: {}.", self.checks.join(", "));
@@ -56,12 +61,15 @@ impl Diagnosis {
         for finding in &self.findings {
             let _ = writeln!(text, "\n{}", finding.text);
             if let Some(evidence) = &finding.evidence {
+                // Events contain names that clients choose.
+                let evidence = printable(evidence.as_bytes());
                 let _ = writeln!(text, "  {quiet}{evidence}{quiet:#}");
             }
             if let Some(command) = &finding.command {
                 let _ = writeln!(text, "  $ {command}");
             }
         }
+        text.extend(self.history.iter().map(|period| history::text(period, now)));
         text
     }
 }

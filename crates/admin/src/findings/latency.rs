@@ -1,7 +1,10 @@
 //! Reasons why requests are slow, from their phases and the disks of the nodes.
 
 use super::{Finding, short_time};
-use crate::measurements::{ApiLatency, Latency};
+use crate::{
+    history::MinuteSummary,
+    measurements::{ApiLatency, Latency},
+};
 
 /// What [`findings_of_latency`] checks.
 pub const LATENCY_CHECKS: &[&str] = &["nodes", "disk syncs", "network", "memory", "followers"];
@@ -10,6 +13,8 @@ pub const LATENCY_CHECKS: &[&str] = &["nodes", "disk syncs", "network", "memory"
 const SLOW_REQUEST_MS: f64 = 20.0;
 /// Disks whose median sync takes less are not slow.
 const SLOW_SYNC_MS: f64 = 10.0;
+const SLOW_SYNC_EFFECT: &str =
+    "Each acknowledged record waits for a sync. journal.dir on a faster disk shortens it.";
 /// The APIs whose time applications notice, the most important first.
 const APIS: [&str; 3] = ["Produce", "Fetch", "OffsetCommit"];
 /// The phases except the wait that a client requests, with their meaning and a command that helps.
@@ -46,13 +51,26 @@ pub fn findings_of_latency(latency: &Latency) -> Vec<Finding> {
         });
     let disks = latency.disks.iter().filter_map(|disk| {
         let (node, sync) = (disk.node, disk.sync.filter(|sync| *sync >= SLOW_SYNC_MS)?);
-        let evidence =
-            "Each acknowledged record waits for a sync. journal.dir on a faster disk shortens it.";
         let text = format!("Disk syncs on node {node} take {}.", short_time(sync));
-        Some(Finding::new(text).evidence(evidence.to_owned()))
+        Some(Finding::new(text).evidence(SLOW_SYNC_EFFECT.to_owned()))
     });
     let slow = important(latency).filter(|api| work(api) >= SLOW_REQUEST_MS).filter_map(explain);
     missing.chain(disks).chain(slow).collect()
+}
+
+/// The operations that were slow in a past minute, with their milliseconds.
+pub(crate) fn findings_of_minute(minute: &MinuteSummary) -> Vec<(&str, f64, Finding)> {
+    let node = minute.node;
+    let disk = minute.sync_ms.filter(|sync| *sync >= SLOW_SYNC_MS).map(|sync| {
+        let text = format!("Disk syncs on node {node} took {}.", short_time(sync));
+        ("Disk", sync, Finding::new(text).evidence(SLOW_SYNC_EFFECT.to_owned()))
+    });
+    let requests = minute.apis.iter().filter(|api| work(api) >= SLOW_REQUEST_MS).map(|api| {
+        let text = format!("{} requests on node {node} took {}.", api.api, short_time(work(api)));
+        let evidence = explain(api).and_then(|finding| finding.evidence);
+        (api.api.as_str(), work(api), Finding { evidence, ..Finding::new(text) })
+    });
+    disk.into_iter().chain(requests).collect()
 }
 
 fn important(latency: &Latency) -> impl Iterator<Item = &ApiLatency> {

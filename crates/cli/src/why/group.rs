@@ -5,12 +5,13 @@ use std::time::Duration;
 use chronik_admin::{
     findings::{CONSUMER_CHECKS, GROUP_CHECKS, Trend, findings_of_group, is_behind},
     groups::{self, Description},
+    history::Scope,
     retention::{self, Retention},
 };
 use chronik_client::Client;
 use clap::Args;
 
-use super::{Diagnosis, console, observe};
+use super::{Diagnosis, console, history::Period, observe};
 use crate::{context::Context, failure::Result, group::summary, units::parse_duration};
 
 /// Arguments of `why group`.
@@ -25,6 +26,8 @@ pub struct GroupArgs {
     /// The console of a Chronik Stream node, which also knows how fast the consumers fetch
     #[arg(long, value_name = "URL", env = "CHRONIK_CONSOLE", hide_env = true)]
     console: Option<String>,
+    #[command(flatten)]
+    period: Period,
 }
 
 pub(super) async fn diagnose(context: &Context, args: &GroupArgs) -> Result<Diagnosis> {
@@ -51,12 +54,18 @@ pub(super) async fn diagnose(context: &Context, args: &GroupArgs) -> Result<Diag
             .append(&mut console::get(context, url, &["groups", &args.group, "consumers"]).await?);
         checks.extend(CONSUMER_CHECKS);
     }
-    Ok(Diagnosis {
-        about: format!("group/{}", args.group),
+    let about = format!("group/{}", args.group);
+    let objects = topics.iter().map(|topic| format!("topic/{topic}")).chain([about.clone()]);
+    // Each node can have been a leader or the coordinator.
+    let scope = Scope { objects: objects.collect(), nodes: None };
+    let diagnosis = Diagnosis {
+        about,
         state: format!("{}: {}", args.group, summary(&group)),
         findings,
         checks,
-    })
+        history: None,
+    };
+    args.period.examine(context, &scope, diagnosis).await
 }
 
 async fn describe(context: &Context, client: &Client, id: &str) -> Result<Description> {

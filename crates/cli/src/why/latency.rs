@@ -1,11 +1,14 @@
 //! `chronik why latency`.
 
-use chronik_admin::findings::{Finding, LATENCY_CHECKS};
+use chronik_admin::{
+    findings::{Finding, LATENCY_CHECKS},
+    history::Scope,
+};
 use chronik_types::HostPort;
 use clap::Args;
 use serde::Deserialize;
 
-use super::{Diagnosis, console};
+use super::{Diagnosis, console, history::Period};
 use crate::{context::Context, failure::Result};
 
 /// The default port of `admin.listener`.
@@ -17,6 +20,8 @@ pub struct LatencyArgs {
     /// The console of a node [default: port 9644 of the first broker]
     #[arg(long, value_name = "URL", env = "CHRONIK_CONSOLE", hide_env = true)]
     console: Option<String>,
+    #[command(flatten)]
+    period: Period,
 }
 
 #[derive(Deserialize)]
@@ -26,10 +31,18 @@ struct Latency {
 }
 
 pub(super) async fn diagnose(context: &Context, args: &LatencyArgs) -> Result<Diagnosis> {
+    let about = "cluster".to_owned();
+    if args.period.since.is_some() {
+        // No console is needed, because its node can be the failed one.
+        let state = "Latency according to the history of all nodes".to_owned();
+        let diagnosis =
+            Diagnosis { about, state, findings: Vec::new(), checks: Vec::new(), history: None };
+        return args.period.examine(context, &Scope::default(), diagnosis).await;
+    }
     let url = args.console.clone().unwrap_or_else(|| {
         let host = context.bootstrap().first().map(|first| first.host.clone()).unwrap_or_default();
         format!("http://{}", HostPort { host, port: CONSOLE_PORT })
     });
     let Latency { state, findings } = console::get(context, &url, &["latency"]).await?;
-    Ok(Diagnosis { about: "cluster".to_owned(), state, findings, checks: LATENCY_CHECKS.to_vec() })
+    Ok(Diagnosis { about, state, findings, checks: LATENCY_CHECKS.to_vec(), history: None })
 }

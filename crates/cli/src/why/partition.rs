@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, str::FromStr, time::Duration};
 
 use chronik_admin::{
     findings::{PARTITION_CHECKS, findings_of_partitions},
+    history::Scope,
     replicas,
     settings::{self, Target},
     status,
@@ -11,7 +12,7 @@ use chronik_admin::{
 use chronik_client::{Client, Partition, PartitionName};
 use clap::Args;
 
-use super::{Diagnosis, observe};
+use super::{Diagnosis, history::Period, observe};
 use crate::{
     context::Context,
     failure::Result,
@@ -29,6 +30,8 @@ pub struct PartitionArgs {
     /// How long the progress of missing replicas is measured
     #[arg(long = "for", value_name = "DURATION", default_value = "3s", value_parser = parse_duration)]
     time: Duration,
+    #[command(flatten)]
+    period: Period,
 }
 
 #[derive(Clone, Debug)]
@@ -65,7 +68,9 @@ pub(super) async fn diagnose(context: &Context, args: &PartitionArgs) -> Result<
         reports = replicas::compare(&partitions, &now, Some((&before, time)));
     }
     let min_in_sync = min_in_sync(&client, &name.topic).await;
-    Ok(Diagnosis {
+    let nodes: Vec<i32> = partitions.iter().flat_map(|one| &one.replicas).copied().collect();
+    let scope = Scope { objects: vec![format!("topic/{}", name.topic)], nodes: Some(nodes) };
+    let diagnosis = Diagnosis {
         about: format!("partition/{name}"),
         state: partitions.iter().map(|partition| state(name, partition)).collect(),
         findings: findings_of_partitions(
@@ -76,7 +81,9 @@ pub(super) async fn diagnose(context: &Context, args: &PartitionArgs) -> Result<
             &reports,
         ),
         checks: PARTITION_CHECKS.to_vec(),
-    })
+        history: None,
+    };
+    args.period.examine(context, &scope, diagnosis).await
 }
 
 /// `min.insync.replicas` of a topic, if the user may read it.
