@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, Parser, Subcommand, builder::FalseyValueParser};
 use clap_complete::ArgValueCandidates;
 
 use crate::{
@@ -63,7 +63,14 @@ pub struct Global {
     #[arg(short = 'P', long, global = true, value_name = "NAME", add = ArgValueCandidates::new(completion::profiles), env = "CHRONIK_PROFILE", hide_env = true)]
     pub profile: Option<String>,
     /// Set a Kafka client property; can be repeated
-    #[arg(short = 'X', long = "property", global = true, value_name = "KEY=VALUE")]
+    #[arg(
+        short = 'X',
+        long = "property",
+        global = true,
+        value_name = "KEY=VALUE",
+        env = "CHRONIK_PROPERTY",
+        hide_env = true
+    )]
     pub properties: Vec<String>,
     /// Output format: json, yaml, wide, table, or a template such as '%t %p:%o %k %s\n'
     #[arg(
@@ -78,10 +85,10 @@ pub struct Global {
     )]
     pub format: Format,
     /// Do not print progress and confirmations
-    #[arg(short, long, global = true)]
+    #[arg(short, long, global = true, env = "CHRONIK_QUIET", hide_env = true, value_parser = FalseyValueParser::new())]
     pub quiet: bool,
     /// Print every request and response
-    #[arg(short, long, global = true)]
+    #[arg(short, long, global = true, env = "CHRONIK_VERBOSE", hide_env = true, value_parser = FalseyValueParser::new())]
     pub verbose: bool,
     /// When to use colours: auto, always or never
     #[arg(

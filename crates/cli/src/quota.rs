@@ -15,7 +15,7 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub enum QuotaCommand {
     /// List all quotas
-    #[command(alias = "ls")]
+    #[command(visible_alias = "ls")]
     List,
     /// Set quotas
     Set {
