@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `GET /livez` | 200 while the process runs |
 //! | `GET /readyz` | 200 while the node accepts requests, otherwise 503 |
-//! | `GET /metrics` | metrics in OpenMetrics format, for Prometheus |
+//! | `GET /metrics` | metrics in OpenMetrics format, for Prometheus; 404 with `admin.metrics.enable=false` |
 //! | `GET /loglevel`, `PUT /loglevel` with the level as body | the current level |
 //! | `POST /flush` | 200 when all records are in segment files |
 //! | others | the web console |
@@ -45,6 +45,7 @@ const THREADS: usize = 2;
 pub(crate) struct Admin {
     pub node: Arc<RwLock<Option<Node>>>,
     pub level: LogLevel,
+    pub serves_metrics: bool,
 }
 
 /// The admin listener cannot be bound.
@@ -159,6 +160,9 @@ fn not_now() -> Response {
 }
 
 async fn metrics(State(admin): State<Admin>) -> Response {
+    if !admin.serves_metrics {
+        return (StatusCode::NOT_FOUND, "disabled by admin.metrics.enable\n").into_response();
+    }
     let registry = match &*admin.node.read().await {
         Some(node) => node.registry(),
         None => return not_now(),

@@ -64,7 +64,8 @@ impl Running {
             let tls = admin.tls.clone().map(|tls| TlsAcceptor::load(tls, Arc::clone(&env.disk)));
             let listener = http::bind(&admin.host, admin.port).await?;
             let console = console::of_node(&env, config, &server.listeners(), &node);
-            let state = Admin { node: Arc::clone(&node), level };
+            let state =
+                Admin { node: Arc::clone(&node), level, serves_metrics: admin.serves_metrics };
             let routes = http::routes(state, admin.users, console);
             http::start(listener, tls.transpose()?, routes, admin.users);
         }

@@ -63,9 +63,14 @@ struct Node {
 
 impl Node {
     fn start(directory: &Directory) -> Self {
+        Self::start_with(directory, &[])
+    }
+
+    fn start_with(directory: &Directory, arguments: &[&str]) -> Self {
         let admin = SocketAddr::from(([127, 0, 0, 1], free_port()));
         let mut child = binary()
             .args(["start", "--override", "listeners=PLAINTEXT://127.0.0.1:0"])
+            .args(arguments)
             .args(["--override", &format!("admin.listener={admin}"), "--data-dir"])
             .arg(&directory.0)
             .stdout(Stdio::piped())
@@ -154,6 +159,16 @@ fn the_admin_listener_serves_health_metrics_and_log_level() {
     assert_eq!(node.admin("PUT", "/loglevel", "loud=very").0, "HTTP/1.1 400 Bad Request");
     node.signal(Signal::TERM);
     assert_eq!(node.wait().0, Some(0));
+}
+
+#[test]
+fn metrics_can_be_disabled_alone() {
+    let directory = Directory::new("no-metrics");
+    let node = Node::start_with(&directory, &["--override", "admin.metrics.enable=false"]);
+    assert_eq!(node.admin("GET", "/metrics", "").0, "HTTP/1.1 404 Not Found");
+    for path in ["/livez", "/readyz", "/loglevel"] {
+        assert_eq!(node.admin("GET", path, "").0, "HTTP/1.1 200 OK", "{path}");
+    }
 }
 
 #[test]

@@ -24,6 +24,8 @@ broker_table! { OWN;
         "Whether nodes without cluster.secret are accepted. Only for the time in which a running cluster introduces the secret.";
     "admin.listener": String = Some("127.0.0.1:9644"), Any, ReadOnly,
         "The HTTP address for the web console, health and metrics, as host:port; empty disables it. With https://host:port it uses TLS with the keys ssl.* or listener.name.admin.ssl.*.";
+    "admin.metrics.enable": Bool = Some("true"), Any, ReadOnly,
+        "Whether the admin listener serves /metrics, which requires no login.";
     "console.public": Bool = Some("false"), Any, ReadOnly,
         "Whether other hosts can use the web console without a login. Only for temporary containers whose clients need no login.";
     "console.mode": String = Some("full"), OneOf(&["full", "read-only", "off"]), ReadOnly,

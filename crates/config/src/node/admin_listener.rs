@@ -1,4 +1,4 @@
-//! Settings of the admin listener: `admin.listener`, its `ssl.*` keys, and `console.public`.
+//! Settings of the admin listener: `admin.*`, its `ssl.*` keys, and `console.public`.
 
 use std::sync::Arc;
 
@@ -20,6 +20,8 @@ pub struct AdminListener {
     pub tls: Option<Arc<Tls>>,
     /// Who can use more than health checks and metrics.
     pub users: AdminUsers,
+    /// `admin.metrics.enable`.
+    pub serves_metrics: bool,
 }
 
 /// The users of the web console.
@@ -36,6 +38,7 @@ pub enum AdminUsers {
 /// The settings; `None` if the listener is disabled.
 pub(super) fn resolve(values: &mut Values<'_>, listeners: &[Listener]) -> Option<AdminListener> {
     let users = users(values, listeners);
+    let serves_metrics = values.flag("admin.metrics.enable");
     let text = values.text(KEY);
     if text.is_empty() {
         return None;
@@ -48,7 +51,7 @@ pub(super) fn resolve(values: &mut Values<'_>, listeners: &[Listener]) -> Option
     };
     // As with SASL, users log in, and need a certificate only if it is required for this listener itself.
     let tls = (scheme == "https").then(|| tls::resolve(&mut values.for_listener(NAME), NAME, true));
-    Some(AdminListener { host, port, tls: tls.flatten().map(Arc::new), users })
+    Some(AdminListener { host, port, tls: tls.flatten().map(Arc::new), users, serves_metrics })
 }
 
 fn users(values: &mut Values<'_>, listeners: &[Listener]) -> AdminUsers {
