@@ -328,3 +328,36 @@ async fn denied_transactions_and_automatic_creations_are_recorded() {
     assert_eq!(cluster.broker(1).audit_log.actions(Kind::Change), ["create topic new"]);
     cluster.stop().await;
 }
+
+#[tokio::test]
+async fn denied_writes_to_internal_topics_and_replica_fetches_are_recorded() {
+    let cluster = cluster(&["alice Write topic *", "alice Read topic *"]).await;
+    cluster.create_topic("__consumer_offsets", 1, &[1]);
+    let topic_data = vec![TopicProduceData {
+        name: "__consumer_offsets".into(),
+        partition_data: vec![PartitionProduceData::default()],
+        ..Default::default()
+    }];
+    let produce = ProduceRequest { acks: 1, timeout_ms: 1_000, topic_data, ..Default::default() };
+    let response = ask(&cluster, "alice", 9, &produce).await;
+    assert_eq!(response.responses[0].partition_responses[0].error_code, 17);
+    let partitions = vec![FetchPartition::default()];
+    let topics = vec![FetchTopic { topic: "open".into(), partitions, ..Default::default() }];
+    let fetch = FetchRequest { replica_id: 2, session_epoch: -1, topics, ..Default::default() };
+    assert_eq!(ask(&cluster, "alice", 11, &fetch).await.responses[0].partitions[0].error_code, 29);
+    let mut denied = cluster.broker(1).audit_log.actions(Kind::Denied);
+    denied.sort();
+    assert_eq!(denied, ["ClusterAction Cluster:kafka-cluster", "Write Topic:__consumer_offsets"]);
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn hidden_topics_are_recorded_only_if_the_request_names_them() {
+    let cluster = cluster(&["bob Describe topic open"]).await;
+    let all = DescribeTopicPartitionsRequest::default();
+    assert!(ask(&cluster, "alice", 0, &all).await.topics.is_empty());
+    let topics = vec![DescribeTopicPartitionsTopicRequest { name: "named".into() }];
+    ask(&cluster, "alice", 0, &DescribeTopicPartitionsRequest { topics, ..all }).await;
+    assert_eq!(cluster.broker(1).audit_log.actions(Kind::Denied), ["Describe Topic:named"]);
+    cluster.stop().await;
+}

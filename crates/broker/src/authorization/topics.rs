@@ -213,6 +213,8 @@ impl<'a> Authorize<'a> for DescribeTopicPartitionsRequest<'a> {
                     name: Cow::Owned(topic.name.to_string()),
                 })
                 .collect();
+            // The client has not requested the hidden topics.
+            *ctx.last_denial.0.lock() = None;
         } else {
             let denied = ctx.remove_denied(&mut self.topics, |topic| is_visible(&topic.name));
             topics.extend(denied.into_iter().map(|topic| DescribeTopicPartitionsResponseTopic {

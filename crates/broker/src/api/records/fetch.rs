@@ -332,6 +332,7 @@ fn find(
     if !params.claims_replica {
         params.rights.check_topic(Operation::Read, name, id)?;
     } else if !params.rights.allows_cluster(Operation::ClusterAction) {
+        params.rights.audit_denial();
         return Err(ErrorCode::TopicAuthorizationFailed);
     }
     let found = match &requested.topic {

@@ -32,6 +32,7 @@ use chronik_security::quota::Quota;
 use chronik_types::{Acks, ErrorCode, Monotonic, TopicId, TopicPartition};
 
 use crate::Broker;
+use crate::audit::Kind;
 use crate::metrics::phases::Phase;
 use crate::mutations;
 use crate::partition::Partition;
@@ -167,6 +168,7 @@ fn find(
             && ctx.allows_cluster(Operation::ClusterAction)
     };
     if partition.settings().internal && !is_admin() {
+        ctx.audit(Kind::Denied, &format!("Write Topic:{}", partition.topic));
         return Err(ErrorCode::InvalidTopicException.into());
     }
     Ok(partition)
