@@ -2,19 +2,25 @@
 //!
 //! **Invariant:** a placeholder is replaced or causes an error, so that it never becomes a password.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::BTreeMap,
+    path::{Component, Path},
+};
+
+use regex::Regex;
 
 use crate::{Sources, properties};
 
-/// The name of the provider, if the key is `config.providers.<name>.class`.
-pub(crate) fn declared_by(key: &str) -> Option<&str> {
-    key.strip_prefix("config.providers.")?.strip_suffix(".class")
+/// The key without `config.providers.`, if the rest is `<name>.class` or `<name>.param.<parameter>`.
+pub(crate) fn declaration(key: &str) -> Option<&str> {
+    let rest = key.strip_prefix("config.providers.")?;
+    (rest.ends_with(".class") || rest.contains(".param.")).then_some(rest)
 }
 
-/// Replaces the placeholders of a value. `classes` has the Java class of each declared provider.
+/// Replaces the placeholders of a value. `declarations` has the value of each [`declaration`].
 pub(crate) fn resolve(
     value: &str,
-    classes: &BTreeMap<String, String>,
+    declarations: &BTreeMap<String, String>,
     sources: &Sources,
 ) -> Result<String, String> {
     let mut parts = value.split("${");
@@ -23,8 +29,7 @@ pub(crate) fn resolve(
         if let Some((placeholder, rest)) = part.split_once('}')
             && let Some((name, argument)) = placeholder.split_once(':')
         {
-            let provider = classes.get(name).map_or(name, |class| class.trim());
-            resolved.push_str(&look_up(provider, argument, sources)?);
+            resolved.push_str(&look_up(name, argument, declarations, sources)?);
             resolved.push_str(rest);
         } else {
             resolved.push_str("${");
@@ -34,17 +39,36 @@ pub(crate) fn resolve(
     Ok(resolved)
 }
 
-fn look_up(provider: &str, argument: &str, sources: &Sources) -> Result<String, String> {
+fn look_up(
+    name: &str,
+    argument: &str,
+    declarations: &BTreeMap<String, String>,
+    sources: &Sources,
+) -> Result<String, String> {
     // Does not quote the value, which can be a password.
     const UNSUPPORTED: &str = "the placeholder is not supported; use ${env:NAME}, ${file:PATH:KEY} or \
         ${directory:PATH:FILE}";
+    const PATHS: &str = "param.allowed.paths";
+    const PATTERN: &str = "param.allowlist.pattern";
+    let declared = |key: &str| declarations.get(&format!("{name}.{key}")).map(|value| value.trim());
     let read = |path: &Path| match sources.read_file {
+        _ if !is_allowed(path, declared(PATHS).unwrap_or_default()) => {
+            Err(format!("{} is not in config.providers.{name}.{PATHS}", path.display()))
+        }
         Some(read) => read(path).map(|file| file.text).map_err(|error| error.to_string()),
         None => Err(format!("cannot read {}", path.display())),
     };
-    let provider = provider.trim_start_matches("org.apache.kafka.common.config.provider.");
+    let class = declared("class").unwrap_or(name);
+    let provider = class.trim_start_matches("org.apache.kafka.common.config.provider.");
     match (provider, argument.split_once(':')) {
         ("env" | "EnvVarConfigProvider", None) => {
+            if let Some(pattern) = declared(PATTERN) {
+                let key = format!("config.providers.{name}.{PATTERN}");
+                let pattern = Regex::new(&format!("^(?:{pattern})$"));
+                if !pattern.map_err(|error| format!("{key}: {error}"))?.is_match(argument) {
+                    return Err(format!("{argument} does not match {key}"));
+                }
+            }
             let found = sources.environment.iter().find(|(name, _)| name == argument);
             let found = found.map(|(_, value)| value.clone());
             found.ok_or_else(|| format!("the environment variable {argument} is not set"))
@@ -59,4 +83,11 @@ fn look_up(provider: &str, argument: &str, sources: &Sources) -> Result<String, 
         }
         _ => Err(UNSUPPORTED.to_owned()),
     }
+}
+
+/// Whether a path is in one of the comma-separated paths of `allowed`. An empty list allows all.
+fn is_allowed(path: &Path, allowed: &str) -> bool {
+    let contains = |parent: &str| !parent.is_empty() && path.starts_with(parent);
+    let ascends = path.components().any(|part| part == Component::ParentDir);
+    allowed.is_empty() || (!ascends && allowed.split(',').map(str::trim).any(contains))
 }

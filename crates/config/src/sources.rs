@@ -138,12 +138,12 @@ pub(crate) fn settings(
     errors: &mut Vec<ConfigError>,
 ) -> BTreeMap<String, Setting> {
     let mut settings = BTreeMap::new();
-    let mut classes = BTreeMap::new();
+    let mut declarations = BTreeMap::new();
     // Resolved last, because a later source can replace the value or declare its provider.
     let mut unresolved = BTreeMap::new();
     let mut set = |key: String, value: String, origin: Origin, errors: &mut Vec<ConfigError>| {
-        if let Some(name) = providers::declared_by(&key) {
-            classes.insert(name.to_owned(), value);
+        if let Some(name) = providers::declaration(&key) {
+            declarations.insert(name.to_owned(), value);
         } else if value.contains("${") {
             unresolved.insert(key, (value, origin));
         } else {
@@ -183,7 +183,7 @@ pub(crate) fn settings(
         set("log.dirs".to_owned(), dir.clone(), Origin::DataDir, errors);
     }
     for (key, (value, origin)) in unresolved {
-        match providers::resolve(&value, &classes, sources) {
+        match providers::resolve(&value, &declarations, sources) {
             Ok(value) => {
                 check(&key, &value, &origin, errors);
                 let setting = Setting::new(&key, value, origin);

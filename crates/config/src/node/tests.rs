@@ -248,6 +248,28 @@ fn placeholders_are_resolved_or_rejected() {
 }
 
 #[test]
+fn parameters_of_providers_restrict_placeholders() {
+    let file = "config.providers.file.param.allowed.paths=/a, /b,\n\
+        config.providers.directory.param.allowed.paths=/a\n\
+        config.providers.env.param.allowlist.pattern=A|B\n\
+        config.providers.unused.param.other=1";
+    for (value, is_allowed) in [
+        ("${file:/b/c:key}", true),
+        ("${file:/bc:key}", false),
+        ("${file:/a/../c:key}", false),
+        ("${directory:/a:c}", true),
+        ("${directory:/a:/c}", false),
+        ("${env:A}", true),
+        ("${env:AB}", false),
+    ] {
+        let setting = format!("ssl.key.password={value}");
+        let mut sources = sources(file, &[("A", "1"), ("AB", "2")], &[setting.as_str()]);
+        sources.read_file = Some(|path| Ok(ConfigFile { path: path.into(), text: "key=3".into() }));
+        assert_eq!(parse(&sources).is_ok(), is_allowed, "{value}");
+    }
+}
+
+#[test]
 fn the_key_of_delegation_tokens_causes_a_notice() {
     assert!(from_file("delegation.token.secret.key=a").notices.concat().contains("use SCRAM"));
 }
