@@ -5,7 +5,7 @@
 
     authorization   a decision with 10,000 access control entries
     tls             throughput of `chronik bench` with and without TLS, compared with Apache Kafka
-    reconnects      10,000 clients with TLS and a login connect at once, as after the failure of a broker
+    reconnects      one of three nodes is killed, and its 10,000 clients with TLS and SCRAM log in at the others
 
 Builds the release binaries and fetches Apache Kafka from Maven Central. Run it on an idle machine.
 """
@@ -13,6 +13,7 @@ Builds the release binaries and fetches Apache Kafka from Maven Central. Run it 
 import argparse
 import pathlib
 import resource
+import secrets
 import tempfile
 
 import load
@@ -29,7 +30,11 @@ SERVER_TLS = {
     "listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT",
     "ssl.keystore.location": STORES / "server.jks", "ssl.keystore.password": "secret", **TRUST,
 }
-PLAIN_USER = 'org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";'
+SERVER_SCRAM = {
+    "listener.security.protocol.map": "PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT", "ssl.keystore.location": STORES / "server.pem",
+    "sasl.enabled.mechanisms": "SCRAM-SHA-256", "bootstrap.scram.credentials": "SCRAM-SHA-256=[name=alice,password=secret]",
+    "cluster.secret": secrets.token_hex(32),
+}
 
 
 def authorization(table, options):
@@ -53,16 +58,14 @@ def tls(table, options):
 def reconnects(table, options):
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
-    with tempfile.TemporaryDirectory() as folder:
-        broker = rig.Broker(folder, [
-            "listener.security.protocol.map=PLAINTEXT:SASL_SSL", f"ssl.keystore.location={STORES / 'server.pem'}",
-            "sasl.enabled.mechanisms=PLAIN", f"listener.name.plaintext.plain.sasl.jaas.config={PLAIN_USER}",
-        ], program=load.CHRONIK)
-        broker.start()
-        output = rig.bench("reconnects", "--bootstrap", broker.address, "--clients", options.clients, "--trusted", STORES / "ca.pem", "--user", "alice:secret")
-        table.add(f"{options.clients:,} clients connect at once", "under 60 s", "s", rig.number(output, r"connected after ([\d.]+) s"))
+    with load.Cluster("chronik", 3, SERVER_SCRAM) as cluster:
+        killed, *others = cluster.broker.nodes
+        output = rig.bench(
+            "reconnects", "--bootstrap", killed.address, "--kill", killed.process.pid, "--others", ",".join(node.address for node in others),
+            "--clients", options.clients, "--trusted", STORES / "ca.pem", "--user", "alice:secret",
+        )
+        table.add(f"{options.clients:,} clients log in again after a failover", "under 60 s", "s", rig.number(output, r"connected after ([\d.]+) s"))
         table.add("attempts for each client", "", "", rig.number(output, r"(\d+) attempts") / options.clients)
-        broker.stop()
 
 
 def main():

@@ -117,7 +117,7 @@ enum Command {
     Compaction(compaction::Load),
     /// Measure authorization decisions, without a broker.
     Authorization(authorization::Load),
-    /// Measure how long many clients take that connect at once.
+    /// Kill a node and measure the time until its clients are logged in at the others.
     Reconnects {
         #[arg(long, default_value = "127.0.0.1:9092")]
         bootstrap: SocketAddr,
@@ -209,7 +209,7 @@ async fn run(command: Command) -> Result<(), Failed> {
         Command::Controller(load) => controller::run(load),
         Command::Compaction(load) => compaction::run(load).await,
         Command::Authorization(load) => authorization::run(load),
-        Command::Reconnects { bootstrap, load } => reconnects::run(bootstrap, load).await,
+        Command::Reconnects { bootstrap, load } => Ok(reconnects::run(bootstrap, load).await?),
         Command::Config { bootstrap, topic, key, value } => {
             cluster::set_config(bootstrap, topic.as_deref(), &key, &value).await
         }
