@@ -197,7 +197,7 @@ impl Broker {
         self.metadata.leads(self.metadata.leadership())
     }
 
-    /// The controller ID for clients: the leader of the metadata quorum.
+    /// The active controller: the leader of the metadata quorum.
     pub fn controller_id(&self) -> BrokerId {
         self.metadata.leadership().leader.unwrap_or(BrokerId::NONE)
     }

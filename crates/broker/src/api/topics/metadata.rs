@@ -72,7 +72,7 @@ pub(crate) async fn handle<'r>(
     MetadataResponse {
         brokers: brokers(broker, ctx, &view.committed),
         cluster_id: Some(broker.cluster_id.to_string().into()),
-        controller_id: broker.controller_id().0,
+        controller_id: controller(broker, &view.committed),
         topics,
         cluster_authorized_operations: if with_operations {
             CLUSTER_OPERATIONS
@@ -90,6 +90,14 @@ fn topic_ids_not_supported(topics: &[MetadataRequestTopic<'_>]) -> MetadataRespo
         absent(Some(name.into()), topic.topic_id, ErrorCode::InvalidRequest)
     };
     MetadataResponse { topics: topics.iter().map(invalid).collect(), ..Default::default() }
+}
+
+/// The broker for administrative requests. Clients cannot connect to a node that is only a controller, so this broker
+/// forwards their requests to it.
+fn controller(broker: &Broker, image: &MetadataImage) -> i32 {
+    let leader = broker.controller_id();
+    let is_only_controller = leader.0 >= 0 && image.broker(leader).is_none();
+    if is_only_controller { broker.options.node_id.0 } else { leader.0 }
 }
 
 /// The brokers that the client can use and that have its listener.
