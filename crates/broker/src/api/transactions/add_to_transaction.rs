@@ -16,6 +16,7 @@ use chronik_types::{ErrorCode, PartitionId, ProducerEpoch, ProducerId, Transacti
 
 use crate::api::topics::create_topics;
 use crate::api::transactions::{Submitted, client_code, completed};
+use crate::audit::Kind;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 
@@ -81,7 +82,10 @@ async fn submit(
     let is_from_client = ctx.version < BATCH_FROM;
     let submitted = if transactional_id.is_empty() {
         Err(ErrorCode::InvalidRequest)
-    } else if is_from_client && topics.iter().any(|topic| is_internal(&topic.name)) {
+    } else if is_from_client
+        && let Some(topic) = topics.iter().find(|topic| is_internal(&topic.name))
+    {
+        ctx.audit(Kind::Denied, &format!("Write Topic:{}", topic.name));
         Err(ErrorCode::TopicAuthorizationFailed)
     } else {
         let add = AddPartitions {
