@@ -62,8 +62,9 @@ pub(super) fn resolve(
     let reason = match (secured, authenticated, exposed) {
         (Some(listener), _, _) if mutual_tls => format!(
             "other nodes connect to listener {} with certificates, whose names must be super users; set \
-             {SUPER_USERS}=User:NAME;User:NAME with the names of all nodes",
-            listener.name
+             {SUPER_USERS}=User:NAME;User:NAME with the names of all nodes, or {}",
+            listener.name,
+            suggestion(new_secret)
         ),
         (Some(listener), _, _) => format!(
             "other nodes connect to listener {}, which uses TLS or SASL; {}",
