@@ -131,7 +131,7 @@ class Flood:
         self.started = PROCESSES.RawValue("b")
 
     async def attack(self, reader, writer):
-        """Returns after the connection is closed."""
+        """Counts itself in `attacks` as soon as the broker has reacted as expected."""
         raise NotImplementedError
 
     async def repeat(self, address):
@@ -145,7 +145,11 @@ class Flood:
             finally:
                 if writer is not None:
                     writer.transport.abort()
-            self.attacks.value += 1
+
+    async def await_close(self, reader, what):
+        with suppress(ConnectionError):
+            require(not await reader.read(1), f"{what} has a response")
+        self.attacks.value += 1
 
     def send(self):
         async def clients():
@@ -193,6 +197,8 @@ class HalfOpenHandshakes(Flood):
 
     async def attack(self, reader, writer):
         writer.write(self.hello)
+        require(await reader.readexactly(1) == TLS_HANDSHAKE_RECORD, "the broker rejects the ClientHello")
+        self.attacks.value += 1
         while await reader.read(1 << 12):
             pass
 
@@ -253,6 +259,7 @@ class FailedLogins(Flood):
             response = await reader.readexactly(length)
         error, = struct.unpack_from(">h", response, 4)
         require(error == LOGIN_FAILED, f"the response to a wrong password is error {error}")
+        self.attacks.value += 1
 
 
 class IncompleteFrames(Flood):
@@ -263,7 +270,7 @@ class IncompleteFrames(Flood):
 
     async def attack(self, reader, writer):
         writer.write(self.frame)
-        require(not await reader.read(1), "an incomplete frame has a response")
+        await self.await_close(reader, "an incomplete frame")
 
 
 class OversizedFrames(Flood):
@@ -273,9 +280,16 @@ class OversizedFrames(Flood):
     request = wire.header(wire.API_VERSIONS, 0, 1).ljust(LOGIN_BYTES_MAX + 1, b"\0")
     sizes = (len(request), 100 * MIB, 2**31 - 1)
 
+    def __init__(self, target):
+        super().__init__(target)
+        # With one byte less the request has a response, so only its size causes the rejection.
+        with wire.Connection(self.port, CLIENT_TIMEOUT_S) as connection:
+            connection.send(wire.frame(self.request[:-1]))
+            connection.answer()
+
     async def attack(self, reader, writer):
         writer.write(struct.pack(">i", self.sizes[self.attacks.value % len(self.sizes)]) + self.request)
-        require(not await reader.read(1), "an oversized frame has a response")
+        await self.await_close(reader, "an oversized frame")
 
 
 class LimitOfAddress(Flood):
@@ -284,13 +298,22 @@ class LimitOfAddress(Flood):
     listener, addresses, attacks_min = "PLAINTEXT", [LIMITED_ADDRESS], 10_000
 
     async def attack(self, reader, writer):
-        await reader.read(1)
+        await self.await_close(reader, "a connection without a request")
 
 
-class LimitOfListener(LimitOfAddress):
+class LimitOfListener(Flood):
     """More connections than a listener may have. The others wait, so that none ends."""
 
-    listener, addresses, attacks_min = "LIMITED", ADDRESSES, 0
+    listener, attacks_min = "LIMITED", CONNECTIONS_MAX
+
+    async def attack(self, reader, writer):
+        writer.write(wire.request(wire.API_VERSIONS, 0, 1, b""))
+        with suppress(ConnectionError):
+            if await reader.read(1):
+                self.attacks.value += 1
+                require(self.attacks.value <= CONNECTIONS_MAX, "the listener serves more connections than its limit")
+                await reader.read()
+        raise Failure("the listener closed a connection")
 
 
 CASES = {"half-open handshakes": HalfOpenHandshakes, "handshake overload": HandshakeOverload, "failed logins": FailedLogins,

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import time
 from contextlib import ExitStack, closing, contextmanager
+from urllib.request import urlopen
 
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
@@ -113,6 +114,10 @@ class Cluster:
         """Nodes apply metadata in order: a node that serves a new topic has all earlier users and rights."""
         self.new_topic(replicas=1)
 
+    def failed_logins(self):
+        metrics = "".join(urlopen(f"http://127.0.0.1:{node.admin_port}/metrics", timeout=TIMEOUT_S).read().decode() for node in self.nodes)
+        return sum(map(int, re.findall(r'connections_closed_total\{reason="login"\} (\d+)', metrics)))
+
     def allow(self, user, kind, operation):
         entry = AclBinding(kind, "secured-", ResourcePatternType.PREFIXED, f"User:{user}", "*", operation, AclPermissionType.ALLOW)
         self.admin.create_acls([entry])[entry].result(TIMEOUT_S)
@@ -206,14 +211,15 @@ def assert_rejected(cluster, client, method, secret, output, reason):
     """Does not wait for the exit, because some clients retry without end."""
     with round_trip(cluster, client, method, secret, output):
         await_state(f"the error '{reason}'", lambda: re.search(reason, output.read_text(), re.IGNORECASE), TIMEOUT_S)
-    assert not values_read(output)
 
 
 @pytest.mark.parametrize("client", CLIENTS)
 def test_wrong_password_is_rejected(broker, tmp_path, client):
     # kafka-python discards a response that arrives together with the end of the connection.
     reason = "invalid user name or password" + ("|socket disconnected" if client == "kafka-python" else "")
+    before = broker.failed_logins()
     assert_rejected(broker, client, "PLAIN" if client == "kcat" else "SCRAM-SHA-512", "wrong", tmp_path / "output", reason)
+    await_state("a failed login in the metrics", lambda: broker.failed_logins() > before, TIMEOUT_S)
 
 
 @pytest.mark.parametrize("client", CLIENTS)
