@@ -103,7 +103,8 @@ def tests(level):
     for name in diskfaults.TESTS:
         yield name.replace("_", " "), disk(name)
     if level == "full":
-        yield "floods of handshakes and logins do not delay connected clients", lambda options: cluster(options, "hostile_logins.py")
+        yield "floods of handshakes and logins do not stop other clients", lambda options: cluster(options, "hostile_logins.py")
+        yield "the time of a login does not reveal whether the user exists", lambda options: cluster(options, "login_timing.py")
         yield "no write fails during rotations of certificates and secrets", lambda options: cluster(options, "rotation.py")
         yield "lost records of Kafka after a power cut are detected", kafka_loses
 
