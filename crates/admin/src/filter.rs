@@ -8,9 +8,11 @@ use chronik_client::ConsumedRecord;
 use jaq_core::{
     Compiler, Ctx, Vars, data,
     load::{Arena, File, Loader, lex, parse},
-    unwrap_valr,
+    native, unwrap_valr,
 };
-use jaq_json::{Map, Val, read};
+use jaq_json::{Map, Val, ValR, read};
+
+use crate::json;
 
 /// A compiled jq program.
 pub struct Filter(jaq_core::Filter<data::JustLut<Val>>);
@@ -29,6 +31,10 @@ impl Filter {
     pub fn compile(code: &str) -> Result<Self, String> {
         let defs = jaq_core::defs().chain(jaq_std::defs()).chain(jaq_json::defs());
         let funs = jaq_core::funs().chain(jaq_std::funs()).chain(jaq_json::funs());
+        // The first function with a name applies. jaq's own `fromjson` has no depth limit.
+        let run: jaq_core::RunPtr<data::JustLut<Val>> = |input| native::bome(from_json(&input.1));
+        let limited = native::run::<data::JustLut<Val>>(("fromjson", native::v(0), run));
+        let funs = std::iter::once(limited).chain(funs);
         let arena = Arena::default();
         let loaded = Loader::new(defs).load(&arena, File { code, path: () });
         let modules = loaded.map_err(|errors| {
@@ -124,7 +130,17 @@ fn object(consumed: &ConsumedRecord) -> Val {
 
 /// A JSON value, or a string.
 fn content(bytes: &[u8]) -> Val {
-    read::parse_single(bytes).unwrap_or_else(|_| Val::utf8_str(bytes.to_vec()))
+    parse_json(bytes).unwrap_or_else(|| Val::utf8_str(bytes.to_vec()))
+}
+
+fn parse_json(bytes: &[u8]) -> Option<Val> {
+    if json::is_shallow(bytes) { read::parse_single(bytes).ok() } else { None }
+}
+
+/// jq's `fromjson`, which `tonumber` also uses.
+fn from_json(input: &Val) -> ValR {
+    let parsed = if let Val::TStr(text) = input { parse_json(text) } else { None };
+    parsed.ok_or_else(|| jaq_json::Error::str("expected a string that contains JSON"))
 }
 
 #[cfg(test)]
@@ -151,6 +167,21 @@ mod tests {
         assert_eq!(matches(".value | test(\"^te\")", "text"), Ok(true));
         assert_eq!(matches(".value.missing", json), Ok(false));
         assert!(matches(".value.amount", "text").is_err());
+    }
+
+    #[test]
+    fn deep_values_do_not_overflow_the_stack() {
+        let extract =
+            |filter: &str, value: &str| Filter::compile(filter).unwrap().extract(value.as_bytes());
+        for level in ["[", "{\"a\":", "[\"]\",", r#"["\\","#, r#"["\"]","#, "[#]\n"] {
+            let value = level.repeat(100_000);
+            assert_eq!(extract("type", &value), Ok(Some(b"string".to_vec())), "{level}");
+            assert!(extract("fromjson", &value).is_err() && extract("tonumber", &value).is_err());
+        }
+        let deepest =
+            format!("{}\"#[\"{}", "[".repeat(json::DEPTH_MAX), "]".repeat(json::DEPTH_MAX));
+        assert_eq!(extract("type", &deepest), Ok(Some(b"array".to_vec())));
+        assert_eq!(extract("tonumber + 1", "\"5\""), Ok(Some(b"6".to_vec())));
     }
 
     #[test]

@@ -13,6 +13,7 @@ pub mod filter;
 pub mod findings;
 pub mod groups;
 pub mod history;
+pub mod json;
 pub mod lag;
 pub mod measurements;
 pub mod membership;
