@@ -19,6 +19,7 @@ mod protocol;
 mod samples;
 mod security;
 mod storage;
+mod values;
 
 pub use config::properties;
 pub use logins::logins;
@@ -28,6 +29,7 @@ pub use protocol::{batches, decompression, requests};
 pub use samples::{samples, write_samples};
 pub use security::{key_stores, names};
 pub use storage::{journal, log};
+pub use values::values;
 
 /// A fuzz target.
 pub type Target = fn(&[u8]);
@@ -46,6 +48,7 @@ pub const TARGETS: &[(&str, Target)] = &[
     ("names", names),
     ("peers", peers),
     ("properties", properties),
+    ("values", values),
 ];
 
 /// Removes the first byte. Returns 0 if there is none.

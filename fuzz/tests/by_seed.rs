@@ -78,6 +78,7 @@ targets! {
     names: INPUTS,
     peers: INPUTS,
     properties: INPUTS / 8,
+    values: INPUTS,
 }
 
 #[test]

@@ -186,6 +186,7 @@ test("contents are exact and never interpreted", async () => {
     "\u001b[31mred\u001b[0m \u202egnp.exe",
     { base64: "//4AAYCB" },
     large,
+    { base64: "gaJpZM///////////w==" },
   ];
   const record = (/** @type {unknown} */ value) => ({
     topic: "hostile",
@@ -207,6 +208,7 @@ test("contents are exact and never interpreted", async () => {
   assert.equal(await shown(1), values[1]);
   assert.equal(await shown(2), "\\u001b[31mred\\u001b[0m \\u202egnp.exe");
   assert.match(await shown(3), /^00000000 {2}ff fe 00 01 80 81 /);
+  assert.equal(await shown(5), '{\n  "id": 18446744073709551615\n}');
   await shown(4);
   await content.getByText("END-OF-VALUE").waitFor({ timeout: WAIT_MS });
   await page.getByRole("button", { name: "Text" }).click();

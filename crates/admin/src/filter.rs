@@ -12,7 +12,7 @@ use jaq_core::{
 };
 use jaq_json::{Map, Val, ValR, read};
 
-use crate::json;
+use crate::{json, msgpack};
 
 /// A compiled jq program.
 pub struct Filter(jaq_core::Filter<data::JustLut<Val>>);
@@ -107,7 +107,8 @@ fn load_reasons(error: jaq_core::load::Error<&str>) -> Vec<String> {
     }
 }
 
-/// The input of a filter. Fields have the names of the JSON output; value and key are decoded if they are JSON.
+/// The input of a filter. Fields have the names of the JSON output; value and key are decoded if they are JSON or
+/// MsgPack.
 fn object(consumed: &ConsumedRecord) -> Val {
     let record = &consumed.record;
     let text = |text: &str| Val::from(text.to_owned());
@@ -128,9 +129,11 @@ fn object(consumed: &ConsumedRecord) -> Val {
     Val::obj(fields.into_iter().map(|(name, value)| (text(name), value)).collect::<Map>())
 }
 
-/// A JSON value, or a string.
+/// A JSON or MsgPack value, or a string.
 fn content(bytes: &[u8]) -> Val {
-    parse_json(bytes).unwrap_or_else(|| Val::utf8_str(bytes.to_vec()))
+    let converted = msgpack::detect(bytes);
+    let text = converted.as_ref().map_or(bytes, |text| text.as_bytes());
+    parse_json(text).unwrap_or_else(|| Val::utf8_str(bytes.to_vec()))
 }
 
 fn parse_json(bytes: &[u8]) -> Option<Val> {
@@ -182,6 +185,13 @@ mod tests {
             format!("{}\"#[\"{}", "[".repeat(json::DEPTH_MAX), "]".repeat(json::DEPTH_MAX));
         assert_eq!(extract("type", &deepest), Ok(Some(b"array".to_vec())));
         assert_eq!(extract("tonumber + 1", "\"5\""), Ok(Some(b"6".to_vec())));
+    }
+
+    #[test]
+    fn msgpack_is_decoded_with_exact_integers() {
+        let value = b"\x81\xa2id\xcf\xff\xff\xff\xff\xff\xff\xff\xff";
+        let extracted = Filter::compile(".id - 1").unwrap().extract(value);
+        assert_eq!(extracted, Ok(Some(b"18446744073709551614".to_vec())));
     }
 
     #[test]

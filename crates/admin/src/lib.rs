@@ -17,6 +17,7 @@ pub mod json;
 pub mod lag;
 pub mod measurements;
 pub mod membership;
+pub mod msgpack;
 pub mod quorum;
 pub mod quotas;
 pub mod reassignments;

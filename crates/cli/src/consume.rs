@@ -3,6 +3,7 @@
 //! A read has two phases: existing records, whose partitions are merged by time, and then new records in the
 //! order of their arrival.
 
+mod decode;
 mod member;
 mod merge;
 mod newest;
@@ -22,13 +23,13 @@ use chronik_client::{
 use clap::Args;
 use futures_util::FutureExt as _;
 
-use self::{merge::Merge, select::Selector};
+use self::{decode::Encoding, merge::Merge, select::Selector};
 use crate::{
     context::Context,
     exit::Exit,
     extent::{self, Extent},
     failure::{Failure, Result},
-    output::Format,
+    output::{Format, Output},
     position::{Place, TimeFormat},
     records::print::RecordPrinter,
     style,
@@ -84,6 +85,9 @@ pub struct ConsumeArgs {
     /// Only records for which this jq program returns a true value
     #[arg(long, value_name = "JQ")]
     filter: Option<String>,
+    /// Convert each value from this format to one line of JSON
+    #[arg(long, value_name = "FORMAT")]
+    decode: Option<Encoding>,
     /// Read as a member of this consumer group, and commit the offsets
     #[arg(short, long, conflicts_with_all = ["all", "to", "partitions"])]
     group: Option<String>,
@@ -104,8 +108,9 @@ pub(crate) async fn run(context: &Context, args: &ConsumeArgs) -> Result<()> {
     let filter = filter.map_err(|reason| Failure::usage(format!("--filter: {reason}")))?;
     let sink = Sink {
         printer: RecordPrinter::new(&output, args.topics.len() > 1, context.now())?,
-        selector: Selector::new(args.key.clone(), args.grep.clone(), filter),
+        selector: Selector::new(args.key.clone(), args.grep.clone(), filter, args.decode),
         left: args.number.unwrap_or(usize::MAX),
+        output,
     };
     let client = context.client().await?;
     let mut consumption = Consumption { context, args, client, sink };
@@ -139,16 +144,30 @@ pub(crate) struct Sink {
     printer: RecordPrinter,
     selector: Selector,
     left: usize,
+    output: Output,
 }
 
 impl Sink {
     /// Prints a record if it is selected. Returns false when the limit is reached.
     fn print(&mut self, record: &ConsumedRecord) -> Result<bool> {
         if self.left > 0 && self.selector.selects(record) {
-            self.printer.print(record)?;
+            self.print_selected(record)?;
             self.left -= 1;
         }
         Ok(self.left > 0)
+    }
+
+    fn print_selected(&mut self, record: &ConsumedRecord) -> Result<()> {
+        let Some(encoding) = self.selector.encoding else { return self.printer.print(record) };
+        let decoded = encoding.decode(record);
+        if decoded.is_none() {
+            let ConsumedRecord { partition, offset, .. } = record;
+            self.printer.flush()?;
+            self.output.note(&format!(
+                "{partition} offset {offset}: the value cannot be decoded and is printed unchanged"
+            ));
+        }
+        self.printer.print(decoded.as_ref().unwrap_or(record))
     }
 }
 
@@ -284,7 +303,7 @@ impl Consumption<'_> {
         let options = self.read_options();
         let selector = &mut self.sink.selector;
         for record in newest::find(&self.client, ranges, wanted, options, selector).await? {
-            self.sink.printer.print(&record)?;
+            self.sink.print_selected(&record)?;
         }
         self.sink.printer.flush()
     }

@@ -5,16 +5,25 @@ use regex::bytes::Regex;
 
 use chronik_admin::filter::Filter;
 
+use super::decode::Encoding;
+
 /// The conditions that a record must meet.
 pub(super) struct Selector {
     key: Option<String>,
     grep: Option<Regex>,
     filter: Option<Filter>,
+    /// The conditions apply to the decoded value.
+    pub encoding: Option<Encoding>,
 }
 
 impl Selector {
-    pub fn new(key: Option<String>, grep: Option<Regex>, filter: Option<Filter>) -> Self {
-        Self { key, grep, filter }
+    pub fn new(
+        key: Option<String>,
+        grep: Option<Regex>,
+        filter: Option<Filter>,
+        encoding: Option<Encoding>,
+    ) -> Self {
+        Self { key, grep, filter, encoding }
     }
 
     /// The requested key.
@@ -23,6 +32,9 @@ impl Selector {
     }
 
     pub fn selects(&self, consumed: &ConsumedRecord) -> bool {
+        let encoding = self.encoding.filter(|_| self.grep.is_some() || self.filter.is_some());
+        let decoded = encoding.and_then(|encoding| encoding.decode(consumed));
+        let consumed = decoded.as_ref().unwrap_or(consumed);
         let record = &consumed.record;
         let value = record.value.as_deref().unwrap_or_default();
         self.key.as_ref().is_none_or(|key| record.key.as_deref() == Some(key.as_bytes()))

@@ -14,7 +14,7 @@ use axum::{
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use chronik_admin::{extent, filter::Filter};
+use chronik_admin::{extent, filter::Filter, msgpack};
 use chronik_client::{
     Client, ConsumedRecord, Fetched, Isolation, PartitionName, Partitioner, Position, Producer,
     ProducerOptions, Range, ReadOptions, Reader, Record, RecordHeader, Rejection, Topics,
@@ -82,6 +82,8 @@ pub(crate) struct Header {
 pub(crate) struct Content {
     text: Option<String>,
     base64: Option<String>,
+    /// JSON text, if the content is a whole map or array in MsgPack.
+    msgpack: Option<String>,
     /// The size of the whole content.
     size: usize,
     shortened: bool,
@@ -100,7 +102,8 @@ impl Content {
             Err(_) => None,
         };
         let base64 = text.is_none().then(|| STANDARD.encode(part));
-        Self { text: text.map(str::to_owned), base64, size: bytes.len(), shortened }
+        let msgpack = if shortened { None } else { msgpack::detect(bytes) };
+        Self { text: text.map(str::to_owned), base64, msgpack, size: bytes.len(), shortened }
     }
 }
 
@@ -384,6 +387,7 @@ mod tests {
         let text = |text: &str, size, shortened| Content {
             text: Some(text.to_owned()),
             base64: None,
+            msgpack: None,
             size,
             shortened,
         };
@@ -397,6 +401,7 @@ mod tests {
         let binary = |base64: &str, size, shortened| Content {
             text: None,
             base64: Some(base64.to_owned()),
+            msgpack: None,
             size,
             shortened,
         };
@@ -404,5 +409,7 @@ mod tests {
         // An incomplete character at the end of whole bytes is not text.
         assert_eq!(Content::new(b"a\xc3", 99), binary("YcM=", 2, false));
         assert_eq!(Content::new(b"\xffabc", 1), binary("/w==", 4, true));
+        assert_eq!(Content::new(b"\x91\x01", 2).msgpack.as_deref(), Some("[1]"));
+        assert_eq!(Content::new(b"\x91\x01", 1), binary("kQ==", 2, true));
     }
 }

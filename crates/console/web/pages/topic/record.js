@@ -87,7 +87,7 @@ function Actions({ topic, record, address }) {
     use(CopyButton, {
       link: true,
       label: "Copy command",
-      text: command("consume", topic, "-p", partition, "--from", offset, "-n", 1),
+      text: command("consume", topic, "-p", partition, "--from", offset, "-n", 1, ...(value?.msgpack ? ["--decode", "msgpack"] : [])),
     }),
   );
 }
