@@ -142,6 +142,9 @@ pub struct ConsoleArgs {
     /// Reject changes of the cluster
     #[arg(long)]
     pub read_only: bool,
+    /// Only print the address; do not open a browser
+    #[arg(long)]
+    pub no_browser: bool,
 }
 
 /// A command.

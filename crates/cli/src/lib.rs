@@ -17,6 +17,7 @@
 mod acl;
 mod args;
 mod bench;
+mod browser;
 mod cluster;
 mod columns;
 mod completion;
@@ -56,6 +57,7 @@ use chronik_admin::{extent, lag, sizes, units};
 use clap::{CommandFactory, Parser, error::ErrorKind};
 
 pub use args::{Cli, Command, ConsoleArgs, Global, JournalCommand, NodeArgs};
+pub use browser::open_browser;
 pub use columns::{Align, Cell, Column};
 pub use exit::Exit;
 pub use failure::Failure;

@@ -159,7 +159,11 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<(), Failu
         own_node: None,
     };
     let routes = Console::new(cluster.env, options).router();
-    cluster.output.text(&format!("http://{address}/\n"))?;
+    let url = format!("http://{address}/");
+    cluster.output.text(&format!("{url}\n"))?;
+    if !args.no_browser {
+        chronik_cli::open_browser(&cluster.output, &url);
+    }
     tokio::select! {
         () = http::serve(listener, None, routes, AdminUsers::Local) => {}
         _ = tokio::signal::ctrl_c() => {}

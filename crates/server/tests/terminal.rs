@@ -90,3 +90,24 @@ fn a_person_follows_records_watches_the_cluster_and_confirms_a_deletion() {
         terminal.wait_for(result);
     }
 }
+
+#[cfg(feature = "console")]
+#[test]
+fn the_console_opens_a_browser_only_in_a_terminal() {
+    let directory = Directory::new("terminal-browser");
+    let terminal = Terminal { node: Node::start(&directory.0.join("data")), directory };
+    terminal.shell(&format!("{TMUX} new-session -d -x 120 -y 30 cat"));
+    terminal.shell(r"printf '#!/bin/sh\necho opened $1 > /dev/tty\n' > browser; chmod +x browser");
+    terminal.run("BROWSER=$HOME/browser chronik console");
+    terminal.wait_for("opened http://127.0.0.1:");
+
+    let failure = "missing-browser cannot be started";
+    terminal.run("BROWSER=missing-browser chronik console");
+    terminal.wait_for(failure);
+    for rest in ["--no-browser", "| cat"] {
+        terminal.run(&format!("BROWSER=missing-browser chronik console {rest}"));
+        terminal.wait_for("http://127.0.0.1:");
+        terminal.press("C-c");
+        assert!(!terminal.wait_for("exit code").contains(failure), "{rest}");
+    }
+}
