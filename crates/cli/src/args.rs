@@ -20,7 +20,7 @@ use crate::{
     output::Format,
     partition::PartitionCommand,
     produce::ProduceArgs,
-    profile_command::ProfileCommand,
+    profile_command::ProfileArgs,
     quota::QuotaCommand,
     topic::TopicCommand,
     units::parse_duration,
@@ -196,8 +196,8 @@ pub enum Command {
     /// Serve the web console of a cluster on this machine
     Console(ConsoleArgs),
     /// Manage named clusters
-    #[command(subcommand, alias = "profiles")]
-    Profile(ProfileCommand),
+    #[command(alias = "profiles")]
+    Profile(ProfileArgs),
     /// Print the code that enables completion in a shell
     Completion {
         /// The shell

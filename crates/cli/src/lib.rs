@@ -103,7 +103,7 @@ pub fn run(global: &Global, command: &Command) -> Exit {
         print_requests();
     }
     let result = match command {
-        Command::Profile(command) => profile_command::run(global, command),
+        Command::Profile(args) => profile_command::run(global, args),
         Command::Dev(args) => block_on(dev::run(global, args)),
         _ => run_with_cluster(global, command),
     };

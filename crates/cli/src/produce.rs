@@ -24,7 +24,7 @@ use crate::{
     extent,
     failure::{Failure, Result},
     lines::lines,
-    topic::existing,
+    topic::{existing, require},
     units::plural,
 };
 
@@ -88,6 +88,9 @@ pub struct ProduceArgs {
     /// Limit of records per second
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     rate: Option<u32>,
+    /// Check the input, topics and partitions, but write nothing
+    #[arg(long)]
+    dry_run: bool,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -125,7 +128,9 @@ pub(crate) async fn run(context: &Context, args: &ProduceArgs) -> Result<()> {
         is_tombstone: args.tombstone,
         to_header: args.to_header.clone(),
     };
-    context.confirm_change("Write records.", args.yes)?;
+    if !args.dry_run {
+        context.confirm_change("Write records.", args.yes)?;
+    }
     let client = context.client().await?;
     let options = ProducerOptions {
         acks: Acks::All,
@@ -133,7 +138,7 @@ pub(crate) async fn run(context: &Context, args: &ProduceArgs) -> Result<()> {
         ..ProducerOptions::default()
     };
     let mut writer = Writer {
-        producer: Producer::new(&client, options).await?,
+        producer: if args.dry_run { None } else { Some(Producer::new(&client, options).await?) },
         client,
         context,
         partition: args.partition,
@@ -164,7 +169,8 @@ pub(crate) async fn run(context: &Context, args: &ProduceArgs) -> Result<()> {
 
 /// Sends records and collects their offsets.
 struct Writer<'a> {
-    producer: Producer<()>,
+    /// `None` in a dry run.
+    producer: Option<Producer<()>>,
     client: Client,
     context: &'a Context,
     partition: Option<i32>,
@@ -207,10 +213,14 @@ impl Writer<'_> {
                 format!("partition {chosen} does not exist; {topic} has {count}"),
             )
         })?;
-        let appended = self.producer.append(partition, &item.record, ());
+        let Some(producer) = &mut self.producer else {
+            self.produced += 1;
+            return Ok(());
+        };
+        let appended = producer.append(partition, &item.record, ());
         appended.map_err(|error| Failure::other(error.to_string()))?;
         self.unacknowledged += 1;
-        while self.producer.is_full() {
+        while self.producer.as_ref().is_some_and(Producer::is_full) {
             self.acknowledge().await;
         }
         Ok(())
@@ -221,7 +231,10 @@ impl Writer<'_> {
         let clock = &self.context.env.clock;
         let deadline = clock.monotonic().after(CREATION_TIMEOUT);
         let topic = loop {
-            let metadata = self.client.metadata(Topics::Created(name)).await?;
+            let metadata = match self.producer {
+                Some(_) => self.client.metadata(Topics::Created(name)).await?,
+                None => require(&self.client, &[name]).await?,
+            };
             match existing(&metadata, name) {
                 Ok(topic) if !topic.partitions.is_empty() => break topic.clone(),
                 Err(failure) if clock.monotonic() >= deadline => return Err(failure),
@@ -239,7 +252,8 @@ impl Writer<'_> {
             self.context.output.note("Each line becomes a record. Ctrl-D ends.");
         }
         let mut input = lines(&self.context.env, args.file.as_deref())?;
-        let mut limit = args.rate.map(|rate| tokio::time::interval(Duration::from_secs(1) / rate));
+        let rate = args.rate.filter(|_| !args.dry_run);
+        let mut limit = rate.map(|rate| tokio::time::interval(Duration::from_secs(1) / rate));
         loop {
             let chunk = tokio::select! {
                 biased;
@@ -265,7 +279,8 @@ impl Writer<'_> {
 
     /// Handles the next acknowledgement.
     async fn acknowledge(&mut self) {
-        let Some(Acknowledgement { partition, tags, result }) = self.producer.next().await else {
+        let Some(producer) = &mut self.producer else { return };
+        let Some(Acknowledgement { partition, tags, result }) = producer.next().await else {
             self.unacknowledged = 0;
             return;
         };
@@ -292,6 +307,18 @@ impl Writer<'_> {
             self.acknowledge().await;
         }
         let produced = plural(self.produced, "record");
+        if self.producer.is_none() {
+            result?;
+            let mut topics: Vec<&str> = self.topics.keys().map(String::as_str).collect();
+            topics.sort_unstable();
+            let target = if topics.is_empty() {
+                String::new()
+            } else {
+                format!(" to {}", topics.join(", "))
+            };
+            self.context.output.note(&format!("Would produce {produced}{target}."));
+            return Ok(());
+        }
         if self.produced > 0 {
             self.context.output.note(&format!("Produced {produced}: {}", positions(&self.offsets)));
         }

@@ -19,9 +19,19 @@ use crate::{
 /// Size limit of an imported file.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
+/// Arguments of `profile`.
+#[derive(Args, Debug)]
+pub struct ProfileArgs {
+    #[command(subcommand)]
+    command: ProfileCommand,
+    /// Show the profiles after the change, but do not save them
+    #[arg(long, global = true)]
+    dry_run: bool,
+}
+
 /// A command for profiles.
 #[derive(Debug, Subcommand)]
-pub enum ProfileCommand {
+enum ProfileCommand {
     /// List profiles
     #[command(visible_alias = "ls")]
     List,
@@ -50,7 +60,7 @@ pub enum ProfileCommand {
 
 /// Arguments of `profile set`.
 #[derive(Args, Debug)]
-pub struct SetArgs {
+struct SetArgs {
     /// The profile
     name: String,
     /// Restriction of changes: protected asks before every change, read-only rejects them
@@ -89,30 +99,18 @@ const COLUMNS: [Column<Listed>; 4] = [
 ];
 
 /// Runs without the settings of a profile, which can be wrong.
-pub(crate) fn run(global: &Global, command: &ProfileCommand) -> Result<()> {
+pub(crate) fn run(global: &Global, args: &ProfileArgs) -> Result<()> {
     let env = chronik_env::Env::real();
     let output = Output::new(global);
     let mut profiles = Profiles::read(&env)?;
-    match command {
-        ProfileCommand::List => {
-            let row = |(name, profile): (&String, &Profile)| Listed {
-                profile: name.clone(),
-                current: profiles.current.as_ref() == Some(name),
-                bootstrap: profile.bootstrap.clone(),
-                protection: profile.protection,
-            };
-            let listed: Vec<Listed> = profiles.profiles.iter().map(row).collect();
-            if listed.is_empty() {
-                output.note(
-                    "No profiles. `chronik profile set NAME --bootstrap HOST:PORT` creates one.",
-                );
-            }
-            return output.rows(&COLUMNS, &listed);
-        }
+    match &args.command {
+        ProfileCommand::List => return list(&output, &profiles),
         ProfileCommand::Use { name } => {
             profiles.get(name)?;
             profiles.current = Some(name.clone());
-            output.note(&format!("Commands now use {name}."));
+            if !args.dry_run {
+                output.note(&format!("Commands now use {name}."));
+            }
         }
         ProfileCommand::Set(args) => set(global, &mut profiles, args)?,
         ProfileCommand::Delete { name } => {
@@ -137,7 +135,26 @@ pub(crate) fn run(global: &Global, command: &ProfileCommand) -> Result<()> {
     if profiles.current.is_none() && profiles.profiles.len() == 1 {
         profiles.current = profiles.profiles.keys().next().cloned();
     }
+    if args.dry_run {
+        list(&output, &profiles)?;
+        output.note("Nothing was changed.");
+        return Ok(());
+    }
     profiles.write(&env)
+}
+
+fn list(output: &Output, profiles: &Profiles) -> Result<()> {
+    let row = |(name, profile): (&String, &Profile)| Listed {
+        profile: name.clone(),
+        current: profiles.current.as_ref() == Some(name),
+        bootstrap: profile.bootstrap.clone(),
+        protection: profile.protection,
+    };
+    let listed: Vec<Listed> = profiles.profiles.iter().map(row).collect();
+    if listed.is_empty() {
+        output.note("No profiles. `chronik profile set NAME --bootstrap HOST:PORT` creates one.");
+    }
+    output.rows(&COLUMNS, &listed)
 }
 
 fn set(global: &Global, profiles: &mut Profiles, args: &SetArgs) -> Result<()> {
