@@ -30,7 +30,7 @@ use crate::{
     extent::{self, Extent},
     failure::{Failure, Result},
     output::{Format, Output},
-    position::{Place, TimeFormat},
+    position::Place,
     records::print::RecordPrinter,
     style,
     topic::{existing, require},
@@ -234,14 +234,11 @@ impl Consumption<'_> {
         ReadOptions { isolation: self.isolation(), ..ReadOptions::default() }
     }
 
-    /// Explains at a terminal what is printed.
+    /// Explains at a terminal how the command ends.
     fn introduce(&self, follows: bool) {
-        if self.sink.printer.has_lines() && io::stderr().is_terminal() {
-            let now = self.context.now();
-            let zone = TimeFormat::new(now).zone(now);
-            let end = if follows { " Ctrl-C ends." } else { "" };
+        if follows && self.sink.printer.has_lines() && io::stderr().is_terminal() {
             let quiet = style::QUIET;
-            self.context.output.note(&format!("{quiet}Times are in {zone}.{end}{quiet:#}"));
+            self.context.output.note(&format!("{quiet}Ctrl-C ends.{quiet:#}"));
         }
     }
 

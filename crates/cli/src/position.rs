@@ -114,7 +114,7 @@ fn exact(time: Timestamp) -> jiff::Timestamp {
     jiff::Timestamp::from_millisecond(time.0).unwrap_or(jiff::Timestamp::UNIX_EPOCH)
 }
 
-/// Formats times of records in the time zone of this machine: the time of day, with the date if it is not
+/// Formats times in the time zone of this machine: the time of day and its zone, with the date if it is not
 /// today.
 pub(crate) struct TimeFormat {
     zone: TimeZone,
@@ -127,9 +127,9 @@ impl TimeFormat {
         Self { today: exact(now).to_zoned_datetime(zone.clone()).date(), zone }
     }
 
-    /// The name of the time zone, such as `UTC+01:00`.
-    pub fn zone(&self, now: Timestamp) -> String {
-        match self.zone.to_offset(exact(now)) {
+    /// The name of the time zone, such as `UTC+01`.
+    fn zone(&self, time: Timestamp) -> String {
+        match self.zone.to_offset(exact(time)) {
             offset if offset.is_zero() => "UTC".to_owned(),
             offset => format!("UTC{offset}"),
         }
@@ -139,10 +139,11 @@ impl TimeFormat {
         if time.0 < 0 {
             return "-".to_owned();
         }
+        let zone = self.zone(time);
         let time = exact(time).to_zoned_datetime(self.zone.clone()).datetime();
         match time.date() == self.today {
-            true => format!("{:.3}", time.time()),
-            false => format!("{} {:.3}", time.date(), time.time()),
+            true => format!("{:.3} {zone}", time.time()),
+            false => format!("{} {:.3} {zone}", time.date(), time.time()),
         }
     }
 }
@@ -170,6 +171,15 @@ mod tests {
         for text in ["", "-", "x", "15x", "--5", "25:00", "2026-02-31"] {
             assert!(text.parse::<Place>().is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn each_time_has_the_zone_of_its_date() {
+        let zone = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
+        let times = TimeFormat { zone, today: civil::date(2026, 3, 29) };
+        let at = |text: &str| Timestamp(text.parse::<jiff::Timestamp>().unwrap().as_millisecond());
+        assert_eq!(times.format(at("2026-03-29T12:00Z")), "14:00:00.000 UTC+02");
+        assert_eq!(times.format(at("2026-03-28T12:00Z")), "2026-03-28 13:00:00.000 UTC+01");
     }
 
     #[test]

@@ -41,8 +41,7 @@ impl Period {
             )
         })?;
         let times = TimeFormat::new(now);
-        let format_time = |time: Timestamp| format!("{} {}", times.format(time), times.zone(time));
-        diagnosis.findings.extend(history.findings(format_time));
+        diagnosis.findings.extend(history.findings(|time| times.format(time)));
         diagnosis.checks.extend(HISTORY_CHECKS);
         diagnosis.history = Some(history);
         Ok(diagnosis)
@@ -52,17 +51,16 @@ impl Period {
 /// The last minutes of each node, and the last events.
 pub(super) fn text(history: &History, now: Timestamp) -> String {
     let times = TimeFormat::new(now);
-    let zone = times.zone(now);
     let summaries = history.summaries.values().flatten();
     let rows: Vec<_> = summaries.map(|one| (times.format(Timestamp(one.time_ms)), one)).collect();
     let mut text = if rows.is_empty() {
         "\nThe period has no summaries. Nodes write them after each minute with traffic.\n"
             .to_owned()
     } else {
-        format!("\nLast minutes with traffic ({zone}):\n{}", table(&columns(), &rows, None))
+        format!("\nLast minutes with traffic:\n{}", table(&columns(), &rows, None))
     };
     if !history.events.is_empty() {
-        let _ = writeln!(text, "\nEvents ({zone}):");
+        text.push_str("\nEvents:\n");
     }
     if history.omitted_events > 0 {
         let omitted = plural(history.omitted_events, "earlier event");
