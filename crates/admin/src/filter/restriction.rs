@@ -14,6 +14,8 @@ use jaq_core::{
 
 /// Limit of the size of a result, as a multiple of the input.
 const GROWTH_MAX: u64 = 100;
+/// Limit of the characters between names and numbers. Each level of a program needs one, and uses up to 4 KiB of stack.
+const SEPARATORS_MAX: usize = 200;
 
 /// The allowed functions. Others repeat, read the environment, or are not useful to select records.
 const FUNCTIONS: &[&str] = &[
@@ -75,6 +77,11 @@ const ONE: Bound = Bound { growth: 1, is_many: false };
 
 /// Checks that a valid program is allowed.
 pub(super) fn check(code: &str) -> Result<(), String> {
+    if code.chars().filter(|c| !c.is_alphanumeric()).count() > SEPARATORS_MAX {
+        return Err(format!(
+            "more than {SEPARATORS_MAX} spaces and punctuation marks; `chronik consume --filter` accepts longer filters"
+        ));
+    }
     // The compiler explains invalid programs.
     let Some(term) = jaq_core::load::parse(code, |parser| parser.term()) else { return Ok(()) };
     bound(&term).map(drop)
@@ -186,6 +193,13 @@ mod tests {
             ".value |",
         ] {
             assert_eq!(check(code), Ok(()), "{code}");
+        }
+    }
+
+    #[test]
+    fn deep_filters_do_not_overflow_the_stack() {
+        for level in ["(", "-", ".|", ".a", "try "] {
+            assert!(check(&format!("{}1", level.repeat(20_000))).is_err(), "{level}");
         }
     }
 
