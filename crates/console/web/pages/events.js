@@ -25,6 +25,10 @@ export function Events() {
   const data = /** @type {import("../lib/data.js").Data<Event[]>} */ (useLive(path));
   const timeField = (/** @type {string} */ name, /** @type {string} */ label) =>
     use(AppliedField, { label, style: "position", value: parameter(name), change: (text) => setQuery({ [name]: text }) });
+  const empty =
+    about || from || to
+      ? { text: "No event matches.", action: "Clear filter", run: () => setQuery({ about: null, from: null, to: null }) }
+      : { text: "No event was recorded yet." };
   return [
     use(Head, { title: "Events", state: "Newest first." }),
     el(
@@ -41,7 +45,7 @@ export function Events() {
     ),
     whenLoaded(data, (rows) =>
       rows.length === 0
-        ? use(Empty, { text: about || from || to ? "No event matches." : "No event was recorded yet." })
+        ? use(Empty, empty)
         : table({
             label: "Events",
             rows,
