@@ -11,15 +11,20 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use bytes::Bytes;
 use flate2::{Compression, write::GzEncoder};
 use rust_embed::{EmbeddedFile, RustEmbed};
 
-use crate::{bundle::bundle, failure::ApiError};
+use crate::{
+    bundle::{bundle, bundle_styles},
+    failure::ApiError,
+};
 
 /// The place in `index.html` that is replaced by the address of the files.
 const PLACEHOLDER: &str = "{{assets}}";
 const INDEX: &str = "index.html";
 const MAIN: &str = "main.js";
+const STYLES: &str = "main.css";
 
 #[derive(RustEmbed)]
 #[folder = "web/"]
@@ -29,6 +34,20 @@ const MAIN: &str = "main.js";
 #[include = "*.mjs"]
 #[include = "*.svg"]
 struct Files;
+
+/// A file in both encodings.
+#[derive(Clone)]
+struct Content {
+    plain: Bytes,
+    compressed: Option<Bytes>,
+}
+
+impl Content {
+    fn new(text: String) -> Self {
+        let compressed = compress(text.as_bytes()).map(Bytes::from);
+        Self { plain: Bytes::from(text), compressed }
+    }
+}
 
 /// Responds with a file, or with the document that shows all pages.
 pub(crate) async fn serve(request: Request<Body>) -> Response {
@@ -53,13 +72,7 @@ fn missing() -> Response {
 }
 
 fn asset(name: &str, is_compressed: bool) -> Response {
-    let data = match name {
-        MAIN => Cow::Owned(bundle(MAIN, text).into_bytes()),
-        _ => match Files::get(name) {
-            Some(file) => file.data,
-            None => return missing(),
-        },
-    };
+    let Some(Content { plain, compressed }) = content(name) else { return missing() };
     let kind = match name.rsplit_once('.').map_or("", |(_, ending)| ending) {
         "css" => "text/css; charset=utf-8",
         "js" | "mjs" => "text/javascript; charset=utf-8",
@@ -76,11 +89,23 @@ fn asset(name: &str, is_compressed: bool) -> Response {
         (header::VARY, "accept-encoding"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
-    match compress(&data).filter(|_| is_compressed) {
+    match compressed.filter(|_| is_compressed) {
         Some(compressed) => {
             (headers, [(header::CONTENT_ENCODING, "gzip")], compressed).into_response()
         }
-        None => (headers, data.into_owned()).into_response(),
+        None => (headers, plain).into_response(),
+    }
+}
+
+/// The script is kept, because it is large and the first view waits for it.
+fn content(name: &str) -> Option<Content> {
+    static SCRIPT: OnceLock<Content> = OnceLock::new();
+    let script = || Content::new(bundle(MAIN, text));
+    match name {
+        MAIN if cfg!(debug_assertions) => Some(script()),
+        MAIN => Some(SCRIPT.get_or_init(script).clone()),
+        STYLES => Some(Content::new(bundle_styles(STYLES, text))),
+        _ => text(name).map(Content::new),
     }
 }
 
@@ -88,7 +113,6 @@ fn text(name: &str) -> Option<String> {
     Some(String::from_utf8_lossy(&Files::get(name)?.data).into_owned())
 }
 
-/// Files are requested once by each browser, so they are compressed for each request.
 fn compress(bytes: &[u8]) -> Option<Vec<u8>> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
     encoder.write_all(bytes).ok()?;

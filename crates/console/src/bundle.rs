@@ -1,4 +1,5 @@
-//! Bundle: the modules of the pages in one script, because each further file delays the first view.
+//! Bundle: the modules of the pages in one script and their styles in one sheet, because each further file delays
+//! the first view.
 
 /// Joins a module with all modules that it imports. `read` returns the text of a module.
 ///
@@ -13,6 +14,14 @@ pub(crate) fn bundle(main: &str, read: impl Fn(&str) -> Option<String>) -> Strin
     };
     let imports: String = bundle.packages.iter().enumerate().map(import).collect();
     imports + &bundle.text
+}
+
+/// Joins the style sheets that `main` lists with `@import "name";`.
+pub(crate) fn bundle_styles(main: &str, read: impl Fn(&str) -> Option<String>) -> String {
+    let text = read(main).unwrap_or_default();
+    let names =
+        text.lines().filter_map(|line| line.strip_prefix("@import \"")?.strip_suffix("\";"));
+    names.filter_map(read).collect()
 }
 
 struct Bundle<R> {
@@ -99,6 +108,15 @@ mod tests {
         assert_eq!(resolve("pages/a.js", "../lib/b.js").as_deref(), Some("lib/b.js"));
         assert_eq!(resolve("main.js", "./app.js").as_deref(), Some("app.js"));
         assert_eq!(resolve("main.js", "preact"), None);
+    }
+
+    #[test]
+    fn styles_keep_the_order_of_their_imports() {
+        let read = |name: &str| match name {
+            "main.css" => Some("/* All. */\n@import \"b\";\n@import \"a\";\n".to_owned()),
+            _ => Some(format!("{name} {{}}\n")),
+        };
+        assert_eq!(bundle_styles("main.css", read), "b {}\na {}\n");
     }
 
     #[test]

@@ -1,7 +1,7 @@
 // Data of the API in components.
 
 import { signal } from "@preact/signals";
-import { useCallback, useEffect, useState } from "preact/hooks";
+import { useCallback, useLayoutEffect, useState } from "preact/hooks";
 import { get } from "./api.js";
 import { subscribe } from "./stream.js";
 
@@ -41,7 +41,7 @@ function remember(path, value) {
  */
 export function useLive(path) {
   // A new path of the same page does not reset the time: the node may have stopped before the new stream begins.
-  useEffect(() => () => void (lastContact.value = null), [path === null]);
+  useLayoutEffect(() => () => void (lastContact.value = null), [path === null]);
   return useData(path, (receive, fail) =>
     subscribe(path ?? "", {
       value: receive,
@@ -83,7 +83,8 @@ function useData(path, start) {
     failure: /** @type {Failure | null} */ (null),
   });
   const [attempt, setAttempt] = useState(0);
-  useEffect(() => {
+  // With `useEffect`, the request would wait until the browser has painted the page without data.
+  useLayoutEffect(() => {
     if (path === null) return;
     const receive = (/** @type {unknown} */ value) => {
       remember(path, value);

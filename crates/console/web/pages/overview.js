@@ -14,12 +14,19 @@ import { RowLink } from "../parts/text.js";
 
 /** @typedef {import("../api").Overview} Cluster */
 /** @typedef {import("../api").Figure} Figure */
+/** @typedef {import("../lib/data.js").Data<import("../api").Page<import("../api").TopicRow>>} Topics */
+/** @typedef {import("../lib/data.js").Data<import("../api").Page<import("../api").GroupRow>>} Groups */
 
 const LIST_MS = 5000;
 const LIST_ROWS = 6;
 
 /** @param {{ data: import("../lib/data.js").Data<Cluster> }} properties */
 export function Overview({ data }) {
+  // The lists are requested here, so that they do not wait for the summary.
+  const largest = (/** @type {string} */ list, /** @type {string} */ sort) =>
+    data.value?.topics === 0 ? null : `${list}?sort=${sort}&descending=true&limit=${LIST_ROWS}`;
+  const topics = /** @type {Topics} */ (useOnce(largest("/topics", "records_in"), LIST_MS));
+  const groups = /** @type {Groups} */ (useOnce(largest("/groups", "lag"), LIST_MS));
   return [
     use(Head, { title: "Overview", state: data.value && stateOf(data.value) }),
     whenLoaded(data, (cluster) => [
@@ -31,7 +38,7 @@ export function Overview({ data }) {
       ),
       cluster.topics === 0
         ? use(FirstRecord, { topic: null })
-        : el("div", { class: "columns" }, use(BusyTopics, {}), use(LateGroups, {})),
+        : el("div", { class: "columns" }, use(BusyTopics, { data: topics }), use(LateGroups, { data: groups })),
     ]),
   ];
 }
@@ -84,10 +91,8 @@ function figure(label, value, reported) {
   );
 }
 
-function BusyTopics() {
-  const data = /** @type {import("../lib/data.js").Data<import("../api").Page<import("../api").TopicRow>>} */ (
-    useOnce(`/topics?sort=records_in&descending=true&limit=${LIST_ROWS}`, LIST_MS)
-  );
+/** @param {{ data: Topics }} properties */
+function BusyTopics({ data }) {
   const rows = (/** @type {import("../api").TopicRow[]} */ topics) =>
     table({
       label: "Busiest topics",
@@ -111,10 +116,8 @@ function BusyTopics() {
   );
 }
 
-function LateGroups() {
-  const data = /** @type {import("../lib/data.js").Data<import("../api").Page<import("../api").GroupRow>>} */ (
-    useOnce(`/groups?sort=lag&descending=true&limit=${LIST_ROWS}`, LIST_MS)
-  );
+/** @param {{ data: Groups }} properties */
+function LateGroups({ data }) {
   const rows = (/** @type {import("../api").GroupRow[]} */ groups) =>
     table({
       label: "Groups with the largest lag",
