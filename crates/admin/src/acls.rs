@@ -12,6 +12,7 @@ use chronik_protocol::messages::{
 };
 use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::Result;
 
@@ -19,8 +20,9 @@ use crate::Result;
 const ANY: i8 = 1;
 
 /// An entry in the words of the command line.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "AclEntry"))]
+#[schema(as = AclEntry)]
 pub struct Entry {
     /// The user, such as `User:ann`; `User:*` is every user.
     pub principal: String,

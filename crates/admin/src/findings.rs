@@ -12,6 +12,7 @@ pub use latency::{LATENCY_CHECKS, findings_of_latency, state_of_latency};
 pub use partitions::{PARTITION_CHECKS, findings_of_partitions};
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::{
     command_line::command,
@@ -22,7 +23,7 @@ use crate::{
 const NAMES_MAX: usize = 3;
 
 /// A reason for the state of an object.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Finding {
     /// The reason.

@@ -9,6 +9,7 @@ use chronik_client::{
 use chronik_protocol::messages::DeleteGroupsRequest;
 use chronik_types::{ErrorCode, Timestamp};
 use serde::Serialize;
+use utoipa::ToSchema;
 
 use crate::{
     Result,
@@ -17,8 +18,9 @@ use crate::{
 };
 
 /// A group with its lag and members.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+#[schema(as = GroupDescription)]
 pub struct Description {
     /// The group ID.
     pub group: String,
@@ -39,8 +41,9 @@ pub struct Description {
 }
 
 /// The lag of a group in one topic.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "GroupTopic"))]
+#[schema(as = GroupTopic)]
 pub struct TopicLag {
     /// The topic.
     pub topic: String,
@@ -53,8 +56,9 @@ pub struct TopicLag {
 }
 
 /// The lag in the partitions of one member.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "GroupMember"))]
+#[schema(as = GroupMember)]
 pub struct MemberLag {
     /// The member ID.
     pub member: String,
@@ -69,8 +73,9 @@ pub struct MemberLag {
 }
 
 /// The lag in one partition, with its reader.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "GroupPartition"))]
+#[schema(as = GroupPartition)]
 pub struct AssignedLag {
     /// The lag.
     #[serde(flatten)]
@@ -80,7 +85,7 @@ pub struct AssignedLag {
 }
 
 /// A change of a committed offset.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Move {
     /// The topic.

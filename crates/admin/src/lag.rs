@@ -8,6 +8,7 @@ use chronik_client::{
 };
 use chronik_types::Timestamp;
 use serde::Serialize;
+use utoipa::ToSchema;
 
 use crate::Result;
 
@@ -17,7 +18,7 @@ const TIMESTAMPS_MAX: usize = 1000;
 const TIMESTAMP_BYTES: i32 = 4 << 10;
 
 /// The lag of a group in one partition.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct PartitionLag {
     /// The topic.

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The requests of the last ten minutes. Nodes measure one in 64.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Latency {
     /// The time of each API.
@@ -19,7 +20,7 @@ pub struct Latency {
 }
 
 /// The milliseconds that the disk of a node needed in the last ten seconds; `null` if nothing was written.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct DiskTimes {
     /// The node.
@@ -33,7 +34,7 @@ pub struct DiskTimes {
 }
 
 /// The time of the requests of one API.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct ApiLatency {
     /// The name of the API.
@@ -45,7 +46,7 @@ pub struct ApiLatency {
 }
 
 /// A slow request.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct SlowRequest {
     /// The time of the response.
@@ -63,7 +64,7 @@ pub struct SlowRequest {
 }
 
 /// The usage of a node by one client in the last one to two minutes.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Default, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct ClientUsage {
     /// The node.

@@ -7,6 +7,7 @@ use chronik_protocol::messages::{
 };
 use chronik_types::{Uuid, internal_topics::KAFKA_METADATA_TOPIC};
 use serde::Serialize;
+use utoipa::ToSchema;
 
 use crate::Result;
 
@@ -41,7 +42,7 @@ pub struct Member {
 }
 
 /// Role in the metadata quorum.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "snake_case")]
 pub enum MetadataRole {

@@ -8,6 +8,7 @@ use chronik_protocol::messages::{
     QuotaOperation,
 };
 use serde::Serialize;
+use utoipa::ToSchema;
 
 use crate::{Result, units::parse_size};
 
@@ -62,7 +63,7 @@ impl fmt::Display for Entity {
 }
 
 /// A quota of an entity.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Quota {
     /// The entity, such as `user/alice`.

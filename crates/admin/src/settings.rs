@@ -10,6 +10,7 @@ use chronik_protocol::messages::{
 };
 use chronik_types::ErrorCode;
 use serde::Serialize;
+use utoipa::ToSchema;
 
 use crate::Result;
 
@@ -66,7 +67,7 @@ impl Target {
 }
 
 /// The value of a configuration key.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Setting {
     /// The key.

@@ -10,6 +10,7 @@ use chronik_protocol::messages::{
 use chronik_security::sasl::{ITERATIONS_MIN, ScramMechanism, base_36, salt_password};
 use chronik_types::{ErrorCode, Secret};
 use serde::Serialize;
+use utoipa::ToSchema;
 
 use crate::Result;
 
@@ -22,7 +23,7 @@ pub const DEFAULT_MECHANISM: ScramMechanism = ScramMechanism::Sha512;
 pub type Users = BTreeMap<String, Vec<ScramMechanism>>;
 
 /// A user in the output.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct User {
     /// The name.

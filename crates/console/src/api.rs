@@ -9,6 +9,7 @@ pub(crate) mod list;
 mod live;
 pub(crate) mod metadata;
 pub(crate) mod nodes;
+mod openapi;
 pub(crate) mod overview;
 mod quotas;
 pub(crate) mod records;
@@ -24,9 +25,9 @@ use axum::{
     http::{HeaderName, HeaderValue, Method, StatusCode, header},
     middleware::{self, Next},
     response::{IntoResponse, Response},
-    routing::{get, post},
 };
 use serde::Serialize;
+use utoipa::ToSchema;
 
 use crate::{
     failure::ApiError,
@@ -35,6 +36,7 @@ use crate::{
     view::View,
 };
 
+const PREFIX: &str = "/api/v1";
 /// Changes require this header, which foreign web pages cannot send.
 const HEADER: &str = "x-chronik";
 /// Headers of all responses. Foreign web pages cannot include them.
@@ -50,42 +52,44 @@ const MESSAGE_BYTES_MAX: usize = 4096;
 pub(crate) type Caller = Extension<Arc<View>>;
 
 /// The response to a change.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Done {}
 
 pub(crate) const DONE: Json<Done> = Json(Done {});
 
 pub(crate) fn router(sessions: Arc<Sessions>) -> Router {
-    let resources = Router::new()
-        .merge(overview::routes())
-        .merge(topics::routes())
-        .merge(records::routes())
-        .merge(groups::routes())
-        .merge(nodes::routes())
-        .merge(settings::routes())
-        .merge(events::routes())
-        .merge(acls::routes())
-        .merge(users::routes())
-        .merge(quotas::routes())
-        .merge(metadata::routes())
-        .merge(clients::routes())
-        .merge(latency::routes());
+    let resources = openapi::group([
+        ("overview", overview::routes()),
+        ("topics", topics::routes()),
+        ("records", records::routes()),
+        ("groups", groups::routes()),
+        ("nodes", nodes::routes()),
+        ("settings", settings::routes()),
+        ("events", events::routes()),
+        ("acls", acls::routes()),
+        ("users", users::routes()),
+        ("quotas", quotas::routes()),
+        ("metadata", metadata::routes()),
+        ("clients", clients::routes()),
+        ("latency", latency::routes()),
+    ]);
     // Live values are requested again and again with the session of the user, so that they end with it.
     let identify = middleware::from_fn_with_state(Arc::clone(&sessions), session::identify);
     let check_mode = middleware::from_fn_with_state(Arc::clone(&sessions), check_mode);
     let resources = resources.layer(check_mode).layer(identify.clone());
-    let for_users = resources.clone().merge(live::routes(resources).layer(identify));
-    let api = Router::new()
-        .route("/session", get(session::describe))
-        .route("/login", post(session::login))
-        .route("/login/provider", post(provider_login::start))
-        .route("/login/callback", post(provider_login::complete))
-        .route("/logout", post(session::logout))
-        .with_state(Arc::clone(&sessions))
-        .merge(for_users)
+    let live = openapi::group([("live", live::routes(resources.clone().into()))]);
+    let mut for_users = openapi::merge(resources, live.layer(identify));
+    if sessions.options().login.is_some() {
+        openapi::add_authentication(for_users.get_openapi_mut(), &sessions.cookie());
+    }
+    let for_all = openapi::group([
+        ("session", session::routes().with_state(Arc::clone(&sessions))),
+        ("provider_login", provider_login::routes().with_state(sessions)),
+    ]);
+    let api = openapi::serve(openapi::merge(for_users, for_all))
         .fallback(async || ApiError::new(StatusCode::NOT_FOUND, "this address does not exist"))
         .layer(middleware::from_fn(check));
-    Router::new().nest("/api/v1", api)
+    Router::new().nest(PREFIX, api)
 }
 
 fn is_change(request: &Request) -> bool {

@@ -8,9 +8,10 @@ use axum::{
 use chronik_admin::explanation::{Cause, Explanation, explain};
 use chronik_client::{Error, Rejection};
 use serde::Serialize;
+use utoipa::ToSchema;
 
 /// The body of a failed request.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub struct ApiError {
     #[serde(skip)]

@@ -10,6 +10,7 @@ use std::{
 
 use chronik_types::Timestamp;
 use serde::{Serialize, Serializer};
+use utoipa::ToSchema;
 
 /// The time between two values.
 const STEP_MS: i64 = 10_000;
@@ -23,7 +24,7 @@ const FORECAST_STEPS_MIN: i64 = 60;
 const SERIES_MAX: usize = 20_000;
 
 /// A measured value. Integers are serialized without a fraction.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS), ts(type = "number"))]
 pub(crate) struct Measure(pub f64);
 
@@ -39,7 +40,7 @@ impl Serialize for Measure {
 }
 
 /// Values at equal intervals, the oldest first. Unknown ones are `None`.
-#[derive(Clone, Debug, Serialize, PartialEq)]
+#[derive(Clone, Debug, Serialize, PartialEq, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Series {
     /// The time of the last value.
@@ -49,7 +50,7 @@ pub(crate) struct Series {
 }
 
 /// A current value with its history.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Figure {
     pub now: Option<Measure>,

@@ -1,6 +1,7 @@
 //! Problems of a cluster, derived from its state and history.
 
 use serde::Serialize;
+use utoipa::ToSchema;
 
 use chronik_admin::{
     command_line::command,
@@ -24,7 +25,7 @@ const FREE_MIN: f64 = 0.1;
 const FULL_SOON_MS: i64 = 24 * 60 * 60_000;
 
 /// A problem, with the page and the command that show more.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Problem {
     severity: Severity,
@@ -33,7 +34,7 @@ pub(crate) struct Problem {
     command: Option<String>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Severity {

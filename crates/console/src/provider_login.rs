@@ -19,11 +19,13 @@ use chronik_env::Env;
 use chronik_types::{Monotonic, Secret};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
     failure::{ApiError, Result},
     provider::{IdentityProvider, LoginValues, Provider, SharedTokens, Tokens},
-    session::{Sessions, is_wrong_login, random_text},
+    session::{Session, Sessions, is_wrong_login, random_text},
     view::View,
 };
 
@@ -44,14 +46,14 @@ pub(crate) struct ProviderLogins {
 }
 
 /// The address at which the user continues the login.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct ProviderAddress {
     url: String,
 }
 
 /// The parameters with which the browser returns.
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 pub(crate) struct Callback {
     #[serde(default)]
     state: String,
@@ -160,15 +162,20 @@ pub(crate) async fn keep_valid(
     renewal.await.map_err(failed)?
 }
 
+pub(crate) fn routes() -> OpenApiRouter<Arc<Sessions>> {
+    OpenApiRouter::new().routes(routes!(start)).routes(routes!(complete))
+}
+
 /// Starts a login at the provider.
 ///
 /// The address to which the provider sends the browser follows from `Origin`, so that it needs no configuration and is
 /// right behind a proxy. This is safe: browsers set the header themselves, the listener has compared it with `Host`,
 /// and the provider sends codes only to addresses that are registered for the console.
-pub(crate) async fn start(
-    State(sessions): State<Arc<Sessions>>,
-    headers: HeaderMap,
-) -> Result<Response> {
+#[utoipa::path(
+    post, path = "/login/provider", params(("Origin" = String, Header)),
+    responses((status = OK, body = ProviderAddress))
+)]
+async fn start(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) -> Result<Response> {
     let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok());
     let origin = origin.ok_or_else(|| ApiError::invalid("the header Origin is missing"))?;
     let (state, address) = sessions.provider()?.start(origin).await?;
@@ -178,7 +185,8 @@ pub(crate) async fn start(
 }
 
 /// Completes a login at the provider.
-pub(crate) async fn complete(
+#[utoipa::path(post, path = "/login/callback", responses((status = OK, body = Session)))]
+async fn complete(
     State(sessions): State<Arc<Sessions>>,
     headers: HeaderMap,
     Json(callback): Json<Callback>,

@@ -26,10 +26,12 @@ use chronik_types::{Monotonic, Secret};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
     Options,
-    api::DONE,
+    api::{DONE, Done},
     failure::{ApiError, Result},
     provider::{SharedTokens, Tokens},
     provider_login::{self, ProviderLogins},
@@ -69,7 +71,7 @@ struct LoggedIn {
 }
 
 /// The first response of the console.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Session {
     /// Empty without a login or without a connection.
@@ -89,7 +91,7 @@ pub(crate) struct Session {
 }
 
 /// Whether the console can change the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Mode {
@@ -97,7 +99,7 @@ pub(crate) enum Mode {
     ReadOnly,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 pub(crate) struct Login {
     user: String,
     password: String,
@@ -135,7 +137,7 @@ impl Sessions {
     }
 
     /// The name of the cookie. Browsers send the cookies of a host to all of its ports.
-    fn cookie(&self) -> String {
+    pub fn cookie(&self) -> String {
         let address = self.options.client.bootstrap.first();
         format!("chronik-{}", address.map_or(0, |address| address.port))
     }
@@ -292,14 +294,19 @@ pub(crate) fn is_wrong_login(error: &Error) -> bool {
     matches!(error, Error::Unreachable(errors) if errors.iter().any(is_login))
 }
 
-pub(crate) async fn describe(
-    State(sessions): State<Arc<Sessions>>,
-    headers: HeaderMap,
-) -> Json<Session> {
+pub(crate) fn routes() -> OpenApiRouter<Arc<Sessions>> {
+    OpenApiRouter::new().routes(routes!(describe)).routes(routes!(login)).routes(routes!(logout))
+}
+
+/// Describes the console and the login of the user.
+#[utoipa::path(get, path = "/session", responses((status = OK, body = Session)))]
+async fn describe(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) -> Json<Session> {
     Json(sessions.describe(sessions.view_if_logged_in(&headers).await).await)
 }
 
-pub(crate) async fn login(
+/// Logs in with a password and sets the session cookie.
+#[utoipa::path(post, path = "/login", responses((status = OK, body = Session)))]
+async fn login(
     State(sessions): State<Arc<Sessions>>,
     headers: HeaderMap,
     Json(login): Json<Login>,
@@ -308,7 +315,9 @@ pub(crate) async fn login(
     Ok(sessions.respond(&id, view, &headers).await)
 }
 
-pub(crate) async fn logout(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) -> Response {
+/// Ends the session.
+#[utoipa::path(post, path = "/logout", responses((status = OK, body = Done)))]
+async fn logout(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) -> Response {
     end(&sessions, &headers);
     let cookie = sessions.set_cookie("", &headers, Duration::ZERO);
     ([(SET_COOKIE, cookie)], DONE).into_response()
@@ -346,13 +355,13 @@ pub(crate) fn order(mechanisms: &mut [Mechanism]) {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use chronik_client::ConnectionOptions;
     use chronik_types::HostPort;
 
     use super::*;
 
-    fn sessions() -> Sessions {
+    pub fn sessions() -> Sessions {
         let options = Options {
             client: chronik_client::Options {
                 bootstrap: vec![HostPort { host: "h".to_owned(), port: 9092 }],

@@ -11,6 +11,7 @@ use chronik_security::{
     },
 };
 use serde::Serialize;
+use utoipa::ToSchema;
 
 use super::{Entry, Resource, read};
 use crate::{
@@ -29,7 +30,7 @@ pub struct Question {
 }
 
 /// The answer to a [`Question`].
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Decision {
     /// Whether the cluster allows the operation.

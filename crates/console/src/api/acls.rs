@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use axum::{Extension, Json, Router, extract::Query, http::StatusCode, routing::get};
+use axum::{Extension, Json, extract::Query, http::StatusCode};
 use chronik_admin::acls::{
     self, Decision, Entry, Grant, Question, Resource, parse_operation, parse_principal,
 };
@@ -10,6 +10,8 @@ use chronik_client::{Client, Results};
 use chronik_security::acl::{Acl, Permission, WILDCARD};
 use chronik_types::ErrorCode;
 use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
     Caller, DONE, Done,
@@ -18,7 +20,7 @@ use super::{
 use crate::failure::{ApiError, Result, check};
 
 /// The entries of the cluster.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Acls {
     /// Whether the cluster checks rights.
@@ -27,10 +29,8 @@ pub(crate) struct Acls {
     page: Page<Entry>,
 }
 
-pub(crate) fn routes() -> Router {
-    Router::new()
-        .route("/acls", get(list).post(add).delete(remove))
-        .route("/acls/decision", get(decide))
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(list, add, remove)).routes(routes!(decide))
 }
 
 async fn read(client: &Client) -> Result<Option<Vec<Acl>>> {
@@ -41,6 +41,17 @@ async fn read(client: &Client) -> Result<Option<Vec<Acl>>> {
     }
 }
 
+/// Lists the access control entries.
+#[utoipa::path(
+    get,
+    path = "/acls",
+    params(
+        ("search" = Option<String>, Query),
+        ("skip" = Option<usize>, Query),
+        ("limit" = Option<usize>, Query),
+    ),
+    responses((status = OK, body = Acls))
+)]
 async fn list(Extension(view): Caller, Query(query): Query<ListQuery<()>>) -> Result<Json<Acls>> {
     let acls = read(view.client().await?).await?;
     let entries: Vec<Entry> = acls.iter().flatten().map(Entry::from).collect();
@@ -50,7 +61,8 @@ async fn list(Extension(view): Caller, Query(query): Query<ListQuery<()>>) -> Re
 }
 
 /// New entries in the words of the command line.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, ToSchema)]
+#[schema(as = NewAcls)]
 struct Addition {
     user: String,
     operations: Vec<String>,
@@ -60,6 +72,8 @@ struct Addition {
     deny: bool,
 }
 
+/// Adds access control entries.
+#[utoipa::path(post, path = "/acls", responses((status = OK, body = Done)))]
 async fn add(Extension(view): Caller, Json(new): Json<Addition>) -> Result<Json<Done>> {
     let operations = new.operations.iter().map(|name| parse_operation(name));
     let grant = Grant {
@@ -73,6 +87,7 @@ async fn add(Extension(view): Caller, Json(new): Json<Addition>) -> Result<Json<
 }
 
 /// Removes an entry that the list shows.
+#[utoipa::path(delete, path = "/acls", responses((status = OK, body = Done)))]
 async fn remove(Extension(view): Caller, Json(entry): Json<Entry>) -> Result<Json<Done>> {
     let client = view.client().await?;
     let mut acls = acls::read(client).await?;
@@ -90,14 +105,18 @@ fn finish(results: Results<Acl, ()>) -> Result<Json<Done>> {
 }
 
 /// A question about the rights of a user.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
 struct Access {
     user: String,
     operation: String,
     resource: String,
+    #[param(value_type = Option<String>)]
     host: Option<IpAddr>,
 }
 
+/// Explains whether a user has a right.
+#[utoipa::path(get, path = "/acls/decision", params(Access), responses((status = OK, body = Decision)))]
 async fn decide(Extension(view): Caller, Query(access): Query<Access>) -> Result<Json<Decision>> {
     let user = parse_principal(&access.user).map_err(ApiError::invalid)?;
     let operation = parse_operation(&access.operation).map_err(ApiError::invalid)?;

@@ -2,9 +2,11 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use axum::{Extension, Json, Router, routing::get};
+use axum::{Extension, Json};
 use chronik_admin::measurements::ClientUsage;
 use serde::Serialize;
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::Caller;
 use crate::{failure::Result, own_node};
@@ -13,7 +15,7 @@ use crate::{failure::Result, own_node};
 const ROWS_MAX: usize = 50;
 
 /// The clients of all nodes.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Clients {
     /// Those with the most bytes first, at most 50. A client has a row for each node.
@@ -24,10 +26,12 @@ pub(crate) struct Clients {
     libraries: Vec<(Option<String>, u64)>,
 }
 
-pub(crate) fn routes() -> Router {
-    Router::new().route("/clients", get(list))
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(list))
 }
 
+/// Lists the busiest clients and the client libraries.
+#[utoipa::path(get, path = "/clients", responses((status = OK, body = Clients)))]
 async fn list(Extension(view): Caller) -> Result<Json<Clients>> {
     let mut busiest = own_node::of(&view, "its clients").await?.clients().await?;
     let mut libraries: BTreeMap<Option<String>, u64> = BTreeMap::new();

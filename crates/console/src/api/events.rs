@@ -1,8 +1,10 @@
 //! Events of the cluster: from its event log, or as far as the console has observed them.
 
-use axum::{Extension, Json, Router, extract::Query, routing::get};
+use axum::{Extension, Json, extract::Query};
 use chronik_admin::events::Event;
 use serde::Deserialize;
+use utoipa::IntoParams;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::Caller;
 use crate::failure::Result;
@@ -10,7 +12,8 @@ use crate::failure::Result;
 /// The number of events in a response.
 const ROWS: usize = 200;
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
 struct Selection {
     /// Only events that concern this object.
     about: Option<String>,
@@ -32,10 +35,12 @@ impl Selection {
     }
 }
 
-pub(crate) fn routes() -> Router {
-    Router::new().route("/events", get(list))
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(list))
 }
 
+/// Lists events, the newest first.
+#[utoipa::path(get, path = "/events", params(Selection), responses((status = OK, body = Vec<Event>)))]
 async fn list(
     Extension(view): Caller,
     Query(selection): Query<Selection>,

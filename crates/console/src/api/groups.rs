@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use axum::{
-    Extension, Json, Router,
+    Extension, Json,
     extract::{Path, Query},
-    routing::{get, post},
 };
 use chronik_admin::{
     extent,
@@ -15,6 +14,8 @@ use chronik_admin::{
 use chronik_client::{GroupOffsets, PartitionName, Rejection, Topics};
 use chronik_types::{ErrorCode, Timestamp};
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
     Caller, DONE, Done,
@@ -31,7 +32,7 @@ use crate::{
 /// The steps of the history that show the trend: two minutes.
 const GROWTH_STEPS: i64 = 12;
 
-#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 enum Sort {
     #[default]
@@ -43,7 +44,7 @@ enum Sort {
 }
 
 /// A group in the list.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct GroupRow {
     group: String,
@@ -59,7 +60,7 @@ pub(crate) struct GroupRow {
 }
 
 /// A group with its members and partitions.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct GroupDetail {
     #[serde(flatten)]
@@ -71,14 +72,19 @@ pub(crate) struct GroupDetail {
     findings: Vec<Finding>,
 }
 
-pub(crate) fn routes() -> Router {
-    Router::new()
-        .route("/groups", get(list))
-        .route("/groups/{group}", get(describe).delete(delete))
-        .route("/groups/{group}/consumers", get(describe_consumers))
-        .route("/groups/{group}/seek", post(seek))
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new()
+        .routes(routes!(list))
+        .routes(routes!(describe, delete))
+        .routes(routes!(describe_consumers))
+        .routes(routes!(seek))
 }
 
+/// Lists the groups.
+#[utoipa::path(
+    get, path = "/groups", params(ListQuery<Sort>),
+    responses((status = OK, body = Page<GroupRow>))
+)]
 async fn list(
     Extension(view): Caller,
     Query(query): Query<ListQuery<Sort>>,
@@ -114,6 +120,8 @@ fn order(sort: Sort, group: &GroupState) -> Order<'_> {
     }
 }
 
+/// Describes a group.
+#[utoipa::path(get, path = "/groups/{group}", responses((status = OK, body = GroupDetail)))]
 async fn describe(Extension(view): Caller, Path(id): Path<String>) -> Result<Json<GroupDetail>> {
     let client = view.client().await?;
     let (group, lags) = groups::read(client, &id, view.env().clock.wall()).await?;
@@ -144,6 +152,7 @@ async fn describe(Extension(view): Caller, Path(id): Path<String>) -> Result<Jso
 }
 
 /// The findings that `chronik why group` cannot derive from Kafka's protocol.
+#[utoipa::path(get, path = "/groups/{group}/consumers", responses((status = OK, body = Vec<Finding>)))]
 async fn describe_consumers(
     Extension(view): Caller,
     Path(id): Path<String>,
@@ -159,6 +168,8 @@ async fn diagnose_consumers(view: &View, group: &Description) -> Result<Vec<Find
     }
 }
 
+/// Deletes a group.
+#[utoipa::path(delete, path = "/groups/{group}", responses((status = OK, body = Done)))]
 async fn delete(Extension(view): Caller, Path(group): Path<String>) -> Result<Json<Done>> {
     let results = groups::delete(view.client().await?, &[group]).await?;
     let named = results.into_iter().map(|(group, result)| (format!("group {group}"), result));
@@ -167,22 +178,25 @@ async fn delete(Extension(view): Caller, Path(group): Path<String>) -> Result<Js
     Ok(DONE)
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, ToSchema)]
 struct Seek {
     topic: Option<String>,
     partition: Option<i32>,
+    /// `start`, `end`, an offset, `+N`, `-N` or `@TIME`.
     to: String,
     #[serde(default)]
     dry_run: bool,
 }
 
 /// The effect of a change of offsets.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Moves {
     moves: Vec<Move>,
 }
 
+/// Moves the committed offsets of a group.
+#[utoipa::path(post, path = "/groups/{group}/seek", responses((status = OK, body = Moves)))]
 async fn seek(
     Extension(view): Caller,
     Path(group): Path<String>,

@@ -1,17 +1,19 @@
 //! Latency: where the time of requests goes, as the nodes measure it.
 
-use axum::{Extension, Json, Router, routing::get};
+use axum::{Extension, Json};
 use chronik_admin::{
     findings::{Finding, findings_of_latency, state_of_latency},
     measurements::Latency,
 };
 use serde::Serialize;
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::Caller;
 use crate::{failure::Result, own_node};
 
 /// The measured requests with their diagnosis.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct LatencyDetail {
     #[serde(flatten)]
@@ -21,10 +23,12 @@ pub(crate) struct LatencyDetail {
     findings: Vec<Finding>,
 }
 
-pub(crate) fn routes() -> Router {
-    Router::new().route("/latency", get(describe))
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(describe))
 }
 
+/// Describes the latency of requests.
+#[utoipa::path(get, path = "/latency", responses((status = OK, body = LatencyDetail)))]
 async fn describe(Extension(view): Caller) -> Result<Json<LatencyDetail>> {
     let latency = own_node::of(&view, "the latency of requests").await?.latency().await?;
     let (state, findings) = (state_of_latency(&latency), findings_of_latency(&latency));

@@ -1,27 +1,32 @@
 //! Lists: filter, order and page, from the snapshot.
 
 use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
 
 /// The number of rows in a page.
 const ROWS: usize = 100;
 const ROWS_MAX: usize = 500;
 
 /// The query of a list.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, IntoParams)]
 #[serde(default)]
-pub(crate) struct ListQuery<S: Default> {
+#[into_params(parameter_in = Query)]
+pub(crate) struct ListQuery<S: Default + ToSchema> {
     /// Only rows whose name contains this text, in any case.
     pub search: String,
+    #[param(inline)]
     pub sort: S,
     pub descending: bool,
     pub with_lag: bool,
+    /// Whether the list of topics includes internal ones.
     pub internal: bool,
     pub skip: usize,
+    /// 100 by default, at most 500.
     pub limit: Option<usize>,
 }
 
 /// A part of a list.
-#[derive(Debug, Serialize, PartialEq)]
+#[derive(Debug, Serialize, PartialEq, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Page<T> {
     /// The number of rows without filters.
@@ -47,7 +52,7 @@ impl Order<'_> {
     }
 }
 
-impl<S: Default> ListQuery<S> {
+impl<S: Default + ToSchema> ListQuery<S> {
     /// Whether the name contains the text.
     pub fn finds(&self, name: &str) -> bool {
         let text = self.search.trim().as_bytes();

@@ -5,18 +5,19 @@ use std::{convert::Infallible, time::Duration};
 use axum::{
     Router,
     body::{Body, to_bytes},
-    extract::{Query, Request},
+    extract::{Query, Request, State},
     http::{HeaderMap, StatusCode, header::COOKIE},
     response::{
-        Sse,
+        IntoResponse, Sse,
         sse::{Event, KeepAlive},
     },
-    routing::get,
 };
 use bytes::Bytes;
 use futures_util::{Stream, stream::unfold};
 use serde::Deserialize;
 use tower_service::Service as _;
+use utoipa::IntoParams;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
     failure::{ApiError, Result},
@@ -30,50 +31,63 @@ const ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// Limit of a response.
 const BODY_BYTES_MAX: usize = 8 << 20;
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
 struct Live {
     /// An address relative to the API, with its query.
     of: String,
 }
 
 /// The address for live values of these resources.
-pub(crate) fn routes(resources: Router) -> Router {
-    let stream = async move |headers: HeaderMap, Query(live): Query<Live>| {
-        let path = live.of;
-        if !path.starts_with('/') || Request::get(&path).body(Body::empty()).is_err() {
-            return Err(ApiError::invalid("`of` is not an address of the API"));
-        }
-        let cookies: Vec<_> = headers.get_all(COOKIE).iter().cloned().collect();
-        let cookies: HeaderMap = cookies.into_iter().map(|cookie| (COOKIE, cookie)).collect();
-        let first = (resources.clone(), None, None);
-        let events = unfold(first, move |(mut resources, mut last, mut next)| {
-            let (path, cookies) = (path.clone(), cookies.clone());
-            async move {
-                loop {
-                    if last.is_some() {
-                        tokio::time::sleep(INTERVAL).await;
-                    }
-                    if let Some(next) = next.take() {
-                        NextSnapshot::wait(next).await;
-                    }
-                    let mut request = Request::get(&path).body(Body::empty()).ok()?;
-                    request.headers_mut().extend(cookies.clone());
-                    let Ok(response) = resources.call(request).await;
-                    next = response.extensions().get().cloned();
-                    let status = response.status();
-                    let body = to_bytes(response.into_body(), BODY_BYTES_MAX).await.ok()?;
-                    let current = Some((status, body));
-                    if current != last {
-                        let event = current.as_ref().map(event)?;
-                        return Some((Ok(event), (resources, current, next)));
-                    }
-                    last = current;
+pub(crate) fn routes(resources: Router) -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(stream)).with_state(resources)
+}
+
+/// Sends the response of another address as server-sent events, again after each change.
+///
+/// Errors of that address are events of the type `failed`.
+#[utoipa::path(
+    get, path = "/live", params(Live),
+    responses((status = OK, body = String, content_type = "text/event-stream"))
+)]
+async fn stream(
+    State(resources): State<Router>,
+    headers: HeaderMap,
+    Query(live): Query<Live>,
+) -> Result<impl IntoResponse> {
+    let path = live.of;
+    if !path.starts_with('/') || Request::get(&path).body(Body::empty()).is_err() {
+        return Err(ApiError::invalid("`of` is not an address of the API"));
+    }
+    let cookies: Vec<_> = headers.get_all(COOKIE).iter().cloned().collect();
+    let cookies: HeaderMap = cookies.into_iter().map(|cookie| (COOKIE, cookie)).collect();
+    let first = (resources, None, None);
+    let events = unfold(first, move |(mut resources, mut last, mut next)| {
+        let (path, cookies) = (path.clone(), cookies.clone());
+        async move {
+            loop {
+                if last.is_some() {
+                    tokio::time::sleep(INTERVAL).await;
                 }
+                if let Some(next) = next.take() {
+                    NextSnapshot::wait(next).await;
+                }
+                let mut request = Request::get(&path).body(Body::empty()).ok()?;
+                request.headers_mut().extend(cookies.clone());
+                let Ok(response) = resources.call(request).await;
+                next = response.extensions().get().cloned();
+                let status = response.status();
+                let body = to_bytes(response.into_body(), BODY_BYTES_MAX).await.ok()?;
+                let current = Some((status, body));
+                if current != last {
+                    let event = current.as_ref().map(event)?;
+                    return Some((Ok(event), (resources, current, next)));
+                }
+                last = current;
             }
-        });
-        Ok(keep_alive(events))
-    };
-    Router::new().route("/live", get(stream))
+        }
+    });
+    Ok(keep_alive(events))
 }
 
 fn keep_alive<S>(events: S) -> Sse<impl Stream<Item = Result<Event, Infallible>>>

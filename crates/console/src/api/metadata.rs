@@ -1,15 +1,16 @@
 //! Metadata quorum: its members and the entries of its log.
 
 use axum::{
-    Extension, Json, Router,
+    Extension, Json,
     extract::{Path, Query},
-    routing::{get, post},
 };
 use chronik_admin::{
     membership::{self, Endpoint},
     quorum::{self, Member, MetadataRole},
 };
 use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{Caller, DONE, Done};
 use crate::{
@@ -18,7 +19,7 @@ use crate::{
 };
 
 /// The metadata quorum.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Quorum {
     leader: Option<i32>,
@@ -30,7 +31,7 @@ pub(crate) struct Quorum {
 }
 
 /// A node that has the metadata log.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct QuorumMember {
     node: i32,
@@ -45,7 +46,7 @@ pub(crate) struct QuorumMember {
 }
 
 /// An entry of the metadata log, without secrets.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub struct MetadataEntry {
     /// The offset.
@@ -58,13 +59,15 @@ pub struct MetadataEntry {
     pub authors: Vec<Option<String>>,
 }
 
-pub(crate) fn routes() -> Router {
-    Router::new()
-        .route("/metadata", get(describe))
-        .route("/metadata/entries", get(entries))
-        .route("/metadata/voters/{node}", post(add_voter).delete(remove_voter))
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new()
+        .routes(routes!(describe))
+        .routes(routes!(entries))
+        .routes(routes!(add_voter, remove_voter))
 }
 
+/// Describes the metadata quorum.
+#[utoipa::path(get, path = "/metadata", responses((status = OK, body = Quorum)))]
 async fn describe(Extension(view): Caller) -> Result<Json<Quorum>> {
     let quorum = quorum::read(view.client().await?).await?;
     let quorum = quorum.ok_or_else(|| {
@@ -91,11 +94,17 @@ async fn describe(Extension(view): Caller) -> Result<Json<Quorum>> {
     }))
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
 struct EntriesQuery {
     before: Option<i64>,
 }
 
+/// Lists entries of the metadata log.
+#[utoipa::path(
+    get, path = "/metadata/entries", params(EntriesQuery),
+    responses((status = OK, body = Vec<MetadataEntry>))
+)]
 async fn entries(
     Extension(view): Caller,
     Query(query): Query<EntriesQuery>,
@@ -104,11 +113,14 @@ async fn entries(
     Ok(Json(node.metadata_entries(query.before.unwrap_or(i64::MAX)).await?))
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, ToSchema)]
 struct NewVoter {
+    /// Such as `CONTROLLER://kafka-4:9093`.
     endpoint: String,
 }
 
+/// Adds a voter to the metadata quorum.
+#[utoipa::path(post, path = "/metadata/voters/{node}", responses((status = OK, body = Done)))]
 async fn add_voter(
     Extension(view): Caller,
     Path(node): Path<i32>,
@@ -120,6 +132,8 @@ async fn add_voter(
     Ok(DONE)
 }
 
+/// Removes a voter from the metadata quorum.
+#[utoipa::path(delete, path = "/metadata/voters/{node}", responses((status = OK, body = Done)))]
 async fn remove_voter(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<Done>> {
     membership::remove_voter(view.client().await?, node).await?;
     view.changed().await;

@@ -1,8 +1,10 @@
 //! Nodes of the cluster.
 
-use axum::{Extension, Json, Router, extract::Path, routing::get};
+use axum::{Extension, Json, extract::Path};
 use chronik_admin::reassignments::{self, Reassignment};
 use serde::Serialize;
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{Caller, DONE, Done};
 use crate::{
@@ -11,7 +13,7 @@ use crate::{
 };
 
 /// A node.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct NodeRow {
     node: i32,
@@ -35,12 +37,12 @@ pub(crate) struct NodeRow {
     disk_full_in_ms: Option<i64>,
 }
 
-pub(crate) fn routes() -> Router {
-    Router::new()
-        .route("/nodes", get(list))
-        .route("/nodes/{node}/drain", get(plan_drain).post(drain))
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(list)).routes(routes!(plan_drain, drain))
 }
 
+/// Lists the nodes.
+#[utoipa::path(get, path = "/nodes", responses((status = OK, body = Vec<NodeRow>)))]
 async fn list(Extension(view): Caller) -> Result<Json<Vec<NodeRow>>> {
     let snapshot = view.snapshot().await?;
     let history = view.history.lock();
@@ -64,7 +66,7 @@ async fn list(Extension(view): Caller) -> Result<Json<Vec<NodeRow>>> {
 }
 
 /// The effect of draining a node.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Drain {
     /// The partitions that move.
@@ -73,12 +75,16 @@ pub(crate) struct Drain {
     without_replacement: usize,
 }
 
+/// Shows the effect of draining a node.
+#[utoipa::path(get, path = "/nodes/{node}/drain", responses((status = OK, body = Drain)))]
 async fn plan_drain(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<Drain>> {
     let moves = reassignments::plan_drain(view.client().await?, node).await?;
     let without_replacement = moves.iter().filter(|one| one.is_reduction()).count();
     Ok(Json(Drain { partitions: moves.len(), without_replacement }))
 }
 
+/// Starts to move all replicas of a node to other brokers.
+#[utoipa::path(post, path = "/nodes/{node}/drain", responses((status = OK, body = Done)))]
 async fn drain(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<Done>> {
     let client = view.client().await?;
     let moves = reassignments::plan_drain(client, node).await?;

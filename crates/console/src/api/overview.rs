@@ -1,7 +1,9 @@
 //! Overview: problems of the cluster and its traffic.
 
-use axum::{Extension, Json, Router, routing::get};
+use axum::{Extension, Json};
 use serde::Serialize;
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::Caller;
 use crate::{
@@ -13,7 +15,7 @@ use crate::{
 };
 
 /// The state of the cluster.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Overview {
     /// The most severe ones first.
@@ -34,10 +36,12 @@ pub(crate) struct Overview {
     size_bytes: Figure,
 }
 
-pub(crate) fn routes() -> Router {
-    Router::new().route("/overview", get(describe))
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(describe))
 }
 
+/// Describes the problems and the traffic of the cluster.
+#[utoipa::path(get, path = "/overview", responses((status = OK, body = Overview)))]
 async fn describe(Extension(view): Caller) -> Result<(Extension<NextSnapshot>, Json<Overview>)> {
     let next = view.next_snapshot();
     let snapshot = view.snapshot().await?;

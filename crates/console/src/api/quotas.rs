@@ -2,23 +2,28 @@
 
 use std::collections::BTreeMap;
 
-use axum::{Extension, Json, Router, routing::get};
+use axum::{Extension, Json};
 use chronik_admin::quotas::{self, Entity, Quota, parse_quota};
 use serde::Deserialize;
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{Caller, DONE, Done};
 use crate::failure::{ApiError, Result};
 
-pub(crate) fn routes() -> Router {
-    Router::new().route("/quotas", get(list).patch(alter))
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(list, alter))
 }
 
+/// Lists the quotas.
+#[utoipa::path(get, path = "/quotas", responses((status = OK, body = Vec<Quota>)))]
 async fn list(Extension(view): Caller) -> Result<Json<Vec<Quota>>> {
     Ok(Json(quotas::read(view.client().await?).await?))
 }
 
 /// Changes of the quotas of an entity.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, ToSchema)]
+#[schema(as = QuotaChanges)]
 struct Changes {
     entity: String,
     /// New values, such as `10MB`.
@@ -29,6 +34,8 @@ struct Changes {
     unset: Vec<String>,
 }
 
+/// Changes the quotas of an entity.
+#[utoipa::path(patch, path = "/quotas", responses((status = OK, body = Done)))]
 async fn alter(Extension(view): Caller, Json(changes): Json<Changes>) -> Result<Json<Done>> {
     let entity: Entity = changes.entity.parse().map_err(ApiError::invalid)?;
     let set = changes.set.iter().map(|(key, value)| parse_quota(&format!("{key}={value}")));

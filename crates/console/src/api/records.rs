@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use axum::{
-    Extension, Json, Router,
+    Extension, Json,
     extract::{Path, Query},
     http::{
         StatusCode,
         header::{CONTENT_DISPOSITION, CONTENT_TYPE},
     },
     response::{IntoResponse, Response},
-    routing::get,
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
@@ -21,6 +20,8 @@ use chronik_client::{
 };
 use chronik_types::{ErrorCode, Timestamp};
 use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::Caller;
 use crate::{
@@ -41,7 +42,7 @@ const WHOLE_BYTES_MAX: usize = 1 << 20;
 const HEADERS_MAX: usize = 100;
 
 /// The result of a search.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Records {
     rows: Vec<RecordRow>,
@@ -54,7 +55,7 @@ pub(crate) struct Records {
 }
 
 /// A record.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct RecordRow {
     partition: i32,
@@ -69,7 +70,7 @@ pub(crate) struct RecordRow {
 }
 
 /// A header of a record.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Header {
     key: Content,
@@ -77,7 +78,7 @@ pub(crate) struct Header {
 }
 
 /// Bytes of a record: text if they are UTF-8, otherwise Base64.
-#[derive(Debug, Serialize, PartialEq)]
+#[derive(Debug, Serialize, PartialEq, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Content {
     text: Option<String>,
@@ -127,13 +128,11 @@ fn row(consumed: &ConsumedRecord, max: usize) -> RecordRow {
     }
 }
 
-pub(crate) fn routes() -> Router {
-    Router::new()
-        .route("/topics/{topic}/records", get(list).post(produce))
-        .route("/topics/{topic}/records/{partition}/{offset}", get(describe))
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(list, produce)).routes(routes!(describe))
 }
 
-#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, ToSchema)]
 #[serde(rename_all = "snake_case")]
 enum Order {
     #[default]
@@ -141,18 +140,28 @@ enum Order {
     Oldest,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
 struct Search {
     partition: Option<i32>,
+    /// `start`, `end`, an offset or `@TIME`.
     from: Option<String>,
     #[serde(default)]
+    #[param(inline)]
     order: Order,
     key: Option<String>,
+    /// A jq filter.
     filter: Option<String>,
+    /// 50 by default, at most 500.
     limit: Option<usize>,
     cursor: Option<String>,
 }
 
+/// Searches the records of a topic.
+#[utoipa::path(
+    get, path = "/topics/{topic}/records", params(Search),
+    responses((status = OK, body = Records))
+)]
 async fn list(
     Extension(view): Caller,
     Path(topic): Path<String>,
@@ -255,18 +264,26 @@ async fn begin(
     Ok(Cursor::new(is_newest_first, parts))
 }
 
-#[derive(Clone, Copy, Debug, Deserialize)]
+#[derive(Clone, Copy, Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 enum Field {
     Key,
     Value,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
 struct Download {
+    /// Returns only the bytes of this part.
+    #[param(inline)]
     download: Option<Field>,
 }
 
+/// Reads one record.
+#[utoipa::path(
+    get, path = "/topics/{topic}/records/{partition}/{offset}", params(Download),
+    responses((status = OK, content((RecordRow = "application/json"), ("application/octet-stream"))))
+)]
 async fn describe(
     Extension(view): Caller,
     Path((topic, partition, offset)): Path<(String, i32, i64)>,
@@ -316,7 +333,7 @@ async fn read_one(
     tokio::time::timeout(client.timeout(), next).await.unwrap_or(Ok(None))
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, ToSchema)]
 struct NewRecord {
     partition: Option<i32>,
     key: Option<String>,
@@ -325,20 +342,22 @@ struct NewRecord {
     headers: Vec<NewHeader>,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, ToSchema)]
 struct NewHeader {
     key: String,
     value: Option<String>,
 }
 
 /// The position of a new record.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Produced {
     partition: i32,
     offset: Option<i64>,
 }
 
+/// Produces a record.
+#[utoipa::path(post, path = "/topics/{topic}/records", responses((status = OK, body = Produced)))]
 async fn produce(
     Extension(view): Caller,
     Path(topic): Path<String>,

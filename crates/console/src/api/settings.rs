@@ -2,15 +2,18 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use axum::{Extension, Json, Router, extract::Path, routing::get};
+use axum::{Extension, Json, extract::Path};
 use chronik_admin::settings::{self, Setting, Target};
 use serde::Deserialize;
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{Caller, DONE, Done};
 use crate::{failure::Result, view::View};
 
 /// Changes of settings.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, ToSchema)]
+#[schema(as = SettingChanges)]
 pub(crate) struct Changes {
     /// New values.
     #[serde(default)]
@@ -32,16 +35,20 @@ impl Changes {
     }
 }
 
-pub(crate) fn routes() -> Router {
-    Router::new()
-        .route("/settings", get(of_cluster).patch(alter_cluster))
-        .route("/nodes/{node}/settings", get(of_node).patch(alter_node))
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new()
+        .routes(routes!(of_cluster, alter_cluster))
+        .routes(routes!(of_node, alter_node))
 }
 
+/// Lists the settings of the cluster.
+#[utoipa::path(get, path = "/settings", responses((status = OK, body = Vec<Setting>)))]
 async fn of_cluster(Extension(view): Caller) -> Result<Json<Vec<Setting>>> {
     Ok(Json(settings::describe_one(view.client().await?, &Target::Cluster).await?))
 }
 
+/// Changes settings of the cluster.
+#[utoipa::path(patch, path = "/settings", responses((status = OK, body = Done)))]
 async fn alter_cluster(
     Extension(view): Caller,
     Json(changes): Json<Changes>,
@@ -49,10 +56,14 @@ async fn alter_cluster(
     changes.apply(&view, &Target::Cluster).await
 }
 
+/// Lists the settings of a node.
+#[utoipa::path(get, path = "/nodes/{node}/settings", responses((status = OK, body = Vec<Setting>)))]
 async fn of_node(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<Vec<Setting>>> {
     Ok(Json(settings::describe_one(view.client().await?, &Target::Broker(node)).await?))
 }
 
+/// Changes settings of a node.
+#[utoipa::path(patch, path = "/nodes/{node}/settings", responses((status = OK, body = Done)))]
 async fn alter_node(
     Extension(view): Caller,
     Path(node): Path<i32>,

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use axum::{
-    Extension, Json, Router,
+    Extension, Json,
     extract::{Path, Query},
-    routing::{get, post},
 };
 use chronik_admin::{
     extent,
@@ -16,6 +15,8 @@ use chronik_admin::{
 use chronik_client::{Client, Isolation, PartitionName, Rejection, Topics};
 use chronik_types::ErrorCode;
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
     Caller, DONE, Done,
@@ -32,7 +33,7 @@ use crate::{
 /// Limit of the partitions in a description.
 const PARTITIONS_MAX: usize = 1_000;
 
-#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 enum Sort {
     #[default]
@@ -44,7 +45,7 @@ enum Sort {
 }
 
 /// A topic in the list.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct TopicRow {
     topic: String,
@@ -69,7 +70,7 @@ pub(crate) struct TopicRow {
 }
 
 /// A topic with its partitions.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct TopicDetail {
     topic: String,
@@ -91,7 +92,7 @@ pub(crate) struct TopicDetail {
 }
 
 /// A partition of a topic.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct PartitionRow {
     partition: i32,
@@ -105,7 +106,7 @@ pub(crate) struct PartitionRow {
 }
 
 /// The lag of a group in a topic.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct GroupLag {
     group: String,
@@ -113,15 +114,20 @@ pub(crate) struct GroupLag {
     behind_ms: Option<i64>,
 }
 
-pub(crate) fn routes() -> Router {
-    Router::new()
-        .route("/topics", get(list).post(create))
-        .route("/topics/{topic}", get(describe).delete(delete))
-        .route("/topics/{topic}/partitions", post(alter_partitions))
-        .route("/topics/{topic}/trim", post(delete_records))
-        .route("/topics/{topic}/settings", axum::routing::patch(alter_settings))
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new()
+        .routes(routes!(list, create))
+        .routes(routes!(describe, delete))
+        .routes(routes!(alter_partitions))
+        .routes(routes!(delete_records))
+        .routes(routes!(alter_settings))
 }
 
+/// Lists the topics.
+#[utoipa::path(
+    get, path = "/topics", params(ListQuery<Sort>),
+    responses((status = OK, body = Page<TopicRow>))
+)]
 async fn list(
     Extension(view): Caller,
     Query(query): Query<ListQuery<Sort>>,
@@ -187,6 +193,8 @@ async fn exists(client: &Client, topic: &str) -> Result<bool> {
     Ok(metadata.topic(topic).is_some_and(|topic| !topic.error.is_error()))
 }
 
+/// Describes a topic.
+#[utoipa::path(get, path = "/topics/{topic}", responses((status = OK, body = TopicDetail)))]
 async fn describe(Extension(view): Caller, Path(name): Path<String>) -> Result<Json<TopicDetail>> {
     let client = view.client().await?;
     let mut snapshot = view.snapshot().await?;
@@ -257,7 +265,8 @@ async fn describe(Extension(view): Caller, Path(name): Path<String>) -> Result<J
     }))
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, ToSchema)]
+#[schema(as = NewTopic)]
 struct Creation {
     topic: String,
     partitions: Option<i32>,
@@ -268,6 +277,8 @@ struct Creation {
     dry_run: bool,
 }
 
+/// Creates a topic.
+#[utoipa::path(post, path = "/topics", responses((status = OK, body = Done)))]
 async fn create(Extension(view): Caller, Json(creation): Json<Creation>) -> Result<Json<Done>> {
     let about = format!("topic {}", creation.topic);
     let topic = NewTopic {
@@ -284,6 +295,8 @@ async fn create(Extension(view): Caller, Json(creation): Json<Creation>) -> Resu
     Ok(DONE)
 }
 
+/// Deletes a topic.
+#[utoipa::path(delete, path = "/topics/{topic}", responses((status = OK, body = Done)))]
 async fn delete(Extension(view): Caller, Path(topic): Path<String>) -> Result<Json<Done>> {
     for (_, result) in delete_topics(view.client().await?, &[topic]).await? {
         result?;
@@ -292,13 +305,15 @@ async fn delete(Extension(view): Caller, Path(topic): Path<String>) -> Result<Js
     Ok(DONE)
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, ToSchema)]
 struct PartitionCount {
     partitions: i32,
     #[serde(default)]
     dry_run: bool,
 }
 
+/// Increases the number of partitions of a topic.
+#[utoipa::path(post, path = "/topics/{topic}/partitions", responses((status = OK, body = Done)))]
 async fn alter_partitions(
     Extension(view): Caller,
     Path(topic): Path<String>,
@@ -309,12 +324,15 @@ async fn alter_partitions(
     Ok(DONE)
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, ToSchema)]
 struct Trim {
     /// The first offset that remains, by partition.
+    #[schema(value_type = BTreeMap<String, i64>)]
     before: BTreeMap<i32, i64>,
 }
 
+/// Deletes the oldest records of partitions.
+#[utoipa::path(post, path = "/topics/{topic}/trim", responses((status = OK, body = Done)))]
 async fn delete_records(
     Extension(view): Caller,
     Path(topic): Path<String>,
@@ -327,6 +345,8 @@ async fn delete_records(
     Ok(DONE)
 }
 
+/// Changes settings of a topic.
+#[utoipa::path(patch, path = "/topics/{topic}/settings", responses((status = OK, body = Done)))]
 async fn alter_settings(
     Extension(view): Caller,
     Path(topic): Path<String>,

@@ -1,33 +1,34 @@
 //! Users with SCRAM passwords.
 
-use axum::{
-    Extension, Json, Router,
-    extract::Path,
-    routing::{get, patch},
-};
+use axum::{Extension, Json, extract::Path};
 use chronik_admin::users::{self, DEFAULT_MECHANISM, User};
 use chronik_types::Secret;
 use serde::Deserialize;
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{Caller, DONE, Done};
 use crate::failure::{ApiError, Result};
 
-pub(crate) fn routes() -> Router {
-    Router::new()
-        .route("/users", get(list).post(create))
-        .route("/users/{user}", patch(change_password).delete(delete))
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(list, create)).routes(routes!(change_password, delete))
 }
 
+/// Lists the users with SCRAM passwords.
+#[utoipa::path(get, path = "/users", responses((status = OK, body = Vec<User>)))]
 async fn list(Extension(view): Caller) -> Result<Json<Vec<User>>> {
     Ok(Json(User::list(users::read(view.client().await?).await?)))
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
+#[schema(as = NewUser)]
 struct Creation {
     user: String,
     password: String,
 }
 
+/// Creates a user.
+#[utoipa::path(post, path = "/users", responses((status = OK, body = Done)))]
 async fn create(Extension(view): Caller, Json(new): Json<Creation>) -> Result<Json<Done>> {
     let client = view.client().await?;
     users::check_new(client, &new.user).await?;
@@ -36,11 +37,13 @@ async fn create(Extension(view): Caller, Json(new): Json<Creation>) -> Result<Js
     Ok(DONE)
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 struct Password {
     password: String,
 }
 
+/// Changes the password of a user.
+#[utoipa::path(patch, path = "/users/{user}", responses((status = OK, body = Done)))]
 async fn change_password(
     Extension(view): Caller,
     Path(user): Path<String>,
@@ -52,6 +55,8 @@ async fn change_password(
     Ok(DONE)
 }
 
+/// Deletes a user.
+#[utoipa::path(delete, path = "/users/{user}", responses((status = OK, body = Done)))]
 async fn delete(Extension(view): Caller, Path(user): Path<String>) -> Result<Json<Done>> {
     let client = view.client().await?;
     let mechanisms = users::mechanisms(client, &user).await?;
