@@ -10,7 +10,7 @@ use chronik_client::{Client, Results};
 use chronik_security::acl::{Acl, Permission, WILDCARD};
 use chronik_types::ErrorCode;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
@@ -105,7 +105,7 @@ fn finish(results: Results<Acl, ()>) -> Result<Json<Done>> {
 }
 
 /// A question about the rights of a user.
-#[derive(Debug, Deserialize, IntoParams)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
 struct Access {
     user: String,

@@ -3,7 +3,6 @@
 use axum::{Extension, Json, extract::Query};
 use chronik_admin::events::Event;
 use serde::Deserialize;
-use utoipa::IntoParams;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::Caller;
@@ -12,7 +11,7 @@ use crate::failure::Result;
 /// The number of events in a response.
 const ROWS: usize = 200;
 
-#[derive(Debug, Deserialize, IntoParams)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
 struct Selection {
     /// Only events that concern this object.

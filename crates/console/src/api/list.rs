@@ -1,14 +1,14 @@
 //! Lists: filter, order and page, from the snapshot.
 
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 
 /// The number of rows in a page.
 const ROWS: usize = 100;
 const ROWS_MAX: usize = 500;
 
 /// The query of a list.
-#[derive(Debug, Default, Deserialize, IntoParams)]
+#[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 #[serde(default)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct ListQuery<S: Default + ToSchema> {

@@ -16,7 +16,6 @@ use bytes::Bytes;
 use futures_util::{Stream, stream::unfold};
 use serde::Deserialize;
 use tower_service::Service as _;
-use utoipa::IntoParams;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
@@ -31,7 +30,7 @@ const ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// Limit of a response.
 const BODY_BYTES_MAX: usize = 8 << 20;
 
-#[derive(Debug, Deserialize, IntoParams)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
 struct Live {
     /// An address relative to the API, with its query.

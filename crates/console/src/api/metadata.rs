@@ -9,7 +9,7 @@ use chronik_admin::{
     quorum::{self, Member, MetadataRole},
 };
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{Caller, DONE, Done};
@@ -94,7 +94,7 @@ async fn describe(Extension(view): Caller) -> Result<Json<Quorum>> {
     }))
 }
 
-#[derive(Debug, Deserialize, IntoParams)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
 struct EntriesQuery {
     before: Option<i64>,

@@ -20,7 +20,7 @@ use chronik_client::{
 };
 use chronik_types::{ErrorCode, Timestamp};
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::Caller;
@@ -140,7 +140,7 @@ enum Order {
     Oldest,
 }
 
-#[derive(Debug, Deserialize, IntoParams)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
 struct Search {
     partition: Option<i32>,
@@ -271,7 +271,7 @@ enum Field {
     Value,
 }
 
-#[derive(Debug, Deserialize, IntoParams)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
 struct Download {
     /// Returns only the bytes of this part.
