@@ -8,6 +8,8 @@ const FLAGS = [
   ...["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking"],
   ...["--disable-component-update", "--disable-sync"],
 ];
+/** Fonts that look like those of most desktops; Debian's default is much wider. */
+export const FONTS = ':root { --mono: "JetBrains Mono" } body { font-family: Inter }';
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
 export function launch() {

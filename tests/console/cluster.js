@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { CLIENT_ID } from "./identity-provider.js";
 
 const START_MS = 60_000;
-const binary = process.env.CHRONIK_BIN ?? fileURLToPath(new URL("../../target/release/chronik-server", import.meta.url));
+export const binary = process.env.CHRONIK_BIN ?? fileURLToPath(new URL("../../target/release/chronik-server", import.meta.url));
 
 /** @typedef {{ node: number, address: string, admin: string }} Node */
 

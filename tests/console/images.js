@@ -2,12 +2,10 @@
 
 import { statSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { launch, openPage } from "./browser.js";
+import { FONTS, launch, openPage } from "./browser.js";
 import { Cluster } from "./cluster.js";
 
 const BYTES_MAX = 200_000;
-/** Fonts that look like those of most desktops; Debian's default is much wider. */
-const FONTS = ':root { --mono: "JetBrains Mono" } body { font-family: Inter }';
 
 const TOPIC = "payments";
 const GROUP = "warehouse-export";
