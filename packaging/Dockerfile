@@ -7,7 +7,9 @@ COPY . .
 RUN cargo build --release --bin chronik && strip target/release/chronik
 
 FROM debian:bookworm-slim
-RUN useradd --system --uid 1000 --create-home --home-dir /var/lib/chronik chronik
+# HTTPS requests to an identity provider need the certificates of the public authorities.
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/*
+RUN useradd --uid 1000 --create-home --home-dir /var/lib/chronik chronik
 COPY --from=build /source/target/release/chronik /usr/bin/chronik
 USER chronik
 WORKDIR /var/lib/chronik
