@@ -42,6 +42,7 @@ pub use metrics::recent_requests::{ApiLatency, Latency, SlowRequest};
 pub use node::Node;
 pub use node::broker_lifecycle::RegistrationError;
 pub use node::identity::{Identity, IdentityError};
+pub use node::measurements::TrafficReport;
 pub use node::meta_properties::MetaProperties;
 pub use node::metadata_log::MetadataEntry;
 pub use node::options::{Endpoint, Options};

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::impl_codec;
+use chronik_protocol::api::ApiKey;
 use chronik_types::{Monotonic, Timestamp};
 use parking_lot::Mutex;
 
@@ -130,9 +131,12 @@ pub(crate) struct RecentRequests {
     totals: Mutex<ApiTotals>,
 }
 
+#[derive(Default)]
 struct Minute {
     start: Monotonic,
     apis: ApiTotals,
+    /// The number of Produce requests by [`rounded_micros`].
+    produce_micros: BTreeMap<u64, u64>,
     /// The slowest first, so that most requests are compared only with the last one.
     slowest: Vec<(Duration, MeasuredRequest)>,
 }
@@ -145,7 +149,7 @@ impl RecentRequests {
             if minutes.len() == MINUTES {
                 minutes.pop_front();
             }
-            minutes.push_back(Minute { start: now, apis: BTreeMap::new(), slowest: Vec::new() });
+            minutes.push_back(Minute { start: now, ..Minute::default() });
         }
         if let Some(minute) = minutes.back_mut() {
             minute.add(request);
@@ -155,6 +159,13 @@ impl RecentRequests {
     /// The requests since the last call.
     pub fn take_totals(&self) -> ApiTotals {
         std::mem::take(&mut *self.totals.lock())
+    }
+
+    /// Times of the Produce requests of the last one to two minutes, each with its number of requests.
+    pub fn produce_micros(&self, now: Monotonic) -> Vec<(u64, u64)> {
+        let minutes = self.minutes.lock();
+        let recent = minutes.iter().filter(|minute| now.since(minute.start) < MINUTE * 2);
+        recent.flat_map(|minute| minute.produce_micros.clone()).collect()
     }
 
     /// The requests of the last ten minutes on this node.
@@ -173,6 +184,9 @@ impl Minute {
     fn add(&mut self, request: MeasuredRequest) {
         request.add_to(&mut self.apis);
         let work = request.work();
+        if request.api == ApiKey::Produce.name() {
+            *self.produce_micros.entry(rounded_micros(work)).or_default() += 1;
+        }
         if self.slowest.get(SLOWEST_MAX - 1).is_none_or(|(fastest, _)| *fastest < work) {
             self.slowest.truncate(SLOWEST_MAX - 1);
             let position = self.slowest.partition_point(|(other, _)| *other >= work);
@@ -200,6 +214,12 @@ impl Minute {
             disks: Vec::new(),
         }
     }
+}
+
+/// Rounds up to two significant digits, and to 100 µs, which limits the number of different times.
+fn rounded_micros(time: Duration) -> u64 {
+    let micros = u64::from(u32::try_from(time.as_micros()).unwrap_or(u32::MAX)).max(100);
+    micros.next_multiple_of(10_u64.pow(micros.ilog10() - 1).max(100))
 }
 
 fn millis(phases: &PhaseTimes) -> Vec<(String, f64)> {
@@ -235,6 +255,17 @@ mod tests {
         assert_eq!(slowest, (900..1_000).rev().map(f64::from).collect::<Vec<_>>());
         let phases = vec![("process".into(), 499_500.0), ("wait".into(), 4_500_500.0)];
         assert_eq!(summary.apis, [ApiLatency { api: "Fetch".into(), requests: 1_000, phases }]);
+    }
+
+    #[test]
+    fn recent_produce_requests_are_counted_by_their_time() {
+        let recent = RecentRequests::default();
+        recent.add(at(0), fetch(7, 0));
+        for (second, millis) in [(0, 0), (1, 121), (2, 130), (60, 5)] {
+            recent.add(at(second), MeasuredRequest { api: "Produce", ..fetch(millis, 0) });
+        }
+        assert_eq!(recent.produce_micros(at(60)), [(100, 1), (130_000, 2), (5_000, 1)]);
+        assert_eq!(recent.produce_micros(at(120)), [(5_000, 1)]);
     }
 
     #[test]

@@ -1,11 +1,11 @@
-//! Measurements of the whole cluster: requests the latency and the clients of all nodes.
+//! Measurements of the whole cluster: requests the latency, the clients and the traffic of all nodes.
 //!
 //! The futures must run on the runtime of the node, because they can open connections.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::Codec;
+use chronik_controller::{Codec, impl_codec};
 use chronik_peer::{Channel, Message};
 use futures_util::future::join_all;
 
@@ -22,7 +22,27 @@ const LATENCY: u16 = 0x020A;
 pub(crate) const DESCRIBE_CLIENTS: u16 = 0x020D;
 /// The kind of the response, a list of [`ClientReport`].
 const CLIENTS: u16 = 0x020E;
+/// The kind of a request for the traffic of a node.
+pub(crate) const DESCRIBE_TRAFFIC: u16 = 0x020F;
+/// The kind of the response, [`TrafficReport`].
+const TRAFFIC: u16 = 0x0210;
 const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The traffic of the clients of a node.
+#[derive(Clone, Debug)]
+pub struct TrafficReport {
+    /// The node.
+    pub node: i32,
+    /// The time of the report on the monotonic clock of the node.
+    pub seconds: f64,
+    /// Bytes of record batches that clients have appended since the start.
+    pub produced_bytes: u64,
+    /// Bytes of record batches that clients have received since the start.
+    pub fetched_bytes: u64,
+    /// Times of recent Produce requests, each with its number of measured requests.
+    pub produce_micros: Vec<(u64, u64)>,
+}
+impl_codec!(struct TrafficReport { node, seconds, produced_bytes, fetched_bytes, produce_micros });
 
 /// Handles [`DESCRIBE_LATENCY`].
 pub(crate) fn describe_latency(broker: &Broker) -> Message {
@@ -32,6 +52,22 @@ pub(crate) fn describe_latency(broker: &Broker) -> Message {
 /// Handles [`DESCRIBE_CLIENTS`].
 pub(crate) fn describe_clients(broker: &Broker) -> Message {
     encode(CLIENTS, &own_clients(broker))
+}
+
+/// Handles [`DESCRIBE_TRAFFIC`].
+pub(crate) fn describe_traffic(broker: &Broker) -> Message {
+    encode(TRAFFIC, &own_traffic(broker))
+}
+
+fn own_traffic(broker: &Broker) -> TrafficReport {
+    let now = broker.env.clock.monotonic();
+    TrafficReport {
+        node: broker.options.node_id.0,
+        seconds: now.0.as_secs_f64(),
+        produced_bytes: broker.metrics.produced_bytes.get(),
+        fetched_bytes: broker.metrics.fetched_bytes.get(),
+        produce_micros: broker.metrics.phases.recent.produce_micros(now),
+    }
 }
 
 fn own_latency(broker: &Broker) -> Latency {
@@ -54,6 +90,16 @@ impl Node {
             let mut latency = own_latency(&broker);
             others.into_iter().for_each(|other| latency.merge(other));
             (latency, missing)
+        }
+    }
+
+    /// The traffic of all brokers that respond and know the request.
+    pub fn traffic(&self) -> impl Future<Output = Vec<TrafficReport>> + Send + use<> {
+        let broker = Arc::clone(&self.broker);
+        async move {
+            let (mut reports, _) = request_others(&broker, DESCRIBE_TRAFFIC, TRAFFIC).await;
+            reports.push(own_traffic(&broker));
+            reports
         }
     }
 

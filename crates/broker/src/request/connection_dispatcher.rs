@@ -148,6 +148,7 @@ impl Inner {
             quorum_relay::RELAY => Some(relayed_requests::handle(&broker, &request).await),
             measurements::DESCRIBE_LATENCY => Some(measurements::describe_latency(&broker)),
             measurements::DESCRIBE_CLIENTS => Some(measurements::describe_clients(&broker)),
+            measurements::DESCRIBE_TRAFFIC => Some(measurements::describe_traffic(&broker)),
             messages::ADD_PARTITIONS => {
                 let request = messages::decode(messages::ADD_PARTITIONS, &request).ok()?;
                 let added = broker.transactions.add_partitions(&broker, request).await;
