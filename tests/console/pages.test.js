@@ -88,6 +88,46 @@ test("each node reports its slowest requests", async () => {
   }
 });
 
+test("the overview shows measurements of all nodes for the selected range", async () => {
+  const { page, errors } = await openPage(browser, cluster.url);
+  await page.goto("/");
+  for (const text of [/^Produced[1-9].*B\/s$/, /^Consumed[1-9].*B\/s$/, /^Produce p99\d.*s$/, /^Disk used\d+ %/]) {
+    await page.locator(".figure", { hasText: text }).waitFor({ timeout: WAIT_MS });
+  }
+  await page.getByText("exclude node").first().waitFor({ state: "detached", timeout: WAIT_MS });
+  await Promise.all([page.waitForRequest(/overview%3Fhours%3D6/), page.getByRole("button", { name: "6 h" }).click()]);
+  await page.reload();
+  await page.getByRole("button", { name: "6 h", pressed: true }).waitFor({ timeout: WAIT_MS });
+  assert.deepEqual(errors, []);
+  await page.context().close();
+});
+
+test("the chart of a group shows events and a forecast", async () => {
+  const { page, errors } = await openPage(browser, cluster.url);
+  // A day of history cannot be measured in a test.
+  const now = Date.now();
+  const values = Array.from({ length: 144 }, (_, index) => (index > 20 && index < 40 && index !== 30 ? null : index * 1000));
+  const group = { state: "Stable", lag: 143_000, behind_ms: null, topics: [], members: [], partitions: [], findings: [] };
+  const body = `data: ${JSON.stringify({ ...group, lag_growth: 2, lag_history: { end_ms: now, step_ms: 600_000, values } })}\n\n`;
+  const json = [6, 30].map((hours) => ({ time_ms: now - hours * 3_600_000, text: `Rebalanced ${hours} hours ago.` }));
+  await page.route(/live.*billing%3Fhours%3D24/, (route) => route.fulfill({ contentType: "text/event-stream", body }));
+  await page.route(/events\?about=group%2Fbilling/, (route) => route.fulfill({ json }));
+  await page.goto("/groups/billing?hours=24");
+  await page.getByText(/in the chart is 143,000 records. The lag is growing by 2\/s/).waitFor({ timeout: WAIT_MS });
+  await page.getByText("Forecast 150,200").waitFor();
+  await page.getByText("Events in the chart").click();
+  assert.match(await page.locator("figure li").innerText(), /Rebalanced 6 hours ago/);
+  // Only the line of an event has so many dashes in one column of pixels.
+  const hasDashes = (/** @type {HTMLCanvasElement} */ canvas) =>
+    Array.from({ length: canvas.width }, (_, x) => canvas.getContext("2d")?.getImageData(x, 0, 1, canvas.height).data ?? []).some(
+      (column, x) => x > 100 && column.filter((alpha, at) => at % 4 === 3 && alpha > 0 && column[at - 4] === 0).length > 15,
+    );
+  await checkForms(page, "forecast");
+  assert.ok(await page.locator(".chart canvas").evaluate(hasDashes));
+  assert.deepEqual(errors, []);
+  await page.context().close();
+});
+
 test("the files are small, and a page has one live stream", async () => {
   const { page, errors } = await openPage(browser, cluster.url);
   const sizes = /** @type {Map<string, number>} */ (new Map());

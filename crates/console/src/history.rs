@@ -1,7 +1,7 @@
-//! History of measured values: steps of 10 s for one hour, in memory.
+//! History of measured values: steps of 10 s for one hour and of 10 min for one day, in memory.
 
 use std::{
-    collections::{HashMap, VecDeque},
+    collections::HashMap,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
@@ -9,19 +9,32 @@ use std::{
 };
 
 use chronik_types::Timestamp;
-use serde::{Serialize, Serializer};
-use utoipa::ToSchema;
+use serde::{Deserialize, Serialize, Serializer};
+use utoipa::{IntoParams, ToSchema};
 
 /// The time between two values.
 const STEP_MS: i64 = 10_000;
 /// The number of values: one hour.
 const STEPS: usize = 360;
+/// The steps that a value of the day covers: ten minutes.
+const DAY_WIDTH: i64 = 60;
+/// The number of values of the day.
+const DAY_STEPS: usize = 144;
 /// The number of values in lists, and the steps that each of them covers.
 const SHORT: (usize, usize) = (30, 12);
 /// A forecast needs this number of steps: ten minutes.
 const FORECAST_STEPS_MIN: i64 = 60;
-/// Limit of the series of a console, which need about 30 MB together.
-const SERIES_MAX: usize = 20_000;
+/// Limit of the series of a console, which need less than 32 MiB together.
+const SERIES_MAX: usize = 15_000;
+
+/// The query of a response with series.
+#[derive(Debug, Default, Deserialize, IntoParams)]
+#[serde(default)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct HistoryQuery {
+    /// The hours that series cover: 1 by default, at most 24.
+    pub hours: usize,
+}
 
 /// A measured value. Integers are serialized without a fraction.
 #[derive(Clone, Copy, Debug, PartialEq, ToSchema)]
@@ -68,6 +81,14 @@ pub(crate) enum Key {
     AllRecordsIn,
     /// Records per second that groups have read.
     AllRecordsOut,
+    /// Bytes per second that clients have produced.
+    BytesIn,
+    /// Bytes per second that clients have fetched.
+    BytesOut,
+    /// Milliseconds that 99 % of the Produce requests do not exceed.
+    ProduceP99,
+    /// The used part of the fullest disk, in percent.
+    DiskUsed,
     /// Bytes on all disks.
     Size,
     /// Free bytes on the disks of a node.
@@ -76,18 +97,33 @@ pub(crate) enum Key {
 
 /// The series of one view. Objects without traffic have none.
 pub(crate) struct History {
-    series: HashMap<Key, Ring>,
+    series: HashMap<Key, Box<Rings>>,
     /// The step of the last values.
     now: i64,
     /// The number of series of all views.
     total: Arc<AtomicUsize>,
 }
 
-struct Ring {
+struct Rings {
+    hour: Ring<STEPS>,
+    /// Averages.
+    day: Ring<DAY_STEPS>,
+    /// The number of values in the last average.
+    averaged: f32,
+}
+
+struct Ring<const N: usize> {
     /// The step of the last value.
     last: i64,
-    /// `NaN` for unknown values.
-    values: VecDeque<f32>,
+    /// By step modulo `N`; `NaN` for unknown values.
+    values: [f32; N],
+}
+
+impl Key {
+    /// Whether [`SERIES_MAX`] applies. The few series of the cluster and its nodes always exist.
+    fn is_limited(&self) -> bool {
+        matches!(self, Self::RecordsIn(_) | Self::Lag(_))
+    }
 }
 
 impl History {
@@ -98,75 +134,70 @@ impl History {
     /// Starts to add values that are measured at this time.
     pub fn begin(&mut self, time: Timestamp) {
         self.now = time.0.div_euclid(STEP_MS);
-        let oldest = self.now - STEPS as i64;
+        // At the limit, deleted objects must not keep new ones without a series for a day.
+        let is_full = self.total.load(Ordering::Relaxed) >= SERIES_MAX;
+        let kept = if is_full { STEPS as i64 } else { DAY_STEPS as i64 * DAY_WIDTH };
+        let oldest = self.now - kept;
         let before = self.series.len();
-        self.series.retain(|_, ring| ring.last > oldest);
+        self.series.retain(|key, rings| !key.is_limited() || rings.hour.last > oldest);
         self.total.fetch_sub(before - self.series.len(), Ordering::Relaxed);
     }
 
     /// Adds a value. A later one in the same step replaces it.
     pub fn add(&mut self, key: Key, value: f64) {
-        if let Some(ring) = self.series.get_mut(&key) {
-            ring.set(self.now, value as f32);
+        if let Some(rings) = self.series.get_mut(&key) {
+            rings.add(self.now, value as f32);
         } else if value > 0.0 {
-            if self.total.fetch_add(1, Ordering::Relaxed) >= SERIES_MAX {
+            if self.total.fetch_add(1, Ordering::Relaxed) >= SERIES_MAX && key.is_limited() {
                 self.total.fetch_sub(1, Ordering::Relaxed);
                 return;
             }
-            let values = VecDeque::from([value as f32]);
-            self.series.insert(key, Ring { last: self.now, values });
+            let mut rings = Box::new(Rings { hour: Ring::EMPTY, day: Ring::EMPTY, averaged: 0.0 });
+            rings.add(self.now, value as f32);
+            self.series.insert(key, rings);
         }
     }
 
-    /// The last hour.
-    pub fn figure(&self, key: &Key, now: Option<f64>) -> Figure {
-        Figure {
-            now: now.map(Measure),
-            series: self.series(key, STEPS, 1).unwrap_or(Series {
-                end_ms: self.now * STEP_MS,
-                step_ms: STEP_MS,
-                values: Vec::new(),
-            }),
+    /// The last hours, from 1 to 24. The steps are 10 s if all values are from the last hour.
+    pub fn figure(&self, key: &Key, now: Option<f64>, hours: usize) -> Figure {
+        let per_hour = DAY_STEPS / 24;
+        let mut series =
+            Series { end_ms: self.now * STEP_MS, step_ms: STEP_MS, values: Vec::new() };
+        if let Some(rings) = self.series.get(key) {
+            let count = hours.min(24) * per_hour;
+            series.values = rings.day.averages(self.now.div_euclid(DAY_WIDTH), count, 1);
+            if series.values.len() > per_hour {
+                series.step_ms *= DAY_WIDTH;
+            } else {
+                series.values = rings.hour.averages(self.now, STEPS, 1);
+            }
         }
+        Figure { now: now.map(Measure), series }
     }
 
     /// The last hour in few values, for lists.
     pub fn short(&self, key: &Key) -> Option<Series> {
-        self.series(key, SHORT.0, SHORT.1)
-    }
-
-    /// `count` averages of `width` steps each.
-    fn series(&self, key: &Key, count: usize, width: usize) -> Option<Series> {
-        let ring = self.series.get(key)?;
-        let first = self.now + 1 - (count * width) as i64;
-        let average = |index: usize| {
-            let begin = first + (index * width) as i64;
-            let known = (begin..begin + width as i64).filter_map(|step| ring.get(step));
-            let (sum, number) =
-                known.fold((0.0, 0), |(sum, number), value| (sum + f64::from(value), number + 1));
-            (number > 0).then(|| Measure(sum / f64::from(number)))
-        };
-        let values: Vec<_> = (0..count).map(average).skip_while(Option::is_none).collect();
+        let (count, width) = SHORT;
+        let values = self.series.get(key)?.hour.averages(self.now, count, width);
         Some(Series { end_ms: self.now * STEP_MS, step_ms: STEP_MS * width as i64, values })
     }
 
     /// The current value.
     pub fn last(&self, key: &Key) -> Option<f64> {
-        self.series.get(key)?.get(self.now).map(f64::from)
+        self.series.get(key)?.hour.get(self.now).map(f64::from)
     }
 
     /// The change per second in the last `steps`; `None` if the history is shorter.
     pub fn slope(&self, key: &Key, steps: i64) -> Option<f64> {
-        let ring = self.series.get(key)?;
+        let ring = &self.series.get(key)?.hour;
         let change = f64::from(ring.get(self.now)?) - f64::from(ring.get(self.now - steps)?);
         Some(change * 1000.0 / (steps * STEP_MS) as f64)
     }
 
     /// The time in milliseconds after which a falling value is 0, if it continues to fall as in the last hour.
     pub fn zero_in_ms(&self, key: &Key) -> Option<i64> {
-        let ring = self.series.get(key)?;
-        let first = ring.last + 1 - ring.values.len() as i64;
-        let (first, last) = (first.max(self.now + 1 - STEPS as i64), self.now);
+        let ring = &self.series.get(key)?.hour;
+        let (first, last) = (self.now + 1 - STEPS as i64, self.now);
         let oldest = (first..=last - FORECAST_STEPS_MIN).find(|step| ring.get(*step).is_some())?;
         let rate = -self.slope(key, last - oldest)?;
         let left = f64::from(ring.get(last)?);
@@ -180,24 +211,48 @@ impl Drop for History {
     }
 }
 
-impl Ring {
+impl Rings {
+    fn add(&mut self, step: i64, value: f32) {
+        self.hour.set(step, value);
+        let step = self.hour.last.div_euclid(DAY_WIDTH);
+        let (average, averaged) =
+            self.day.get(step).map_or((0.0, 0.0), |average| (average, self.averaged));
+        self.averaged = averaged + 1.0;
+        self.day.set(step, average + (value - average) / self.averaged);
+    }
+}
+
+impl<const N: usize> Ring<N> {
+    const EMPTY: Self = Self { last: 0, values: [f32::NAN; N] };
+
+    /// Sets the last value. If the clock went back, it keeps its step.
     fn set(&mut self, step: i64, value: f32) {
-        let missing = usize::try_from(step - self.last).unwrap_or(0);
-        for _ in 0..missing.min(STEPS) {
-            self.values.push_back(f32::NAN);
+        let step = step.max(self.last);
+        let gaps = (self.last + 1..step).take(N).map(|missing| (missing, f32::NAN));
+        for (step, value) in gaps.chain([(step, value)]) {
+            if let Some(slot) = self.values.get_mut(step.rem_euclid(N as i64) as usize) {
+                *slot = value;
+            }
         }
-        self.last = self.last.max(step);
-        if let Some(last) = self.values.back_mut() {
-            *last = value;
-        }
-        let surplus = self.values.len().saturating_sub(STEPS);
-        self.values.drain(..surplus);
+        self.last = step;
     }
 
     fn get(&self, step: i64) -> Option<f32> {
-        let back = usize::try_from(self.last - step).ok()?;
-        let index = self.values.len().checked_sub(back + 1)?;
-        self.values.get(index).copied().filter(|value| !value.is_nan())
+        let value = *self.values.get(step.rem_euclid(N as i64) as usize)?;
+        ((0..N as i64).contains(&(self.last - step)) && !value.is_nan()).then_some(value)
+    }
+
+    /// `count` averages of `width` steps each up to the step `last`, from the first known one.
+    fn averages(&self, last: i64, count: usize, width: usize) -> Vec<Option<Measure>> {
+        let first = last + 1 - (count * width) as i64;
+        let average = |index: usize| {
+            let begin = first + (index * width) as i64;
+            let known = (begin..begin + width as i64).filter_map(|step| self.get(step));
+            let (sum, number) =
+                known.fold((0.0, 0), |(sum, number), value| (sum + f64::from(value), number + 1));
+            (number > 0).then(|| Measure(sum / f64::from(number)))
+        };
+        (0..count).map(average).skip_while(Option::is_none).collect()
     }
 }
 
@@ -220,7 +275,7 @@ mod tests {
             history.begin(at(step));
             history.add(Key::Size, value);
         }
-        let figure = history.figure(&Key::Size, Some(5.0));
+        let figure = history.figure(&Key::Size, Some(5.0), 24);
         assert_eq!(values(&figure.series), [Some(2.0), None, None, Some(5.0)]);
         assert_eq!(figure.series.end_ms, 1_030_000);
         assert_eq!(history.slope(&Key::Size, 3), Some(0.1));
@@ -247,23 +302,51 @@ mod tests {
         let total = Arc::new(AtomicUsize::new(SERIES_MAX - 1));
         let mut history = History::new(Arc::clone(&total));
         history.begin(at(0));
-        history.add(Key::AllRecordsIn, 0.0);
+        let keys = ["idle", "first", "second"].map(|name| Key::Lag(name.into()));
+        for (key, value) in keys.iter().zip([0.0, 1.0, 1.0]) {
+            history.add(key.clone(), value);
+        }
         history.add(Key::Size, 1.0);
-        history.add(Key::AllRecordsOut, 1.0);
-        assert!(history.short(&Key::AllRecordsIn).is_none());
-        assert!(
-            history.short(&Key::Size).is_some() && history.short(&Key::AllRecordsOut).is_none()
-        );
+        assert_eq!(keys.each_ref().map(|key| history.last(key)), [None, Some(1.0), None]);
+        assert_eq!(history.last(&Key::Size), Some(1.0));
         history.begin(at(STEPS as i64));
-        assert!(history.short(&Key::Size).is_none());
-        assert_eq!(total.load(Ordering::Relaxed), SERIES_MAX - 1);
+        assert!(history.short(&keys[1]).is_none());
+        assert_eq!(total.load(Ordering::Relaxed), SERIES_MAX);
         for step in 1000..2000 {
             history.begin(at(step));
             history.add(Key::Size, step as f64);
         }
-        assert_eq!(history.figure(&Key::Size, None).series.values.len(), STEPS);
+        assert_eq!(history.figure(&Key::Size, None, 1).series.values.len(), STEPS);
         drop(history);
         assert_eq!(total.load(Ordering::Relaxed), SERIES_MAX - 1);
+    }
+
+    #[test]
+    fn a_day_has_averages_of_ten_minutes() {
+        let mut history = History::new(Arc::default());
+        let key = Key::Lag("group".into());
+        for (step, value) in [(0, 9.0), (60, 1.0), (119, 3.0), (8_000, 5.0), (8_640, 7.0)] {
+            history.begin(at(step));
+            history.add(key.clone(), value);
+        }
+        for (hours, step_ms, length, known) in [
+            (usize::MAX, 600_000, 144, vec![2.0, 5.0, 7.0]),
+            (6, 600_000, 12, vec![5.0, 7.0]),
+            (1, 10_000, 1, vec![7.0]),
+        ] {
+            let series = history.figure(&key, None, hours).series;
+            assert_eq!((series.step_ms, series.values.len()), (step_ms, length));
+            assert_eq!(values(&series).into_iter().flatten().collect::<Vec<f64>>(), known);
+        }
+        history.begin(at(2 * 8_640));
+        assert!(history.short(&key).is_none());
+    }
+
+    #[test]
+    fn all_series_fit_into_32_mib() {
+        // More than half of a hash table can be empty.
+        let bytes = size_of::<Rings>() + 3 * size_of::<(Key, Box<Rings>)>();
+        assert!(SERIES_MAX * bytes < 32 << 20, "{bytes}");
     }
 
     #[test]

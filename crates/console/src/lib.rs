@@ -32,6 +32,7 @@ mod sampler;
 mod search;
 mod session;
 mod snapshot;
+mod traffic;
 #[cfg(test)]
 mod typescript;
 mod view;
@@ -50,6 +51,7 @@ pub use chronik_admin::measurements;
 pub use failure::ApiError;
 pub use own_node::{NodeResponse, OwnNode};
 pub use provider::IdentityProvider;
+pub use traffic::NodeTraffic;
 
 /// Settings of a console.
 #[derive(Clone, Debug)]

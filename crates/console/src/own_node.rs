@@ -10,6 +10,7 @@ use chronik_admin::{
 use crate::{
     api::metadata::MetadataEntry,
     failure::{ApiError, Result},
+    traffic::NodeTraffic,
     view::View,
 };
 
@@ -22,6 +23,8 @@ pub trait OwnNode: Send + Sync {
     fn latency(&self) -> NodeResponse<'_, Latency>;
     /// The clients of all nodes that respond.
     fn clients(&self) -> NodeResponse<'_, Vec<ClientUsage>>;
+    /// The traffic of all nodes that report it.
+    fn traffic(&self) -> NodeResponse<'_, Vec<NodeTraffic>>;
     /// The last entries of the metadata log below the offset `end`, the newest first.
     fn metadata_entries(&self, end: i64) -> NodeResponse<'_, Vec<MetadataEntry>>;
 }

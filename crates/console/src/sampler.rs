@@ -23,7 +23,9 @@ use tokio::time::timeout;
 
 use crate::{
     failure::ApiError,
+    own_node::OwnNode,
     snapshot::{Disk, GroupState, Snapshot, TopicState, by_topic},
+    traffic::{NodeTraffic, Traffic},
 };
 
 /// A leader that does not respond within this time is reported as missing.
@@ -47,6 +49,9 @@ const UNHEALTHY_PAUSE: Duration = Duration::from_secs(15);
 /// Reads snapshots, one after the other.
 pub(crate) struct Sampler {
     client: Client,
+    own_node: Option<Arc<dyn OwnNode>>,
+    /// The last reports of the nodes.
+    traffic: Vec<NodeTraffic>,
     snapshot: Snapshot,
     /// The time of the next complete read.
     next_complete: Monotonic,
@@ -60,9 +65,11 @@ pub(crate) struct Sampler {
 type Readers = HashMap<Arc<str>, Vec<(Arc<str>, Total)>>;
 
 impl Sampler {
-    pub fn new(client: Client) -> Self {
+    pub fn new(client: Client, own_node: Option<Arc<dyn OwnNode>>) -> Self {
         Self {
             client,
+            own_node,
+            traffic: Vec::new(),
             snapshot: Snapshot::default(),
             next_complete: Monotonic::default(),
             next_details: Monotonic::default(),
@@ -75,10 +82,11 @@ impl Sampler {
     pub async fn sample(
         &mut self,
         is_changed: bool,
-        publish: impl Fn(&Snapshot),
+        publish: impl Fn(&Snapshot) + Copy,
     ) -> Result<(), ApiError> {
         let begin = self.now();
         if !is_changed && begin < self.next_complete && self.refresh().await? {
+            self.read_traffic().await;
             publish(&self.snapshot);
             return Ok(());
         }
@@ -94,6 +102,9 @@ impl Sampler {
             _ => UNHEALTHY_PAUSE,
         };
         self.next_complete = self.now().after(pause);
+        // Last, so that the first view does not wait for it.
+        self.read_traffic().await;
+        publish(&self.snapshot);
         Ok(())
     }
 
@@ -121,6 +132,7 @@ impl Sampler {
             has_controller: status.leader.is_some(),
             nodes: status.nodes,
             disks: old.disks.clone(),
+            traffic: old.traffic.clone(),
             topics: metadata.topics.into_iter().map(topic).collect(),
             has_groups: old.has_groups,
             groups: old.groups.clone(),
@@ -418,6 +430,19 @@ impl Sampler {
             Arc::make_mut(topic).sizes = found;
         }
         self.snapshot.disks = disks;
+    }
+
+    async fn read_traffic(&mut self) {
+        let reports = match &self.own_node {
+            // The cluster reports disks only to users with the right to describe it.
+            Some(node) if !self.snapshot.disks.is_empty() => node.traffic().await.ok(),
+            _ => None,
+        };
+        let brokers = self.snapshot.nodes.iter().filter(|node| node.fenced == Some(false));
+        let brokers = brokers.map(|node| node.id);
+        let traffic = reports.as_ref().map(|now| Traffic::between(&self.traffic, now, brokers));
+        self.snapshot.traffic = traffic;
+        self.traffic = reports.unwrap_or_default();
     }
 
     async fn read_retention(&mut self) {

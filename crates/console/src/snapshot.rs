@@ -10,6 +10,8 @@ use chronik_admin::{
 use chronik_client::{PartitionName, Topic};
 use chronik_types::{Monotonic, Timestamp, internal_topics::HISTORY};
 
+use crate::traffic::Traffic;
+
 /// The state of a cluster.
 #[derive(Clone, Default)]
 pub(crate) struct Snapshot {
@@ -18,6 +20,8 @@ pub(crate) struct Snapshot {
     pub has_controller: bool,
     pub nodes: Vec<Node>,
     pub disks: HashMap<i32, Disk>,
+    /// `None` without an own node, or without the right to describe the cluster.
+    pub traffic: Option<Traffic>,
     /// Ordered by name. Snapshots share what has not changed between them.
     pub topics: Vec<Arc<TopicState>>,
     /// Whether the groups are known.
@@ -174,6 +178,15 @@ impl Snapshot {
     pub fn group(&self, id: &str) -> Option<&Arc<GroupState>> {
         let found = self.groups.binary_search_by(|group| (*group.id).cmp(id)).ok()?;
         self.groups.get(found)
+    }
+
+    /// The used part of the fullest disk.
+    pub fn disk_used_percent(&self) -> Option<f64> {
+        let percent = |disk: &Disk| -> Option<f64> {
+            let total = disk.total.filter(|total| *total > 0)?;
+            Some(100.0 - disk.free? as f64 * 100.0 / total as f64)
+        };
+        self.disks.values().filter_map(percent).reduce(f64::max)
     }
 
     /// What is missing, in one text.

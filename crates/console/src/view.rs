@@ -263,7 +263,10 @@ impl View {
     async fn sample_once(&self, sampler: &mut Option<Sampler>, is_changed: bool) -> Result<()> {
         let sampler = match sampler {
             Some(sampler) => sampler,
-            None => sampler.insert(Sampler::new(self.client().await?.clone())),
+            None => {
+                let client = self.client().await?.clone();
+                sampler.insert(Sampler::new(client, self.options.own_node.clone()))
+            }
         };
         let publish = |snapshot: &Snapshot| {
             let snapshot = Arc::new(snapshot.clone());
@@ -307,14 +310,20 @@ fn record(history: &mut History, now: &Snapshot) {
             history.add(Key::Lag(group.id.clone()), lag as f64);
         }
     }
-    if let Some(rate) = sum(now.topics.iter().map(|topic| topic.totals.records_in)) {
-        history.add(Key::AllRecordsIn, rate);
-    }
-    if let Some(rate) = sum(now.groups.iter().map(|group| group.rate)) {
-        history.add(Key::AllRecordsOut, rate);
-    }
-    if !now.disks.is_empty() {
-        history.add(Key::Size, now.disks.values().map(|disk| disk.used as f64).sum());
+    // The traffic of a part of the nodes would look like a decrease.
+    let traffic = now.traffic.as_ref().filter(|traffic| traffic.missing.is_empty());
+    for (key, value) in [
+        (Key::AllRecordsIn, sum(now.topics.iter().map(|topic| topic.totals.records_in))),
+        (Key::AllRecordsOut, sum(now.groups.iter().map(|group| group.rate))),
+        (Key::BytesIn, traffic.and_then(|traffic| traffic.bytes_in)),
+        (Key::BytesOut, traffic.and_then(|traffic| traffic.bytes_out)),
+        (Key::ProduceP99, traffic.and_then(|traffic| traffic.produce_p99_ms)),
+        (Key::Size, sum(now.disks.values().map(|disk| Some(disk.used as f64)))),
+        (Key::DiskUsed, now.disk_used_percent()),
+    ] {
+        if let Some(value) = value {
+            history.add(key, value);
+        }
     }
     for (node, disk) in &now.disks {
         if let Some(free) = disk.free {

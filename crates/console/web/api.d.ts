@@ -91,15 +91,31 @@ records_in: Figure,
 /**
  * Records per second that groups have read.
  */
-records_out: Figure | null, 
+records_out: Figure, 
 /**
- * Not measured yet.
+ * Produced bytes per second; `null` outside a node, or without the right to describe the cluster.
  */
 bytes_in: Figure | null, 
 /**
- * Not measured yet.
+ * Fetched bytes per second; `null` like `bytes_in`.
  */
-produce_p99_ms: Figure | null, size_bytes: Figure, };
+bytes_out: Figure | null, 
+/**
+ * Of the last one to two minutes; `null` outside a node.
+ */
+produce_p99_ms: Figure | null, 
+/**
+ * Active brokers that these three figures do not include.
+ */
+unmeasured_nodes: Array<number>, 
+/**
+ * Of the fullest disk; `null` if the sizes of the disks are unknown.
+ */
+disk_used_percent: Figure | null, 
+/**
+ * The time until the first disk is full, at the rate of the last hour.
+ */
+disk_full_in_ms: number | null, size_bytes: Figure, };
 
 /**
  * A problem, with the page and the command that show more.
@@ -275,7 +291,11 @@ export type GroupDetail = { kind: string,
 /**
  * The node that manages the group.
  */
-coordinator: number | null, lag_history: Series, findings: Array<Finding>, 
+coordinator: number | null, lag_history: Series, 
+/**
+ * The change of the lag per second in the last two minutes.
+ */
+lag_growth: Measure | null, findings: Array<Finding>, 
 /**
  * The group ID.
  */

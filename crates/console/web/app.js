@@ -23,6 +23,7 @@ import { Header } from "./parts/header.js";
 import { Navigation } from "./parts/navigation.js";
 import { Head } from "./parts/page.js";
 import { FailureMessage, Loading } from "./parts/states.js";
+import { withRange } from "./parts/time-range.js";
 
 /** @typedef {import("./lib/data.js").Data<import("./api").Overview>} Summary */
 
@@ -40,7 +41,7 @@ export function App() {
 function Frame() {
   const main = useRef(/** @type {HTMLElement | null} */ (null));
   const route = parseRoute(place.value.path);
-  const live = /** @type {Summary} */ (useLive(route.page === "overview" ? SUMMARY : null));
+  const live = /** @type {Summary} */ (useLive(route.page === "overview" ? withRange(SUMMARY) : null));
   const once = /** @type {Summary} */ (useOnce(route.page === "overview" ? null : SUMMARY, COUNTS_MS));
   const overview = route.page === "overview" ? live : once;
   const page = route.page + ("topic" in route ? route.topic : "group" in route ? route.group : "");

@@ -540,6 +540,23 @@ fn access_is_listed_and_changed() {
 }
 
 #[test]
+fn the_overview_shows_the_measurements_of_the_node() {
+    let browser = Browser::start("console-overview", &[]);
+    browser.change("POST", "/topics", &json!({"topic": "a", "partitions": 2, "replicas": 1}));
+    let figures = ["bytes_in", "bytes_out", "produce_p99_ms", "disk_used_percent"];
+    let overview = browser.wait("/overview?hours=24", |overview| {
+        // One request in 64 is measured.
+        for _ in 0..16 {
+            browser.change("POST", "/topics/a/records", &json!({"value": "x"}));
+        }
+        browser.get("/topics/a/records");
+        figures.iter().all(|name| overview[*name]["now"].as_f64() > Some(0.0))
+    });
+    assert_eq!(overview["unmeasured_nodes"], json!([]));
+    assert_eq!(browser.send("GET", "/overview?hours=x", &Value::Null).status, 400);
+}
+
+#[test]
 fn users_log_in_and_keep_their_rights() {
     let mut browser = Browser::start(
         "console-login",
@@ -575,11 +592,17 @@ fn users_log_in_and_keep_their_rights() {
     let entry = json!({"user": "ben", "operations": ["read"], "resource": "topic:public"});
     browser.change("POST", "/acls", &entry);
 
+    browser.wait("/overview", |overview| overview["bytes_in"].is_object());
     let of_admin = std::mem::take(&mut browser.cookie);
     assert_eq!(browser.log_in("ben", "b-secret").status, 200);
     let topics = browser.wait("/topics", |page| page["total"] == json!(1));
     assert_eq!(topics["rows"][0]["topic"], json!("public"));
     browser.get("/topics/public/records");
+    let overview = browser.wait("/overview", |overview| overview["records_in"]["now"].is_number());
+    assert!(
+        overview["bytes_in"].is_null() && overview["disk_used_percent"].is_null(),
+        "{overview}"
+    );
     let topic = json!({"topic": "x", "partitions": 1, "replicas": 1});
     for (method, path, body) in [
         ("GET", "/topics/private/records", &Value::Null),

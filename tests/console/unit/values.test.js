@@ -9,7 +9,7 @@ const { readable } = await import(`${web}/lib/text.js`);
 const { hexDump, contentBytes } = await import(`${web}/lib/hex.js`);
 const { bytes, count, duration, latency, rate, short } = await import(`${web}/lib/units.js`);
 const { command, quote } = await import(`${web}/lib/command.js`);
-const { maximum } = await import(`${web}/lib/series.js`);
+const { forecast, maximum } = await import(`${web}/lib/series.js`);
 const { linePath } = await import(`${web}/parts/sparkline.js`);
 
 const joined = (text) =>
@@ -110,6 +110,10 @@ test("series become sentences and lines", () => {
   const series = { end_ms: 0, step_ms: 10_000, values: [null, 100, 200, null, 400, 500, 600, 700, 800] };
   assert.equal(maximum(series), 800);
   assert.equal(maximum({ ...series, values: [null] }), null);
-  assert.equal(linePath([0, 10, null, 5], 30, 12), "M0.0 11.0L10.0 1.0L30.0 6.0");
-  assert.equal(linePath([0, 10, null, null, null, null, 5, null], 70, 12), "M0.0 11.0L10.0 1.0M60.0 6.0h0.1");
+  assert.equal(linePath({ ...series, values: [0, 10, null, 5] }, 30, 12), "M0.0 11.0L10.0 1.0L30.0 6.0");
+  assert.equal(linePath({ ...series, values: [0, 10, null, null, null, null, 5, null] }, 70, 12), "M0.0 11.0L10.0 1.0M60.0 6.0h0.1");
+  assert.equal(linePath({ step_ms: 600_000, values: [0, 10, null, 5] }, 30, 12), "M0.0 11.0L10.0 1.0M30.0 6.0h0.1");
+  assert.deepEqual(forecast(series, -30), [500, 200, 0]);
+  assert.deepEqual(forecast(series, null), []);
+  assert.equal(forecast({ step_ms: 600_000, values: Array(144).fill(1) }, 1).at(-1), 3601);
 });

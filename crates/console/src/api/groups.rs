@@ -24,7 +24,7 @@ use super::{
 
 use crate::{
     failure::{ApiError, Result, check},
-    history::{Key, Series},
+    history::{HistoryQuery, Key, Measure, Series},
     snapshot::GroupState,
     view::{NextSnapshot, View},
 };
@@ -69,6 +69,8 @@ pub(crate) struct GroupDetail {
     /// The node that manages the group.
     coordinator: Option<i32>,
     lag_history: Series,
+    /// The change of the lag per second in the last two minutes.
+    lag_growth: Option<Measure>,
     findings: Vec<Finding>,
 }
 
@@ -121,8 +123,12 @@ fn order(sort: Sort, group: &GroupState) -> Order<'_> {
 }
 
 /// Describes a group.
-#[utoipa::path(get, path = "/groups/{group}", responses((status = OK, body = GroupDetail)))]
-async fn describe(Extension(view): Caller, Path(id): Path<String>) -> Result<Json<GroupDetail>> {
+#[utoipa::path(get, path = "/groups/{group}", params(HistoryQuery), responses((status = OK, body = GroupDetail)))]
+async fn describe(
+    Extension(view): Caller,
+    Path(id): Path<String>,
+    Query(query): Query<HistoryQuery>,
+) -> Result<Json<GroupDetail>> {
     let client = view.client().await?;
     let (group, lags) = groups::read(client, &id, view.env().clock.wall()).await?;
     let snapshot = view.snapshot().await?;
@@ -134,7 +140,7 @@ async fn describe(Extension(view): Caller, Path(id): Path<String>) -> Result<Jso
     let lag = description.lag.map(|lag| lag as f64);
     let (figure, growth) = {
         let history = view.history.lock();
-        (history.figure(&key, lag), history.slope(&key, GROWTH_STEPS))
+        (history.figure(&key, lag, query.hours), history.slope(&key, GROWTH_STEPS))
     };
     let mut findings = findings_of_group(
         &description,
@@ -146,6 +152,7 @@ async fn describe(Extension(view): Caller, Path(id): Path<String>) -> Result<Jso
         kind: snapshot.group(&id).map_or_else(|| "classic".to_owned(), |group| group.kind.clone()),
         coordinator: snapshot.nodes.iter().find(is_coordinator).map(|node| node.id),
         lag_history: figure.series,
+        lag_growth: growth.map(Measure),
         findings,
         description,
     }))

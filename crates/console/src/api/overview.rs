@@ -1,6 +1,6 @@
 //! Overview: problems of the cluster and its traffic.
 
-use axum::{Extension, Json};
+use axum::{Extension, Json, extract::Query};
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -8,7 +8,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use super::Caller;
 use crate::{
     failure::Result,
-    history::{Figure, Key},
+    history::{Figure, HistoryQuery, Key},
     problems::{Problem, problems},
     snapshot::sum,
     view::NextSnapshot,
@@ -28,11 +28,19 @@ pub(crate) struct Overview {
     /// New records per second.
     records_in: Figure,
     /// Records per second that groups have read.
-    records_out: Option<Figure>,
-    /// Not measured yet.
+    records_out: Figure,
+    /// Produced bytes per second; `null` outside a node, or without the right to describe the cluster.
     bytes_in: Option<Figure>,
-    /// Not measured yet.
+    /// Fetched bytes per second; `null` like `bytes_in`.
+    bytes_out: Option<Figure>,
+    /// Of the last one to two minutes; `null` outside a node.
     produce_p99_ms: Option<Figure>,
+    /// Active brokers that these three figures do not include.
+    unmeasured_nodes: Vec<i32>,
+    /// Of the fullest disk; `null` if the sizes of the disks are unknown.
+    disk_used_percent: Option<Figure>,
+    /// The time until the first disk is full, at the rate of the last hour.
+    disk_full_in_ms: Option<i64>,
     size_bytes: Figure,
 }
 
@@ -41,25 +49,36 @@ pub(crate) fn routes() -> OpenApiRouter {
 }
 
 /// Describes the problems and the traffic of the cluster.
-#[utoipa::path(get, path = "/overview", responses((status = OK, body = Overview)))]
-async fn describe(Extension(view): Caller) -> Result<(Extension<NextSnapshot>, Json<Overview>)> {
+#[utoipa::path(get, path = "/overview", params(HistoryQuery), responses((status = OK, body = Overview)))]
+async fn describe(
+    Extension(view): Caller,
+    Query(query): Query<HistoryQuery>,
+) -> Result<(Extension<NextSnapshot>, Json<Overview>)> {
     let next = view.next_snapshot();
     let snapshot = view.snapshot().await?;
     let history = view.history.lock();
     let records_in = sum(snapshot.topics.iter().map(|topic| topic.totals.records_in));
     let records_out = history.last(&Key::AllRecordsOut);
     let size = sum(snapshot.disks.values().map(|disk| Some(disk.used as f64)));
+    let figure = |key: Key, now: Option<f64>| history.figure(&key, now, query.hours);
+    let traffic = snapshot.traffic.as_ref();
+    let p99 = traffic.and_then(|traffic| traffic.produce_p99_ms);
+    let full_in = |node: &i32| history.zero_in_ms(&Key::Free(*node));
     let overview = Overview {
         problems: problems(&snapshot, &history, view.warnings()),
         nodes: snapshot.nodes.len(),
         active_nodes: snapshot.nodes.iter().filter(|node| node.is_active()).count(),
         topics: snapshot.topics.iter().filter(|topic| !topic.topic.is_internal).count(),
         groups: snapshot.has_groups.then(|| snapshot.groups.len()),
-        records_in: history.figure(&Key::AllRecordsIn, records_in),
-        records_out: Some(history.figure(&Key::AllRecordsOut, records_out)),
-        bytes_in: None,
-        produce_p99_ms: None,
-        size_bytes: history.figure(&Key::Size, size),
+        records_in: figure(Key::AllRecordsIn, records_in),
+        records_out: figure(Key::AllRecordsOut, records_out),
+        bytes_in: traffic.map(|traffic| figure(Key::BytesIn, traffic.bytes_in)),
+        bytes_out: traffic.map(|traffic| figure(Key::BytesOut, traffic.bytes_out)),
+        produce_p99_ms: view.own_node().map(|_| figure(Key::ProduceP99, p99)),
+        unmeasured_nodes: traffic.map(|traffic| traffic.missing.clone()).unwrap_or_default(),
+        disk_used_percent: snapshot.disk_used_percent().map(|now| figure(Key::DiskUsed, Some(now))),
+        disk_full_in_ms: snapshot.disks.keys().filter_map(full_in).min(),
+        size_bytes: figure(Key::Size, size),
     };
     Ok((next, Json(overview)))
 }

@@ -25,7 +25,7 @@ use super::{
 };
 use crate::{
     failure::{Result, check},
-    history::{Figure, History, Key, Measure, Series},
+    history::{Figure, History, HistoryQuery, Key, Measure, Series},
     snapshot::TopicState,
     view::NextSnapshot,
 };
@@ -194,8 +194,12 @@ async fn exists(client: &Client, topic: &str) -> Result<bool> {
 }
 
 /// Describes a topic.
-#[utoipa::path(get, path = "/topics/{topic}", responses((status = OK, body = TopicDetail)))]
-async fn describe(Extension(view): Caller, Path(name): Path<String>) -> Result<Json<TopicDetail>> {
+#[utoipa::path(get, path = "/topics/{topic}", params(HistoryQuery), responses((status = OK, body = TopicDetail)))]
+async fn describe(
+    Extension(view): Caller,
+    Path(name): Path<String>,
+    Query(query): Query<HistoryQuery>,
+) -> Result<Json<TopicDetail>> {
     let client = view.client().await?;
     let mut snapshot = view.snapshot().await?;
     if snapshot.topic(&name).is_none() && exists(client, &name).await? {
@@ -237,17 +241,14 @@ async fn describe(Extension(view): Caller, Path(name): Path<String>) -> Result<J
         lag: total.lag,
         behind_ms: total.behind_ms,
     });
-    let totals = topic.totals;
+    let (totals, key) = (topic.totals, Key::RecordsIn(topic.name().clone()));
     Ok(Json(TopicDetail {
         id: topic.topic.id.to_string(),
         replicas: replicas(topic),
         records: (names.len() == topic.ends.len())
             .then(|| extents.values().map(|extent| extent.records()).sum()),
         size_bytes: totals.size_bytes,
-        records_in: view
-            .history
-            .lock()
-            .figure(&Key::RecordsIn(topic.name().clone()), totals.records_in),
+        records_in: view.history.lock().figure(&key, totals.records_in, query.hours),
         under_replicated: totals.under_replicated,
         offline: totals.offline,
         partitions: names.iter().enumerate().filter_map(partition).collect(),

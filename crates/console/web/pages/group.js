@@ -4,8 +4,8 @@ import { useLive } from "../lib/data.js";
 import { el, use } from "../lib/element.js";
 import { path } from "../lib/route.js";
 import { writable } from "../lib/session.js";
-import { maximum } from "../lib/series.js";
-import { count, duration, plural, UNKNOWN } from "../lib/units.js";
+import { forecast, maximum } from "../lib/series.js";
+import { count, duration, plural, rate, UNKNOWN } from "../lib/units.js";
 import { DeleteGroup } from "../dialogs/delete-group.js";
 import { MoveOffsets } from "../dialogs/move-offsets.js";
 import { Chart } from "../parts/chart.js";
@@ -15,12 +15,13 @@ import { Head, section } from "../parts/page.js";
 import { whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { RowLink } from "../parts/text.js";
+import { withRange } from "../parts/time-range.js";
 
 /** @typedef {import("../api").GroupDetail} GroupDetail */
 
 /** @param {{ group: string }} properties */
 export function Group({ group }) {
-  const data = /** @type {import("../lib/data.js").Data<GroupDetail>} */ (useLive(path("groups", group)));
+  const data = /** @type {import("../lib/data.js").Data<GroupDetail>} */ (useLive(withRange(path("groups", group))));
   const detail = data.value;
   const actions = detail &&
     writable.value && [
@@ -31,9 +32,11 @@ export function Group({ group }) {
     use(Head, { title: group, state: detail && stateOf(detail), children: actions }),
     whenLoaded(data, (loaded) => [
       use(Chart, {
-        sentence: `The largest lag of the last hour is ${plural(largestLag(loaded), "record")}.`,
+        sentence: `The largest lag in the chart is ${plural(largestLag(loaded), "record")}.${trendOf(loaded)}`,
         lines: [{ label: "Lag", series: loaded.lag_history }],
         format: count,
+        about: `group/${group}`,
+        forecast: forecast(loaded.lag_history, loaded.lag_growth),
       }),
       use(Diagnosis, loaded),
       section("Topics", topics(loaded)),
@@ -47,6 +50,13 @@ export function Group({ group }) {
 function stateOf({ state, members: { length }, lag, behind_ms: behind }) {
   const oldest = lag ? `; the oldest unread record is ${duration(behind)} old` : "";
   return `${state}, ${plural(length, "member")}. ${plural(lag, "record")} behind${behind === null ? "" : oldest}.`;
+}
+
+/** @param {GroupDetail} detail */
+function trendOf({ lag, lag_growth: growth }) {
+  if (!lag || !growth) return "";
+  if (growth > 0) return ` The lag is growing by ${rate(growth)}.`;
+  return ` The lag is falling by ${rate(-growth)} and will be 0 in ${duration((lag / -growth) * 1000)} at this rate.`;
 }
 
 /** @param {GroupDetail} detail */

@@ -3,7 +3,7 @@
 import { useOnce } from "../lib/data.js";
 import { el, use } from "../lib/element.js";
 import { path } from "../lib/route.js";
-import { bytes, byteRate, count, duration, plural, rate, UNKNOWN } from "../lib/units.js";
+import { bytes, byteRate, count, duration, latency, plural, rate, UNKNOWN } from "../lib/units.js";
 import { Command } from "../parts/command.js";
 import { FirstRecord } from "../parts/first-record.js";
 import { Head, section } from "../parts/page.js";
@@ -11,6 +11,7 @@ import { Sparkline } from "../parts/sparkline.js";
 import { whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { RowLink } from "../parts/text.js";
+import { rangeName, TimeRange } from "../parts/time-range.js";
 
 /** @typedef {import("../api").Overview} Cluster */
 /** @typedef {import("../api").Figure} Figure */
@@ -19,6 +20,8 @@ import { RowLink } from "../parts/text.js";
 
 const LIST_MS = 5000;
 const LIST_ROWS = 6;
+/** The rate of one hour does not support a forecast beyond one year. */
+const FORECAST_MS_MAX = 365 * 86_400_000;
 
 /** @param {{ data: import("../lib/data.js").Data<Cluster> }} properties */
 export function Overview({ data }) {
@@ -28,13 +31,12 @@ export function Overview({ data }) {
   const topics = /** @type {Topics} */ (useOnce(largest("/topics", "records_in"), LIST_MS));
   const groups = /** @type {Groups} */ (useOnce(largest("/groups", "lag"), LIST_MS));
   return [
-    use(Head, { title: "Overview", state: data.value && stateOf(data.value) }),
+    use(Head, { title: "Overview", state: data.value && stateOf(data.value), children: use(TimeRange, {}) }),
     whenLoaded(data, (cluster) => [
       cluster.problems.length > 0 && use(Problems, { problems: cluster.problems }),
-      el(
-        "div",
-        { class: "figures" },
-        figuresOf(cluster).map(([label, value, series]) => figure(label, value, series)),
+      el("div", { class: "figures" }, figuresOf(cluster)),
+      cluster.unmeasured_nodes.map((node) =>
+        el("p", { key: node, class: "quiet" }, `Traffic and latency exclude node ${node}: it does not respond, or has an older version.`),
       ),
       cluster.topics === 0
         ? use(FirstRecord, { topic: null })
@@ -67,27 +69,27 @@ function Problems({ problems }) {
   );
 }
 
-/** The four most important figures that the cluster reports. @param {Cluster} cluster */
-function figuresOf({ records_in, records_out, bytes_in, produce_p99_ms, size_bytes }) {
-  /** @type {[label: string, value: string, figure: Figure | null][]} */
-  const figures = [
-    ["Records in", rate(records_in.now), records_in],
-    ["Data in", byteRate(bytes_in?.now), bytes_in],
-    ["Records out", rate(records_out?.now), records_out],
-    ["Produce p99", duration(produce_p99_ms?.now), produce_p99_ms],
-    ["Stored", bytes(size_bytes.now), size_bytes],
+/** Without measurements of the nodes, the traffic is shown in records. @param {Cluster} cluster */
+function figuresOf(cluster) {
+  const { bytes_in, bytes_out, produce_p99_ms: p99, disk_used_percent: disk, disk_full_in_ms: left } = cluster;
+  const traffic = bytes_in ? byteRate : (/** @type {number | null} */ now) => rate(now).replace("/s", " records/s");
+  const full = left !== null && left < FORECAST_MS_MAX ? `, full in ${duration(left)}` : "";
+  return [
+    figure("Produced", bytes_in ?? cluster.records_in, traffic),
+    figure("Consumed", bytes_out ?? cluster.records_out, traffic),
+    p99 && figure("Produce p99", p99, latency),
+    figure("Disk used", disk ?? cluster.size_bytes, disk ? (now) => `${count(now)} %${full}` : bytes),
   ];
-  return figures.filter(([, , reported]) => reported !== null).slice(-4);
 }
 
-/** @param {string} label @param {string} value @param {Figure | null} reported */
-function figure(label, value, reported) {
+/** @param {string} label @param {Figure} reported @param {(value: number | null) => string} format */
+function figure(label, { now, series }, format) {
   return el(
     "div",
     { key: label, class: "figure" },
     el("span", { class: "label" }, label),
-    el("strong", null, value),
-    use(Sparkline, { series: reported?.series ?? null, label: `${label}, last hour`, width: 280, height: 48 }),
+    el("strong", null, format(now)),
+    use(Sparkline, { series, label: `${label}, ${rangeName()}`, width: 280, height: 48 }),
   );
 }
 

@@ -10,6 +10,7 @@ import { Produce } from "../dialogs/produce.js";
 import { openDialog } from "../parts/dialog.js";
 import { Head, tabs } from "../parts/page.js";
 import { whenLoaded } from "../parts/states.js";
+import { withRange } from "../parts/time-range.js";
 import { Messages } from "./topic/messages.js";
 import { TopicOverview } from "./topic/overview.js";
 import { Partitions } from "./topic/partitions.js";
@@ -24,7 +25,7 @@ const HEAD_MS = 5000;
 export function Topic({ topic, tab, partition, offset }) {
   const source = path("topics", topic);
   const records = tab === "messages";
-  const live = /** @type {import("../lib/data.js").Data<TopicDetail>} */ (useLive(records ? null : source));
+  const live = /** @type {import("../lib/data.js").Data<TopicDetail>} */ (useLive(records ? null : withRange(source)));
   const once = /** @type {import("../lib/data.js").Data<TopicDetail>} */ (useOnce(records ? source : null, HEAD_MS));
   const data = records ? once : live;
   return [

@@ -1,39 +1,53 @@
-// A line chart with axes, current values and its data as a table.
+// A line chart with axes, current values, events, a forecast and its data as a table.
 
 import { useEffect, useRef, useState } from "preact/hooks";
+import { useOnce } from "../lib/data.js";
 import { el, use } from "../lib/element.js";
-import { PAUSE_STEPS } from "../lib/series.js";
+import { withQuery } from "../lib/route.js";
+import { PAUSE_MS } from "../lib/series.js";
 import { clock, seconds } from "../lib/time.js";
+import { rangeName, TimeRange } from "./time-range.js";
 
 /** @typedef {{ label: string, series: import("../api").Series }} Line */
+/** @typedef {import("../api").Event} ClusterEvent */
 
 const COLOURS = ["--blue", "--orange", "--teal"];
 const HEIGHT = 200;
 /** Horizontal lines above the one of 0. */
 const LINES = 4;
+const EVENTS_MS = 10_000;
 
-/** @typedef {{ sentence: string, lines: Line[], format: (value: number | null) => string }} Properties The lines have the same times. */
+/**
+ * @typedef {object} Properties
+ * @property {string} sentence
+ * @property {Line[]} lines They have the same times.
+ * @property {(value: number | null) => string} format
+ * @property {string} about The object whose events are marked.
+ * @property {number[]} [forecast] The next values of the first line.
+ */
 
 /** @param {Properties} properties */
 export function Chart(properties) {
   const values = properties.lines[0]?.series.values.filter((value) => value !== null) ?? [];
-  if (values.length > 1) return use(Plot, properties);
   return el(
     "figure",
     null,
-    el("p", null, properties.sentence),
-    el("p", { class: "quiet" }, "The chart appears after the next measurement."),
+    el("div", { class: "actions chart-head" }, el("p", null, properties.sentence), use(TimeRange, {})),
+    values.length > 1 ? use(Plot, properties) : el("p", { class: "quiet" }, "The chart appears after the next measurement."),
   );
 }
 
 /** @param {Properties} properties */
-function Plot({ sentence, lines, format }) {
+function Plot({ lines, format, about, forecast = [] }) {
   const box = useRef(/** @type {HTMLDivElement | null} */ (null));
   const plot = useRef(/** @type {import("uplot") | null} */ (null));
   const [index, setIndex] = useState(/** @type {number | null} */ (null));
-  const data = plotData(lines);
-  const latest = useRef(data);
-  latest.current = data;
+  const data = plotData(lines, forecast);
+  const times = /** @type {number[]} */ (data[0]);
+  const all = /** @type {ClusterEvent[] | null} */ (useOnce(withQuery("/events", { about }), EVENTS_MS).value);
+  const events = all?.filter((event) => event.time_ms >= (times[0] ?? 0) * 1000) ?? [];
+  const latest = useRef({ data, events });
+  latest.current = { data, events };
 
   useEffect(() => {
     const { current: element } = box;
@@ -44,7 +58,8 @@ function Plot({ sentence, lines, format }) {
       const { default: Canvas } = await import("uplot");
       if (ended) return;
       plot.current?.destroy();
-      plot.current = new Canvas(options(element, lines, format, setIndex), latest.current, element);
+      const marked = () => latest.current.events;
+      plot.current = new Canvas(options(element, lines, format, setIndex, marked), latest.current.data, element);
     };
     const size = new ResizeObserver(() => plot.current?.setSize({ width: element.clientWidth, height: HEIGHT }));
     size.observe(element);
@@ -57,34 +72,67 @@ function Plot({ sentence, lines, format }) {
       plot.current?.destroy();
       plot.current = null;
     };
-  }, [lines.length]);
+  }, [lines.length, lines[0]?.series.step_ms, rangeName()]);
   useEffect(() => {
     if (plot.current) update(plot.current, data);
-  }, [lines]);
+  }, [lines, all]);
 
-  const times = /** @type {number[]} */ (data[0]);
-  const at = index ?? times.length - 1;
-  const time = times[at];
-  return el(
-    "figure",
-    null,
-    el("p", null, sentence),
-    el(
-      "div",
-      { class: "legend label" },
-      lines.map((line, position) =>
-        el(
-          "span",
-          { key: line.label },
-          el("span", { class: "swatch", style: { borderColor: `var(${COLOURS[position % COLOURS.length]})` } }),
-          `${line.label} ${format(line.series.values[at] ?? null)}`,
-        ),
-      ),
-      index !== null && time !== undefined && el("span", null, seconds(time * 1000)),
-    ),
+  const measured = times.slice(0, times.length - forecast.length);
+  const list = events.map((event) => el("li", null, `${seconds(event.time_ms)} ${event.text}`));
+  return [
+    use(Legend, { lines, format, forecast, events, times, index }),
     el("div", { class: "chart", ref: box, "aria-hidden": "true" }),
-    el("details", null, el("summary", null, "Data as a table"), dataTable(lines, times, format)),
+    el("details", null, el("summary", null, "Data as a table"), dataTable(lines, measured, format)),
+    list.length > 0 && el("details", null, el("summary", null, "Events in the chart"), el("ul", null, list)),
+  ];
+}
+
+/**
+ * The values and the event at the pointer, or the last values.
+ * @param {Pick<Properties, "lines" | "format"> & { forecast: number[], events: ClusterEvent[], times: number[], index: number | null }} properties
+ */
+function Legend({ lines, format, forecast, events, times, index }) {
+  const measured = times.length - forecast.length;
+  const time = index === null ? undefined : times[index];
+  const step = lines[0]?.series.step_ms ?? 0;
+  const near = time === undefined ? [] : events.filter((event) => Math.abs(event.time_ms - time * 1000) <= step / 2);
+  /** @param {string} text @param {string} borderTopStyle @param {string | undefined} colour */
+  const entry = (text, borderTopStyle, colour) =>
+    el("span", null, el("span", { class: "swatch", style: { borderTopStyle, borderColor: `var(${colour})` } }), text);
+  return el(
+    "div",
+    { class: "legend label" },
+    lines.map(({ label, series }, position) =>
+      entry(`${label} ${format(series.values[index ?? measured - 1] ?? null)}`, "solid", COLOURS[position % COLOURS.length]),
+    ),
+    forecast.length > 0 && entry(`Forecast ${format(forecast[(index ?? times.length - 1) - measured] ?? null)}`, "dotted", COLOURS[0]),
+    events.length > 0 && entry("Events", "dashed", "--line"),
+    time !== undefined && el("span", { class: "event" }, [seconds(time * 1000), ...near.map((event) => event.text)].join(" ")),
   );
+}
+
+/** Draws a dashed vertical line for each event. @param {import("uplot")} plot @param {ClusterEvent[]} events @param {string} colour */
+function drawEvents(plot, events, colour) {
+  const { ctx: canvas, bbox: area } = plot;
+  canvas.save();
+  canvas.strokeStyle = colour;
+  canvas.lineWidth = devicePixelRatio;
+  canvas.setLineDash([4 * devicePixelRatio, 4 * devicePixelRatio]);
+  canvas.beginPath();
+  for (const event of events) {
+    const x = Math.round(plot.valToPos(event.time_ms / 1000, "x", true));
+    if (x < area.left || x > area.left + area.width) continue;
+    canvas.moveTo(x + canvas.lineWidth / 2, area.top);
+    canvas.lineTo(x + canvas.lineWidth / 2, area.top + area.height);
+  }
+  canvas.stroke();
+  canvas.restore();
+}
+
+/** The positions of values without neighbours, which need a point to be visible. @param {import("uplot")} plot @param {number} series */
+function singleValues(plot, series) {
+  const values = Array.from(plot.data[series] ?? []);
+  return values.flatMap((value, index) => (value !== null && values[index - 1] == null && values[index + 1] == null ? [index] : []));
 }
 
 /** Shows new data, but keeps the range that the user selected. @param {import("uplot")} plot @param {import("uplot").AlignedData} data */
@@ -114,11 +162,15 @@ function timeLabels(splits) {
   return splits.map((time) => clock(time * 1000).slice(0, length));
 }
 
-/** Times in seconds, and the values of each line. @param {Line[]} lines @returns {import("uplot").AlignedData} */
-function plotData(lines) {
+/**
+ * Times in seconds, the values of each line, and the forecast, which begins at the last value.
+ * @param {Line[]} lines @param {number[]} forecast @returns {import("uplot").AlignedData}
+ */
+function plotData(lines, forecast) {
   const { end_ms = 0, step_ms = 1, values = [] } = lines[0]?.series ?? {};
-  const times = values.map((_, index) => (end_ms - (values.length - 1 - index) * step_ms) / 1000);
-  return [times, ...lines.map((line) => line.series.values)];
+  const future = [...values.map((value, index) => (index === values.length - 1 ? value : null)), ...forecast];
+  const times = future.map((_, index) => (end_ms - (values.length - 1 - index) * step_ms) / 1000);
+  return [times, ...lines.map((line) => [...line.series.values, ...forecast.map(() => null)]), future];
 }
 
 /**
@@ -126,9 +178,10 @@ function plotData(lines) {
  * @param {Line[]} lines
  * @param {(value: number | null) => string} format
  * @param {(index: number | null) => void} point
+ * @param {() => ClusterEvent[]} events
  * @returns {import("uplot").Options}
  */
-function options(element, lines, format, point) {
+function options(element, lines, format, point, events) {
   const style = getComputedStyle(element);
   // A probe resolves light-dark(), which custom properties contain unresolved.
   const probe = element.appendChild(document.createElement("span"));
@@ -138,7 +191,8 @@ function options(element, lines, format, point) {
   };
   const axis = { stroke: colour("--quiet"), font: `12px ${style.fontFamily}`, ticks: { show: false } };
   const rule = colour("--rule");
-  const pause = ((PAUSE_STEPS + 1.5) * (lines[0]?.series.step_ms ?? 0)) / 1000;
+  const marker = colour("--line");
+  const pause = (PAUSE_MS + 1.5 * (lines[0]?.series.step_ms ?? 0)) / 1000;
   /** @type {import("uplot").Series.GapsRefiner} */
   const gaps = (plot, _series, _first, _last, found) => found.filter(([from, to]) => secondsBetween(plot, from, to) > pause);
   const strokes = lines.map((_, position) => colour(COLOURS[position % COLOURS.length] ?? ""));
@@ -173,11 +227,12 @@ function options(element, lines, format, point) {
         stroke: strokes[position] ?? rule,
         width: 1.5,
         dash: position < COLOURS.length ? [] : [4, 4],
-        points: { show: false },
+        points: { show: false, size: 3, filter: singleValues },
         gaps,
       })),
+      { stroke: strokes[0] ?? rule, width: 1.5, dash: [2, 4], points: { show: false } },
     ],
-    hooks: { setCursor: [(plot) => point(plot.cursor.idx ?? null)] },
+    hooks: { setCursor: [(plot) => point(plot.cursor.idx ?? null)], draw: [(plot) => drawEvents(plot, events(), marker)] },
   };
 }
 

@@ -1,18 +1,18 @@
 // A small line chart without axes.
 
 import { el } from "../lib/element.js";
-import { PAUSE_STEPS } from "../lib/series.js";
+import { PAUSE_MS } from "../lib/series.js";
 
 /** @typedef {import("../api").Series} Series */
 
 /**
  * The line of a series within a box; it starts at 0, and missing values are gaps.
- * @param {(number | null)[]} values @param {number} width @param {number} height
+ * @param {Series} series @param {number} width @param {number} height
  */
-export function linePath(values, width, height) {
+export function linePath({ values, step_ms }, width, height) {
   const max = Math.max(...values.map((value) => value ?? 0)) || 1;
   const step = width / Math.max(values.length - 1, 1);
-  const isNear = (/** @type {number} */ from, /** @type {number} */ to) => to - from <= PAUSE_STEPS + 1;
+  const isNear = (/** @type {number} */ from, /** @type {number} */ to) => to - from <= PAUSE_MS / step_ms + 1;
   const known = values.flatMap((value, index) => (value === null ? [] : [{ value, index }]));
   let path = "";
   known.forEach(({ value, index }, position) => {
@@ -31,6 +31,6 @@ export function Sparkline({ series, label, width = 80, height = 20 }) {
   return el(
     "svg",
     { class: "spark", viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: "none", role: "img", "aria-label": label },
-    el("path", { d: linePath(series?.values ?? [], width, height) }),
+    el("path", { d: series ? linePath(series, width, height) : "" }),
   );
 }

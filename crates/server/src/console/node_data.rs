@@ -3,9 +3,9 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::http::StatusCode;
-use chronik_broker::{ClientReport, Node};
+use chronik_broker::{ClientReport, Node, TrafficReport};
 use chronik_console::{
-    ApiError, MetadataEntry, NodeResponse, OwnNode,
+    ApiError, MetadataEntry, NodeResponse, NodeTraffic, OwnNode,
     measurements::{ApiLatency, ClientUsage, DiskTimes, Latency, SlowRequest},
 };
 use tokio::{runtime::Handle, sync::RwLock};
@@ -46,6 +46,12 @@ impl OwnNode for NodeData {
         )
     }
 
+    fn traffic(&self) -> NodeResponse<'_, Vec<NodeTraffic>> {
+        Box::pin(
+            async move { Ok(self.read(Node::traffic).await?.into_iter().map(traffic).collect()) },
+        )
+    }
+
     fn metadata_entries(&self, end: i64) -> NodeResponse<'_, Vec<MetadataEntry>> {
         Box::pin(async move {
             let entries = self.read(|node| node.metadata_entries(end)).await?;
@@ -81,6 +87,11 @@ fn latency((latency, missing): (chronik_broker::Latency, Vec<i32>)) -> Latency {
         write_p99: disk.write_p99_ms,
     });
     Latency { apis: apis.collect(), slowest: slowest.collect(), disks: disks.collect(), missing }
+}
+
+fn traffic(report: TrafficReport) -> NodeTraffic {
+    let TrafficReport { node, seconds, produced_bytes, fetched_bytes, produce_micros } = report;
+    NodeTraffic { node, seconds, produced_bytes, fetched_bytes, produce_micros }
 }
 
 fn mean(phases: Vec<(String, f64)>, requests: u64) -> BTreeMap<String, f64> {

@@ -19,9 +19,9 @@ export function TopicOverview({ detail }) {
   const sentence =
     traffic.now === null
       ? "The traffic is not measured yet."
-      : `Producers write ${rate(traffic.now)}; the maximum of the last hour is ${rate(maximum(traffic.series))}.`;
+      : `Producers write ${rate(traffic.now)}; the maximum in the chart is ${rate(maximum(traffic.series))}.`;
   return [
-    use(Chart, { sentence, lines: [{ label: "Records in", series: traffic.series }], format: rate }),
+    use(Chart, { sentence, lines: [{ label: "Records in", series: traffic.series }], format: rate, about: `topic/${topic}` }),
     use(Diagnosis, detail),
     section(
       "Consumer groups",
