@@ -95,7 +95,9 @@ impl<T> Batch<T> {
     fn records(&self) -> Vec<Record> {
         let Content::Built(bytes) = &self.content else { return Vec::new() };
         let partition = PartitionName::new("", 0);
-        let extracted = extract(&partition, 0, bytes, &[]).map(|extracted| extracted.records);
+        let mut unlimited = usize::MAX;
+        let extracted =
+            extract(&partition, 0, bytes, &[], &mut unlimited).map(|extracted| extracted.records);
         let records: Vec<Record> =
             extracted.unwrap_or_default().into_iter().map(|found| found.record).collect();
         assert_eq!(records.len(), self.tags.len(), "a built batch contains its records");

@@ -18,6 +18,8 @@ use crate::{
 const BY_NAME: i16 = 12;
 /// Size limit of a response, except for a single larger batch.
 const RESPONSE_BYTES: i32 = 16 << 20;
+/// Limit of the decompressed records of a response, except for the last one. The rest is fetched again.
+const EXTRACTED_BYTES_MAX: usize = 128 << 20;
 /// The smallest share of one partition, so that many partitions are not read in tiny parts.
 const PARTITION_BYTES_MIN: i32 = 16 << 10;
 
@@ -59,6 +61,7 @@ pub(crate) async fn fetch(
         .map_err(|rejection| rejection.about(format!("broker {leader}")))?;
     let offsets: BTreeMap<&PartitionName, i64> =
         offsets.iter().map(|(partition, offset)| (partition, *offset)).collect();
+    let mut bytes_left = EXTRACTED_BYTES_MAX;
     let mut fetched = Vec::new();
     for topic in &response.responses {
         let name: Arc<str> = (*topic.topic).into();
@@ -66,7 +69,7 @@ pub(crate) async fn fetch(
             let partition = PartitionName::new(Arc::clone(&name), data.partition_index);
             let Some(from) = offsets.get(&partition).copied() else { continue };
             let found = match Rejection::check(data.error_code, None) {
-                Ok(()) => read(&partition, from, data, options.isolation)?,
+                Ok(()) => read(&partition, from, data, options.isolation, &mut bytes_left)?,
                 Err(rejection) if rejection.code == ErrorCode::OffsetOutOfRange => {
                     nearest(client, &partition, from).await?
                 }
@@ -116,6 +119,7 @@ fn read(
     from: i64,
     data: &FetchPartitionData<'_>,
     isolation: Isolation,
+    bytes_left: &mut usize,
 ) -> Result<Found, Error> {
     let aborted = data.aborted_transactions.as_deref().unwrap_or_default();
     let chronik_protocol::codec::Records::Borrowed(bytes) = data.records else {
@@ -125,10 +129,8 @@ fn read(
             end_offset: data.high_watermark,
         });
     };
-    let extracted = extract(partition, from, bytes, aborted).map_err(|error| Error::Corrupt {
-        partition: partition.clone(),
-        offset: from,
-        reason: error.to_string(),
+    let extracted = extract(partition, from, bytes, aborted, bytes_left).map_err(|error| {
+        Error::Corrupt { partition: partition.clone(), offset: from, reason: error.to_string() }
     })?;
     let end_offset = match isolation {
         Isolation::ReadCommitted if data.last_stable_offset >= 0 => data.last_stable_offset,
