@@ -1,5 +1,6 @@
 //! Filters in the language of jq, for records and their values.
 
+mod budget;
 mod restriction;
 
 use std::fmt;
@@ -12,10 +13,13 @@ use jaq_core::{
 };
 use jaq_json::{Map, Val, ValR, read};
 
+pub use self::restriction::RestrictedFilter;
 use crate::{json, msgpack};
 
+type Data = data::JustLut<Val>;
+
 /// A compiled jq program.
-pub struct Filter(jaq_core::Filter<data::JustLut<Val>>);
+pub struct Filter(jaq_core::Filter<Data>);
 
 impl fmt::Debug for Filter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -29,12 +33,22 @@ impl Filter {
     /// # Errors
     /// The program is invalid.
     pub fn compile(code: &str) -> Result<Self, String> {
-        let defs = jaq_core::defs().chain(jaq_std::defs()).chain(jaq_json::defs());
+        Self::compile_with(Vec::new(), code)
+    }
+
+    fn compile_with<'s>(
+        definitions: Vec<parse::Def<&'s str>>,
+        code: &'s str,
+    ) -> Result<Self, String> {
+        let standard: Vec<parse::Def<&'static str>> =
+            jaq_core::defs().chain(jaq_std::defs()).chain(jaq_json::defs()).collect();
+        let mut defs: Vec<parse::Def<&'s str>> = standard;
+        defs.extend(definitions);
         let funs = jaq_core::funs().chain(jaq_std::funs()).chain(jaq_json::funs());
         // The first function with a name applies. jaq's own `fromjson` has no depth limit.
-        let run: jaq_core::RunPtr<data::JustLut<Val>> = |input| native::bome(from_json(&input.1));
-        let limited = native::run::<data::JustLut<Val>>(("fromjson", native::v(0), run));
-        let funs = std::iter::once(limited).chain(funs);
+        let run: jaq_core::RunPtr<Data> = |input| native::bome(from_json(&input.1));
+        let limited = native::run::<Data>(("fromjson", native::v(0), run));
+        let funs = std::iter::once(limited).chain(funs).chain(budget::functions());
         let arena = Arena::default();
         let loaded = Loader::new(defs).load(&arena, File { code, path: () });
         let modules = loaded.map_err(|errors| {
@@ -51,17 +65,8 @@ impl Filter {
         Ok(Self(filter))
     }
 
-    /// Compiles a program of another user. It cannot run without end, use much memory, or read the environment.
-    ///
-    /// # Errors
-    /// The program is invalid, or uses a function that is not allowed.
-    pub fn compile_restricted(code: &str) -> Result<Self, String> {
-        restriction::check(code)?;
-        Self::compile(code)
-    }
-
     fn run(&self, input: Val) -> Option<Result<Val, String>> {
-        let context = Ctx::<data::JustLut<Val>>::new(&self.0.lut, Vars::new([]));
+        let context = Ctx::<Data>::new(&self.0.lut, Vars::new([]));
         let first = self.0.id.run((context, input)).map(unwrap_valr).next()?;
         Some(first.map_err(|error| error.to_string()))
     }
@@ -137,12 +142,16 @@ fn content(bytes: &[u8]) -> Val {
 }
 
 fn parse_json(bytes: &[u8]) -> Option<Val> {
-    if json::is_shallow(bytes) { read::parse_single(bytes).ok() } else { None }
+    if json::is_within_limits(bytes) { read::parse_single(bytes).ok() } else { None }
 }
 
 /// jq's `fromjson`, which `tonumber` also uses.
 fn from_json(input: &Val) -> ValR {
-    let parsed = if let Val::TStr(text) = input { parse_json(text) } else { None };
+    // Integers such as 007 are not JSON.
+    let integer =
+        |text: &[u8]| std::str::from_utf8(text).ok()?.parse::<isize>().ok().map(Val::from);
+    let parsed =
+        if let Val::TStr(text) = input { parse_json(text).or_else(|| integer(text)) } else { None };
     parsed.ok_or_else(|| jaq_json::Error::str("expected a string that contains JSON"))
 }
 
@@ -152,10 +161,13 @@ mod tests {
 
     use super::*;
 
-    fn record(value: &'static str) -> ConsumedRecord {
+    pub(super) fn record(value: &str) -> ConsumedRecord {
         let header = RecordHeader { key: "type".into(), value: Some("order".into()) };
-        let record =
-            Record { value: Some(value.into()), headers: vec![header], ..Record::default() };
+        let record = Record {
+            value: Some(value.to_owned().into()),
+            headers: vec![header],
+            ..Record::default()
+        };
         ConsumedRecord { partition: PartitionName::new("t", 0), offset: 7, record }
     }
 
@@ -181,10 +193,12 @@ mod tests {
             assert_eq!(extract("type", &value), Ok(Some(b"string".to_vec())), "{level}");
             assert!(extract("fromjson", &value).is_err() && extract("tonumber", &value).is_err());
         }
+        let closed = "[".repeat(100_000) + &"]".repeat(100_000);
+        assert_eq!(extract("type", &closed), Ok(Some(b"string".to_vec())));
         let deepest =
             format!("{}\"#[\"{}", "[".repeat(json::DEPTH_MAX), "]".repeat(json::DEPTH_MAX));
         assert_eq!(extract("type", &deepest), Ok(Some(b"array".to_vec())));
-        assert_eq!(extract("tonumber + 1", "\"5\""), Ok(Some(b"6".to_vec())));
+        assert_eq!(extract("tonumber + 1", "\"05\""), Ok(Some(b"6".to_vec())));
     }
 
     #[test]

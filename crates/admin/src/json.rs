@@ -2,29 +2,38 @@
 
 /// Limit of nested arrays and objects. Parsers use the stack for each level.
 pub(crate) const DEPTH_MAX: usize = 100;
+/// Limit of the digits of a number. The time of its conversion grows with their square.
+const DIGITS_MAX: usize = 400;
 
 /// The JSON text without white space between its tokens; `None` if it is invalid.
 #[must_use]
 pub fn compact(bytes: &[u8]) -> Option<String> {
-    serde_json::from_slice::<serde::de::IgnoredAny>(bytes).ok()?;
+    if !is_valid(bytes) {
+        return None;
+    }
     let kept =
         mark_strings(bytes).filter(|(byte, is_string)| *is_string || !byte.is_ascii_whitespace());
     String::from_utf8(kept.map(|(byte, _)| byte).collect()).ok()
 }
 
-/// Whether a recursive parser can read the bytes within [`DEPTH_MAX`] levels.
-pub(crate) fn is_shallow(bytes: &[u8]) -> bool {
-    let mut depth = 0_usize;
-    mark_strings(bytes).filter(|(_, is_string)| !is_string).all(|(byte, _)| {
-        match byte {
-            b'[' | b'{' => depth += 1,
-            b']' | b'}' => depth = depth.saturating_sub(1),
-            // jaq accepts comments, whose brackets and quotation marks would hide levels.
-            b'#' => return false,
-            _ => {}
-        }
-        depth <= DEPTH_MAX
-    })
+/// Whether the bytes are standard JSON within [`DEPTH_MAX`] and [`DIGITS_MAX`]. jaq also accepts comments, which would
+/// hide levels, and numbers such as `+1.5`, on which it can panic.
+pub(crate) fn is_within_limits(bytes: &[u8]) -> bool {
+    let (mut depth, mut digits) = (0_usize, 0_usize);
+    is_valid(bytes)
+        && mark_strings(bytes).filter(|(_, is_string)| !is_string).all(|(byte, _)| {
+            match byte {
+                b'[' | b'{' => depth += 1,
+                b']' | b'}' => depth = depth.saturating_sub(1),
+                _ => {}
+            }
+            digits = if byte.is_ascii_digit() { digits + 1 } else { 0 };
+            depth <= DEPTH_MAX && digits <= DIGITS_MAX
+        })
+}
+
+fn is_valid(bytes: &[u8]) -> bool {
+    serde_json::from_slice::<serde::de::IgnoredAny>(bytes).is_ok()
 }
 
 /// Each byte, and whether it is inside a string.

@@ -9,13 +9,13 @@ mod matches;
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use chronik_admin::filter::Filter;
+use chronik_admin::filter::RestrictedFilter;
 use chronik_client::{
     Client, ConsumedRecord, Fetched, PartitionName, Range, ReadOptions, Reader, partition_of_key,
 };
 use chronik_env::{Clock, blocking};
 use chronik_types::Monotonic;
-use tokio::time::timeout;
+use tokio::{sync::Semaphore, time::timeout};
 
 pub(crate) use self::cursor::{Cursor, Part};
 use self::matches::Matches;
@@ -27,6 +27,8 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 const STEP_TIMEOUT_MAX: Duration = Duration::from_secs(15);
 /// The bytes after which a step ends.
 const STEP_BYTES: usize = 64 << 20;
+/// Limit of the matches in the parts that are read together.
+const MATCHES_BYTES_MAX: usize = 256 << 20;
 /// The bytes that the first part of a search should have.
 const FIRST_BYTES: i64 = 8 << 20;
 /// Growth of the parts within a step.
@@ -38,11 +40,14 @@ pub(crate) const CONTENT_BYTES_MAX: usize = 4 << 10;
 /// The average size of records, if it is unknown, and the largest one that is assumed.
 const RECORD_BYTES: (i64, i64) = (1_000, 1 << 20);
 
+/// Limit of the running filters of all users. A filter continues after its request is cancelled.
+static FILTERS: Semaphore = Semaphore::const_new(2);
+
 /// The records that a search returns.
 #[derive(Default)]
 pub(crate) struct Selector {
     pub key: Option<Bytes>,
-    pub filter: Option<Arc<Filter>>,
+    pub filter: Option<Arc<RestrictedFilter>>,
 }
 
 /// The result of a step.
@@ -84,7 +89,10 @@ pub(crate) async fn search(
         for part in parts.iter().filter(|part| !complete.contains(&part.partition)) {
             cursor.give_back(part);
         }
-        step = step.saturating_mul(GROWTH);
+        // Larger parts must be complete before `STEP_TIMEOUT_MAX`.
+        if budget.left() > STEP_TIMEOUT / 2 {
+            step = step.saturating_mul(GROWTH);
+        }
     }
     let (records, left) = matches.merge(RESPONSE_BYTES);
     for (partition, offset) in left {
@@ -133,6 +141,7 @@ async fn read(
     );
     let mut found: HashMap<i32, Vec<ConsumedRecord>> = HashMap::new();
     let mut complete = Vec::new();
+    let mut bytes_left = MATCHES_BYTES_MAX;
     loop {
         let extra =
             if complete.is_empty() { STEP_TIMEOUT_MAX - STEP_TIMEOUT } else { Duration::ZERO };
@@ -152,9 +161,10 @@ async fn read(
         };
         let partition = match fetched {
             Some(Fetched::Records { partition, records, .. }) => {
-                let size = records.iter().map(size).sum();
-                budget.bytes = budget.bytes.saturating_sub(size);
-                let selected = select(records, selector).await?;
+                budget.bytes = budget.bytes.saturating_sub(memory_bytes(&records));
+                let selected = select(client, records, selector, budget.deadline).await?;
+                let left = bytes_left.checked_sub(memory_bytes(&selected));
+                bytes_left = left.ok_or_else(|| exceeded("the matching records are too large"))?;
                 found.entry(partition.partition).or_default().extend(selected);
                 partition
             }
@@ -175,19 +185,48 @@ async fn read(
 
 /// The selected records. Filters run on threads for blocking work.
 async fn select(
+    client: &Client,
     mut records: Vec<ConsumedRecord>,
     selector: &Selector,
+    step_deadline: Monotonic,
 ) -> Result<Vec<ConsumedRecord>> {
     if let Some(key) = &selector.key {
         records.retain(|record| record.record.key.as_ref() == Some(key));
     }
     let Some(filter) = selector.filter.clone() else { return Ok(records) };
-    Ok(blocking(move || {
-        // A value that the filter does not fit, such as text instead of JSON, is not selected.
-        records.retain(|record| filter.matches(record).unwrap_or(false));
-        records
+    let clock = Arc::clone(&client.env().clock);
+    let deadline = step_deadline.after(STEP_TIMEOUT_MAX - STEP_TIMEOUT);
+    let permit = FILTERS.acquire().await;
+    blocking(move || {
+        let _permit = permit;
+        let mut selected = Vec::new();
+        for record in records {
+            if deadline.since(clock.monotonic()).is_zero() {
+                return Err(exceeded("the filter takes too long"));
+            }
+            match filter.matches(&record) {
+                Some(true) => selected.push(record),
+                Some(false) => {}
+                None => {
+                    let ConsumedRecord { partition, offset, .. } = record;
+                    let text =
+                        format!("the filter exceeds its limits at {partition} offset {offset}");
+                    return Err(exceeded(&text));
+                }
+            }
+        }
+        Ok(selected)
     })
-    .await)
+    .await
+}
+
+fn exceeded(text: &str) -> ApiError {
+    ApiError::invalid(text)
+        .hint("Select other records, or use `chronik consume`, which has no such limit.")
+}
+
+fn memory_bytes(records: &[ConsumedRecord]) -> usize {
+    records.iter().map(ConsumedRecord::memory_bytes).sum()
 }
 
 /// The bytes of key, value and headers.

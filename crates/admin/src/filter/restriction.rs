@@ -1,19 +1,24 @@
-//! Restriction of filters of other users: an upper bound of their work and memory, from their syntax.
-//!
-//! Without definitions, variables and recursion, a filter handles each value once. Its results can still become
-//! large by repetition, so the growth of every part is limited.
+//! Filters of other users: a subset of jq, in which every result counts against a budget.
 
+use chronik_client::ConsumedRecord;
 use jaq_core::{
     load::{
+        self,
         lex::StrPart,
-        parse::{BinaryOp, Term},
+        parse::{BinaryOp, Def, Term},
     },
     ops::Math,
     path::Part,
 };
 
-/// Limit of the size of a result, as a multiple of the input.
-const GROWTH_MAX: u64 = 100;
+use super::{Filter, budget};
+
+/// Limit of a record. Decoded values can need 100 times as much memory.
+const RECORD_BYTES_MAX: usize = 2 << 20;
+/// Limit of a program.
+const CODE_BYTES_MAX: usize = 2_000;
+/// Limit of nested terms. The budget adds up to two levels to each.
+const DEPTH_MAX: usize = 50;
 /// Limit of the characters between names and numbers. Each level of a program needs one, and uses up to 4 KiB of stack.
 const SEPARATORS_MAX: usize = 200;
 
@@ -61,145 +66,228 @@ const FUNCTIONS: &[&str] = &[
     "type",
     "values",
 ];
-/// Functions that add escape characters.
-const ESCAPING: (&[&str], u64) = (&["tojson", "tostring"], 6);
+/// Functions that are replaced by definitions in `budget.jq`.
+const REPLACEMENTS: &[&str] = &["_contains", "_has", "_max", "_min", "_test"];
 
-/// The results of a term.
-#[derive(Clone, Copy)]
-struct Bound {
-    /// Their size as a multiple of the input.
-    growth: u64,
-    /// Whether their number depends on the input.
-    is_many: bool,
-}
+/// A program of another user. It cannot run without end, use unlimited memory, or read the environment.
+#[derive(Debug)]
+pub struct RestrictedFilter(Filter);
 
-const ONE: Bound = Bound { growth: 1, is_many: false };
-
-/// Checks that a valid program is allowed.
-pub(super) fn check(code: &str) -> Result<(), String> {
-    if code.chars().filter(|c| !c.is_alphanumeric()).count() > SEPARATORS_MAX {
-        return Err(format!(
-            "more than {SEPARATORS_MAX} spaces and punctuation marks; `chronik consume --filter` accepts longer filters"
-        ));
+impl RestrictedFilter {
+    /// Compiles a program.
+    ///
+    /// # Errors
+    /// The program is invalid, or uses a part of jq that is not allowed.
+    pub fn compile(code: &str) -> Result<Self, String> {
+        let separators = code.chars().filter(|c| !c.is_alphanumeric()).count();
+        if code.len() > CODE_BYTES_MAX || separators > SEPARATORS_MAX {
+            return Err(format!(
+                "more than {CODE_BYTES_MAX} bytes or {SEPARATORS_MAX} spaces and punctuation marks; `chronik consume --filter` accepts longer filters"
+            ));
+        }
+        // The compiler explains invalid programs. Only the checked term runs, never this result.
+        Filter::compile(code)?;
+        let mut body =
+            load::parse(code, |parser| parser.term()).ok_or("modules are not allowed here")?;
+        restrict(&mut body, DEPTH_MAX)?;
+        let mut definitions =
+            load::parse(budget::DEFINITIONS, |parser| parser.defs()).unwrap_or_default();
+        definitions.push(Def { name: "_main", args: Vec::new(), body });
+        Filter::compile_with(definitions, "_main").map(Self)
     }
-    // The compiler explains invalid programs.
-    let Some(term) = jaq_core::load::parse(code, |parser| parser.term()) else { return Ok(()) };
-    bound(&term).map(drop)
+
+    /// Whether the record matches; `None` if it is too large, or the program exceeds its budget. A value that the
+    /// program does not fit, such as text instead of JSON, does not match.
+    #[must_use]
+    pub fn matches(&self, consumed: &ConsumedRecord) -> Option<bool> {
+        if consumed.memory_bytes() > RECORD_BYTES_MAX {
+            return None;
+        }
+        budget::within(|| self.0.matches(consumed).unwrap_or(false))
+    }
 }
 
-fn bound(term: &Term<&str>) -> Result<Bound, String> {
-    let result = match term {
-        Term::Id | Term::Num(_) => ONE,
-        Term::Str(None, parts) => combined(parts.iter().filter_map(|part| match part {
-            StrPart::Term(term) => Some(term),
-            StrPart::Str(_) | StrPart::Char(_) => None,
-        }))?,
-        Term::Arr(None) => ONE,
-        Term::Arr(Some(term)) => Bound { is_many: false, ..bound(term)? },
-        Term::Obj(entries) => {
-            combined(entries.iter().flat_map(|(key, value)| std::iter::once(key).chain(value)))?
+/// Checks that a term is allowed, and makes each of its results count against the budget.
+fn restrict(term: &mut Term<&str>, levels: usize) -> Result<(), String> {
+    let levels = levels.checked_sub(1).ok_or("the filter has too many levels")?;
+    // An access such as `.value.id` does not read the rest of its input.
+    let is_access = matches!(&*term, Term::Path(base, path)
+        if matches!(**base, Term::Id) && path.0.iter().all(|(part, _)| matches!(part, Part::Index(_))));
+    for operand in operands(term)? {
+        if is_access {
+            *operand = call("_charge_step");
+        } else {
+            restrict(operand, levels)?;
         }
-        Term::Neg(term) | Term::TryCatch(term, None) => bound(term)?,
-        Term::BinOp(left, operator, right) => binary(left, operator, right)?,
-        Term::IfThenElse(cases, otherwise) => {
-            let terms = cases.iter().flat_map(|(condition, then)| [condition, then]);
-            combined(terms.chain(otherwise.as_deref()))?
+    }
+    let replaced = match std::mem::take(term) {
+        Term::Call(name, arguments) => {
+            let replacement =
+                REPLACEMENTS.iter().find(|other| other.strip_prefix('_') == Some(name));
+            let name = replacement.copied().unwrap_or(name);
+            pipe(call("_charge"), Term::Call(name, arguments))
         }
-        Term::Call(name, arguments) if FUNCTIONS.contains(name) => {
-            let Bound { growth, is_many } = combined(arguments.iter())?;
-            let factor = if ESCAPING.0.contains(name) { ESCAPING.1 } else { 1 };
-            Bound { growth: growth.saturating_mul(factor), is_many }
+        // The difference of arrays sorts them, which can panic: jaq's numbers have no total order.
+        Term::BinOp(left, BinaryOp::Math(Math::Sub), right) => {
+            Term::BinOp(left, BinaryOp::Math(Math::Sub), Box::new(pipe(*right, call("_scalar"))))
         }
-        Term::Call(name, _) => return Err(format!("the function {name} is not allowed here")),
-        Term::Path(base, path) => {
-            let mut result = bound(base)?;
-            for (part, _) in &path.0 {
-                match part {
-                    Part::Index(index) => drop(combined([&**base, index].into_iter())?),
-                    Part::Range(None, None) => result.is_many = true,
-                    Part::Range(from, to) => drop(combined(from.iter().chain(to))?),
+        other => other,
+    };
+    *term = pipe(replaced, call("_charge"));
+    Ok(())
+}
+
+/// The terms in an allowed term, except for constant indexes.
+fn operands<'t, 's>(term: &'t mut Term<&'s str>) -> Result<Vec<&'t mut Term<&'s str>>, String> {
+    let forbidden = |what: &str| format!("{what} not allowed here");
+    let mut all: Vec<&'t mut Term<&'s str>> = Vec::new();
+    match term {
+        Term::Id | Term::Num(_) | Term::Arr(None) => {}
+        Term::Str(None, parts) => {
+            for part in parts {
+                if let StrPart::Term(inner) = part {
+                    all.push(inner);
                 }
             }
-            result
         }
-        _ => {
-            return Err("definitions, variables, loops and formats are not allowed here".to_owned());
+        Term::Arr(Some(inner)) | Term::Neg(inner) | Term::TryCatch(inner, None) => {
+            all.push(inner.as_mut())
         }
-    };
-    match result.growth {
-        0..=GROWTH_MAX => Ok(result),
-        _ => Err("the filter could create values that are too large".to_owned()),
+        Term::Obj(entries) => {
+            for (key, value) in entries {
+                all.push(key);
+                all.extend(value.as_mut());
+            }
+        }
+        Term::BinOp(_, BinaryOp::Math(Math::Mul), _) => {
+            return Err(forbidden("multiplication repeats strings and is"));
+        }
+        Term::BinOp(
+            left,
+            BinaryOp::Pipe(None)
+            | BinaryOp::Comma
+            | BinaryOp::Alt
+            | BinaryOp::Or
+            | BinaryOp::And
+            | BinaryOp::Cmp(_)
+            | BinaryOp::Math(_),
+            right,
+        ) => all.extend([left.as_mut(), right.as_mut()]),
+        Term::IfThenElse(cases, otherwise) => {
+            for (condition, then) in cases {
+                all.extend([condition, then]);
+            }
+            all.extend(otherwise.as_deref_mut());
+        }
+        Term::Call(name, arguments) => {
+            let name: &str = name;
+            if !FUNCTIONS.contains(&name) {
+                return Err(forbidden(&format!("the function {name} is")));
+            }
+            if name == "split" && arguments.len() > 1 {
+                return Err(forbidden("split with a regular expression is"));
+            }
+            all.extend(arguments.iter_mut());
+        }
+        Term::Path(base, path) => {
+            let is_allowed = path.0.iter().all(|(part, _)| match part {
+                Part::Index(index) => is_constant(index),
+                Part::Range(from, to) => from.iter().chain(to).all(is_constant),
+            });
+            if !is_allowed {
+                return Err(forbidden("computed indexes are"));
+            }
+            all.push(base.as_mut());
+        }
+        _ => return Err(forbidden("definitions, variables, assignments, loops and formats are")),
+    }
+    Ok(all)
+}
+
+fn is_constant(term: &Term<&str>) -> bool {
+    match term {
+        Term::Num(_) => true,
+        Term::Neg(inner) => matches!(**inner, Term::Num(_)),
+        Term::Str(None, parts) => !parts.iter().any(|part| matches!(part, StrPart::Term(_))),
+        _ => false,
     }
 }
 
-fn binary(
-    left: &Term<&str>,
-    operator: &BinaryOp<&str>,
-    right: &Term<&str>,
-) -> Result<Bound, String> {
-    let product = || -> Result<Bound, String> {
-        let (left, right) = (bound(left)?, bound(right)?);
-        let growth = left.growth.saturating_mul(right.growth);
-        Ok(Bound { growth, is_many: left.is_many || right.is_many })
-    };
-    match operator {
-        BinaryOp::Pipe(None) => product(),
-        BinaryOp::Comma | BinaryOp::Alt => {
-            let (left, right) = (bound(left)?, bound(right)?);
-            let growth = left.growth.saturating_add(right.growth);
-            Ok(Bound { growth, is_many: left.is_many || right.is_many })
-        }
-        // The results are true or false.
-        BinaryOp::Or | BinaryOp::And | BinaryOp::Cmp(_) => {
-            Ok(Bound { growth: 1, ..combined([left, right].into_iter())? })
-        }
-        BinaryOp::Math(Math::Mul) => {
-            Err("multiplication is not allowed here, because it repeats strings".to_owned())
-        }
-        BinaryOp::Math(_) => combined([left, right].into_iter()),
-        _ => Err("variables and assignments are not allowed here".to_owned()),
-    }
+fn call(name: &str) -> Term<&str> {
+    Term::Call(name, Vec::new())
 }
 
-/// The bound of terms whose results are combined. If several had many results, each would be combined with each.
-fn combined<'t>(terms: impl Iterator<Item = &'t Term<&'t str>>) -> Result<Bound, String> {
-    let mut all = Bound { growth: 0, is_many: false };
-    for term in terms {
-        let one = bound(term)?;
-        if all.is_many && one.is_many {
-            return Err("the filter combines several lists with each other".to_owned());
-        }
-        all.is_many |= one.is_many;
-        all.growth = all.growth.saturating_add(one.growth);
-    }
-    Ok(Bound { growth: all.growth.max(1), ..all })
+fn pipe<'s>(left: Term<&'s str>, right: Term<&'s str>) -> Term<&'s str> {
+    Term::BinOp(Box::new(left), BinaryOp::Pipe(None), Box::new(right))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::filter::tests::record;
+
+    fn run(code: &str, value: &str) -> Option<bool> {
+        RestrictedFilter::compile(code).unwrap().matches(&record(value))
+    }
 
     #[test]
     fn useful_filters_are_allowed() {
+        let value =
+            r#"{"id": 9007199254740993, "items": [{"sku": "x", "price": 2}, {"price": 4}]}"#;
         for code in [
-            ".value.amount > 900",
-            ".value.id == 9007199254740993 and (.key | startswith(\"a\"))",
-            "[.value.items[].price] | add > 5",
-            "any(.value.items[]; .sku == \"x\")",
-            ".value.type == (\"a\", \"b\")",
-            ".headers.type // \"none\" | test(\"^or\")",
-            "if .offset < 5 then .value.a else .value.b end",
-            ".value.list[0:3] | length == 3",
-            ".value |",
+            r#".value.id - 1 == 9007199254740992 and (.topic | startswith("t"))"#,
+            "[.value.items[].price] | add > 5 and min == 2 and max == 4",
+            r#"any(.value.items[]; .sku == "x")"#,
+            r#".headers.type // "none" | test("^OR[a-z]{3}$"; "gi")"#,
+            r#".value | has("id") and contains({items: [{price: 4}]})"#,
+            "if .offset < 5 then .value.a else .value.items[-1] end",
+            ".value.items[0:1] | length == 1",
+            r#"{offset} | "n\(.offset)" == "n7""#,
         ] {
-            assert_eq!(check(code), Ok(()), "{code}");
+            assert_eq!(run(code, value), Some(true), "{code}");
+            assert_eq!(run(&format!("({code}) | not"), value), Some(false), "{code}");
         }
+        assert_eq!(run(r#".value | test("b$")"#, &"a".repeat(100_000)), Some(false));
+    }
+
+    #[test]
+    fn expensive_filters_exceed_the_budget() {
+        let list = format!("[{}0]", "1,".repeat(50_000));
+        let text = "a".repeat(500_000);
+        let pairs = |pair: &str| [pair; 16].join("+");
+        for (code, value) in [
+            (format!("[{}]", pairs("(1,1,1)")), "1"),
+            // The results are errors, which are ignored.
+            (format!(".value | {}+.[]?", pairs("(.a,.a,.a)")), text.as_str()),
+            (format!(".value{}", "|.+.".repeat(8)), text.as_str()),
+            (format!(".value{}", r#"|"\([.,.])""#.repeat(8)), text.as_str()),
+            (".value | [. + (.[] | [.])]?".to_owned(), list.as_str()),
+            (".value | contains(.)".to_owned(), list.as_str()),
+            (".value | has(.[25000:])".to_owned(), list.as_str()),
+            (r#".value | test("(a{99}){999}b")"#.to_owned(), text.as_str()),
+            (".value | test(.)".to_owned(), text.as_str()),
+            ("{(0/0): 1} | keys".to_owned(), "1"),
+        ] {
+            assert_eq!(run(&code, value), None, "{code}");
+        }
+        assert_eq!(run(".offset", &"a".repeat(RECORD_BYTES_MAX)), None);
+    }
+
+    #[test]
+    fn panics_of_jaq_are_avoided() {
+        assert_eq!(run(r#".value | test("((a)|(b))+")"#, "ba"), Some(true));
+        assert_eq!(run(".value | -. | floor", "+1.5"), Some(false));
+        assert_eq!(run(".value | . - .", "[1]"), Some(false));
+        assert_eq!(run(r#".value | type == "string""#, &"9".repeat(100_000)), Some(true));
     }
 
     #[test]
     fn deep_filters_do_not_overflow_the_stack() {
         for level in ["(", "-", ".|", ".a", "try "] {
-            assert!(check(&format!("{}1", level.repeat(20_000))).is_err(), "{level}");
+            assert!(
+                RestrictedFilter::compile(&format!("{}1", level.repeat(20_000))).is_err(),
+                "{level}"
+            );
         }
     }
 
@@ -218,12 +306,10 @@ mod tests {
             "$ENV",
             "reduce .[] as $x (0; .)",
             ". as $x | $x",
-            "[.[] + .[]]",
-            "{a: .[], b: .[]}",
-            "\"\\(.[])\\(.[])\"",
-            "[.,.]|[.,.]|[.,.]|[.,.]|[.,.]|[.,.]|[.,.]|tojson",
-            ".+.|.+.|.+.|.+.|.+.|.+.|.+.",
-            "tojson|tojson|tojson",
+            "module {}; halt",
+            "_charge",
+            ".[.]",
+            "split(\"a\"; \"g\")",
             ".value = 5",
             "label $x | break $x",
             "@base64 \"x\"",
@@ -233,7 +319,7 @@ mod tests {
             "map(repeat(1))",
             "\"\\(repeat(1))\"",
         ] {
-            assert!(check(code).is_err(), "{code}");
+            assert!(RestrictedFilter::compile(code).is_err(), "{code}");
         }
     }
 }

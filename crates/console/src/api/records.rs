@@ -13,7 +13,7 @@ use axum::{
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use chronik_admin::{extent, filter::Filter, msgpack};
+use chronik_admin::{extent, filter::RestrictedFilter, msgpack};
 use chronik_client::{
     Client, ConsumedRecord, Fetched, Isolation, PartitionName, Partitioner, Position, Producer,
     ProducerOptions, Range, ReadOptions, Reader, Record, RecordHeader, Rejection, Topics,
@@ -170,7 +170,7 @@ async fn list(
     let client = view.client().await?;
     let text = query.filter.as_deref().map(str::trim).filter(|text| !text.is_empty());
     let invalid = |reason| ApiError::invalid(format!("invalid filter: {reason}"));
-    let filter = text.map(Filter::compile_restricted).transpose().map_err(invalid)?;
+    let filter = text.map(RestrictedFilter::compile).transpose().map_err(invalid)?;
     let key = query.key.as_ref().filter(|key| !key.is_empty());
     let selector =
         Selector { key: key.map(|key| key.clone().into()), filter: filter.map(Arc::new) };
