@@ -51,7 +51,7 @@ export class Cluster {
 
   /** Runs a command of the command line. @param {string[]} words @param {string} [input] */
   async run(words, input) {
-    const running = promisify(execFile)(binary, [...words, ...this.options]);
+    const running = promisify(execFile)(binary, [...words, ...this.options], { maxBuffer: 16 << 20 });
     running.child.stdin?.end(input);
     return (await running).stdout;
   }

@@ -1,7 +1,7 @@
 // The web console in Chromium, against a cluster of three nodes with traffic.
 
 import assert from "node:assert/strict";
-import { mkdirSync } from "node:fs";
+import { mkdirSync, readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { accessibilityFindings, launch, openPage } from "./browser.js";
@@ -256,6 +256,42 @@ test("contents are exact and never interpreted", async () => {
   assert.equal(await page.evaluate(() => "hacked" in window), false);
   assert.equal(await page.locator("main :is(script, b, i, u, s, img)").count(), 0);
   assert.deepEqual(errors, []);
+  await page.context().close();
+});
+
+test("downloads and copies contain every byte", async () => {
+  const headers = Array.from({ length: 150 }, (_, index) => ({ key: "h", value: index % 2 ? null : { base64: "/w==" } }));
+  const records = [
+    { key: "", value: null, headers: [] },
+    { key: "a\nb", value: "one\r\ntwo", headers },
+    { key: { base64: "/wA=" }, value: { base64: Buffer.alloc(9000, 0xfe).toString("base64") }, headers: [] },
+    { key: null, value: "x".repeat(1_200_000), headers: [] },
+  ];
+  await cluster.run(["topic", "create", "copies", "-p", "1"]);
+  await cluster.run(["produce", "copies", "--json", "-z", "zstd"], records.map((record) => `${JSON.stringify(record)}\n`).join(""));
+  const consume = () => cluster.run(["consume", "copies", "--all", "-f", "json"]);
+  const { page, errors } = await openPage(browser, cluster.url);
+  await page.goto("/topics/copies/messages");
+  const button = page.getByRole("button", { name: "Download" });
+  const [download] = await Promise.all([page.waitForEvent("download"), button.click()]);
+  assert.ok(readFileSync(await download.path(), "utf8") === (await consume()), "the file equals the output of consume");
+
+  await page.route(/whole=true/, (route) => route.fulfill({ status: 404, json: { error: "deleted" } }));
+  assert.deepEqual(errors, []);
+  await button.click();
+  await page.getByRole("alert").getByText("deleted").waitFor();
+
+  const copy = async (/** @type {number} */ offset, fields = {}) => {
+    await page.goto(`/topics/copies/0/${offset}`);
+    await page.getByRole("button", { name: "Produce again" }).click({ timeout: WAIT_MS });
+    await complete(page, { fields, command: /\| chronik produce copies --json/, action: "Produce" });
+    await page.getByText("Produced 1 record").waitFor({ timeout: WAIT_MS });
+  };
+  for (const offset of records.keys()) await copy(offset);
+  await copy(1, { Value: "changed" });
+  const lines = (await consume()).trimEnd().split("\n").slice(records.length);
+  const copies = lines.map((line) => JSON.parse(line)).map(({ key, value, headers }) => ({ key, value, headers }));
+  assert.deepEqual(copies, [...records, { ...records[1], value: "changed" }]);
   await page.context().close();
 });
 

@@ -244,7 +244,7 @@ cursor: string | null, };
  */
 export type RecordRow = { partition: number, offset: number, timestamp: number, key: Content | null, value: Content | null, 
 /**
- * At most 100.
+ * At most 100, unless the whole record is requested.
  */
 headers: Array<Header>, 
 /**
@@ -261,6 +261,10 @@ export type Header = { key: Content, value: Content | null, };
  * Bytes of a record: text if they are UTF-8, otherwise Base64.
  */
 export type Content = { text: string | null, base64: string | null, 
+/**
+ * JSON text, if the content is a whole map or array in MsgPack.
+ */
+msgpack: string | null, 
 /**
  * The size of the whole content.
  */
@@ -698,7 +702,11 @@ time: number,
 /**
  * One line for each record.
  */
-changes: Array<string>, };
+changes: Array<string>, 
+/**
+ * For each line, the principal of the client that requested the change, if it is known.
+ */
+authors: Array<string | null>, };
 
 /**
  * The effect of draining a node.

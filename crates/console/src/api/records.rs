@@ -18,6 +18,7 @@ use chronik_client::{
     Client, ConsumedRecord, Fetched, Isolation, PartitionName, Partitioner, Position, Producer,
     ProducerOptions, Range, ReadOptions, Reader, Record, RecordHeader, Rejection, Topics,
 };
+use chronik_protocol::compression::CompressionType;
 use chronik_types::{ErrorCode, Timestamp};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -27,6 +28,7 @@ use super::Caller;
 use crate::{
     failure::{ApiError, Result},
     search::{self, Cursor, Part, Selector},
+    view::View,
 };
 
 /// The number of records in a response.
@@ -63,7 +65,7 @@ pub(crate) struct RecordRow {
     timestamp: i64,
     key: Option<Content>,
     value: Option<Content>,
-    /// At most 100.
+    /// At most 100, unless the whole record is requested.
     headers: Vec<Header>,
     /// The bytes of key, value and headers.
     size: usize,
@@ -103,15 +105,16 @@ impl Content {
             Err(_) => None,
         };
         let base64 = text.is_none().then(|| STANDARD.encode(part));
-        let msgpack = if shortened { None } else { msgpack::detect(bytes) };
+        let msgpack =
+            if bytes.len() > max.min(WHOLE_BYTES_MAX) { None } else { msgpack::detect(bytes) };
         Self { text: text.map(str::to_owned), base64, msgpack, size: bytes.len(), shortened }
     }
 }
 
-fn row(consumed: &ConsumedRecord, max: usize) -> RecordRow {
+fn row(consumed: &ConsumedRecord, max: usize, headers_max: usize) -> RecordRow {
     let record = &consumed.record;
     let content = |bytes: &Option<Bytes>| bytes.as_ref().map(|bytes| Content::new(bytes, max));
-    let headers = record.headers.iter().take(HEADERS_MAX);
+    let headers = record.headers.iter().take(headers_max);
     RecordRow {
         partition: consumed.partition.partition,
         offset: consumed.offset,
@@ -195,7 +198,11 @@ async fn list(
     let found = search::search(reader, &topic, cursor, &selector, limit, bytes, partitions).await?;
     let left = found.rest.left();
     Ok(Json(Records {
-        rows: found.records.iter().map(|record| row(record, CONTENT_BYTES_MAX)).collect(),
+        rows: found
+            .records
+            .iter()
+            .map(|record| row(record, CONTENT_BYTES_MAX, HEADERS_MAX))
+            .collect(),
         scanned: found.rest.total - left,
         total: found.rest.total,
         cursor: (left > 0).then(|| found.rest.to_string()),
@@ -277,6 +284,8 @@ struct Download {
     /// Returns only the bytes of this part.
     #[param(inline)]
     download: Option<Field>,
+    /// Returns all headers and does not shorten contents.
+    whole: Option<bool>,
 }
 
 /// Reads one record.
@@ -290,15 +299,12 @@ async fn describe(
     Query(query): Query<Download>,
 ) -> Result<Response> {
     let partition = PartitionName::new(topic, partition);
-    let found = read_one(view.client().await?, &partition, offset).await?;
-    let missing = || {
-        let text = format!("{partition} has no record with offset {offset}");
-        ApiError::new(StatusCode::NOT_FOUND, text)
-            .hint("It was deleted by retention or compaction, or does not exist yet.")
-    };
-    let found = found.ok_or_else(missing)?;
+    let found = read_one(&view, &partition, offset).await?;
     let (name, bytes) = match query.download {
-        None => return Ok(Json(row(&found, WHOLE_BYTES_MAX)).into_response()),
+        None if query.whole == Some(true) => {
+            return Ok(Json(row(&found, usize::MAX, usize::MAX)).into_response());
+        }
+        None => return Ok(Json(row(&found, WHOLE_BYTES_MAX, HEADERS_MAX)).into_response()),
         Some(Field::Key) => ("key", found.record.key),
         Some(Field::Value) => ("value", found.record.value),
     };
@@ -308,11 +314,9 @@ async fn describe(
     Ok((headers, bytes.unwrap_or_default()).into_response())
 }
 
-async fn read_one(
-    client: &Client,
-    partition: &PartitionName,
-    offset: i64,
-) -> Result<Option<ConsumedRecord>> {
+async fn read_one(view: &View, partition: &PartitionName, offset: i64) -> Result<ConsumedRecord> {
+    let client = view.client().await?;
+    let _permit = view.searches.acquire().await;
     let range =
         Range { partition: partition.clone(), from: offset, end: Some(offset.saturating_add(1)) };
     let mut reader = Reader::new(client, vec![range], ReadOptions::default());
@@ -330,7 +334,13 @@ async fn read_one(
             }
         }
     };
-    tokio::time::timeout(client.timeout(), next).await.unwrap_or(Ok(None))
+    let found: Result<Option<ConsumedRecord>> =
+        tokio::time::timeout(client.timeout(), next).await.unwrap_or(Ok(None));
+    found?.ok_or_else(|| {
+        let text = format!("{partition} has no record with offset {offset}");
+        ApiError::new(StatusCode::NOT_FOUND, text)
+            .hint("It was deleted by retention or compaction, or does not exist yet.")
+    })
 }
 
 #[derive(Debug, Deserialize, ToSchema)]
@@ -340,6 +350,18 @@ struct NewRecord {
     value: Option<String>,
     #[serde(default)]
     headers: Vec<NewHeader>,
+    copy_of: Option<Original>,
+}
+
+/// A record of the same topic. Its headers replace those of the request.
+#[derive(Debug, Deserialize, ToSchema)]
+struct Original {
+    partition: i32,
+    offset: i64,
+    /// Whether its key replaces that of the request.
+    key: bool,
+    /// Whether its value replaces that of the request.
+    value: bool,
 }
 
 #[derive(Debug, Deserialize, ToSchema)]
@@ -374,19 +396,34 @@ async fn produce(
         key: header.key.into(),
         value: header.value.map(Into::into),
     };
-    let record = Record {
+    let mut record = Record {
         timestamp: view.env().clock.wall(),
         key: new.key.map(Into::into),
         value: new.value.map(Into::into),
         headers: new.headers.into_iter().map(header).collect(),
     };
+    let mut options =
+        ProducerOptions { delivery_timeout: client.timeout(), ..ProducerOptions::default() };
+    if let Some(original) = new.copy_of {
+        let partition = PartitionName::new(topic.clone(), original.partition);
+        let found = read_one(&view, &partition, original.offset).await?;
+        // A large record can exceed the limit of the topic without compression.
+        if search::size(&found) > options.batch_bytes {
+            options.compression = CompressionType::Zstd;
+        }
+        record.headers = found.record.headers;
+        if original.key {
+            record.key = found.record.key;
+        }
+        if original.value {
+            record.value = found.record.value;
+        }
+    }
     let random = view.env().rng.u64();
     let partition = new.partition.unwrap_or_else(|| {
         Partitioner::new(partitions, random).choose(record.key.as_ref(), record.value.as_ref())
     });
     let partition = PartitionName::new(topic, partition);
-    let options =
-        ProducerOptions { delivery_timeout: client.timeout(), ..ProducerOptions::default() };
     let mut producer = Producer::new(client, options).await?;
     producer
         .append(&partition, &record, ())

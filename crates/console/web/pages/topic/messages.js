@@ -7,6 +7,7 @@ import { useLive, useOnce } from "../../lib/data.js";
 import { el, use } from "../../lib/element.js";
 import { navigate, place } from "../../lib/location.js";
 import { parsePosition } from "../../lib/position.js";
+import { jsonLines } from "../../lib/records.js";
 import { path, withQuery } from "../../lib/route.js";
 import { dateTime, recent, zone } from "../../lib/time.js";
 import { count, plural, short } from "../../lib/units.js";
@@ -50,7 +51,7 @@ export function Messages({ detail: { topic, partition_count: partitions }, parti
   return [
     use(Toolbar, { view, change, partitions, equivalent: equivalentOf(topic, view, from, key) }),
     whenLoaded(data, (first) => [
-      use(Summary, { first, more, filtered, shown: rows.length, pending: data.pending }),
+      use(Summary, { topic, rows, first, more, filtered, pending: data.pending }),
       rows.length === 0 && first.cursor === null
         ? use(Empty, {
             text: view.follow ? "Waiting for the next record." : "No record matches.",
@@ -160,9 +161,12 @@ function useContinuation(request, first, follow) {
 }
 
 /**
- * @param {{ first: Records, more: ReturnType<typeof useContinuation>, filtered: boolean, shown: number, pending: boolean }} properties
+ * @param {{
+ *   topic: string, rows: RecordRow[], first: Records, more: ReturnType<typeof useContinuation>, filtered: boolean, pending: boolean
+ * }} properties
  */
-function Summary({ first, more, filtered, shown, pending }) {
+function Summary({ topic, rows, first, more, filtered, pending }) {
+  const shown = rows.length;
   const found = filtered
     ? `${count(shown)} ${shown === 1 ? "match" : "matches"} in ${short(more.scanned)} of ${short(first.total)} records`
     : `${count(shown)} of ${plural(first.total, "record")}`;
@@ -171,7 +175,30 @@ function Summary({ first, more, filtered, shown, pending }) {
     { class: "toolbar" },
     el("span", { role: filtered ? "status" : undefined }, pending ? "Searching" : found),
     filtered && more.button,
+    shown > 0 && use(Download, { topic, rows }),
   );
+}
+
+/** @param {{ topic: string, rows: RecordRow[] }} properties */
+function Download({ topic, rows }) {
+  const [failure, setFailure] = useState(/** @type {import("../../lib/api.js").Failure | null} */ (null));
+  const [running, setRunning] = useState(false);
+  const save = async () => {
+    setRunning(true);
+    setFailure(null);
+    try {
+      const href = URL.createObjectURL(new Blob(await jsonLines(topic, rows), { type: "application/jsonl" }));
+      Object.assign(document.createElement("a"), { href, download: `${topic}.jsonl` }).click();
+      URL.revokeObjectURL(href);
+    } catch (error) {
+      setFailure(/** @type {import("../../lib/api.js").Failure} */ (error));
+    }
+    setRunning(false);
+  };
+  return [
+    el("button", { onClick: save, disabled: running, title: "The listed records, for chronik produce --json" }, "Download"),
+    failure && use(FailureMessage, { failure }),
+  ];
 }
 
 /** @param {{ view: View, change: (changes: Partial<View>) => void, partitions: number, equivalent: string }} properties */

@@ -5,6 +5,7 @@ import { BASE } from "../../lib/api.js";
 import { command } from "../../lib/command.js";
 import { useOnce } from "../../lib/data.js";
 import { el, use } from "../../lib/element.js";
+import { isShortened } from "../../lib/records.js";
 import { path, withQuery } from "../../lib/route.js";
 import { writable } from "../../lib/session.js";
 import { bytes, plural } from "../../lib/units.js";
@@ -17,17 +18,10 @@ import { FailureMessage } from "../../parts/states.js";
 /** @typedef {import("../../api").RecordRow} RecordRow */
 /** @typedef {import("../../parts/content.js").Form} Form */
 
-/** The API sends at most this number of headers. */
-const HEADERS_MAX = 100;
-
-/** @param {RecordRow} record */
-const contentsOf = ({ key, value, headers }) => [key, value, ...headers.flatMap((header) => [header.key, header.value])];
-
 /** @param {{ topic: string, row: RecordRow }} properties */
 export function Record({ topic, row }) {
   const address = path("topics", topic, "records", row.partition, row.offset);
-  const shortened = contentsOf(row).some((content) => content?.shortened);
-  const whole = /** @type {import("../../lib/data.js").Data<RecordRow>} */ (useOnce(shortened ? address : null));
+  const whole = /** @type {import("../../lib/data.js").Data<RecordRow>} */ (useOnce(isShortened(row) ? address : null));
   const record = whole.value ?? row;
   const { key, value, headers } = record;
   const forms = useMemo(() => (value ? formsOf(value) : []), [value]);
@@ -72,16 +66,14 @@ export function Record({ topic, row }) {
 
 /** @param {{ topic: string, record: RecordRow, address: string }} properties */
 function Actions({ topic, record, address }) {
-  const { partition, offset, key, value, headers } = record;
+  const { partition, offset, key, value } = record;
   const page = path("topics", topic, partition, offset);
   const sameKey = key?.text && !key.shortened ? withQuery(path("topics", topic, "messages"), { at: `key:${key.text}` }) : null;
-  const isText = contentsOf(record).every((content) => content === null || (content.text !== null && !content.shortened));
-  const repeatable = writable.value && isText && headers.length < HEADERS_MAX;
   return el(
     "div",
     { class: "links" },
     sameKey && el("a", { href: sameKey }, "Records with this key"),
-    repeatable && el("button", { class: "link", onClick: () => openDialog(Produce, { topic, record }) }, "Produce again"),
+    writable.value && el("button", { class: "link", onClick: () => openDialog(Produce, { topic, record }) }, "Produce again"),
     value && el("a", { href: `${BASE}${address}?download=value`, download: "" }, "Download"),
     use(CopyButton, { link: true, label: "Copy link", text: location.origin + page }),
     use(CopyButton, {
