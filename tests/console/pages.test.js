@@ -468,7 +468,11 @@ test("a killed node is reported", async () => {
   await page.getByText(/Node 3 is not active/).waitFor({ timeout: WAIT_MS });
   await page.screenshot({ path: `${screenshots}killed-node.png` });
   await page.getByRole("link", { name: "Nodes" }).click();
-  await page.getByText("Does not respond").waitFor({ timeout: WAIT_MS });
+  await page.getByText("! Does not respond").waitFor({ timeout: WAIT_MS });
+  for (const path of ["/", "/topics", "/topics/orders/messages", "/groups/billing", "/latency"]) {
+    await page.goto(path);
+    await page.getByRole("status").getByText("Node 3 does not respond.").waitFor({ timeout: WAIT_MS });
+  }
   await page.goto("/events?about=node/3&from=1h");
   await page.getByText("Node 3 was fenced because it did not respond.").waitFor({ timeout: WAIT_MS });
   // The node that serves this page.

@@ -191,7 +191,13 @@ impl Snapshot {
 
     /// What is missing, in one text.
     pub fn incomplete(&self) -> Option<String> {
-        (!self.missing.is_empty()).then(|| self.missing.join(" "))
+        // A fenced node leads no partitions, so no request to it fails.
+        let fenced = self.nodes.iter().filter(|node| node.fenced == Some(true)).map(|node| {
+            let id = node.id;
+            format!("Node {id} does not respond. Values that only it has are missing.")
+        });
+        let all: Vec<String> = self.missing.iter().cloned().chain(fenced).collect();
+        (!all.is_empty()).then(|| all.join(" "))
     }
 }
 

@@ -77,6 +77,10 @@ export type Figure = { now: Measure | null, series: Series, };
  */
 export type Overview = { 
 /**
+ * The reason why values on the pages are missing.
+ */
+incomplete: string | null, 
+/**
  * The most severe ones first.
  */
 problems: Array<Problem>, nodes: number, active_nodes: number, topics: number, 

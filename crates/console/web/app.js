@@ -22,7 +22,7 @@ import { Dialogs } from "./parts/dialog.js";
 import { Header } from "./parts/header.js";
 import { Navigation } from "./parts/navigation.js";
 import { Head } from "./parts/page.js";
-import { FailureMessage, Loading } from "./parts/states.js";
+import { FailureMessage, Incomplete, Loading } from "./parts/states.js";
 import { withRange } from "./parts/time-range.js";
 
 /** @typedef {import("./lib/data.js").Data<import("./api").Overview>} Summary */
@@ -30,6 +30,8 @@ import { withRange } from "./parts/time-range.js";
 const SUMMARY = "/overview";
 /** Time between updates of the counts in the navigation, while another page is live. */
 const COUNTS_MS = 10_000;
+/** Pages whose data does not depend on all nodes. */
+const ALWAYS_COMPLETE = ["access", "configuration", "metadata", "missing"];
 
 export function App() {
   const { value } = session;
@@ -55,13 +57,14 @@ function Frame() {
     const icon = /** @type {HTMLLinkElement | null} */ (document.querySelector("link[rel=icon]"));
     if (icon) icon.href = icon.href.replace(/favicon.*$/, problems > 0 ? "favicon-problem.svg" : "favicon.svg");
   }, [problems > 0]);
+  const incomplete = ALWAYS_COMPLETE.includes(route.page) ? null : (overview.value?.incomplete ?? null);
   return [
     use(Header, {}),
     el(
       "div",
       { class: "frame" },
       use(Navigation, { page: route.page, overview: overview.value }),
-      el("main", { ref: main, tabIndex: -1, key: page }, pageOf(route, overview)),
+      el("main", { ref: main, tabIndex: -1, key: page }, use(Incomplete, { text: incomplete }), pageOf(route, overview)),
     ),
     use(Dialogs, {}),
   ];

@@ -18,6 +18,8 @@ use crate::{
 #[derive(Debug, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Overview {
+    /// The reason why values on the pages are missing.
+    incomplete: Option<String>,
     /// The most severe ones first.
     problems: Vec<Problem>,
     nodes: usize,
@@ -65,6 +67,7 @@ async fn describe(
     let p99 = traffic.and_then(|traffic| traffic.produce_p99_ms);
     let full_in = |node: &i32| history.zero_in_ms(&Key::Free(*node));
     let overview = Overview {
+        incomplete: snapshot.incomplete(),
         problems: problems(&snapshot, &history, view.warnings()),
         nodes: snapshot.nodes.len(),
         active_nodes: snapshot.nodes.iter().filter(|node| node.is_active()).count(),

@@ -10,7 +10,7 @@ import { Command } from "../parts/command.js";
 import { Check, Filter } from "../parts/field.js";
 import { Head } from "../parts/page.js";
 import { Sparkline } from "../parts/sparkline.js";
-import { Empty, Incomplete, matches, whenLoaded } from "../parts/states.js";
+import { Empty, matches, whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { RowLink } from "../parts/text.js";
 
@@ -61,8 +61,7 @@ export function Groups() {
             use(Filter, { label: "Filter by name", value: search, change: (text) => setQuery({ search: text }) }),
             use(Check, { label: "Only with lag", checked: withLag, change: (on) => setQuery({ lag: on ? "1" : null }) }),
           ),
-          whenLoaded(data, ({ rows, matched, incomplete }) => [
-            use(Incomplete, { text: incomplete }),
+          whenLoaded(data, ({ rows, matched }) => [
             matched === 0
               ? use(Empty, {
                   text: search ? `No group matches ${search}.` : "No group has unread records.",

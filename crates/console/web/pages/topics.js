@@ -12,7 +12,7 @@ import { Check, Filter } from "../parts/field.js";
 import { FirstRecord } from "../parts/first-record.js";
 import { Head } from "../parts/page.js";
 import { Sparkline } from "../parts/sparkline.js";
-import { Empty, Incomplete, matches, whenLoaded } from "../parts/states.js";
+import { Empty, matches, whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { RowLink } from "../parts/text.js";
 
@@ -57,8 +57,7 @@ export function Topics() {
             use(Check, { label: "Only with lag", checked: withLag, change: (on) => setQuery({ lag: on ? "1" : null }) }),
             use(Check, { label: "Internal topics", checked: internal, change: (on) => setQuery({ internal: on ? "1" : null }) }),
           ),
-          whenLoaded(data, ({ rows, matched, incomplete }) => [
-            use(Incomplete, { text: incomplete }),
+          whenLoaded(data, ({ rows, matched }) => [
             matched === 0 && filtered
               ? use(Empty, {
                   text: search ? `No topic matches ${search}.` : "No group has unread records.",
