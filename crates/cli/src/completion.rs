@@ -69,7 +69,7 @@ pub(crate) fn topics() -> Vec<CompletionCandidate> {
 
 pub(crate) fn groups() -> Vec<CompletionCandidate> {
     candidates(async |context| {
-        let groups = context.client().await?.list_groups().await?;
+        let groups = context.client().await?.list_groups_once().await?;
         Ok(groups.into_iter().map(|group| group.id).collect())
     })
 }

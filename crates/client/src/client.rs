@@ -210,9 +210,11 @@ impl Client {
             Some(controller) => Some(controller),
             None => self.metadata(Topics::None).await?.controller,
         };
-        match controller {
-            Some(controller) => self.broker(controller).await,
-            None => self.any().await,
+        let Some(controller) = controller else { return self.any().await };
+        match self.broker(controller).await {
+            // Other brokers forward requests to the next controller.
+            Err(Error::Advertised { .. }) => self.any().await,
+            connected => connected,
         }
     }
 

@@ -17,6 +17,7 @@ use crate::{
     connection::Connection,
     error::{Error, Rejection},
     metadata::PartitionName,
+    retry::Retry,
     routing::Results,
 };
 
@@ -84,6 +85,21 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn list_groups(&self) -> Result<Vec<GroupListing>, Error> {
+        // The cluster lists a failed broker until it has noticed the failure.
+        let mut retry = Retry::new(self.env(), self.timeout());
+        loop {
+            match self.list_groups_once().await {
+                Err(error) if error.is_retriable() && retry.pause().await => {}
+                result => return result,
+            }
+        }
+    }
+
+    /// As [`Client::list_groups`], without further attempts.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn list_groups_once(&self) -> Result<Vec<GroupListing>, Error> {
         let metadata = self.metadata(Topics::None).await?;
         let calls: Vec<_> =
             metadata.brokers.iter().map(|broker| self.list_groups_of(broker.id)).collect();

@@ -278,7 +278,7 @@ impl Sampler {
     }
 
     async fn read_groups(&mut self, has_details: bool) -> Result<(), ApiError> {
-        let listed = self.client.list_groups().await?;
+        let listed = self.client.list_groups_once().await?;
         let mut groups = Vec::with_capacity(listed.len());
         for part in listed.chunks(GROUPS_AT_ONCE) {
             let ids: Vec<String> = part.iter().map(|group| group.id.clone()).collect();

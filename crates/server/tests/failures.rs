@@ -29,3 +29,15 @@ fn a_producer_finds_the_new_leader_when_the_old_one_does_not_respond() {
     }
     assert!(started.elapsed() < Duration::from_secs(60), "{:?}", started.elapsed());
 }
+
+#[test]
+fn commands_succeed_directly_after_the_failure_of_the_controller() {
+    for command in ["group list", "topic create orders -r 2"] {
+        let mut cluster = Cluster::start("no-controller", &[]);
+        cluster.run("topic create first -r 3");
+        let status = cluster.run("cluster status -f json");
+        let status: serde_json::Value = serde_json::from_str(&status).unwrap();
+        cluster.kill(status["leader"].as_u64().unwrap() as usize);
+        cluster.try_run(&format!("{command} --timeout 60s")).unwrap();
+    }
+}

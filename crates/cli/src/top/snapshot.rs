@@ -54,7 +54,7 @@ impl Snapshot {
         let metadata = client.metadata(Topics::All).await?;
         let partitions = metadata.topics.iter().flat_map(extent::partitions);
         let ends = lag::read_ends(client, partitions).await?;
-        let groups = client.list_groups().await?;
+        let groups = client.list_groups_once().await?;
         let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
         let committed = client.committed_offsets(&ids).await?;
         let committed =
