@@ -2,7 +2,7 @@
 //!
 //! **Invariants**
 //! - `slots[i]` belongs to request number `first + i`.
-//! - A slot is `Pending` exactly while its future is in `pending`.
+//! - A slot is `Pending` exactly while its future is in `single` or `pending`.
 
 use std::{
     collections::VecDeque,
@@ -21,6 +21,9 @@ use crate::DeferredResponse;
 pub(crate) struct ResponseQueue {
     first: u64,
     slots: VecDeque<Slot>,
+    /// Most connections have one deferred response. `FuturesUnordered` would yield after polling it, which wakes
+    /// another worker thread.
+    single: Option<PendingResponse>,
     pending: FuturesUnordered<PendingResponse>,
 }
 
@@ -63,19 +66,33 @@ impl ResponseQueue {
     pub(crate) fn push_deferred(&mut self, response: DeferredResponse) {
         let number = self.first + self.slots.len() as u64;
         self.slots.push_back(Slot::Pending);
-        self.pending.push(PendingResponse { number, response });
+        let response = PendingResponse { number, response };
+        if self.single.is_none() && self.pending.is_empty() {
+            self.single = Some(response);
+        } else {
+            self.pending.push(response);
+        }
     }
 
     /// Polls the deferred responses, to register for wake-ups.
     pub(crate) fn poll_deferred(&mut self, cx: &mut Context<'_>) {
+        if let Some(single) = &mut self.single
+            && let Poll::Ready((number, response)) = Pin::new(single).poll(cx)
+        {
+            self.single = None;
+            self.complete(number, response);
+        }
         while let Poll::Ready(Some((number, response))) = self.pending.poll_next_unpin(cx) {
-            let index =
-                number.checked_sub(self.first).and_then(|index| usize::try_from(index).ok());
-            let slot = index.and_then(|index| self.slots.get_mut(index));
-            assert!(matches!(slot, Some(Slot::Pending)), "response {number} has no pending slot");
-            if let Some(slot) = slot {
-                *slot = Slot::Ready(response);
-            }
+            self.complete(number, response);
+        }
+    }
+
+    fn complete(&mut self, number: u64, response: Option<Chunks>) {
+        let index = number.checked_sub(self.first).and_then(|index| usize::try_from(index).ok());
+        let slot = index.and_then(|index| self.slots.get_mut(index));
+        assert!(matches!(slot, Some(Slot::Pending)), "response {number} has no pending slot");
+        if let Some(slot) = slot {
+            *slot = Slot::Ready(response);
         }
     }
 
@@ -94,6 +111,7 @@ impl ResponseQueue {
 
     /// Drops all responses.
     pub(crate) fn clear(&mut self) {
+        self.single = None;
         self.pending.clear();
         self.first += self.slots.len() as u64;
         self.slots.clear();

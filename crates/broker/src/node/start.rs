@@ -156,7 +156,7 @@ impl Starting {
         let (storage, completions, report) =
             Storage::open(env.clone(), storage_options(&options, &identity))?;
         log_recovery(&report);
-        let completions = tokio::spawn(completions.run());
+        let completions = tokio::spawn(chronik_env::wake_through_io(completions.run()));
         let (stop, stopped) = watch::channel(false);
         background::spawn_flush(&storage, &stopped);
         let quorum = chronik_raft::Options {
