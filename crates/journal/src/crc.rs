@@ -5,7 +5,7 @@ use crc_fast::{CrcAlgorithm, Digest, checksum_combine, crc32_iscsi};
 /// Bytes of a batch before the part that its CRC covers; the last four are the CRC.
 const BATCH_PREFIX_BYTES: usize = 21;
 /// Batch size from which combining CRCs is cheaper than computing one.
-const COMBINE_BYTES_MIN: usize = 64 << 10;
+const COMBINE_BYTES_MIN: usize = 768 << 10;
 
 /// CRC-32C of `bytes`.
 #[must_use]
@@ -49,7 +49,7 @@ mod tests {
 
     #[test]
     fn batch_crc_equals_the_crc_of_all_bytes() {
-        let mut batch: Vec<u8> = (0..100_000u32).map(|n| (n ^ (n >> 7)) as u8).collect();
+        let mut batch: Vec<u8> = (0..1_000_000u32).map(|n| (n ^ (n >> 7)) as u8).collect();
         let own = crc32c(&batch[21..]);
         batch[17..21].copy_from_slice(&own.to_be_bytes());
         assert_eq!(batch_crc(&batch), Some(crc32c(&batch)));
