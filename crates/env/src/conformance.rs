@@ -111,10 +111,6 @@ fn set_len_truncates_and_extends_with_zeros(disk: &dyn Disk, dir: &Path) {
     file.read_exact_at(&mut buffer, 0).unwrap();
     assert!(buffer[..700].iter().all(|byte| *byte == 7));
     assert!(buffer[700..].iter().all(|byte| *byte == 0));
-    file.zero_fill(600..3_000_000).unwrap();
-    assert_eq!(file.len().unwrap(), 3_000_000);
-    file.read_exact_at(&mut buffer, 0).unwrap();
-    assert_eq!((buffer[599], buffer[600]), (7, 0));
 }
 
 fn direct_reads_return_written_data(disk: &dyn Disk, dir: &Path) {
@@ -184,7 +180,7 @@ fn direct_writes_are_aligned_and_visible_to_all_readers(disk: &dyn Disk, dir: &P
     }
     direct.write_all_at(&[], 0).unwrap();
     let end = expected.len() as u64;
-    direct.zero_fill(end..end + 8_192).unwrap();
+    direct.write_all_at(&[IoSlice::new(&[0; 8_192])], end).unwrap();
     direct.sync_data().unwrap();
     expected.resize(expected.len() + 8_192, 0);
     assert_eq!(buffered.len().unwrap(), expected.len() as u64);

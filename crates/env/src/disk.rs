@@ -298,13 +298,6 @@ pub trait DiskFile: Send + Sync {
     /// The error of the operating system.
     fn set_len(&self, len: u64) -> io::Result<()>;
 
-    /// Writes zeros to the range, which allocates its blocks; the file grows as needed.
-    ///
-    /// # Errors
-    ///
-    /// As for [`DiskFile::write_all_at`].
-    fn zero_fill(&self, range: Range<u64>) -> io::Result<()>;
-
     /// Drops the clean cached pages of this file.
     ///
     /// # Errors

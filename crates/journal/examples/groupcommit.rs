@@ -85,7 +85,7 @@ fn report(name: &str, latencies: &mut [u64], took: Duration) {
 fn baseline(env: &Env, dir: &Path, seconds: u64) {
     let path = dir.join("baseline");
     let file = env.disk.open(&path, OpenMode::CREATE).unwrap();
-    file.zero_fill(0..64 << 20).unwrap();
+    file.write_all_at(&[IoSlice::new(&vec![0; 64 << 20])], 0).unwrap();
     file.sync_all().unwrap();
     let block = [7; 4096];
     let begin = env.clock.monotonic();

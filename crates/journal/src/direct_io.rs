@@ -16,6 +16,7 @@ use std::sync::Arc;
 use chronik_env::{Disk, DiskFile, OpenMode};
 
 /// Opens and writes journal files, directly or through the page cache.
+#[derive(Clone)]
 pub struct DirectIo {
     disk: Arc<dyn Disk>,
     /// Whether writes bypass the page cache.

@@ -1,16 +1,22 @@
 //! File preparation: fills new journal files with zeros and syncs them before use, so that later
 //! syncs write only data. A background thread prepares the next file in advance.
 
+use std::io::IoSlice;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use chronik_env::{Disk, OpenMode};
 use parking_lot::{Condvar, Mutex};
 
+use crate::direct_io::DirectIo;
 use crate::writer_error::WriterError;
 
-/// Bytes of zeros between two syncs. Small, so that a group commit does not wait for many dirty
-/// pages.
-const STEP_BYTES: u32 = 4 << 20;
+/// The zeros of one write to a file that is needed soon.
+static ZEROS: [u8; 1 << 20] = [0; 1 << 20];
+/// The size of other writes. Small, because a group commit waits for them.
+const SMALL_WRITE_BYTES: u32 = 64 << 10;
+/// Bytes of zeros between two syncs, so that a group commit does not have to sync many.
+const SYNC_BYTES: u32 = 4 << 20;
 
 /// A journal file that can be overwritten.
 #[derive(Clone, Debug)]
@@ -20,8 +26,14 @@ pub struct FreeFile {
 }
 
 /// Creates a zero-filled file and syncs its directory entry.
-pub fn create_file(disk: &dyn Disk, path: &Path, bytes: u32) -> Result<FreeFile, WriterError> {
-    let result = fill(disk, path, bytes);
+pub fn create_file(
+    disk: &dyn Disk,
+    direct_io: &mut DirectIo,
+    path: &Path,
+    bytes: u32,
+    is_urgent: impl Fn() -> bool,
+) -> Result<FreeFile, WriterError> {
+    let result = fill(disk, direct_io, path, bytes, is_urgent);
     if result.is_err() {
         // If this fails as well, the next start removes the incomplete file.
         let _ = disk.remove_file(path);
@@ -29,16 +41,26 @@ pub fn create_file(disk: &dyn Disk, path: &Path, bytes: u32) -> Result<FreeFile,
     result
 }
 
-fn fill(disk: &dyn Disk, path: &Path, bytes: u32) -> Result<FreeFile, WriterError> {
-    let file =
-        disk.open(path, OpenMode::CREATE).map_err(|error| WriterError::write(path, 0, error))?;
+fn fill(
+    disk: &dyn Disk,
+    direct_io: &mut DirectIo,
+    path: &Path,
+    bytes: u32,
+    is_urgent: impl Fn() -> bool,
+) -> Result<FreeFile, WriterError> {
+    let opened = disk.open(path, OpenMode::CREATE).and_then(|_| direct_io.open(path));
+    let mut file = opened.map_err(|error| WriterError::write(path, 0, error))?;
     let mut position = 0;
     while position < bytes {
-        let end = position.saturating_add(STEP_BYTES).min(bytes);
-        file.zero_fill(position.into()..end.into())
-            .map_err(|error| WriterError::write(path, position.into(), error))?;
-        file.sync_data().map_err(|error| WriterError::sync(path, error))?;
-        position = end;
+        let step = if is_urgent() { ZEROS.len() as u32 } else { SMALL_WRITE_BYTES };
+        let len = (step - position % step).min(bytes - position);
+        let zeros = ZEROS.get(..len as usize).unwrap_or(&ZEROS);
+        let written = direct_io.write(&mut file, path, &[IoSlice::new(zeros)], position.into());
+        written.map_err(|error| WriterError::write(path, position.into(), error))?;
+        position += len;
+        if position == bytes || position.is_multiple_of(SYNC_BYTES) {
+            file.sync_data().map_err(|error| WriterError::sync(path, error))?;
+        }
     }
     // Best effort: cached pages would only slow down direct writes.
     let _ = file.drop_cache();
@@ -62,6 +84,7 @@ struct PreparerState {
 pub struct FilePreparer {
     state: Mutex<PreparerState>,
     changed: Condvar,
+    is_urgent: AtomicBool,
 }
 
 impl FilePreparer {
@@ -72,12 +95,19 @@ impl FilePreparer {
         let is_free = state.requested.is_none() && !state.in_progress && state.result.is_none();
         if state.enabled && is_free {
             state.requested = Some(file());
+            self.is_urgent.store(false, Ordering::Relaxed);
             self.changed.notify_all();
         }
     }
 
+    /// Prepares the rest of the requested file as fast as possible, although this delays group commits.
+    pub fn set_urgent(&self) {
+        self.is_urgent.store(true, Ordering::Relaxed);
+    }
+
     /// Waits for the requested file; `None` if there is no request.
     pub fn take(&self) -> Option<Result<FreeFile, WriterError>> {
+        self.set_urgent();
         let mut state = self.state.lock();
         while state.enabled && (state.in_progress || state.requested.is_some()) {
             self.changed.wait(&mut state);
@@ -93,7 +123,7 @@ impl FilePreparer {
 
     /// Prepares requested files until [`FilePreparer::stop`].
     #[cfg_attr(chronik_sim, expect(dead_code, reason = "a simulation has no threads"))]
-    pub fn run(&self, disk: &dyn Disk) {
+    pub fn run(&self, disk: &dyn Disk, mut direct_io: DirectIo) {
         let mut state = self.state.lock();
         while !state.stopped {
             match state.requested.take() {
@@ -101,7 +131,9 @@ impl FilePreparer {
                 Some(file) => {
                     state.in_progress = true;
                     drop(state);
-                    let result = create_file(disk, &file.path, file.bytes);
+                    let is_urgent = || self.is_urgent.load(Ordering::Relaxed);
+                    let result =
+                        create_file(disk, &mut direct_io, &file.path, file.bytes, is_urgent);
                     state = self.state.lock();
                     state.in_progress = false;
                     state.result = Some(result);

@@ -174,7 +174,8 @@ impl JournalFiles {
         }
         let mut file = self.new_file();
         file.bytes = file.bytes.max(bytes_min);
-        let file = create_file(self.disk.as_ref(), &file.path, file.bytes)?;
+        let file =
+            create_file(self.disk.as_ref(), &mut self.direct_io, &file.path, file.bytes, || true)?;
         self.next_slot += 1;
         Ok(file)
     }
@@ -265,6 +266,9 @@ impl JournalFiles {
             current.file.sync_data().map_err(|error| WriterError::sync(&current.path, error))?;
         }
         current.position += group.padded;
+        if current.position > current.bytes / 2 {
+            self.preparer.set_urgent();
+        }
         self.last_group = group.number;
         self.next_group = group.number + 1;
         Ok(())

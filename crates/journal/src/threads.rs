@@ -35,10 +35,11 @@ impl OpenedJournal {
         let journal = writer.journal();
         let preparer = Arc::clone(&writer.files.preparer);
         let disk = Arc::clone(&writer.shared.disk);
+        let direct_io = writer.files.direct_io.clone();
         preparer.enable();
         let preparer_thread = thread::Builder::new()
             .name("journal-files".into())
-            .spawn(move || preparer.run(disk.as_ref()))?;
+            .spawn(move || preparer.run(disk.as_ref(), direct_io))?;
         writer.files.prepare_next();
         let writer_thread =
             thread::Builder::new().name("journal".into()).spawn(move || run(&mut writer))?;

@@ -16,8 +16,6 @@ use crate::DiskFile;
 /// Maximum number of slices in one vectored write on Linux.
 const IOV_MAX: usize = 1024;
 
-static ZEROS: [u8; 1 << 20] = [0; 1 << 20];
-
 pub struct RealFile {
     file: File,
     /// Copies slices to an aligned buffer, if the file was opened for direct I/O.
@@ -119,17 +117,6 @@ impl DiskFile for RealFile {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.file.set_len(len)
-    }
-
-    fn zero_fill(&self, range: Range<u64>) -> io::Result<()> {
-        let mut position = range.start;
-        while position < range.end {
-            let len = (range.end - position).min(ZEROS.len() as u64);
-            let zeros = usize::try_from(len).ok().and_then(|len| ZEROS.get(..len));
-            self.write_all_at(&[IoSlice::new(zeros.unwrap_or(&ZEROS))], position)?;
-            position += len;
-        }
-        Ok(())
     }
 
     fn drop_cache(&self) -> io::Result<()> {

@@ -134,11 +134,6 @@ impl DiskFile for SimFile {
         Ok(())
     }
 
-    fn zero_fill(&self, range: Range<u64>) -> io::Result<()> {
-        let zeros = vec![0; size(range.end.saturating_sub(range.start))?];
-        self.write_all_at(&[IoSlice::new(&zeros)], range.start)
-    }
-
     fn drop_cache(&self) -> io::Result<()> {
         self.state.lock().file(self.inode, self.generation)?.drop_cache();
         Ok(())
