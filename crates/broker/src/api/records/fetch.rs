@@ -20,6 +20,7 @@ use chronik_protocol::messages::{FetchRequest, FetchResponse};
 use chronik_security::acl::Operation;
 use chronik_security::quota::Quota;
 use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
+use futures_util::future::join_all;
 
 use crate::Broker;
 use crate::api::records::fetch_sessions::{FetchPartition, SessionRequest, TopicKey};
@@ -42,6 +43,8 @@ const BY_TOPIC_ID: i16 = 13;
 const FROM_REPLICAS: i16 = 11;
 /// The first version with the replica ID in a struct.
 const WITH_REPLICA_STATE: i16 = 15;
+/// Maximum number of partitions of one request that are read from segments at the same time.
+const CONCURRENT_READS_MAX: usize = 8;
 
 /// The parameters of a request that apply to all its partitions.
 struct FetchParams {
@@ -258,14 +261,31 @@ async fn read_all(
 ) -> Vec<FetchedPartition> {
     let mut left = params.max_bytes;
     let mut any = false;
-    let mut fetched = Vec::with_capacity(requested.len());
-    for part in requested {
-        let one = read_one(broker, part, params, left, !any).await;
-        left = left.saturating_sub(one.bytes);
-        any |= one.bytes > 0;
-        fetched.push(one);
+    let mut fetched: Vec<FetchedPartition> = Vec::with_capacity(requested.len());
+    while let Some(rest @ [next, ..]) = requested.get(fetched.len()..) {
+        let before = fetched.len();
+        let is_from_segments = any && fetched.last().is_some_and(|last| last.is_from_segment);
+        match if is_from_segments { concurrent_reads(rest, left) } else { 0 } {
+            0 | 1 => fetched.push(read_one(broker, next, params, left, !any).await),
+            count => {
+                let read = |part| read_one(broker, part, params, left, false);
+                fetched.extend(join_all(rest.iter().take(count).map(read)).await);
+            }
+        }
+        let bytes: usize = fetched.iter().skip(before).map(|part| part.bytes).sum();
+        left = left.saturating_sub(bytes);
+        any |= bytes > 0;
     }
     fetched
+}
+
+/// The number of the first partitions that can be read at the same time, because their limits fit in `left`.
+fn concurrent_reads(requested: &[FetchPartition], left: usize) -> usize {
+    let fit = requested.iter().take(CONCURRENT_READS_MAX).scan(left, |left, part| {
+        *left = left.checked_sub(usize::try_from(part.max_bytes).unwrap_or(0))?;
+        Some(())
+    });
+    fit.count()
 }
 
 async fn read_one(
