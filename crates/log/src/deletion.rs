@@ -112,7 +112,7 @@ impl Storage {
             }
             flushed => flushed?,
         };
-        let _maintenance = shared.maintenance.lock();
+        let _maintenance = shared.maintenance.write();
         let mut state = log.lock();
         state.closed = true;
         let Some(written) = &mut state.written else {

@@ -16,13 +16,14 @@
 //! - Withheld appends keep their journal space, so journaling them cannot fail.
 //! - A direct write starts when all journaled records of the log are durable, so that its `FLUSHED`
 //!   record covers them.
+//! - Direct writes that run at the same time use different directories.
 //!
 //! **Not here:** writing the files (`flush`, `flush_files`).
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
-use chronik_journal::{LogId, Reservation, WriteClass};
+use chronik_journal::{Reservation, WriteClass};
 use chronik_types::Offset;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -36,9 +37,13 @@ use crate::storage::{SharedStorage, Storage};
 /// size of a direct write. They wait until all of it is in a segment.
 const UNFLUSHED_WRITES_MAX: usize = 32;
 
-/// Maximum number of logs that are written one after the other. Each needs its own syncs, and the appends
-/// of the last one wait for all.
-const LOGS_PER_PASS: usize = 32;
+/// Maximum number of logs that wait for a direct write. Each needs its own syncs, and the appends of the
+/// last one wait for all.
+const WAITING_LOGS_MAX: usize = 32;
+
+/// After a direct write of the full size, the next one can be smaller by this factor. The amounts of a steady
+/// load vary, and an append that is journaled also delays the next direct write.
+const FOLLOWING_WRITE_DIVISOR: usize = 2;
 
 /// The appends of a log that were not submitted to the journal.
 #[derive(Default)]
@@ -49,6 +54,8 @@ pub(crate) struct WithheldAppends {
     /// Ticket of the last `FLUSHED` record of a direct write, and the end offset that is durable
     /// with it.
     written: Option<(u64, Offset)>,
+    /// Size of the last direct write; 0 if an append was journaled since.
+    written_bytes: usize,
 }
 
 struct WithheldAppend {
@@ -63,11 +70,20 @@ impl WithheldAppends {
     }
 
     /// Records that a direct write up to `end` is durable with the record of this ticket.
-    pub(crate) fn written(&mut self, end: Offset, ticket: u64) {
+    pub(crate) fn written(&mut self, end: Offset, bytes: usize, ticket: u64) {
+        self.written_bytes = bytes;
         while self.appends.front().is_some_and(|append| append.end <= end) {
             self.appends.pop_front();
         }
         self.written = Some((ticket, end));
+    }
+
+    /// The minimum size of the next direct write, if `configured` is the full size.
+    fn bytes_min(&self, configured: usize) -> usize {
+        match self.written_bytes >= configured {
+            true => configured / FOLLOWING_WRITE_DIVISOR,
+            false => configured,
+        }
     }
 
     /// The end offset that a direct write has made durable with the record of this ticket.
@@ -79,18 +95,45 @@ impl WithheldAppends {
 /// The logs that wait for a direct write.
 #[derive(Default)]
 pub(crate) struct DirectWriteQueue {
-    logs: Mutex<BTreeMap<LogId, Arc<Log>>>,
+    logs: Mutex<QueuedLogs>,
     needed: Notify,
 }
 
+#[derive(Default)]
+struct QueuedLogs {
+    /// In the order of their arrival, each log once.
+    waiting: VecDeque<Arc<Log>>,
+    running: Vec<Arc<Log>>,
+}
+
 impl DirectWriteQueue {
-    fn push(&self, id: LogId, log: &Arc<Log>) {
-        self.logs.lock().insert(id, Arc::clone(log));
-        self.needed.notify_one();
+    fn push(&self, log: &Arc<Log>) {
+        let waiting = &mut self.logs.lock().waiting;
+        if !waiting.iter().any(|other| Arc::ptr_eq(other, log)) {
+            waiting.push_back(Arc::clone(log));
+            self.needed.notify_one();
+        }
+    }
+
+    /// Takes the first log whose directory is not in use, and returns it with the number of logs that still wait.
+    pub(crate) fn begin(&self) -> Option<(Arc<Log>, usize)> {
+        let QueuedLogs { waiting, running } = &mut *self.logs.lock();
+        // A deleted log and its successor have the same directory.
+        let is_free = |log: &Arc<Log>| {
+            let name = (log.partition.partition, log.topic());
+            running.iter().all(|other| (other.partition.partition, other.topic()) != name)
+        };
+        let log = waiting.remove(waiting.iter().position(is_free)?)?;
+        running.push(Arc::clone(&log));
+        Some((log, waiting.len()))
+    }
+
+    pub(crate) fn end(&self, log: &Arc<Log>) {
+        self.logs.lock().running.retain(|other| !Arc::ptr_eq(other, log));
     }
 
     pub(crate) fn clear(&self) {
-        self.logs.lock().clear();
+        self.logs.lock().waiting.clear();
     }
 }
 
@@ -101,25 +144,26 @@ impl Storage {
     }
 
     /// Writes the withheld appends of logs to segments, or to the journal if other work on the files
-    /// is running. Blocks.
+    /// is running. Blocks until no log waits. Several threads can call this at the same time.
     pub fn write_directly(&self) -> FlushReport {
         let mut report = FlushReport::default();
         let shared = &self.shared;
-        let logs = std::mem::take(&mut *shared.direct_writes.logs.lock());
-        // One at a time, so that clients can send the next records while the disk is busy.
-        for (index, log) in logs.into_values().enumerate() {
-            let maintenance = shared.maintenance.try_lock().filter(|_| index < LOGS_PER_PASS);
-            if shared.is_stopped() {
-                break;
-            }
-            match maintenance {
+        while let Some((log, waiting)) = shared.direct_writes.begin() {
+            match shared.maintenance.try_read().filter(|_| waiting < WAITING_LOGS_MAX) {
+                _ if shared.is_stopped() => {}
                 Some(_maintenance) => {
-                    shared.flush_batch(&[log], FlushExtent::Withheld, &mut report);
+                    shared.flush_batch(&[Arc::clone(&log)], FlushExtent::Withheld, &mut report);
                 }
                 None => log.journal_withheld(),
             }
+            shared.direct_writes.end(&log);
+            shared.admission.grant_waiting();
+            if !report.errors.is_empty() {
+                // The report must not grow while a disk keeps failing.
+                shared.direct_writes.needed.notify_one();
+                break;
+            }
         }
-        shared.admission.grant_waiting();
         report
     }
 }
@@ -143,6 +187,7 @@ impl SharedStorage {
         base: Offset,
         end: Offset,
     ) {
+        written.withheld.written_bytes = 0;
         let records = written.tail.range(base, end).map(|batch| batch.journal_record()).collect();
         self.submit(reservation, class, written, records);
     }
@@ -166,7 +211,7 @@ impl Log {
     ) {
         written.withheld.appends.push_back(WithheldAppend { base, end, reservation });
         if written.is_all_durable() {
-            self.shared.direct_writes.push(written.id, self);
+            self.shared.direct_writes.push(self);
         }
     }
 
@@ -180,10 +225,10 @@ impl Log {
     /// Whether so much of this log is not durable yet, with an append of `bytes`, that a direct write
     /// is cheaper.
     fn prefers_direct_writes(&self, state: &LogState, bytes: usize) -> bool {
-        let waiting = |written: &WrittenLog| written.tail.bytes(state.durable, state.end);
+        let Some(written) = &state.written else { return false };
+        let waiting = written.tail.bytes(state.durable, state.end).saturating_add(bytes);
         self.class == WriteClass::Client
-            && state.written.as_deref().map_or(0, waiting).saturating_add(bytes)
-                >= self.shared.options.direct_write_bytes
+            && waiting >= written.withheld.bytes_min(self.shared.options.direct_write_bytes)
     }
 
     fn unflushed_part_is_small(&self, state: &LogState) -> bool {
@@ -206,17 +251,19 @@ impl Log {
         let Some(written) = &mut state.written else { return };
         let Some(first) = written.withheld.appends.front() else {
             if needs_flush {
-                self.shared.direct_writes.push(written.id, self);
+                self.shared.direct_writes.push(self);
             }
             return;
         };
         if !written.is_all_durable() && !mutations::write_directly_before_the_journal() {
             return;
         }
-        if written.tail.bytes(first.base, end) < self.shared.options.direct_write_bytes {
+        if written.tail.bytes(first.base, end)
+            < written.withheld.bytes_min(self.shared.options.direct_write_bytes)
+        {
             self.shared.journal_withheld(self.class, written);
         } else {
-            self.shared.direct_writes.push(written.id, self);
+            self.shared.direct_writes.push(self);
         }
     }
 }

@@ -114,7 +114,7 @@ impl Storage {
     /// filling up. Blocks.
     pub fn flush_round(&self) -> FlushReport {
         let mut report = FlushReport::default();
-        let _maintenance = self.shared.maintenance.lock();
+        let _maintenance = self.shared.maintenance.write();
         if self.shared.is_stopped() {
             return report;
         }
@@ -136,7 +136,7 @@ impl Storage {
     pub fn flush_all(&self) -> Result<(), FlushError> {
         let mut report = FlushReport::default();
         {
-            let _maintenance = self.shared.maintenance.lock();
+            let _maintenance = self.shared.maintenance.write();
             if self.shared.is_stopped() {
                 return Err(StorageStopped.into());
             }
@@ -150,7 +150,7 @@ impl Storage {
     /// Flushes the durable records of one log.
     pub(crate) fn flush_log(&self, log: &Arc<Log>) -> Result<(), FlushError> {
         let mut report = FlushReport::default();
-        let _maintenance = self.shared.maintenance.lock();
+        let _maintenance = self.shared.maintenance.write();
         if self.shared.is_stopped() {
             return Err(StorageStopped.into());
         }
@@ -257,7 +257,7 @@ impl SharedStorage {
         extent: FlushExtent,
         report: &mut FlushReport,
     ) {
-        let mut files = FlushFiles::new(self);
+        let mut files = FlushFiles::new(self, extent);
         let mut written = Vec::new();
         for log in logs {
             let Some(mut plan) = log.plan_flush(extent) else { continue };
@@ -500,7 +500,7 @@ impl Log {
         written.unpinned_tickets.push(ticket);
         written.flush_ticket = ticket;
         if plan.withheld.is_some() {
-            written.withheld.written(plan.end, ticket);
+            written.withheld.written(plan.end, plan.bytes, ticket);
         }
         let FlushRecord { purged, compacted_end, .. } = plan.flush_record;
         written.compaction.journaled = (purged, compacted_end);

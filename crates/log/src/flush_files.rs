@@ -20,7 +20,7 @@ use crate::append::parse_marker;
 use crate::checkpoint;
 use crate::dirs::{STRAY_SUFFIX, dir_name};
 use crate::error::DiskError;
-use crate::flush::FlushPlan;
+use crate::flush::{FlushExtent, FlushPlan};
 use crate::mutations;
 use crate::producer_snapshot::{encode, encode_kafka};
 use crate::producers::Producers;
@@ -29,8 +29,8 @@ use crate::segment::{Segment, path_of, time_index};
 use crate::storage::SharedStorage;
 use crate::transactions::{AbortedTransaction, aborted};
 
-/// Writeback starts after this many bytes, so that the final sync is short.
-const WRITEBACK_BYTES: u64 = 1 << 20;
+/// Writeback starts after this many bytes, so that the final sync is short. The logs of the crash tests are small.
+const WRITEBACK_BYTES: u64 = if cfg!(test) { 4 << 10 } else { 1 << 20 };
 
 /// The files that were written for one log.
 #[derive(Default)]
@@ -59,11 +59,24 @@ pub(crate) struct FlushFiles<'s> {
     files: Vec<(PathBuf, Arc<dyn DiskFile>)>,
     dirs: BTreeSet<PathBuf>,
     parents: BTreeSet<PathBuf>,
+    extent: FlushExtent,
+    /// Bytes written since the last sync of [`FlushFiles::pace`].
+    queued_bytes: u64,
+    /// The first error of such a sync. A later sync of the file can succeed although data is lost.
+    early_syncs: Result<(), DiskError>,
 }
 
 impl<'s> FlushFiles<'s> {
-    pub(crate) fn new(shared: &'s Arc<SharedStorage>) -> Self {
-        Self { shared, files: Vec::new(), dirs: BTreeSet::new(), parents: BTreeSet::new() }
+    pub(crate) fn new(shared: &'s Arc<SharedStorage>, extent: FlushExtent) -> Self {
+        Self {
+            shared,
+            files: Vec::new(),
+            dirs: BTreeSet::new(),
+            parents: BTreeSet::new(),
+            extent,
+            queued_bytes: 0,
+            early_syncs: Ok(()),
+        }
     }
 
     /// Writes the files of a plan. They are durable after [`FlushFiles::sync`]. `written` lists the
@@ -124,6 +137,7 @@ impl<'s> FlushFiles<'s> {
 
     /// Syncs everything that was written.
     pub(crate) fn sync(self) -> Result<(), DiskError> {
+        self.early_syncs?;
         for (path, file) in self.files.iter().filter(|_| !mutations::leave_out_segment_sync()) {
             file.sync_data().map_err(DiskError::io(path))?;
         }
@@ -314,6 +328,7 @@ impl<'s> FlushFiles<'s> {
             if step_bytes >= WRITEBACK_BYTES || index + 1 == chunks.len() {
                 file.write_all_at(&step, position).map_err(DiskError::io(path))?;
                 file.start_writeback(position..position + step_bytes);
+                self.pace(&*file, path, step_bytes);
                 position += step_bytes;
                 step.clear();
                 step_bytes = 0;
@@ -321,6 +336,22 @@ impl<'s> FlushFiles<'s> {
         }
         self.files.push((path.to_owned(), file));
         Ok(())
+    }
+
+    /// Waits for the disk after a write. Otherwise the next sync of the journal would wait for the whole flush. Does
+    /// nothing if appends wait for this flush, or will soon.
+    fn pace(&mut self, file: &dyn DiskFile, path: &Path, written_bytes: u64) {
+        self.queued_bytes += written_bytes;
+        let shared = self.shared;
+        if self.extent == FlushExtent::Durable
+            && self.queued_bytes >= WRITEBACK_BYTES
+            && self.early_syncs.is_ok()
+            && !shared.admission.is_contended()
+            && shared.admission.used() <= shared.options.unflushed_bytes_max / 4 * 3
+        {
+            self.queued_bytes = 0;
+            self.early_syncs = file.sync_data().map_err(DiskError::io(path));
+        }
     }
 
     fn write_file(&mut self, path: &Path, bytes: &[u8]) -> Result<(), DiskError> {

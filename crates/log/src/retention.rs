@@ -277,7 +277,7 @@ impl SharedStorage {
             return;
         }
         // Taken for each log, so that a flush does not wait for the whole round.
-        let _maintenance = self.maintenance.lock();
+        let _maintenance = self.maintenance.write();
         match log.remove_below_start() {
             Ok(removed) => report.removed_segments += removed,
             Err(error) => report.errors.push(error.into()),

@@ -131,8 +131,8 @@ pub(crate) struct SharedStorage {
     pub(crate) registry: RwLock<LogRegistry>,
     pub(crate) deletions: Mutex<Vec<Deletion>>,
     /// Held while files of logs are written or removed: by flushes, retention, deletions and
-    /// truncations below the flushed end offset.
-    pub(crate) maintenance: Mutex<()>,
+    /// truncations below the flushed end offset. Direct writes of different logs share it.
+    pub(crate) maintenance: RwLock<()>,
     pub(crate) counters: FlushCounters,
     pub(crate) compactions: CompactionSchedule,
     flush_stall: Mutex<FlushStall>,
@@ -559,7 +559,7 @@ impl Storage {
             first
         });
         // Waits for a running round to end. Later rounds find that the storage has stopped.
-        drop(self.shared.maintenance.lock());
+        drop(self.shared.maintenance.write());
         *self.shared.registry.write() = LogRegistry::default();
         self.shared.dirty.clear();
         self.shared.direct_writes.clear();
@@ -623,7 +623,7 @@ impl PreparedStorage {
             votes: VoteStore::new(recovery.vote),
             registry: RwLock::new(LogRegistry { unopened, ..LogRegistry::default() }),
             deletions: Mutex::new(deletions),
-            maintenance: Mutex::default(),
+            maintenance: RwLock::default(),
             counters: FlushCounters::default(),
             compactions: CompactionSchedule::default(),
             flush_stall: Mutex::default(),

@@ -50,7 +50,7 @@ impl Log {
         }
         // Below the flushed end offset, no flush may write while the segments change.
         let shared = Arc::clone(&self.shared);
-        let _maintenance = shared.maintenance.lock();
+        let _maintenance = shared.maintenance.write();
         loop {
             let (dir, segment, generation) = {
                 let mut state = self.lock();
@@ -96,7 +96,7 @@ impl Log {
         purged: Purged,
     ) -> Result<(), TruncateError> {
         let shared = Arc::clone(&self.shared);
-        let _maintenance = shared.maintenance.lock();
+        let _maintenance = shared.maintenance.write();
         let mut state = self.lock();
         self.check_open(&state)?;
         let written = self.ensure_written(&mut state);

@@ -198,6 +198,41 @@ async fn concurrent_producers_with_little_memory_lose_nothing() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn concurrent_direct_writes_keep_all_records_in_order() {
+    let options = Options { direct_write_bytes: 2_000, ..options(&root("direct")) };
+    let config = Arc::new(LogConfig { segment_bytes: 200_000, ..LogConfig::default() });
+    let (storage, completions, _) = Storage::open(Env::real(), options).unwrap();
+    tokio::spawn(completions.run());
+    let flush = flush_task(&storage);
+    let (count, direct_writes) = watch::channel(0);
+    for (storage, count) in std::iter::repeat_n((storage.clone(), count), 4) {
+        tokio::spawn(async move {
+            loop {
+                storage.direct_write_needed().await;
+                let storage = storage.clone();
+                let report = chronik_env::blocking(move || storage.write_directly()).await;
+                count.send_modify(|count| *count += report.direct_writes);
+            }
+        });
+    }
+    let logs = [0, 1].map(|index| open(&storage, index, &config));
+    let mut producers = tokio::task::JoinSet::new();
+    for ((log, durable), id) in logs.iter().flat_map(|log| (0..3).map(move |id| (log, id))) {
+        producers.spawn(fill(storage.clone(), Arc::clone(log), durable.clone(), id));
+    }
+    producers.join_all().await;
+    let expected = Vec::from_iter((0..3).flat_map(|id| (0..300).map(move |at| (id, at))));
+    for (log, _) in &logs {
+        let mut found = read_all(log);
+        found.sort_by_key(|(id, _)| *id);
+        assert_eq!(found, expected);
+    }
+    assert!(*direct_writes.borrow() > 0);
+    storage.shutdown();
+    flush.await.unwrap();
+}
+
 /// With `CHRONIK_KEEP=dir`, the files are kept there, so that `kafka-dump-log` can read them.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn files_have_kafkas_names_and_layout() {

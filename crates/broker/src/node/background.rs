@@ -44,7 +44,11 @@ pub(crate) fn spawn(
 /// metadata can be written only when a flush has released journal space.
 pub(crate) fn spawn_flush(storage: &Storage, stop: &watch::Receiver<bool>) {
     tokio::spawn(until(stop.clone(), flush(storage.clone())));
-    tokio::spawn(until(stop.clone(), write_directly(storage.clone())));
+    /// One writer copies records to the page cache while others wait for the disk.
+    const DIRECT_WRITERS: usize = 4;
+    for _ in 0..DIRECT_WRITERS {
+        tokio::spawn(until(stop.clone(), write_directly(storage.clone())));
+    }
     tokio::spawn(until(stop.clone(), watch_flush(storage.clone())));
 }
 

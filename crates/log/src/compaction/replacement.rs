@@ -102,7 +102,7 @@ impl Candidate {
             return Err(CompactionError::DiskFull { bytes });
         }
         // With this lock, the directory belongs to this log and not to a new one of the same name.
-        let _maintenance = shared.maintenance.lock();
+        let _maintenance = shared.maintenance.write();
         self.check_current()?;
         Ok(SegmentOutput::create(&shared.env, &self.dir, base, &self.config)?)
     }
@@ -115,7 +115,7 @@ impl Candidate {
             return Err(error.into());
         }
         // The deletion of the log renames the directory. A failed sync would stop the storage.
-        let _maintenance = shared.maintenance.lock();
+        let _maintenance = shared.maintenance.write();
         self.check_current()?;
         Ok(shared.sync_dir(&self.dir)?)
     }
@@ -123,7 +123,7 @@ impl Candidate {
     /// Removes the files of a new segment that replaces nothing.
     pub(crate) fn remove_output(&self) {
         let shared = &self.log.shared;
-        let _maintenance = shared.maintenance.lock();
+        let _maintenance = shared.maintenance.write();
         // The directory of a closed log can belong to a new log of the same name.
         if shared.is_stopped() || self.log.lock().closed {
             return;
@@ -157,7 +157,7 @@ impl Candidate {
         }
         let log = Arc::clone(&self.log);
         let shared = &log.shared;
-        let _maintenance = shared.maintenance.lock();
+        let _maintenance = shared.maintenance.write();
         {
             let mut state = log.lock();
             let written = self.current(&mut state)?;

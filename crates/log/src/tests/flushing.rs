@@ -37,6 +37,10 @@ pub(super) struct TestStorage {
 
 impl TestStorage {
     pub(super) fn open(disk: SimDisk) -> Self {
+        Self::with_direct_writes(disk, usize::MAX)
+    }
+
+    fn with_direct_writes(disk: SimDisk, direct_write_bytes: usize) -> Self {
         let clock = Arc::new(ManualClock::new(Timestamp(1)));
         let env = Env {
             disk: Arc::new(disk.clone()),
@@ -52,7 +56,8 @@ impl TestStorage {
         journal.max_bytes = 256 << 10;
         journal.reserve_bytes = 64 << 10;
         journal.free_bytes_floor = 0;
-        let options = Options::new(vec!["/data/a".into()], journal);
+        let mut options = Options::new(vec!["/data/a".into()], journal);
+        options.direct_write_bytes = direct_write_bytes;
         let (storage, completions, _, writer) = Storage::open_stepped(env, options).unwrap();
         let id = TopicPartition { topic_id: TopicId(Uuid([7; 16])), partition: 0 };
         let config = Arc::new(LogConfig::default());
@@ -287,4 +292,32 @@ fn retention_removes_the_segments_of_a_busy_log() {
         test.sync_journal();
     }
     assert!(removed >= 4, "{removed} segments");
+}
+
+#[test]
+fn direct_write_of_the_full_size_permits_one_smaller_write() {
+    let mut test = TestStorage::with_direct_writes(SimDisk::new(1), 4_000);
+    let direct_writes = [10, 3_000, 5_000, 3_000, 3_000, 5_000, 10, 3_000].map(|bytes| {
+        test.append_value(1, &vec![0; bytes]);
+        let report = test.storage.write_directly();
+        test.sync_journal();
+        assert_eq!(test.acknowledged(), test.log.end());
+        report.direct_writes
+    });
+    assert_eq!(direct_writes, [0, 0, 1, 1, 0, 1, 0, 0]);
+    assert_eq!(test.crash().log.end(), Offset(8));
+}
+
+#[test]
+fn log_waits_for_its_running_direct_write() {
+    let mut test = TestStorage::with_direct_writes(SimDisk::new(1), 4_000);
+    test.append(1);
+    test.sync_journal();
+    test.append_value(1, &[0; 5_000]);
+    let queue = &test.storage.shared.direct_writes;
+    let (running, _) = queue.begin().unwrap();
+    test.append_value(1, &[0; 5_000]);
+    assert_eq!(test.storage.write_directly().direct_writes, 0);
+    queue.end(&running);
+    assert_eq!(test.storage.write_directly().direct_writes, 1);
 }
