@@ -20,7 +20,8 @@ CHRONIK = pathlib.Path(os.environ.setdefault("CHRONIK_BIN", str(rig.ROOT / "targ
 os.environ.setdefault("KAFKA_HEAP_OPTS", "-Xms1g -Xmx1g")
 # The test runner has shorter intervals; these are the defaults of both brokers.
 DEFAULTS = {"log.cleaner.backoff.ms": "15000"}
-RECORD_BYTES = 1024
+# The default of `chronik bench`.
+RECORD_BYTES = 1000
 PERCENTILES = [50, 75, 90, 95, 97.5, 99, 99.5, 99.75, 99.9]
 
 
