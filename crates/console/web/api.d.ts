@@ -700,7 +700,7 @@ export type MetadataEntry = {
  */
 offset: number, 
 /**
- * The time at which the node of the console appended it.
+ * The time of the request, or else the time at which the node of the console appended it.
  */
 time: number, 
 /**

@@ -55,7 +55,7 @@ fn batch_of(cluster: &mut Cluster, requests: Vec<(Option<&str>, Request)>) -> Me
 
 #[test]
 fn records_of_a_shared_batch_have_their_own_authors() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::new_cluster(&[]);
     let (ann, ben) = (Some("User:ann"), Some("User:ben"));
     // The second request is rejected.
     let requests = [(ann, 1), (ben, 1), (ann, 2), (None, 3), (ann, 4), (ben, 5)];
@@ -71,7 +71,7 @@ fn records_of_a_shared_batch_have_their_own_authors() {
 
 #[test]
 fn authors_are_not_written_without_their_feature_level() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::new_cluster(&[]);
     let disable = FeatureUpdate { name: RECORD_VERSION.to_owned(), level: 0, upgrade_type: 2 };
     let request = UpdateFeatures { updates: vec![disable], validate_only: false };
     cluster.commit_request(Request::UpdateFeatures(request));
