@@ -259,6 +259,16 @@ test("contents are exact and never interpreted", async () => {
   await page.context().close();
 });
 
+test("a record that decompresses to many megabytes is shown, but not downloaded", async () => {
+  await cluster.run(["topic", "create", "zeros", "-p", "1"]);
+  await cluster.run(["produce", "zeros", "-z", "zstd"], `${"0".repeat(9 << 20)}\n`);
+  for (const [query, status] of [["", 200], ["?whole=true", 400], ["?download=value", 400]]) {
+    const response = await fetch(new URL(`/api/v1/topics/zeros/records/0/0${query}`, cluster.url));
+    await response.arrayBuffer();
+    assert.equal(response.status, status);
+  }
+});
+
 test("downloads and copies contain every byte", async () => {
   const headers = Array.from({ length: 150 }, (_, index) => ({ key: "h", value: index % 2 ? null : { base64: "/w==" } }));
   const records = [

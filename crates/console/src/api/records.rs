@@ -300,6 +300,9 @@ async fn describe(
 ) -> Result<Response> {
     let partition = PartitionName::new(topic, partition);
     let found = read_one(&view, &partition, offset).await?;
+    if query.download.is_some() || query.whole == Some(true) {
+        check_copy_size(&found)?;
+    }
     let (name, bytes) = match query.download {
         None if query.whole == Some(true) => {
             return Ok(Json(row(&found, usize::MAX, usize::MAX)).into_response());
@@ -312,6 +315,17 @@ async fn describe(
     let file = format!("attachment; filename=\"{partition}-{offset}-{name}\"");
     let headers = [(CONTENT_TYPE, "application/octet-stream"), (CONTENT_DISPOSITION, &file)];
     Ok((headers, bytes.unwrap_or_default()).into_response())
+}
+
+/// A download or copy stays in memory until it is received, and JSON can be six times as long as the record.
+fn check_copy_size(found: &ConsumedRecord) -> Result<()> {
+    const MEBIBYTES_MAX: usize = 8;
+    if found.memory_bytes() <= MEBIBYTES_MAX << 20 {
+        return Ok(());
+    }
+    let ConsumedRecord { partition, offset, .. } = found;
+    let text = format!("the record at {partition} offset {offset} exceeds {MEBIBYTES_MAX} MiB");
+    Err(ApiError::invalid(text).hint("Use `chronik consume`, which has no such limit."))
 }
 
 async fn read_one(view: &View, partition: &PartitionName, offset: i64) -> Result<ConsumedRecord> {
@@ -407,6 +421,7 @@ async fn produce(
     if let Some(original) = new.copy_of {
         let partition = PartitionName::new(topic.clone(), original.partition);
         let found = read_one(&view, &partition, original.offset).await?;
+        check_copy_size(&found)?;
         // A large record can exceed the limit of the topic without compression.
         if search::size(&found) > options.batch_bytes {
             options.compression = CompressionType::Zstd;
