@@ -8,7 +8,7 @@ use chronik_protocol::messages::{
 use chronik_types::ErrorCode;
 
 use crate::Broker;
-use crate::api::topics::metadata::CLUSTER_OPERATIONS;
+use crate::api::topics::metadata::{CLUSTER_OPERATIONS, controller};
 use crate::request::context::RequestContext;
 
 /// Endpoint types.
@@ -46,7 +46,7 @@ pub(crate) async fn handle(
         error_message: None,
         endpoint_type: BROKERS,
         cluster_id: broker.cluster_id.to_string().into(),
-        controller_id: broker.controller_id().0,
+        controller_id: controller(broker, &image),
         brokers,
         cluster_authorized_operations: if operations { CLUSTER_OPERATIONS } else { i32::MIN },
         ..Default::default()

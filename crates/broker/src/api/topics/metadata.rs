@@ -94,7 +94,7 @@ fn topic_ids_not_supported(topics: &[MetadataRequestTopic<'_>]) -> MetadataRespo
 
 /// The broker for administrative requests. Clients cannot connect to a node that is only a controller, so this broker
 /// forwards their requests to it.
-fn controller(broker: &Broker, image: &MetadataImage) -> i32 {
+pub(crate) fn controller(broker: &Broker, image: &MetadataImage) -> i32 {
     let leader = broker.controller_id();
     let is_only_controller = leader.0 >= 0 && image.broker(leader).is_none();
     if is_only_controller { broker.options.node_id.0 } else { leader.0 }
