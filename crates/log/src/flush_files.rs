@@ -348,6 +348,7 @@ impl<'s> FlushFiles<'s> {
             && self.early_syncs.is_ok()
             && !shared.admission.is_contended()
             && shared.admission.used() <= shared.options.unflushed_bytes_max / 4 * 3
+            && shared.journal.stats().used_bytes <= shared.options.journal.max_bytes / 4 * 3
         {
             self.queued_bytes = 0;
             self.early_syncs = file.sync_data().map_err(DiskError::io(path));
