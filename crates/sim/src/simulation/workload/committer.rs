@@ -29,19 +29,22 @@ pub async fn run(stage: Rc<Stage>, rng: Rng, group: String) {
         };
         let Some(node) = cluster.coordinator(&group).await else { continue };
         if rng.chance(0.5) {
-            commit(&stage, &mut cluster, &group, tp, node).await;
+            let last =
+                stage.history.groups.borrow().get(&(group.clone(), tp)).map_or(0, |one| one.sent);
+            commit(&stage, &mut cluster, &group, tp, last + 1, node).await;
         } else {
             fetch(&stage, &mut cluster, &group, tp, node).await;
         }
     }
 }
 
-/// Commits the next offset of this partition. Returns whether it was acknowledged.
+/// Commits an offset of this partition. Returns whether it was acknowledged.
 pub async fn commit(
     stage: &Stage,
     cluster: &mut Cluster,
     group: &str,
     tp: TopicPartition,
+    offset: i64,
     node: u64,
 ) -> bool {
     const VERSION: i16 = 9;
@@ -49,8 +52,6 @@ pub async fn commit(
         return false;
     };
     let consumer = (group.to_owned(), tp);
-    let last = stage.history.groups.borrow().get(&consumer).map_or(0, |committed| committed.sent);
-    let offset = last + 1;
     stage.history.commit_offset(consumer.clone(), offset, false);
     let request = OffsetCommitRequest {
         group_id: group.into(),

@@ -146,9 +146,10 @@ impl Instance {
         loop {
             if let (Some(input), Some(other)) = (self.input(0), self.input(1)) {
                 let Self { stage, cluster, id, .. } = self;
-                // A coordinator that commits an offset has all earlier ones.
+                // A coordinator that commits an offset has all earlier ones. The offset is constant, because the commits
+                // of instances that run at the same time can arrive in any order.
                 if let Some(node) = cluster.coordinator(id).await
-                    && committer::commit(stage, cluster, id, other, node).await
+                    && committer::commit(stage, cluster, id, other, 1, node).await
                     && let Some(offset) = committer::fetch(stage, cluster, id, input, node).await
                 {
                     self.position = offset;
