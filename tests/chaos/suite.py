@@ -48,11 +48,15 @@ def kill(options, cycles):
 
 
 def without_fsync(options, path):
-    plan = Plan("chronik", 6, options.seed, dict(powercut.FREQUENT_FLUSHES))
-    _, why = powercut.run_without_fsync(plan, path, options.keep)
-    if not why:
-        raise Failure("syncs were skipped, but no data loss was detected")
-    print(f"    data loss detected, as expected: {why}")
+    """Unsynced segments often reach the disk anyway. The loss must show within as many cuts as the full test has."""
+    cycles = len(powercut.PowerCut.KINDS)
+    for number in range(CYCLES["full"] // cycles):
+        plan = Plan("chronik", cycles, options.seed + number, dict(powercut.FREQUENT_FLUSHES))
+        _, why = powercut.run_without_fsync(plan, path, options.keep)
+        if why:
+            print(f"    data loss detected, as expected: {why}")
+            return
+    raise Failure("syncs were skipped, but no data loss was detected")
 
 
 def cluster(options, program, *arguments):
