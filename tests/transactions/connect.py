@@ -27,6 +27,8 @@ WORKER = {
     "offset.flush.interval.ms": 1000, "session.timeout.ms": 6000, "heartbeat.interval.ms": 1000,
     # The tasks of a killed worker move at once.
     "scheduled.rebalance.max.delay.ms": 0,
+    # A worker stops its tasks if the broker is away for the session timeout. A task whose commit it interrupts fails permanently.
+    "task.shutdown.graceful.timeout.ms": 60000,
     "plugin.discovery": "service_load",
 }
 
