@@ -236,7 +236,8 @@ impl Log {
     }
 
     fn finish_append(&self, state: parking_lot::MutexGuard<'_, LogState>) {
-        let (is_acknowledged, end) = (state.acknowledges_unsynced(), state.end);
+        let is_acknowledged = state.acknowledges_unsynced(self.shared.options.unsynced_bytes_max);
+        let end = state.end;
         drop(state);
         if is_acknowledged {
             self.notify_durable(end);
@@ -310,11 +311,12 @@ impl LogState {
 
     /// Whether appends are acknowledged before they are durable. Transactions never are: a crash
     /// would remove a part of a committed one, or a marker that its coordinator does not repeat.
-    fn acknowledges_unsynced(&self) -> bool {
+    fn acknowledges_unsynced(&self, bytes_max: usize) -> bool {
         self.config.write_caching
             && self.written.as_ref().is_some_and(|written| {
                 written.producers.loaded().is_some_and(|p| p.first_open_transaction().is_none())
                     && written.transactions.markers_are_durable(self.durable)
+                    && written.tail.bytes(self.durable, self.end) <= bytes_max
             })
     }
 }

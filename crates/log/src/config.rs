@@ -21,6 +21,9 @@ pub struct Options {
     /// Minimum size of a direct write: this much of a log is written to segments without the journal.
     /// If it is not `usize::MAX`, the owner must call `Storage::write_directly` when it is needed.
     pub direct_write_bytes: usize,
+    /// With `write.caching`, appends wait for the disk while more bytes of their log are not durable. Otherwise fast
+    /// producers would fill the memory for unflushed records, which delays all logs.
+    pub unsynced_bytes_max: usize,
     /// Limit for open segment and index files.
     pub open_files_max: usize,
     /// Limit for the idempotent producers of one log. Above it, the state of the producers that
@@ -39,6 +42,7 @@ impl Options {
             cached_bytes_max: 64 << 20,
             flush_small_bytes: 64 << 10,
             direct_write_bytes: usize::MAX,
+            unsynced_bytes_max: 1 << 20,
             open_files_max: 1_024,
             producers_per_log_max: 100_000,
         }

@@ -58,6 +58,7 @@ impl TestStorage {
         journal.free_bytes_floor = 0;
         let mut options = Options::new(vec!["/data/a".into()], journal);
         options.direct_write_bytes = direct_write_bytes;
+        options.unsynced_bytes_max = 10_000;
         let (storage, completions, _, writer) = Storage::open_stepped(env, options).unwrap();
         let id = TopicPartition { topic_id: TopicId(Uuid([7; 16])), partition: 0 };
         let config = Arc::new(LogConfig::default());
@@ -320,4 +321,16 @@ fn log_waits_for_its_running_direct_write() {
     assert_eq!(test.storage.write_directly().direct_writes, 0);
     queue.end(&running);
     assert_eq!(test.storage.write_directly().direct_writes, 1);
+}
+
+#[test]
+fn write_caching_waits_for_a_disk_that_is_behind() {
+    let mut test = TestStorage::open(SimDisk::new(1));
+    test.log.set_config(Arc::new(LogConfig { write_caching: true, ..LogConfig::default() }));
+    (0..3).for_each(|_| test.append_value(1, &[0; 4_000]));
+    assert_eq!(test.acknowledged(), Offset(2));
+    test.sync_journal();
+    assert_eq!(test.acknowledged(), Offset(3));
+    test.append_value(1, &[0; 4_000]);
+    assert_eq!(test.acknowledged(), Offset(4));
 }
