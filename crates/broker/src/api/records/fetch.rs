@@ -479,3 +479,6 @@ fn divergence(
     let diverges = epoch < requested.last_fetched_epoch || end < requested.fetch_offset;
     Ok(diverges.then_some((epoch, end)))
 }
+
+#[cfg(test)]
+mod tests;
