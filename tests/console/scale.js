@@ -200,10 +200,6 @@ async function measureCpu(cluster, duration) {
  */
 async function measureConsoles(cluster, browser) {
   const produce = ["bench", "produce", LOADED_TOPIC, "--for", "1h"];
-  const full = cluster.spawn(produce);
-  await sleep(FULL_LOAD_MS / 2);
-  const capacity = await measureCpu(cluster, FULL_LOAD_MS);
-  full.kill();
   const little = cluster.spawn([...produce, "--rate", "100"]);
   // The consoles that were used before stop reading the cluster.
   await sleep(IDLE_MS);
@@ -218,9 +214,14 @@ async function measureConsoles(cluster, browser) {
   await sleep(IDLE_MS);
   const cost = (await measureCpu(cluster, CPU_MS)) - without;
   little.kill();
-  console.log(`CPU time per second: ${capacity.toFixed()} ms under full load, ${cost.toFixed(1)} ms for the consoles`);
-  report(`${CONSOLES} open consoles: part of the CPU time`, (100 * cost) / capacity, "%", 1);
   await Promise.all(pages.map((page) => page.context().close()));
+  // The full load comes last, because the nodes continue to work after it.
+  const full = cluster.spawn(produce);
+  await sleep(FULL_LOAD_MS / 2);
+  const capacity = await measureCpu(cluster, FULL_LOAD_MS);
+  full.kill();
+  console.log(`CPU time per second: ${capacity.toFixed()} ms under full load, ${without.toFixed(1)} ms with little load, ${cost.toFixed(1)} ms for the consoles`);
+  report(`${CONSOLES} open consoles: part of the CPU time`, (100 * cost) / capacity, "%", 1);
 }
 
 const [cluster, browser] = await Promise.all([Cluster.start([]), launch()]);
