@@ -15,6 +15,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 SERVER = ROOT / "target/release/chronik"
 BENCH = ROOT / "target/release/chronik-bench"
 TICKS = os.sysconf("SC_CLK_TCK")
+STALL_US = 10_000
 STARTED = []
 
 
@@ -135,6 +136,14 @@ def floors(directory, seconds, nodes=None):
     sync and after a quorum."""
     out = bench("floors", "--dir", directory, "--seconds", seconds, *(["--nodes", nodes] if nodes else []))
     return [float(value.replace(",", "")) for value in re.findall(r"p50 ([\d.,]+)", out)]
+
+
+def await_quiet_disk(directory, attempts=8):
+    """After gigabytes of writes, some disks stall all programs for several seconds."""
+    os.sync()
+    for _ in range(attempts):
+        if number(bench("hand-overs", "--dir", directory, "--seconds", 2), r"p99\.9 ([\d.,]+)") < STALL_US:
+            return
 
 
 class Table:

@@ -136,28 +136,35 @@ def compaction(table, directory, quick):
     directory.mkdir(parents=True)
     out = bench("compaction", "--dir", directory)
     table.add("compaction, 1 million keys, 2 records of 1 KiB each", "at least 100 MB/s", "MB/s per core", number(out, r"([\d.,]+) MB/s per core"))
+    for buffer_kib in (512, 128):
+        measure_compaction(table, directory / str(buffer_kib), buffer_kib, 2 if quick else 5)
+
+
+def measure_compaction(table, directory, buffer_kib, seconds):
+    directory.mkdir()
     # Records are flushed early, because only flushed segments are compacted.
-    broker = Broker(directory, ["log.cleaner.backoff.ms=100", f"memory.unflushed.bytes={64 << 20}"])
+    broker = Broker(directory, ["log.cleaner.backoff.ms=100", f"log.cleaner.io.buffer.size={buffer_kib << 10}", f"memory.unflushed.bytes={64 << 20}"])
     broker.start()
-    measure_compaction(table, broker.port, 2 if quick else 5)
-    if broker.metric("chronik_compacted_bytes") == 0 or broker.metric("chronik_compacted_logs") > 0:
-        sys.exit("the compaction did not run during the whole measurement")
-    broker.stop()
-
-
-def measure_compaction(table, port, seconds):
-    at = ["--bootstrap", f"127.0.0.1:{port}"]
+    at = ["--bootstrap", broker.address]
     bench("keyed", *at, "compacted", "--keys", 2_000_000)
 
     def p99():
         return number(bench("produce", *at, "--seconds", seconds), r"p99 ([\d.,]+)")
 
+    rig.await_quiet_disk(directory)
     before = p99()
     bench("config", *at, "--topic", "compacted", "cleanup.policy", "compact")
     time.sleep(1)
+    begin, compacted = time.monotonic(), broker.metric("chronik_compacted_bytes")
     during = p99()
+    rate = (broker.metric("chronik_compacted_bytes") - compacted) / (time.monotonic() - begin)
+    if compacted == 0 or broker.metric("chronik_compacted_logs") > 0:
+        sys.exit("the compaction did not run during the whole measurement")
+    broker.stop()
+    shutil.rmtree(directory)
     table.add("one producer, acks=1, 1 KiB: p99", "", "µs", before)
-    table.add("p99 during a compaction / without", "at most 1.5", "×", during / before)
+    table.add(f"buffers of {buffer_kib} KiB: p99 during a compaction / without", "at most 1.5", "×", during / before)
+    table.add(f"buffers of {buffer_kib} KiB: reads and writes of this compaction", "", "MB/s", rate / 1e6)
 
 
 def main():

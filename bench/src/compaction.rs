@@ -74,6 +74,7 @@ async fn measure(load: &Load, dir: PathBuf) -> Result<(), Failed> {
     let options = CompactionOptions {
         key_map_bytes: load.key_map_bytes,
         load_factor: 0.9,
+        io_bytes: 256 << 10,
         decompressed_batch_bytes_max: 64 << 20,
     };
     let compacted = storage.clone();

@@ -22,7 +22,9 @@ const JOURNAL_WAIT: Duration = Duration::from_millis(2);
 /// While the disk has other work, a compaction pauses after each step for this multiple of its working time.
 const PAUSE_WHILE_BUSY: u32 = 3;
 /// Steps without a pause while the disk has no other work.
-const STEPS_WHILE_IDLE: u32 = 8;
+const STEPS_WHILE_IDLE: u32 = 16;
+/// Limit for the size of a read or write. Larger ones are not faster.
+const IO_BYTES_MAX: usize = 16 << 20;
 
 /// The settings of the keys `log.cleaner.*`. They can be changed at runtime.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -55,6 +57,8 @@ impl CleanerSettings {
         let number = |name| number(name).unwrap_or(0.0).max(0.0);
         let threads = number("log.cleaner.threads") as usize;
         let key_map_bytes = number("log.cleaner.dedupe.buffer.size") as usize;
+        // Each thread has a buffer for reads and one for writes.
+        let io_bytes = number("log.cleaner.io.buffer.size") as usize / threads.max(1) / 2;
         Self {
             threads,
             backoff: Duration::from_millis(number("log.cleaner.backoff.ms") as u64),
@@ -62,6 +66,7 @@ impl CleanerSettings {
             options: CompactionOptions {
                 key_map_bytes: key_map_bytes.min(options.key_map_bytes_max) / threads.max(1),
                 load_factor: number("log.cleaner.io.buffer.load.factor"),
+                io_bytes: io_bytes.clamp(chronik_env::DIRECT_ALIGNMENT, IO_BYTES_MAX),
                 decompressed_batch_bytes_max: options.decompressed_batch_max_bytes,
             },
         }

@@ -33,7 +33,7 @@ impl BatchSource {
         &mut self,
         candidate: &Candidate,
     ) -> Result<Option<(BatchHeader, Bytes)>, ReadError> {
-        let Candidate { log, dir, .. } = candidate;
+        let Candidate { log, dir, options, .. } = candidate;
         loop {
             let (segment, reader) = match &mut self.current {
                 Some(current) => current,
@@ -42,7 +42,8 @@ impl BatchSource {
                     let path = path_of(dir, segment.base, "log");
                     let disk = &*log.shared.env.disk;
                     (self.aborted, self.has_aborted) = (AbortedRange::default(), false);
-                    none.insert((segment, SegmentReader::open(disk, &path, segment.bytes)?))
+                    let reader = SegmentReader::open(disk, &path, segment.bytes, options.io_bytes)?;
+                    none.insert((segment, reader))
                 }
             };
             let Some((header, batch)) = reader.next()? else {

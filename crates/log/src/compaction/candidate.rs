@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use chronik_types::Offset;
 
+use crate::compaction::run::CompactionOptions;
 use crate::compaction::schedule::Backlog;
 use crate::compaction::selection::{ClosedSegment, CompactionRange, next_check};
 use crate::config::LogConfig;
@@ -41,6 +42,7 @@ pub(crate) struct Candidate {
     pub(crate) generation: u64,
     pub(crate) segments: Vec<ClosedSegment>,
     pub(crate) range: CompactionRange,
+    pub(crate) options: CompactionOptions,
 }
 
 impl Log {
@@ -133,9 +135,9 @@ impl ClosedSegments {
     }
 
     /// The part to compact, if there is any.
-    pub(crate) fn candidate(self, now: i64) -> Option<Candidate> {
+    pub(crate) fn candidate(self, now: i64, options: CompactionOptions) -> Option<Candidate> {
         let range = self.range(now)?;
         let Self { log, config, dir, generation, segments, .. } = self;
-        Some(Candidate { log, config, dir, generation, segments, range })
+        Some(Candidate { log, config, dir, generation, segments, range, options })
     }
 }

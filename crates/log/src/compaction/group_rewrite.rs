@@ -6,7 +6,6 @@ use crate::compaction::batch_source::BatchSource;
 use crate::compaction::candidate::Candidate;
 use crate::compaction::filter::FilterProgress;
 use crate::compaction::rewriter::Rewriter;
-use crate::compaction::run::STEP_BYTES;
 use crate::compaction::segment_output::SegmentOutput;
 use crate::compaction::selection::ClosedSegment;
 use crate::error::CompactionError;
@@ -84,7 +83,7 @@ impl GroupRewrite {
         rewriter: &mut Rewriter,
         bytes: &mut u64,
     ) -> Result<GroupStep, CompactionError> {
-        while *bytes < STEP_BYTES {
+        while *bytes < candidate.options.io_bytes as u64 {
             let Some((header, batch)) = self.source.next(candidate)? else {
                 return self.finish(candidate, rewriter);
             };

@@ -6,7 +6,6 @@ use crate::compaction::batch_source::BatchSource;
 use crate::compaction::candidate::Candidate;
 use crate::compaction::key_map::{KeyMap, SLOT_BYTES};
 use crate::compaction::round::CompactionRound;
-use crate::compaction::run::{CompactionOptions, STEP_BYTES};
 use crate::error::CompactionError;
 
 /// See the module.
@@ -30,13 +29,8 @@ pub(crate) enum MappingStep {
 
 impl Mapping {
     /// Starts a round at `dirty_from`, with space for at least `keys_min` keys.
-    pub(crate) fn new(
-        candidate: &Candidate,
-        options: &CompactionOptions,
-        dirty_from: Offset,
-        keys_min: usize,
-    ) -> Self {
-        let end = candidate.range.end;
+    pub(crate) fn new(candidate: &Candidate, dirty_from: Offset, keys_min: usize) -> Self {
+        let (end, options) = (candidate.range.end, &candidate.options);
         let dirty = candidate.segments.iter().filter(|s| s.end > dirty_from && s.end <= end);
         let slots = options.key_map_bytes / SLOT_BYTES;
         let keys_max = (slots as f64 * options.load_factor) as usize;
@@ -53,10 +47,9 @@ impl Mapping {
     pub(crate) fn step(
         &mut self,
         candidate: &Candidate,
-        options: &CompactionOptions,
         bytes: &mut u64,
     ) -> Result<MappingStep, CompactionError> {
-        while *bytes < STEP_BYTES {
+        while *bytes < candidate.options.io_bytes as u64 {
             let Some((header, batch)) = self.source.next(candidate)? else {
                 return Ok(MappingStep::Complete);
             };
@@ -64,7 +57,7 @@ impl Mapping {
             if header.last_offset() < self.dirty_from {
                 continue;
             }
-            let bytes_max = options.decompressed_batch_bytes_max;
+            let bytes_max = candidate.options.decompressed_batch_bytes_max;
             let added = self.round.add(&header, &batch, self.source.aborted(), bytes_max);
             if !added.map_err(CompactionError::unreadable(&header))? {
                 let is_empty = self.round.end == self.dirty_from;

@@ -104,7 +104,13 @@ impl Candidate {
         // With this lock, the directory belongs to this log and not to a new one of the same name.
         let _maintenance = shared.maintenance.write();
         self.check_current()?;
-        Ok(SegmentOutput::create(&shared.env, &self.dir, base, &self.config)?)
+        Ok(SegmentOutput::create(
+            &shared.env,
+            &self.dir,
+            base,
+            &self.config,
+            self.options.io_bytes as u64,
+        )?)
     }
 
     /// Syncs the files of a new segment and their names.

@@ -33,9 +33,6 @@ use crate::compaction::selection::{ClosedSegment, groups};
 use crate::error::CompactionError;
 use crate::segment::Segment;
 
-/// Bytes that a step reads and writes. A sync of the journal can wait for that long.
-pub(crate) const STEP_BYTES: u64 = 512 << 10;
-
 /// Limits of a compaction.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct CompactionOptions {
@@ -43,6 +40,8 @@ pub struct CompactionOptions {
     pub key_map_bytes: usize,
     /// The ratio of used slots at which the key map is full.
     pub load_factor: f64,
+    /// Size of reads, writes and steps. A sync of the journal can wait for one of them.
+    pub io_bytes: usize,
     /// Maximum size of the decompressed records of a batch.
     pub decompressed_batch_bytes_max: usize,
 }
@@ -65,7 +64,6 @@ pub enum CompactionStep {
 pub struct Compaction {
     id: LogId,
     candidate: Candidate,
-    options: CompactionOptions,
     phase: Phase,
 }
 
@@ -92,10 +90,10 @@ impl Drop for Compaction {
 }
 
 impl Compaction {
-    pub(crate) fn new(id: LogId, candidate: Candidate, options: CompactionOptions) -> Self {
-        let mapping = Mapping::new(&candidate, &options, candidate.range.dirty_from, 0);
+    pub(crate) fn new(id: LogId, candidate: Candidate) -> Self {
+        let mapping = Mapping::new(&candidate, candidate.range.dirty_from, 0);
         let phase = Phase::Map(Box::new(mapping));
-        Self { id, candidate, options, phase }
+        Self { id, candidate, phase }
     }
 
     /// The partition of the log.
@@ -104,7 +102,7 @@ impl Compaction {
         self.candidate.log.partition
     }
 
-    /// Reads and writes [`STEP_BYTES`]. Blocks.
+    /// Reads and writes [`CompactionOptions::io_bytes`]. Blocks.
     ///
     /// # Errors
     /// See [`CompactionError`]. The compaction has ended; the groups that it has replaced stay.
@@ -144,19 +142,19 @@ impl Compaction {
         mut mapping: Box<Mapping>,
         bytes: &mut u64,
     ) -> Result<Option<Phase>, CompactionError> {
-        let phase = match mapping.step(&self.candidate, &self.options, bytes)? {
+        let phase = match mapping.step(&self.candidate, bytes)? {
             MappingStep::Reading => Phase::Map(mapping),
             MappingStep::Complete => return self.begin_rewrite(mapping.round),
             MappingStep::TooSmall { records } => {
                 let from = mapping.round.end;
-                Phase::Map(Box::new(Mapping::new(&self.candidate, &self.options, from, records)))
+                Phase::Map(Box::new(Mapping::new(&self.candidate, from, records)))
             }
         };
         Ok(Some(phase))
     }
 
     fn begin_rewrite(&self, round: CompactionRound) -> Result<Option<Phase>, CompactionError> {
-        let Candidate { log, config, segments, .. } = &self.candidate;
+        let Candidate { log, config, segments, options, .. } = &self.candidate;
         let now = log.shared.env.clock.wall().0;
         let mut producers = self.candidate.producers_at(round.end)?;
         producers.expire(now, config.producer_id_expiration_ms);
@@ -169,7 +167,7 @@ impl Compaction {
             now,
             delete_retention_ms: config.delete_retention_ms,
             purges: true,
-            decompressed_bytes_max: self.options.decompressed_batch_bytes_max,
+            decompressed_bytes_max: options.decompressed_batch_bytes_max,
         };
         let groups = groups.into_iter().map(<[ClosedSegment]>::to_vec).collect();
         self.next_group(Rewriter::new(filter), groups)
@@ -189,7 +187,7 @@ impl Compaction {
         self.candidate.set_compacted(compacted_end)?;
         if compacted_end < self.candidate.range.end {
             drop(rewriter);
-            let next = Mapping::new(&self.candidate, &self.options, compacted_end, 0);
+            let next = Mapping::new(&self.candidate, compacted_end, 0);
             return Ok(Some(Phase::Map(Box::new(next))));
         }
         let counters = &self.candidate.log.shared.counters;

@@ -17,9 +17,6 @@ use crate::error::DiskError;
 use crate::segment::active::{ActiveSegment, SegmentWrite};
 use crate::segment::{SEGMENT_SUFFIXES, Segment};
 
-/// Batches are written when this many bytes are complete.
-const WRITE_BYTES: u64 = 1 << 20;
-
 /// See the module.
 pub(crate) struct SegmentOutput {
     config: Arc<LogConfig>,
@@ -27,6 +24,8 @@ pub(crate) struct SegmentOutput {
     files: [(PathBuf, Arc<dyn DiskFile>); 4],
     segment: ActiveSegment,
     write: SegmentWrite,
+    /// Batches are written when this many bytes are complete.
+    write_bytes: u64,
 }
 
 impl SegmentOutput {
@@ -37,6 +36,7 @@ impl SegmentOutput {
         dir: &Path,
         base: Offset,
         config: &Arc<LogConfig>,
+        write_bytes: u64,
     ) -> Result<Self, DiskError> {
         let create = |suffix| {
             let path = temporary_path(dir, base, suffix);
@@ -54,7 +54,7 @@ impl SegmentOutput {
         let files = [create(log)?, create(index)?, create(time_index)?, create(txn_index)?];
         let mut segment = ActiveSegment::create(base);
         let write = segment.begin_write(true);
-        Ok(Self { config: Arc::clone(config), files, segment, write })
+        Ok(Self { config: Arc::clone(config), files, segment, write, write_bytes })
     }
 
     /// Adds the next batch.
@@ -63,7 +63,11 @@ impl SegmentOutput {
         if let Some(transaction) = &batch.aborted {
             self.segment.add_aborted(&mut self.write, transaction);
         }
-        if self.segment.bytes - self.write.log_at >= WRITE_BYTES { self.flush() } else { Ok(()) }
+        if self.segment.bytes - self.write.log_at >= self.write_bytes {
+            self.flush()
+        } else {
+            Ok(())
+        }
     }
 
     /// Writes the remaining data. Returns the new segment.

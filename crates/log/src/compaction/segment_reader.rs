@@ -10,9 +10,6 @@ use chronik_protocol::batch::{BatchHeader, HEADER_BYTES, verify_crc};
 
 use crate::error::DiskError;
 
-/// Bytes of one read.
-const READ_BYTES: usize = 1 << 20;
-
 /// See the module.
 pub(crate) struct SegmentReader {
     path: PathBuf,
@@ -20,13 +17,20 @@ pub(crate) struct SegmentReader {
     /// The end of the valid batches.
     end: u64,
     position: u64,
+    /// Minimum size of a read.
+    read_bytes: usize,
     /// The data from `position` on.
     window: Bytes,
 }
 
 impl SegmentReader {
     /// Opens a segment file with `bytes` of batches.
-    pub(crate) fn open(disk: &dyn Disk, path: &Path, bytes: u64) -> Result<Self, DiskError> {
+    pub(crate) fn open(
+        disk: &dyn Disk,
+        path: &Path,
+        bytes: u64,
+        read_bytes: usize,
+    ) -> Result<Self, DiskError> {
         let file = match disk.open(path, OpenMode::READ_DIRECT) {
             // The filesystem does not support direct reads.
             Err(error) if error.kind() == std::io::ErrorKind::InvalidInput => {
@@ -35,7 +39,14 @@ impl SegmentReader {
             opened => opened,
         };
         let file = file.map_err(DiskError::io(path))?;
-        Ok(Self { path: path.to_owned(), file, end: bytes, position: 0, window: Bytes::new() })
+        Ok(Self {
+            path: path.to_owned(),
+            file,
+            end: bytes,
+            position: 0,
+            read_bytes,
+            window: Bytes::new(),
+        })
     }
 
     /// The next batch; `None` at the end of the segment.
@@ -73,7 +84,8 @@ impl SegmentReader {
         }
         // Earlier reads ended at an aligned position, or at the end of the file.
         let from = self.position + carried.len() as u64;
-        let missing = (bytes - carried.len()).max(READ_BYTES).next_multiple_of(DIRECT_ALIGNMENT);
+        let missing =
+            (bytes - carried.len()).max(self.read_bytes).next_multiple_of(DIRECT_ALIGNMENT);
         // The carried bytes end at an aligned address, where the read begins.
         let padding = carried.len().next_multiple_of(DIRECT_ALIGNMENT) - carried.len();
         let total = padding + carried.len() + missing;

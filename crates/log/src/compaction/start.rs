@@ -27,8 +27,8 @@ impl Storage {
         while let Some(id) = shared.compactions.start() {
             let log = shared.log_by_id(id);
             let segments = log.as_ref().and_then(|log| log.closed_segments().ok()).flatten();
-            match segments.and_then(|segments| segments.candidate(now)) {
-                Some(candidate) => return Some(Compaction::new(id, candidate, *options)),
+            match segments.and_then(|segments| segments.candidate(now, *options)) {
+                Some(candidate) => return Some(Compaction::new(id, candidate)),
                 None => shared.compactions.ended(id),
             }
         }

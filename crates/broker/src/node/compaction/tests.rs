@@ -66,8 +66,12 @@ async fn write_until(cluster: &Cluster, tp: TopicPartition, done: impl Fn(&Arc<L
 
 #[test]
 fn pause_limits_the_rate_and_gives_way_to_flushes() {
-    let options =
-        CompactionOptions { key_map_bytes: 0, load_factor: 0.9, decompressed_batch_bytes_max: 0 };
+    let options = CompactionOptions {
+        key_map_bytes: 0,
+        load_factor: 0.9,
+        io_bytes: 0,
+        decompressed_batch_bytes_max: 0,
+    };
     let settings = |bytes_per_second| CleanerSettings {
         threads: 1,
         backoff: Duration::ZERO,

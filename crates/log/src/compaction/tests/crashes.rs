@@ -171,7 +171,7 @@ fn truncation_reset_and_deletion_cancel_a_compaction() {
 fn deletion_before_the_sync_of_a_segment_does_not_stop_the_storage() {
     let (_, mut disk_log) = prepared(3);
     let closed = disk_log.log.closed_segments().unwrap().unwrap();
-    let candidate = closed.candidate(disk_log.clock.wall().0).unwrap();
+    let candidate = closed.candidate(disk_log.clock.wall().0, OPTIONS).unwrap();
     let output = candidate.create_output(Offset(0), 100).unwrap();
     disk_log.storage.delete_log(disk_log.log.partition()).unwrap();
     disk_log.sync_journal();
@@ -231,7 +231,7 @@ fn retention_between_steps_keeps_later_records_and_leaves_no_temporary_files() {
 fn temporary_files_of_a_decided_swap_remain() {
     let (_, disk_log) = prepared(3);
     let closed = disk_log.log.closed_segments().unwrap().unwrap();
-    let candidate = closed.candidate(disk_log.clock.wall().0).unwrap();
+    let candidate = closed.candidate(disk_log.clock.wall().0, OPTIONS).unwrap();
     candidate.create_output(Offset(0), 100).unwrap();
     swap::decide(&disk_log.log.shared.env, &candidate.dir, Offset(0), Offset(1)).unwrap();
     candidate.remove_output();

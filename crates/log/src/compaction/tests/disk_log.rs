@@ -24,6 +24,7 @@ impl LogListener for NoListener {
 pub(super) const OPTIONS: CompactionOptions = CompactionOptions {
     key_map_bytes: 1 << 20,
     load_factor: 0.9,
+    io_bytes: 4 << 10,
     decompressed_batch_bytes_max: 1 << 20,
 };
 
