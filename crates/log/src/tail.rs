@@ -166,6 +166,17 @@ impl Tail {
 
     /// Index of the first batch that ends at or above `offset`.
     fn position(&self, offset: Offset) -> usize {
-        self.batches.partition_point(|batch| batch.last < offset)
+        // Most offsets are near the end, whose batches are in the CPU cache. Each batch has at least one offset.
+        let Some(newest) = self.batches.back() else { return 0 };
+        let distance = usize::try_from(newest.next().0.saturating_sub(offset.0)).unwrap_or(0);
+        let (mut low, mut high) = (self.batches.len().saturating_sub(distance), self.batches.len());
+        while low < high {
+            let middle = low.midpoint(high);
+            match self.batches.get(middle).is_some_and(|batch| batch.last < offset) {
+                true => low = middle + 1,
+                false => high = middle,
+            }
+        }
+        low
     }
 }
