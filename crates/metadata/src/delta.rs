@@ -60,7 +60,7 @@ impl MetadataDelta {
         let mut delta = Self {
             features: old.features != new.features,
             cluster_id: old.cluster_id != new.cluster_id,
-            quotas: old.quotas != new.quotas,
+            quotas: !Arc::ptr_eq(&old.quotas, &new.quotas) && old.quotas != new.quotas,
             ..Self::default()
         };
         for item in old.topics.diff(&new.topics) {

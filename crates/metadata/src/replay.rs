@@ -133,10 +133,10 @@ impl MetadataImage {
                 self.scram.remove(&scram_user(&record.user, record.mechanism)?);
             }
             Change::CreateAcl(record) => {
-                self.acls.insert(&acl(record)?);
+                Arc::make_mut(&mut self.acls).insert(&acl(record)?);
             }
             Change::DeleteAcl(record) => {
-                self.acls.remove(&acl(record)?);
+                Arc::make_mut(&mut self.acls).remove(&acl(record)?);
             }
             Change::ClientQuota(record) => self.replay_quota(record)?,
             Change::UnknownUserKey(record) => self.unknown_user_key = record.key.as_slice().into(),
@@ -149,7 +149,7 @@ impl MetadataImage {
         let unknown = |what: &str| ReplayError::UnknownQuota(what.to_owned());
         let entity = QuotaEntity::from_parts(parts).map_err(|error| unknown(&error.to_string()))?;
         let quota = Quota::from_key(&record.key).ok_or_else(|| unknown(&record.key))?;
-        self.quotas.set(&entity, quota, record.value);
+        Arc::make_mut(&mut self.quotas).set(&entity, quota, record.value);
         Ok(())
     }
 

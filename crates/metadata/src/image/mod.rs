@@ -60,8 +60,9 @@ pub struct MetadataImage {
     pub(crate) configs: OrdMap<ConfigResource, Arc<ConfigMap>>,
     pub(crate) features: OrdMap<Arc<str>, i16>,
     pub(crate) scram: OrdMap<ScramUser, Arc<ScramCredential>>,
-    pub(crate) acls: AclIndex,
-    pub(crate) quotas: QuotaIndex,
+    /// The indexes are large values that rarely change, and images are cloned for each commit.
+    pub(crate) acls: Arc<AclIndex>,
+    pub(crate) quotas: Arc<QuotaIndex>,
     /// See [`Self::unknown_user_key`].
     pub(crate) unknown_user_key: Arc<[u8]>,
     pub(crate) next_producer_id: i64,
