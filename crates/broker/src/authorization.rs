@@ -148,8 +148,8 @@ impl RequestContext {
         if self.broker.options.authorizer.is_none() {
             return true;
         }
-        let image = self.broker.committed.borrow().image.clone();
-        image.topic(id).is_none_or(|topic| self.allows_topic(operation, &topic.name))
+        let topic = self.broker.committed.borrow().image.topic(id).cloned();
+        topic.is_none_or(|topic| self.allows_topic(operation, &topic.name))
     }
 
     /// Those of `operations`, as bits of Kafka's numbers, that the client may perform.

@@ -12,7 +12,7 @@
 
 use std::future::Future;
 use std::net::IpAddr;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -175,7 +175,7 @@ impl Service for ConnectionDispatcher {
         Box::pin(async move {
             match self.inner.broker_for(connection).await {
                 Some(broker) => {
-                    let response = router::route(&broker, connection, frame);
+                    let response = pin!(router::route(&broker, connection, frame));
                     measured(broker.request_clock(), Duration::ZERO, response).await
                 }
                 None => ServiceResponse::CloseConnection,

@@ -14,6 +14,7 @@
 //! - Every response passes [`respond`], which throttles clients that exceed a quota.
 
 use std::future::Future;
+use std::pin::pin;
 
 use chronik_net::ServiceResponse;
 use chronik_protocol::codec::{Chunks, Encode, Reader, Request};
@@ -68,11 +69,12 @@ where
         match self {
             Self::Response(response) => ServiceResponse::Deferred(Box::pin(async move {
                 let clock = ctx.broker.request_clock();
-                let respond = async {
-                    let mut response = response.await;
+                let mut response = pin!(response);
+                let respond = pin!(async {
+                    let mut response = response.as_mut().await;
                     response.restrict(denied);
                     respond(&ctx, response)
-                };
+                });
                 processing_time::measured(clock, earlier, respond).await
             })),
             Self::NoResponse => {

@@ -5,7 +5,7 @@
 
 use std::cell::Cell;
 use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::Pin;
 use std::time::Duration;
 
 use chronik_env::Clock;
@@ -23,14 +23,14 @@ thread_local! {
     static CURRENT: Cell<Option<CurrentPoll>> = const { Cell::new(None) };
 }
 
-/// Runs a part of a request. `clock` is `None` if no client has the quota.
-pub(crate) async fn measured<T>(
+/// Runs a part of a request. `clock` is `None` if no client has the quota. The caller pins `part`, because a
+/// move would copy all of its state.
+pub(crate) fn measured<T>(
     clock: Option<&dyn Clock>,
     mut earlier: Duration,
-    part: impl Future<Output = T>,
-) -> T {
-    let mut part = pin!(part);
-    poll_fn(|cx| {
+    mut part: Pin<&mut impl Future<Output = T>>,
+) -> impl Future<Output = T> {
+    poll_fn(move |cx| {
         let Some(clock) = clock else { return part.as_mut().poll(cx) };
         let started = clock.monotonic();
         CURRENT.set(Some(CurrentPoll { started, earlier }));
@@ -39,7 +39,6 @@ pub(crate) async fn measured<T>(
         earlier += clock.monotonic().since(started);
         result
     })
-    .await
 }
 
 /// The processing time of the current request so far; zero if it is not measured.

@@ -40,7 +40,8 @@ macro_rules! handlers {
                     ctx.acls = ctx.current_acls();
                     match authorize(&ctx, body) {
                         Ok((request, denied)) => {
-                            let output = api::$group::$module $(::$handler)?(&ctx, request).await;
+                            // Without the box, every request would allocate the state of the largest handler.
+                            let output = Box::pin(api::$group::$module $(::$handler)?(&ctx, request)).await;
                             if !ctx.must_authorize_again() {
                                 break output.into_service_response(ctx, denied);
                             }
@@ -119,7 +120,7 @@ pub(crate) async fn route(
     match login_frames::classify(conn, &frame.bytes, received) {
         FrameKind::Request => {}
         FrameKind::Token => {
-            return sasl_authenticate::handle_token(broker, conn, &frame.bytes).await;
+            return Box::pin(sasl_authenticate::handle_token(broker, conn, &frame.bytes)).await;
         }
         FrameKind::Rejected => return ServiceResponse::CloseConnection,
     }

@@ -137,3 +137,13 @@ async fn fetch_does_not_wait_if_the_limit_of_a_partition_prevents_more_records()
     assert!(response.expect("at once").expect("a response").len() > 600);
     cluster.stop().await;
 }
+
+/// This state is allocated for each request, and its size shows in the CPU time of small requests.
+#[test]
+fn state_of_a_request_is_small() {
+    fn output_bytes<A, B, C, Output>(_: impl Fn(A, B, C) -> Output) -> usize {
+        size_of::<Output>()
+    }
+    let bytes = output_bytes(super::router::route);
+    assert!(bytes <= 4 << 10, "{bytes} bytes");
+}

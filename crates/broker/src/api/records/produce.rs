@@ -89,7 +89,7 @@ pub(crate) async fn handle(
         transactional_id.filter(|id| ctx.allows_transaction(Operation::Write, id));
     if let Some(transactional_id) = &transactional_id {
         ctx.phase_ended(Phase::Append);
-        verification::verify(ctx, transactional_id, &mut batches, &buffer).await;
+        Box::pin(verification::verify(ctx, transactional_id, &mut batches, &buffer)).await;
         ctx.phase_ended(Phase::Queue);
     }
     let deadline = ctx.broker.env.clock.monotonic().after(timeout);
@@ -122,7 +122,9 @@ pub(crate) fn read(
         .map_err(|_| RequestError::from(ErrorCode::InvalidRequiredAcks));
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let mut topics: Vec<RequestedTopic> = Vec::new();
-    let mut batches = Vec::new();
+    let mut batches =
+        Vec::with_capacity(request.topic_data.iter().map(|topic| topic.partition_data.len()).sum());
+    let has_one_topic = request.topic_data.len() == 1;
     let mut positions = HashMap::new();
     for topic in request.topic_data {
         // The response contains each topic once, and no topic without partitions.
@@ -130,10 +132,15 @@ pub(crate) fn read(
             continue;
         }
         let id = TopicId(topic.topic_id);
-        let at = *positions.entry((topic.name.clone(), id)).or_insert_with(|| {
+        let mut add = || {
             topics.push(RequestedTopic { name: topic.name.to_string(), id });
             topics.len() - 1
-        });
+        };
+        let at = if has_one_topic {
+            add()
+        } else {
+            *positions.entry((topic.name.clone(), id)).or_insert_with(add)
+        };
         for data in topic.partition_data {
             let range = match &data.records {
                 Records::Borrowed(batch) => range_within(frame, batch),

@@ -111,7 +111,7 @@ pub(crate) async fn the_longest_wait_applies_if_several_quotas_are_exceeded() {
     limit(&cluster, Quota::RequestPercentage, 1e-9).await;
     let broker = cluster.broker(1);
     let create = async |name| {
-        let request = create(&cluster, name, 7);
+        let request = std::pin::pin!(create(&cluster, name, 7));
         measured(broker.request_clock(), Duration::from_secs(1), request).await
     };
     // The wait for the processing time is at most one second.
