@@ -65,9 +65,8 @@ class Report:
 
 
 class Checker:
-    """`cluster`: weaker guarantees of several brokers. A disconnected former leader can return old data, so that only the view of one
-    reader must not go back. A producer without idempotence that switches to a new leader can reorder records that the old leader
-    rejected."""
+    """`cluster`: weaker guarantees of several brokers. A disconnected former leader can return old data, as in Kafka. A producer without
+    idempotence that switches to a new leader can reorder records that the old leader rejected."""
 
     def __init__(self, history: History, cluster=False):
         self.h, self.cluster = history, cluster
@@ -259,7 +258,8 @@ class Checker:
         bounds, queries = defaultdict(list), defaultdict(list)
         for call in self.h.lists:
             bounds[call["p"]].append((call["t"], call["end"], "listed"))
-            queries[call["p"]].append((call["b"], call["end"]))
+            if not self.cluster:
+                queries[call["p"]].append((call["b"], call["end"]))
         for end in self.h.final_ends:
             queries[end["p"]].append((end["t"], end["end"]))
         for poll in self.h.polls:
@@ -270,11 +270,16 @@ class Checker:
             if send.outcome == "ack" and send.offset is not None and send.id not in self.gone:
                 bounds[send.p].append((send.done, send.offset + 1, "acknowledged"))
         for p, asked in queries.items():
-            listed = [bound for bound in bounds[p] if bound[2] == "listed"]
-            self.sweep(p, sorted(listed if self.cluster else bounds[p]), sorted(asked))
+            self.sweep(p, sorted(bounds[p]), sorted(asked))
         if self.cluster:
-            for end in self.h.final_ends:
-                self.sweep(end["p"], sorted(bounds[end["p"]]), [(end["t"], end["end"])])
+            self.check_high_watermark_by_epoch()
+
+    def check_high_watermark_by_epoch(self):
+        """A leader lists at least what it or its predecessors have listed (KIP-207). It may not know that it has a successor."""
+        for p, epoch in sorted({(call["p"], call["epoch"]) for call in self.h.lists}):
+            calls = [call for call in self.h.lists if call["p"] == p and call["epoch"] <= epoch]
+            bounds = sorted((call["t"], call["end"], "listed") for call in calls)
+            self.sweep(p, bounds, sorted((call["b"], call["end"]) for call in calls if call["epoch"] == epoch))
 
     def sweep(self, p, bounds, asked):
         highest, how, index = -1, "", 0

@@ -272,7 +272,9 @@ class ClusterCycles(Cycles):
 def run(plan, only=None, keep=False):
     """Runs the test. The calling process must be in a private network namespace."""
     with Workspace("cluster", keep) as workspace:
-        return ClusterCycles(plan, workspace, None, ClusterFaults(only)).run()
+        result = ClusterCycles(plan, workspace, None, ClusterFaults(only)).run()
+        workspace.keep |= not result.good()
+        return result
 
 
 def plan_of(cycles, seed):

@@ -11,7 +11,7 @@ the call that caused it. A record is named by `id` = worker << 40 | n, a partiti
     fatal      t w s error                       the producer ended its session
     session    t w s p o                         a consumer begins to read at offset o
     poll       b t w s p o i [bad]               offsets and ids as read, in order; bad = [[offset, why], …]
-    list       b t w p start end                 ListOffsets: log start and high watermark
+    list       b t w p end epoch                 ListOffsets: high watermark and leader epoch
     committing t w g p o m                       about to commit offset o with the unique metadata m
     commit     t m r [error]                     its outcome: ok, fail or info
     committed  b t w g p o m                     the committed offset as fetched; o is -1 when there is none

@@ -49,7 +49,7 @@ def clean_events(records=80):
             for w in (READER, MEMBER):
                 add("poll", b=t, w=w, s=f"{w}.0", p=p, o=list(offsets), i=list(ids))
             position[p] = len(logs[p])
-            add("list", b=t, w=WATCHER, p=p, start=0, end=len(logs[p]))
+            add("list", b=t, w=WATCHER, p=p, end=len(logs[p]), epoch=1)
             m = f"4-{commits}-{p}"
             add("committing", w=MEMBER, g="g", p=p, o=position[p], m=m)
             add("commit", m=m, r="ok")
@@ -210,7 +210,7 @@ def lower_the_high_watermark(events):
 
 def list_below_an_acknowledged_write(events):
     last = events.acked()[-1]
-    events.all.append({"e": "list", "b": last["t"] + 1, "t": last["t"] + 2, "w": WATCHER, "p": "a-0", "start": 0, "end": last["o"]})
+    events.all.append({"e": "list", "b": last["t"] + 1, "t": last["t"] + 2, "w": WATCHER, "p": "a-0", "end": last["o"], "epoch": 1})
 
 
 def fetch_an_older_commit(events):
@@ -309,6 +309,14 @@ def test_of_a_cluster_all_is_found_but_what_only_one_broker_promises(damage, lab
     damage(events)
     report = check(history_of(events.all), cluster=True)
     assert report.labels == (set() if damage in OF_ONE_BROKER else {label}), "\n".join(report.lines())
+
+
+@pytest.mark.parametrize(("epoch", "labels"), [(0, set()), (1, {checker.HW_REGRESS}), (2, {checker.HW_REGRESS})])
+def test_only_a_former_leader_may_list_a_lower_high_watermark(epoch, labels):
+    events = Events()
+    lower_the_high_watermark(events)
+    events.of("list", p="a-0")[2]["epoch"] = epoch
+    assert check(history_of(events.all), cluster=True).labels == labels
 
 
 def test_without_idempotence_a_new_leader_may_change_the_order():

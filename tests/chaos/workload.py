@@ -337,26 +337,27 @@ class Member(Reader):
 
 
 class Watcher(Reader):
-    """Repeatedly requests log start offset and high watermark of all partitions."""
+    """Repeatedly requests the high watermark of all partitions, with the epoch of the leader that responds."""
 
     EVERY_S = 0.1
 
     def go(self):
         from confluent_kafka import KafkaException, TopicPartition
+        from confluent_kafka.admin import AdminClient, OffsetSpec
         # librdkafka caches "no leader" for partitions without a subscription.
-        self.consumer = self.client(**{"metadata.max.age.ms": 1000})
+        admin = AdminClient({"metadata.max.age.ms": 1000, **self.run.config()})
         while self.run.going_on():
             for p in self.worker.partitions:
                 began = now()
                 try:
-                    start, end = self.consumer.get_watermark_offsets(TopicPartition(*split(p)), timeout=1)
+                    [response] = admin.list_offsets({TopicPartition(*split(p)): OffsetSpec.latest()}, request_timeout=1).values()
+                    listed = response.result()
                 except KafkaException as error:
                     self.run.event("unlisted", b=began, w=self.worker.number, p=p, error=str(error))
                     break
-                self.run.event("list", b=began, w=self.worker.number, p=p, start=start, end=end)
+                self.run.event("list", b=began, w=self.worker.number, p=p, end=listed.offset, epoch=listed.leader_epoch)
                 self.run.control.done(self.worker.number, p)
             time.sleep(self.EVERY_S)
-        self.consumer.close()
 
 
 KINDS = {"producer": Producer, "consumer": Reader, "group": Member, "watcher": Watcher}
