@@ -63,7 +63,8 @@ def migrate(folder, shop, orders, clusters, source, target):
         mirror.launch()
         shop.write(clusters[source], orders)
         shop.bill(clusters[source])
-        await_copy("copies of all records", lambda: len(copy.values) >= len(shop.orders))
+        while (copied := len(copy.values)) < len(shop.orders):
+            await_copy(f"more than {copied} copies of {len(shop.orders)} records", lambda: len(copy.values) > copied)
         if sorted(copy.values) != sorted(shop.orders):
             raise Failure(f"{target} has {len(copy.values)} records of {len(shop.orders)} orders, {len(set(copy.values))} are different")
         await_copy("translation of the group's offsets", lambda: copy.committed_offsets() == copy.end_offsets)
