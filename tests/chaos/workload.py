@@ -342,7 +342,7 @@ class Watcher(Reader):
     EVERY_S = 0.1
 
     def go(self):
-        from confluent_kafka import KafkaException, TopicPartition
+        from confluent_kafka import OFFSET_INVALID, KafkaException, TopicPartition
         from confluent_kafka.admin import AdminClient, OffsetSpec
         # librdkafka caches "no leader" for partitions without a subscription.
         admin = AdminClient({"metadata.max.age.ms": 1000, **self.run.config()})
@@ -352,6 +352,9 @@ class Watcher(Reader):
                 try:
                     [response] = admin.list_offsets({TopicPartition(*split(p)): OffsetSpec.latest()}, request_timeout=1).values()
                     listed = response.result()
+                    # librdkafka reports a timeout of its search for the leader as an invalid offset.
+                    if listed.offset == OFFSET_INVALID:
+                        raise KafkaException("no leader")
                 except KafkaException as error:
                     self.run.event("unlisted", b=began, w=self.worker.number, p=p, error=str(error))
                     break
