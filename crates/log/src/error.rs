@@ -171,6 +171,16 @@ pub enum AppendError {
         /// The first sequence number of the batch.
         found: i32,
     },
+    /// The batch has the sequence numbers of a batch whose transaction has ended.
+    #[error(
+        "producer {producer_id} has used sequence number {found} in an earlier transaction; abort this one"
+    )]
+    SequenceOfEndedTransaction {
+        /// The producer.
+        producer_id: i64,
+        /// The first sequence number of the batch.
+        found: i32,
+    },
     /// The log contains a newer epoch of the producer.
     #[error("producer epoch {found} is older than {current}")]
     InvalidProducerEpoch {

@@ -219,6 +219,21 @@ impl Producers {
         };
         let same_epoch = header.producer_epoch == producer.epoch;
         let (first, last) = (header.base_sequence, header.last_sequence());
+        // After an abort, librdkafka reuses the sequence numbers of a batch whose response was lost. If the new records
+        // were acknowledged as a duplicate, the next transaction would commit without them.
+        let is_reused = |batch: &BatchMetadata| {
+            batch.first_sequence == first
+                && producer.transaction_start.is_none_or(|start| batch.last_offset < start)
+        };
+        if same_epoch
+            && header.attributes.is_transactional()
+            && producer.batches.iter().any(is_reused)
+        {
+            return Err(AppendError::SequenceOfEndedTransaction {
+                producer_id: header.producer_id.0,
+                found: first,
+            });
+        }
         let is_same = |b: &&BatchMetadata| b.first_sequence == first && b.last_sequence == last;
         if same_epoch && let Some(batch) = producer.batches.iter().find(is_same) {
             return Ok(SequenceCheck::Duplicate(*batch));

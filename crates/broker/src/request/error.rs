@@ -48,6 +48,8 @@ impl From<AdmitError> for RequestError {
 pub(crate) fn append_error(error: &AppendError) -> RequestError {
     let code = match error {
         AppendError::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
+        // After this code, clients abort the transaction and continue with a new epoch.
+        AppendError::SequenceOfEndedTransaction { .. } => ErrorCode::UnknownProducerId,
         AppendError::InvalidProducerEpoch { .. } => ErrorCode::InvalidProducerEpoch,
         AppendError::InvalidTxnState => ErrorCode::InvalidTxnState,
         // Clients retry this code without a new search for the leader.

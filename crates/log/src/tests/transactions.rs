@@ -398,3 +398,19 @@ fn lookups_during_flushes_find_all_aborted_transactions() {
     }
     reader.join().unwrap();
 }
+
+#[test]
+fn batch_of_an_ended_transaction_is_not_acknowledged_again() {
+    let mut test = open();
+    let is_rejected =
+        |result| matches!(result, Err(AppendError::SequenceOfEndedTransaction { .. }));
+    test.begin_transaction(0, 0);
+    assert!(test.produce(0, 0).unwrap().duplicate);
+    test.end_transaction(MARKER).unwrap();
+    assert!(is_rejected(test.produce(0, 0)));
+    test.begin_transaction(0, 1);
+    test.sync_journal();
+    let test = test.crash();
+    assert!(is_rejected(test.produce(0, 0)));
+    assert!(test.produce(0, 1).unwrap().duplicate);
+}

@@ -39,6 +39,11 @@ pub fn records(s: &mut Session) -> Result<(), Failure> {
             read(s, &format!("{verb} v{produce}, open"))?;
             producer.finish(s, end, committed, &format!("{verb} records"))?;
             read(s, &format!("{verb} v{produce}, ended"))?;
+            if produce < 12 && !committed {
+                s.call("added after an abort", 3, &producer.add(3, &[("isolated", &[0])], false))?;
+                s.call("sequence of an aborted batch", produce, &request(Some(&producer.name)))?;
+                producer.finish(s, end, false, "reused sequence")?;
+            }
         }
     }
     Ok(())
