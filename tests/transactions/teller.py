@@ -28,8 +28,9 @@ def main(bootstrap, transactional_id):
     producer = Producer({**common, "transactional.id": transactional_id, "transaction.timeout.ms": 20_000, "linger.ms": 0})
     consumer = Consumer({
         **common, "group.id": GROUP, "group.instance.id": transactional_id, "isolation.level": "read_committed",
-        "auto.offset.reset": "earliest", "enable.auto.commit": False, "session.timeout.ms": 6000, "heartbeat.interval.ms": 1000,
-        "partition.assignment.strategy": "range",
+        "auto.offset.reset": "earliest", "enable.auto.commit": False, "heartbeat.interval.ms": 1000, "partition.assignment.strategy": "range",
+        # Longer than any failover. If the session ends between two polls, librdkafka 2.16 sends heartbeats without its member ID, and is fenced.
+        "session.timeout.ms": 30_000,
     })
     until_done(producer.init_transactions)
     consumer.subscribe([ORDERS])
