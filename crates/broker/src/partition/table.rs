@@ -17,7 +17,7 @@ use chronik_journal::WriteClass;
 use chronik_log::{LogError, LogListener, Storage};
 use chronik_metadata::{MetadataImage, Partition as PartitionState};
 use chronik_types::internal_topics::is_internal_log;
-use chronik_types::{BrokerId, ErrorCode, TopicId, TopicPartition};
+use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, TopicId, TopicPartition};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
@@ -95,6 +95,21 @@ impl Partitions {
     /// As [`Partitions::replica_by_name`], but `UNKNOWN_TOPIC_ID` for an unknown topic.
     pub fn replica_by_id(&self, tp: TopicPartition) -> Result<Arc<Partition>, RequestError> {
         self.get(tp, ErrorCode::UnknownTopicId)
+    }
+
+    /// The leader epoch of a partition that this broker leads and that has no log. Its offsets are 0, which a request
+    /// can report without opening the partition.
+    pub fn epoch_without_log(&self, name: &str, index: i32) -> Option<LeaderEpoch> {
+        let topic_id = self.committed.borrow().image.topic_named(name)?.id;
+        let tp = TopicPartition { topic_id, partition: index };
+        if self.storage.has_log(tp) {
+            return None;
+        }
+        // The storage does not list a log while it is opened, or after a newer image has removed the replica.
+        let _opening = self.opening.lock();
+        let committed = self.committed.borrow();
+        let state = committed.image.partition(tp)?;
+        (state.leader == self.node_id && !self.storage.has_log(tp)).then_some(state.leader_epoch)
     }
 
     fn get(&self, tp: TopicPartition, unknown: ErrorCode) -> Result<Arc<Partition>, RequestError> {

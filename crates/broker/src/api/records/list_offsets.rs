@@ -79,9 +79,17 @@ async fn find(
     isolation: IsolationLevel,
 ) -> Result<Found, ErrorCode> {
     let broker = &ctx.broker;
+    let client_epoch = LeaderEpoch(part.current_leader_epoch);
+    // Monitoring tools request these offsets of all partitions. Opening each one would involve its followers, too.
+    if matches!(part.timestamp, LATEST | EARLIEST)
+        && let Some(epoch) = broker.partitions.epoch_without_log(topic, part.partition_index)
+        && [LeaderEpoch::NONE, epoch].contains(&client_epoch)
+    {
+        return Ok((Offset::ZERO, Timestamp::NONE, epoch));
+    }
     let found = broker.partitions.replica_by_name(topic, part.partition_index);
     let partition = found.map_err(|error| error.code)?;
-    check_epoch(&partition, LeaderEpoch(part.current_leader_epoch))?;
+    check_epoch(&partition, client_epoch)?;
     check_leader(&partition)?;
     // A new leader must not report a lower end offset than its predecessor (KIP-207).
     let current = match partition.is_high_watermark_current() {
@@ -141,3 +149,6 @@ fn response(
         leader_epoch: if version >= WITH_LEADER_EPOCH { epoch.0 } else { LeaderEpoch::NONE.0 },
     }
 }
+
+#[cfg(test)]
+mod tests;
