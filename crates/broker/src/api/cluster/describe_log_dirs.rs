@@ -1,10 +1,9 @@
 //! DescribeLogDirs: the size of every partition in every data directory.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::path::PathBuf;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use chronik_metadata::{Partition, Topic};
+use chronik_metadata::Topic;
 use chronik_protocol::messages::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse,
     DescribeLogDirsResult, DescribeLogDirsTopic,
@@ -20,18 +19,13 @@ pub(crate) async fn handle(
     request: DescribeLogDirsRequest<'_>,
 ) -> DescribeLogDirsResponse<'static> {
     let broker = &ctx.broker;
-    let mut by_dir = sizes(broker, &request);
     let mut results = Vec::with_capacity(broker.options.log_dirs.len());
-    for dir in &broker.options.log_dirs {
-        let topics = by_dir.remove(dir).unwrap_or_default();
+    for (dir, topics) in broker.options.log_dirs.iter().zip(sizes(broker, &request)) {
         let (total_bytes, usable_bytes) = space(broker, dir).await;
         results.push(DescribeLogDirsResult {
             error_code: ErrorCode::None.code(),
             log_dir: dir.display().to_string().into(),
-            topics: topics
-                .into_iter()
-                .map(|(name, partitions)| DescribeLogDirsTopic { name: name.into(), partitions })
-                .collect(),
+            topics,
             total_bytes,
             usable_bytes,
             is_cordoned: false,
@@ -40,46 +34,64 @@ pub(crate) async fn handle(
     DescribeLogDirsResponse { results, ..Default::default() }
 }
 
-type ByTopic = BTreeMap<String, Vec<DescribeLogDirsPartition>>;
-
-/// The requested partitions of this broker by directory. A partition that was never written has no
-/// directory yet and is listed in the first one, with size 0.
-fn sizes(broker: &Broker, request: &DescribeLogDirsRequest<'_>) -> HashMap<PathBuf, ByTopic> {
+/// The requested partitions of this broker in each directory, ordered by name.
+fn sizes(
+    broker: &Broker,
+    request: &DescribeLogDirsRequest<'_>,
+) -> Vec<Vec<DescribeLogDirsTopic<'static>>> {
     let image = broker.committed.borrow().image.clone();
-    let mut by_dir: HashMap<PathBuf, ByTopic> = HashMap::new();
-    let mut add = |topic: &Topic, index: i32| {
-        let tp = TopicPartition { topic_id: topic.id, partition: index };
-        let size = broker.storage.log_size(tp, &topic.name);
-        let dir = size.log_dir.or_else(|| broker.options.log_dirs.first().cloned());
-        let topics = by_dir.entry(dir.unwrap_or_default()).or_default();
-        topics.entry(topic.name.to_string()).or_default().push(DescribeLogDirsPartition {
-            partition_index: index,
-            partition_size: i64::try_from(size.bytes).unwrap_or(i64::MAX),
-            offset_lag: 0,
-            is_future_key: false,
-        });
-    };
-    let is_replica = |partition: &Partition| partition.replicas.contains(&broker.options.node_id);
+    let mut by_dir = vec![Vec::new(); broker.options.log_dirs.len()];
     match &request.topics {
         None => {
-            for (topic, index, _) in image.partitions().filter(|(_, _, part)| is_replica(part)) {
-                add(topic, index);
+            for topic in image.topics_by_name() {
+                add(broker, &mut by_dir, topic, topic.partitions.iter().map(|(index, _)| index));
             }
         }
         Some(topics) => {
-            let mut named: BTreeSet<(&str, i32)> = BTreeSet::new();
+            let mut named: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
             for requested in topics {
-                named.extend(requested.partitions.iter().map(|index| (&*requested.topic, *index)));
+                named.entry(&requested.topic).or_default().extend(&requested.partitions);
             }
-            for (name, index) in named {
+            for (name, indexes) in named {
                 let Some(topic) = image.topic_named(name) else { continue };
-                if topic.partitions.get(index).is_some_and(is_replica) {
-                    add(topic, index);
-                }
+                add(broker, &mut by_dir, topic, indexes.into_iter());
             }
         }
     }
     by_dir
+}
+
+/// Adds the partitions that have a replica on this broker. A partition that was never written has no directory
+/// yet and is listed in the first one, with size 0.
+fn add(
+    broker: &Broker,
+    by_dir: &mut [Vec<DescribeLogDirsTopic<'static>>],
+    topic: &Topic,
+    indexes: impl Iterator<Item = i32>,
+) {
+    let (node_id, dirs) = (broker.options.node_id, &broker.options.log_dirs);
+    let is_replica = |index: &i32| {
+        topic.partitions.get(*index).is_some_and(|state| state.replicas.contains(&node_id))
+    };
+    for index in indexes.filter(is_replica) {
+        let tp = TopicPartition { topic_id: topic.id, partition: index };
+        let size = broker.storage.log_size(tp, &topic.name);
+        let dir = size.log_dir.and_then(|found| dirs.iter().position(|dir| *dir == found));
+        let Some(topics) = by_dir.get_mut(dir.unwrap_or(0)) else { continue };
+        let partition = DescribeLogDirsPartition {
+            partition_index: index,
+            partition_size: i64::try_from(size.bytes).unwrap_or(i64::MAX),
+            offset_lag: 0,
+            is_future_key: false,
+        };
+        match topics.last_mut().filter(|last| *last.name == *topic.name) {
+            Some(last) => last.partitions.push(partition),
+            None => topics.push(DescribeLogDirsTopic {
+                name: topic.name.to_string().into(),
+                partitions: vec![partition],
+            }),
+        }
+    }
 }
 
 /// Total and usable bytes of the volume of `dir`; -1 if unknown.
