@@ -79,7 +79,7 @@ fn expiry_time(
     if group.offsets.is_unstable(topic, partition) {
         return None;
     }
-    if !offset.is_valid(call.image, topic) {
+    if !offset.is_valid(call.image.topic_named(topic).map(|topic| topic.id)) {
         return Some(call.now.wall);
     }
     let retention_start = match group.state() {

@@ -5,7 +5,7 @@ use chronik_protocol::messages::{
     OffsetFetchRequestGroup, OffsetFetchResponseGroup, OffsetFetchResponsePartitions,
     OffsetFetchResponseTopics,
 };
-use chronik_types::{ErrorCode, PartitionId, Uuid};
+use chronik_types::{ErrorCode, PartitionId, TopicId, Uuid};
 
 use super::classic_group::Group;
 use super::offsets::CommittedOffset;
@@ -59,14 +59,14 @@ impl OffsetFetch<'_> {
             None => group.map(|group| self.all_topics(image, group)).unwrap_or_default(),
             Some(topics) => topics
                 .iter()
-                .map(|topic| OffsetFetchResponseTopics {
-                    name: owned(&topic.name),
-                    topic_id: topic.topic_id,
-                    partitions: topic
-                        .partition_indexes
-                        .iter()
-                        .map(|index| self.partition(image, group, &topic.name, *index))
-                        .collect(),
+                .map(|topic| {
+                    let id = image.topic_named(&topic.name).map(|topic| topic.id);
+                    let partition = |index: &_| self.partition(group, (&topic.name, id), *index);
+                    OffsetFetchResponseTopics {
+                        name: owned(&topic.name),
+                        topic_id: topic.topic_id,
+                        partitions: topic.partition_indexes.iter().map(partition).collect(),
+                    }
                 })
                 .collect(),
         };
@@ -82,23 +82,24 @@ impl OffsetFetch<'_> {
         image: &MetadataImage,
         group: &Group,
     ) -> Vec<OffsetFetchResponseTopics<'static>> {
-        let topics = group.offsets.topics().map(|(topic, partitions)| OffsetFetchResponseTopics {
-            name: owned(topic),
-            topic_id: image.topic_named(topic).map_or(Uuid::ZERO, |topic| topic.id.0),
-            partitions: partitions
-                .iter()
-                .filter(|(_, offset)| offset.is_valid(image, topic))
-                .map(|(index, _)| self.partition(image, Some(group), topic, *index))
-                .collect(),
+        let topics = group.offsets.topics().map(|(topic, partitions)| {
+            let id = image.topic_named(topic).map(|topic| topic.id);
+            let valid = partitions.iter().filter(|(_, offset)| offset.is_valid(id));
+            OffsetFetchResponseTopics {
+                name: owned(topic),
+                topic_id: id.map_or(Uuid::ZERO, |id| id.0),
+                partitions: valid
+                    .map(|(index, _)| self.partition(Some(group), (topic, id), *index))
+                    .collect(),
+            }
         });
         topics.filter(|topic| !topic.partitions.is_empty()).collect()
     }
 
     fn partition(
         &self,
-        image: &MetadataImage,
         group: Option<&Group>,
-        topic: &str,
+        (topic, topic_id): (&str, Option<TopicId>),
         index: PartitionId,
     ) -> OffsetFetchResponsePartitions<'static> {
         let offsets = group.map(|group| &group.offsets);
@@ -106,7 +107,7 @@ impl OffsetFetch<'_> {
             return partition_response(index, None, ErrorCode::UnstableOffsetCommit);
         }
         let committed = offsets.and_then(|offsets| offsets.get(topic, index));
-        let committed = committed.filter(|offset| offset.is_valid(image, topic));
+        let committed = committed.filter(|offset| offset.is_valid(topic_id));
         partition_response(index, committed, ErrorCode::None)
     }
 }

@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_metadata::MetadataImage;
 use chronik_types::{Offset, PartitionId, ProducerId, Timestamp, TopicId};
 
 use crate::mutations;
@@ -33,11 +32,10 @@ pub(super) struct CommittedOffset {
 }
 
 impl CommittedOffset {
-    /// Whether the topic still exists. A topic that was deleted and created again has another ID. An offset
-    /// without a topic ID is valid for every topic with this name.
-    pub(super) fn is_valid(&self, image: &MetadataImage, name: &str) -> bool {
-        let current = image.topic_named(name);
-        current.is_some_and(|topic| self.topic_id.is_zero() || self.topic_id == topic.id)
+    /// Whether the topic still exists; `current` is the ID of the topic with its name. A topic that was deleted and
+    /// created again has another ID. An offset without a topic ID is valid for every topic with this name.
+    pub(super) fn is_valid(&self, current: Option<TopicId>) -> bool {
+        current.is_some_and(|id| self.topic_id.is_zero() || self.topic_id == id)
     }
 
     /// The expiry time of the offset if its retention starts at `retention_start`.
