@@ -41,8 +41,9 @@ use crate::{
 
 /// Size limit of a response.
 const RESPONSE_BYTES_MAX: usize = 512 << 20;
-/// Memory that is allocated before the bytes of a response have arrived.
-const RESPONSE_BYTES_AHEAD: usize = 4 << 20;
+/// Memory that is allocated before the bytes of a response have arrived. It holds a full fetch response, which would
+/// otherwise be copied whenever the buffer grows.
+const RESPONSE_BYTES_AHEAD: usize = 20 << 20;
 /// Requests without a response.
 const IN_FLIGHT_MAX: usize = 64;
 /// Versions of ApiVersions, in the order of the attempts. Version 3 transmits the name of the client;
