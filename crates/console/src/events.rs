@@ -13,7 +13,10 @@ use chronik_admin::{
 };
 use chronik_types::Timestamp;
 
-use crate::snapshot::{GroupState, Snapshot, TopicState, changed};
+use crate::{
+    snapshot::{GroupState, Snapshot, TopicState},
+    table::Row,
+};
 
 /// Limit of the events in memory.
 const EVENTS_MAX: usize = 2_000;
@@ -93,7 +96,7 @@ impl Found {
         }
         // Partitions by replica: how many lost it from their in-sync set, and how many got it back.
         let mut changes: BTreeMap<i32, (usize, usize)> = BTreeMap::new();
-        for topic in changed(&last.topics, &now.topics) {
+        for topic in now.topics.changed_since(&last.topics) {
             let Some(before) = same_topic(last, topic) else { continue };
             for (new, old) in topic.topic.partitions.iter().zip(&before.topic.partitions) {
                 let lost = old.in_sync.iter().filter(|id| !new.in_sync.contains(id));
@@ -120,7 +123,7 @@ impl Found {
 
     fn topics(&mut self, last: &Snapshot, now: &Snapshot) {
         let mut changes = Vec::new();
-        for topic in changed(&last.topics, &now.topics) {
+        for topic in now.topics.changed_since(&last.topics) {
             match same_topic(last, topic) {
                 None => {
                     changes.push((topic, EventSeverity::Info, "The topic was created.".to_owned()))
@@ -132,7 +135,7 @@ impl Found {
                 }
             }
         }
-        for topic in changed(&now.topics, &last.topics) {
+        for topic in last.topics.changed_since(&now.topics) {
             if same_topic(now, topic).is_none() {
                 changes.push((topic, EventSeverity::Warn, "The topic was deleted.".to_owned()));
             }
@@ -149,7 +152,7 @@ impl Found {
 
     fn groups(&mut self, last: &Snapshot, now: &Snapshot) {
         let mut changes = Vec::new();
-        for group in changed(&last.groups, &now.groups) {
+        for group in now.groups.changed_since(&last.groups) {
             match last.group(&group.id) {
                 None => changes.push((group, "The group was created.".to_owned())),
                 Some(before) => {
@@ -158,7 +161,7 @@ impl Found {
             }
         }
         let deleted =
-            changed(&now.groups, &last.groups).filter(|group| now.group(&group.id).is_none());
+            last.groups.changed_since(&now.groups).filter(|group| now.group(&group.id).is_none());
         changes.extend(deleted.map(|group| (group, "The group was deleted.".to_owned())));
         for (group, text) in changes.into_iter().take(DETAILS_MAX) {
             self.add(format!("group/{}", group.id), EventSeverity::Info, text);
@@ -168,10 +171,7 @@ impl Found {
 
 /// The topic with the same name and ID.
 fn same_topic<'s>(snapshot: &'s Snapshot, topic: &TopicState) -> Option<&'s TopicState> {
-    snapshot
-        .topic(topic.name())
-        .map(|found| &**found)
-        .filter(|found| found.topic.id == topic.topic.id)
+    snapshot.topic(topic.name()).filter(|found| found.topic.id == topic.topic.id)
 }
 
 fn topic_changes(before: &TopicState, now: &TopicState) -> Vec<(EventSeverity, String)> {
@@ -254,33 +254,34 @@ mod tests {
 
     use super::*;
 
-    fn topic(name: &str, partitions: &[(Option<i32>, &[i32])]) -> Arc<TopicState> {
+    fn topic(name: &str, partitions: &[(Option<i32>, &[i32])]) -> TopicState {
         let partition = |(index, (leader, in_sync)): (i32, &(Option<i32>, &[i32]))| Partition {
             index,
             leader: *leader,
             replicas: vec![1, 2],
             in_sync: in_sync.to_vec(),
         };
-        Arc::new(TopicState::new(Topic {
+        TopicState::new(Topic {
             name: name.into(),
             id: Uuid::ZERO,
             error: ErrorCode::None,
             is_internal: false,
             partitions: (0..).zip(partitions).map(partition).collect(),
-        }))
+        })
     }
 
     fn node(id: i32, is_fenced: bool) -> Node {
         Node { id, fenced: Some(is_fenced), ..Node::default() }
     }
 
-    fn group(id: &str, members: usize) -> Arc<GroupState> {
-        Arc::new(GroupState { id: id.into(), members: Some(members), ..GroupState::default() })
+    fn group(id: &str, members: usize) -> GroupState {
+        GroupState { id: id.into(), members: Some(members), ..GroupState::default() }
     }
 
     #[test]
     fn differences_of_snapshots_are_events() {
-        let snapshot = |nodes, topics, groups, has_groups| {
+        let snapshot = |nodes, topics: Vec<_>, groups: Vec<_>, has_groups| {
+            let (topics, groups) = (topics.into_iter().collect(), groups.into_iter().collect());
             Arc::new(Snapshot { nodes, topics, groups, has_groups, ..Snapshot::default() })
         };
         let both: &[i32] = &[1, 2];
@@ -290,7 +291,8 @@ mod tests {
             vec![group("g", 2)],
             true,
         );
-        let missing = snapshot(first.nodes.clone(), first.topics.clone(), Vec::new(), false);
+        let groups = Default::default();
+        let missing = Arc::new(Snapshot { groups, has_groups: false, ..(*first).clone() });
         let last = snapshot(
             vec![node(1, false), node(2, true)],
             vec![topic("a", &[(Some(1), &[1]), (Some(1), &[1]), (None, &[2])]), topic("c", &[])],

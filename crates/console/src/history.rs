@@ -143,6 +143,11 @@ impl History {
         self.total.fetch_sub(before - self.series.len(), Ordering::Relaxed);
     }
 
+    /// The objects that have a series.
+    pub fn keys(&self) -> impl Iterator<Item = &Key> {
+        self.series.keys()
+    }
+
     /// Adds a value. A later one in the same step replaces it.
     pub fn add(&mut self, key: Key, value: f64) {
         if let Some(rings) = self.series.get_mut(&key) {

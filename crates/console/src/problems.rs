@@ -11,6 +11,7 @@ use chronik_admin::{
 use crate::{
     history::{History, Key},
     snapshot::{GroupState, Snapshot},
+    table::Row,
 };
 
 /// Limit of the groups that the overview names.
@@ -92,13 +93,13 @@ fn encode(name: &str) -> String {
 fn partitions(snapshot: &Snapshot) -> Vec<Problem> {
     let command = "chronik partition list --under-replicated";
     let total = |number: fn(&crate::snapshot::Totals) -> usize| {
-        let topics = snapshot.topics.iter().filter(|topic| number(&topic.totals) > 0);
-        let names: Vec<&str> = topics.clone().map(|topic| &**topic.name()).collect();
+        let topics = || snapshot.topics.busy().filter(|topic| number(&topic.totals) > 0);
+        let names: Vec<&str> = topics().map(|topic| &**topic.name()).collect();
         let page = match names.as_slice() {
             [name] => format!("/topics/{name}"),
             _ => "/topics".to_owned(),
         };
-        (topics.map(|topic| number(&topic.totals)).sum::<usize>(), page)
+        (topics().map(|topic| number(&topic.totals)).sum::<usize>(), page)
     };
     let mut problems = Vec::new();
     let (offline, page) = total(|totals| totals.offline);
@@ -150,7 +151,7 @@ fn groups(snapshot: &Snapshot, history: &History) -> Vec<Problem> {
     };
     let mut slow: Vec<_> = snapshot
         .groups
-        .iter()
+        .busy()
         .filter_map(|group| growth(group).map(|(behind, growth)| (behind, growth, &group.id)))
         .collect();
     slow.sort_by_key(|(behind, _, _)| std::cmp::Reverse(*behind));

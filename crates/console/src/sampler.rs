@@ -25,6 +25,7 @@ use crate::{
     failure::ApiError,
     own_node::OwnNode,
     snapshot::{Disk, GroupState, Snapshot, TopicState, by_topic},
+    table::{Row, Table},
     traffic::{NodeTraffic, Traffic},
 };
 
@@ -41,7 +42,7 @@ const DETAILS_INTERVAL: Duration = Duration::from_secs(10);
 /// Limit of the partitions and groups that are read each time. A larger cluster is read completely only now and then.
 const OBJECTS_OFTEN: usize = 500;
 /// The pause between complete reads of a large cluster is at least this multiple of the time that one takes.
-const COMPLETE_SHARE: u32 = 200;
+const COMPLETE_SHARE: u32 = 400;
 const COMPLETE_PAUSE_MAX: Duration = Duration::from_secs(300);
 /// The pause while replicas are missing, whose number changes soon.
 const UNHEALTHY_PAUSE: Duration = Duration::from_secs(15);
@@ -63,6 +64,32 @@ pub(crate) struct Sampler {
 
 /// The largest lags of the groups in each topic.
 type Readers = HashMap<Arc<str>, Vec<(Arc<str>, Total)>>;
+
+/// A number for each partition of some topics, in the order of their partitions.
+#[derive(Default)]
+struct PartitionValues(HashMap<Arc<str>, Vec<Option<i64>>>);
+
+impl PartitionValues {
+    /// Adds the values of one node. The largest value of a partition applies.
+    fn add(&mut self, topics: &Table<TopicState>, values: &[(PartitionName, i64)]) {
+        for part in values.chunk_by(|(a, _), (b, _)| a.topic == b.topic) {
+            let topic = part.first().and_then(|(name, _)| topics.named(&name.topic));
+            let Some(topic) = topic else { continue };
+            let mut known = self.take(topic);
+            for (name, value) in part {
+                if let Some(known) = topic.position(name.partition).and_then(|at| known.get_mut(at))
+                {
+                    *known = Some(*value).max(*known);
+                }
+            }
+            self.0.insert(topic.name().clone(), known);
+        }
+    }
+
+    fn take(&mut self, topic: &TopicState) -> Vec<Option<i64>> {
+        self.0.remove(topic.name()).unwrap_or_else(|| vec![None; topic.ends.len()])
+    }
+}
 
 impl Sampler {
     pub fn new(client: Client, own_node: Option<Arc<dyn OwnNode>>) -> Self {
@@ -90,13 +117,15 @@ impl Sampler {
             publish(&self.snapshot);
             return Ok(());
         }
+        let is_first = self.snapshot.nodes.is_empty();
         self.read_all(is_changed, publish).await?;
         let Snapshot { topics, groups, missing, .. } = &self.snapshot;
         let partitions = topics.iter().map(|topic| topic.ends.len()).sum::<usize>();
         let is_healthy =
             topics.iter().all(|topic| topic.totals.under_replicated + topic.totals.offline == 0);
         let pause = match partitions + groups.len() {
-            _ if !missing.is_empty() => Duration::ZERO,
+            // Rates, and with them the busy topics, are known after the second read.
+            _ if is_first || !missing.is_empty() => Duration::ZERO,
             ..=OBJECTS_OFTEN => Duration::ZERO,
             _ if is_healthy => (self.now().since(begin) * COMPLETE_SHARE).min(COMPLETE_PAUSE_MAX),
             _ => UNHEALTHY_PAUSE,
@@ -124,8 +153,8 @@ impl Sampler {
         let (status, metadata) = status::read(&self.client).await?;
         let old = std::mem::take(&mut self.snapshot);
         let topic = |topic: Topic| match old.topic(&topic.name) {
-            Some(old) => Arc::new(old.with_leaders(topic)),
-            None => Arc::new(TopicState::new(topic)),
+            Some(old) => old.with_leaders(topic),
+            None => TopicState::new(topic),
         };
         self.snapshot = Snapshot {
             time: self.client.env().clock.wall(),
@@ -133,6 +162,7 @@ impl Sampler {
             nodes: status.nodes,
             disks: old.disks.clone(),
             traffic: old.traffic.clone(),
+            user_topics: metadata.topics.iter().filter(|topic| !topic.is_internal).count(),
             topics: metadata.topics.into_iter().map(topic).collect(),
             has_groups: old.has_groups,
             groups: old.groups.clone(),
@@ -142,7 +172,7 @@ impl Sampler {
         self.summarize(&all);
         publish(&self.snapshot);
         self.snapshot.missing.clear();
-        let is_new = |topic: &Arc<TopicState>| {
+        let is_new = |topic: &TopicState| {
             old.topic(topic.name()).is_none_or(|old| old.topic.id != topic.topic.id)
         };
         let has_details = with_details
@@ -192,9 +222,7 @@ impl Sampler {
             *known = Node { leads, replicas, in_sync, ..new };
         }
         for (position, new) in busy.iter().zip(metadata.topics.drain(..)) {
-            if let Some(topic) = self.snapshot.topics.get_mut(*position) {
-                *topic = Arc::new(topic.with_leaders(new));
-            }
+            self.snapshot.topics.update(*position, |topic| *topic = topic.with_leaders(new));
         }
         self.snapshot.time = self.client.env().clock.wall();
         self.snapshot.missing.clear();
@@ -206,18 +234,19 @@ impl Sampler {
 
     /// The positions of the topics with the most traffic, as far as they and their groups are few.
     fn busiest(&self) -> Vec<usize> {
-        let topics = self.snapshot.topics.iter().enumerate();
-        let mut busy: Vec<_> = topics.filter(|(_, topic)| topic.is_busy()).collect();
+        let topics = &self.snapshot.topics;
+        let mut busy: Vec<_> = topics.busy().collect();
         let traffic = |topic: &TopicState| topic.totals.records_in.unwrap_or(0.0);
-        busy.sort_by(|(_, a), (_, b)| traffic(b).total_cmp(&traffic(a)));
+        busy.sort_by(|a, b| traffic(b).total_cmp(&traffic(a)));
         let mut objects = 0;
-        busy.retain(|(_, topic)| {
+        busy.retain(|topic| {
             let size = topic.ends.len() + topic.groups.as_ref().map_or(0, Vec::len);
             let fits = objects == 0 || objects + size <= OBJECTS_OFTEN;
             objects += if fits { size } else { 0 };
             fits
         });
-        let mut positions: Vec<_> = busy.into_iter().map(|(position, _)| position).collect();
+        let mut positions: Vec<_> =
+            busy.into_iter().filter_map(|topic| topics.position(topic.name())).collect();
         positions.sort_unstable();
         positions
     }
@@ -225,9 +254,7 @@ impl Sampler {
     /// Calculates the totals of the topics at these positions.
     fn summarize(&mut self, topics: &[usize]) {
         for position in topics {
-            if let Some(topic) = self.snapshot.topics.get_mut(*position) {
-                Arc::make_mut(topic).summarize();
-            }
+            self.snapshot.topics.update(*position, TopicState::summarize);
         }
     }
 
@@ -258,10 +285,10 @@ impl Sampler {
                 (found, None)
             }
         });
-        let mut ends: HashMap<PartitionName, i64> = HashMap::new();
+        let mut ends = PartitionValues::default();
         for (found, failed) in join_all(reads).await {
-            let known = found.into_iter();
-            ends.extend(known.filter_map(|(name, end)| Some((name, end.ok()??.offset))));
+            let known = found.into_iter().filter_map(|(name, end)| Some((name, end.ok()??.offset)));
+            ends.add(&self.snapshot.topics, &known.collect::<Vec<_>>());
             if let Some((leader, partitions)) = failed {
                 let text = format!(
                     "Node {leader} does not respond. Its {partitions} partitions are missing."
@@ -270,10 +297,7 @@ impl Sampler {
             }
         }
         for position in topics {
-            let Some(topic) = self.snapshot.topics.get_mut(*position) else { continue };
-            let end = |position| ends.get(&topic.partition(position)?).copied();
-            let found = (0..topic.ends.len()).map(end).collect();
-            Arc::make_mut(topic).set_ends(found, now);
+            self.snapshot.topics.update(*position, |topic| topic.set_ends(ends.take(topic), now));
         }
     }
 
@@ -300,40 +324,37 @@ impl Sampler {
             }));
         }
         let mut times = Times::new();
-        let mut readers = self.read_lags(&mut groups, &mut times).await?;
+        let readers = self.read_lags(&mut groups, &mut times).await?;
         self.times = times;
-        self.snapshot.groups = groups.into_iter().map(Arc::new).collect();
+        self.snapshot.groups = groups.into_iter().collect();
         self.snapshot.has_groups = true;
-        for topic in &mut self.snapshot.topics {
-            let groups = readers.remove(topic.name()).unwrap_or_default();
-            Arc::make_mut(topic).set_groups(groups);
-        }
+        self.set_readers(0..self.snapshot.topics.len(), readers);
         Ok(())
+    }
+
+    /// Replaces the groups of the topics at these positions.
+    fn set_readers(&mut self, topics: impl Iterator<Item = usize>, mut readers: Readers) {
+        for position in topics {
+            self.snapshot.topics.update(position, |topic| {
+                topic.set_groups(readers.remove(topic.name()).unwrap_or_default());
+            });
+        }
     }
 
     /// Reads the lag of the groups that are known to read these topics.
     async fn refresh_groups(&mut self, topics: &[usize]) -> Result<(), ApiError> {
-        let topics = topics.iter().filter_map(|position| self.snapshot.topics.get(*position));
-        let names: Vec<Arc<str>> = topics.clone().map(|topic| topic.name().clone()).collect();
-        let readers = topics.flat_map(|topic| topic.groups.iter().flatten());
+        let states = topics.iter().filter_map(|position| self.snapshot.topics.get(*position));
+        let readers = states.flat_map(|topic| topic.groups.iter().flatten());
         let ids: BTreeSet<&str> = readers.map(|(id, _)| &**id).collect();
         let known = ids.into_iter().filter_map(|id| self.snapshot.group(id));
-        let mut groups: Vec<GroupState> = known.map(|group| (**group).clone()).collect();
+        let mut groups: Vec<GroupState> = known.cloned().collect();
         let mut times = std::mem::take(&mut self.times);
         let readers = self.read_lags(&mut groups, &mut times).await;
         self.times = times;
-        let mut readers = readers?;
+        self.set_readers(topics.iter().copied(), readers?);
         for group in groups {
-            let found = self.snapshot.groups.binary_search_by(|known| known.id.cmp(&group.id));
-            if let Some(known) = found.ok().and_then(|found| self.snapshot.groups.get_mut(found)) {
-                *known = Arc::new(group);
-            }
-        }
-        for name in names {
-            let found = self.snapshot.topics.binary_search_by(|topic| topic.name().cmp(&name));
-            if let Some(topic) = found.ok().and_then(|found| self.snapshot.topics.get_mut(found)) {
-                let groups = readers.remove(&name).unwrap_or_default();
-                Arc::make_mut(topic).set_groups(groups);
+            if let Some(position) = self.snapshot.groups.position(&group.id) {
+                self.snapshot.groups.update(position, |known| *known = group);
             }
         }
         Ok(())
@@ -411,7 +432,7 @@ impl Sampler {
     }
 
     async fn read_sizes(&mut self) {
-        let mut sizes: HashMap<PartitionName, i64> = HashMap::new();
+        let mut sizes = PartitionValues::default();
         let mut disks = HashMap::new();
         for node in self.snapshot.nodes.iter().filter(|node| node.fenced == Some(false)) {
             // Users without the right to describe the cluster see no sizes.
@@ -419,15 +440,10 @@ impl Sampler {
             let used = found.replicas.iter().map(|(_, bytes)| bytes).sum();
             let (total, free) = (found.disk_total_bytes, found.disk_free_bytes);
             disks.insert(node.id, Disk { total, free, used });
-            for (name, bytes) in found.replicas {
-                let size = sizes.entry(name).or_default();
-                *size = bytes.max(*size);
-            }
+            sizes.add(&self.snapshot.topics, &found.replicas);
         }
-        for topic in &mut self.snapshot.topics {
-            let size = |position| sizes.get(&topic.partition(position)?).copied();
-            let found = (0..topic.ends.len()).map(size).collect();
-            Arc::make_mut(topic).sizes = found;
+        for position in 0..self.snapshot.topics.len() {
+            self.snapshot.topics.update(position, |topic| topic.sizes = sizes.take(topic));
         }
         self.snapshot.disks = disks;
     }
@@ -450,8 +466,8 @@ impl Sampler {
         let names: Vec<&str> = names.iter().map(|name| &**name).collect();
         // Without the right to read settings, the lists show none.
         let found = retention::read(&self.client, &names).await.unwrap_or_default();
-        for (topic, retention) in self.snapshot.topics.iter_mut().zip(found) {
-            Arc::make_mut(topic).retention = retention;
+        for (position, retention) in found.into_iter().enumerate() {
+            self.snapshot.topics.update(position, |topic| topic.retention = retention);
         }
     }
 }

@@ -10,7 +10,10 @@ use chronik_admin::{
 use chronik_client::{PartitionName, Topic};
 use chronik_types::{Monotonic, Timestamp, internal_topics::HISTORY};
 
-use crate::traffic::Traffic;
+use crate::{
+    table::{Row, Table},
+    traffic::Traffic,
+};
 
 /// The state of a cluster.
 #[derive(Clone, Default)]
@@ -22,12 +25,12 @@ pub(crate) struct Snapshot {
     pub disks: HashMap<i32, Disk>,
     /// `None` without an own node, or without the right to describe the cluster.
     pub traffic: Option<Traffic>,
-    /// Ordered by name. Snapshots share what has not changed between them.
-    pub topics: Vec<Arc<TopicState>>,
+    pub topics: Table<TopicState>,
+    /// The number of topics that are not internal.
+    pub user_topics: usize,
     /// Whether the groups are known.
     pub has_groups: bool,
-    /// Ordered by ID.
-    pub groups: Vec<Arc<GroupState>>,
+    pub groups: Table<GroupState>,
     /// The parts of the cluster that are missing, as sentences.
     pub missing: Vec<String>,
 }
@@ -115,13 +118,9 @@ impl TopicState {
         Self { topic: Arc::new(topic), ..self.clone() }
     }
 
-    pub fn name(&self) -> &Arc<str> {
-        &self.topic.name
-    }
-
-    pub fn partition(&self, position: usize) -> Option<PartitionName> {
-        let partition = self.topic.partitions.get(position)?;
-        Some(PartitionName::new(self.topic.name.clone(), partition.index))
+    /// The position of a partition in `ends`, `rates` and `sizes`.
+    pub fn position(&self, index: i32) -> Option<usize> {
+        self.topic.partitions.binary_search_by_key(&index, |one| one.index).ok()
     }
 
     pub fn summarize(&mut self) {
@@ -147,19 +146,40 @@ impl TopicState {
         groups.sort_by_key(|(_, total)| std::cmp::Reverse((total.lag, total.behind_ms)));
         self.groups = Some(groups);
     }
+}
 
-    /// Whether values of the topic probably change soon: it has traffic, unread records or missing replicas.
-    pub fn is_busy(&self) -> bool {
+impl Row for TopicState {
+    fn name(&self) -> &Arc<str> {
+        &self.topic.name
+    }
+
+    /// The topic has traffic, unread records or missing replicas.
+    fn is_busy(&self) -> bool {
         let totals = self.totals;
         let has_lag = || self.groups.iter().flatten().any(|(_, total)| total.lag > Some(0));
         totals.records_in > Some(0.0) || totals.under_replicated + totals.offline > 0 || has_lag()
     }
 }
 
+impl Row for GroupState {
+    fn name(&self) -> &Arc<str> {
+        &self.id
+    }
+
+    /// The group reads records or has unread ones.
+    fn is_busy(&self) -> bool {
+        self.rate > Some(0.0) || self.total.lag > Some(0)
+    }
+}
+
 impl Snapshot {
-    pub fn topic(&self, name: &str) -> Option<&Arc<TopicState>> {
-        let found = self.topics.binary_search_by(|topic| (**topic.name()).cmp(name)).ok()?;
-        self.topics.get(found)
+    pub fn topic(&self, name: &str) -> Option<&TopicState> {
+        self.topics.named(name)
+    }
+
+    /// New records per second in all topics.
+    pub fn records_in(&self) -> Option<f64> {
+        self.topics.total_rate(|topic| topic.totals.records_in)
     }
 
     /// Whether Chronik Stream writes events to a topic that the user can see.
@@ -170,14 +190,11 @@ impl Snapshot {
     /// The offset after the last record of a partition.
     pub fn end(&self, name: &PartitionName) -> Option<i64> {
         let topic = self.topic(&name.topic)?;
-        let partitions = &topic.topic.partitions;
-        let found = partitions.binary_search_by_key(&name.partition, |one| one.index).ok()?;
-        *topic.ends.get(found)?
+        *topic.ends.get(topic.position(name.partition)?)?
     }
 
-    pub fn group(&self, id: &str) -> Option<&Arc<GroupState>> {
-        let found = self.groups.binary_search_by(|group| (*group.id).cmp(id)).ok()?;
-        self.groups.get(found)
+    pub fn group(&self, id: &str) -> Option<&GroupState> {
+        self.groups.named(id)
     }
 
     /// The used part of the fullest disk.
@@ -199,14 +216,6 @@ impl Snapshot {
         let all: Vec<String> = self.missing.iter().cloned().chain(fenced).collect();
         (!all.is_empty()).then(|| all.join(" "))
     }
-}
-
-/// The items of `now` that `last` does not share.
-pub(crate) fn changed<'s, T>(last: &'s [Arc<T>], now: &'s [Arc<T>]) -> impl Iterator<Item = &'s T> {
-    let is_known =
-        |position, item| last.get(position).is_some_and(|known| Arc::ptr_eq(known, item));
-    let items = now.iter().enumerate().filter(move |(position, item)| !is_known(*position, item));
-    items.map(|(_, item)| &**item)
 }
 
 /// The sum of the known values; `None` if there are none.

@@ -1,6 +1,7 @@
 //! View: what one user sees of the cluster. It is sampled only while the console is in use.
 
 use std::{
+    collections::HashSet,
     sync::{Arc, atomic::AtomicUsize},
     time::Duration,
 };
@@ -23,6 +24,7 @@ use crate::{
     own_node::OwnNode,
     sampler::Sampler,
     snapshot::{Snapshot, sum},
+    table::Row,
 };
 
 /// The shortest time between two snapshots.
@@ -300,21 +302,25 @@ impl View {
 /// Adds the values of a snapshot to the history.
 fn record(history: &mut History, now: &Snapshot) {
     history.begin(now.time);
-    for topic in &now.topics {
-        if let Some(rate) = topic.totals.records_in {
-            history.add(Key::RecordsIn(topic.name().clone()), rate);
-        }
-    }
-    for group in &now.groups {
-        if let Some(lag) = group.total.lag {
-            history.add(Key::Lag(group.id.clone()), lag as f64);
+    // An idle object has a series only if it was busy before.
+    let topics = now.topics.busy().map(|topic| Key::RecordsIn(topic.name().clone()));
+    let groups = now.groups.busy().map(|group| Key::Lag(group.id.clone()));
+    let keys: HashSet<Key> = history.keys().cloned().chain(topics).chain(groups).collect();
+    for key in keys {
+        let value = match &key {
+            Key::RecordsIn(name) => now.topic(name).and_then(|topic| topic.totals.records_in),
+            Key::Lag(id) => now.group(id).and_then(|group| Some(group.total.lag? as f64)),
+            _ => None,
+        };
+        if let Some(value) = value {
+            history.add(key, value);
         }
     }
     // The traffic of a part of the nodes would look like a decrease.
     let traffic = now.traffic.as_ref().filter(|traffic| traffic.missing.is_empty());
     for (key, value) in [
-        (Key::AllRecordsIn, sum(now.topics.iter().map(|topic| topic.totals.records_in))),
-        (Key::AllRecordsOut, sum(now.groups.iter().map(|group| group.rate))),
+        (Key::AllRecordsIn, now.records_in()),
+        (Key::AllRecordsOut, now.groups.total_rate(|group| group.rate)),
         (Key::BytesIn, traffic.and_then(|traffic| traffic.bytes_in)),
         (Key::BytesOut, traffic.and_then(|traffic| traffic.bytes_out)),
         (Key::ProduceP99, traffic.and_then(|traffic| traffic.produce_p99_ms)),
@@ -329,5 +335,30 @@ fn record(history: &mut History, now: &Snapshot) {
         if let Some(free) = disk.free {
             history.add(Key::Free(*node), free as f64);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use chronik_admin::lag::Total;
+    use chronik_types::Timestamp;
+
+    use super::*;
+    use crate::snapshot::GroupState;
+
+    #[test]
+    fn series_of_a_group_continues_after_it_has_caught_up() {
+        let mut history = History::new(Arc::default());
+        let lags = [(0, 0), (10_000, 7), (20_000, 0)].map(|(time, lag)| {
+            let total = Total { lag: Some(lag), behind_ms: None };
+            let group = GroupState { id: "g".into(), total, ..GroupState::default() };
+            let groups = [group].into_iter().collect();
+            record(
+                &mut history,
+                &Snapshot { time: Timestamp(time), groups, ..Snapshot::default() },
+            );
+            history.last(&Key::Lag("g".into()))
+        });
+        assert_eq!(lags, [None, Some(7.0), Some(0.0)]);
     }
 }

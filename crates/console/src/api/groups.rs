@@ -32,7 +32,7 @@ use crate::{
 /// The steps of the history that show the trend: two minutes.
 const GROWTH_STEPS: i64 = 12;
 
-#[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 enum Sort {
     #[default]
@@ -107,7 +107,7 @@ async fn list(
         behind_ms: group.total.behind_ms,
         history: history.short(&Key::Lag(group.id.clone())),
     };
-    let groups = snapshot.groups.iter().map(|group| &**group);
+    let groups = (snapshot.groups.iter(), snapshot.groups.len());
     let page = query.page(groups, matches, |group| order(query.sort, group), row);
     Ok((next, Json(Page { incomplete: snapshot.incomplete(), ..page })))
 }

@@ -52,7 +52,7 @@ impl Order<'_> {
     }
 }
 
-impl<S: Default + ToSchema> ListQuery<S> {
+impl<S: Default + PartialEq + ToSchema> ListQuery<S> {
     /// Whether the name contains the text.
     pub fn finds(&self, name: &str) -> bool {
         let text = self.search.trim().as_bytes();
@@ -61,24 +61,31 @@ impl<S: Default + ToSchema> ListQuery<S> {
     }
 
     /// The requested part of the matching items. Items with equal values keep their order.
+    ///
+    /// The `total` items must be in the default order, so that a list without filters reads only one page of them.
     pub fn page<'i, T: 'i, R>(
         &self,
-        items: impl Iterator<Item = &'i T> + Clone,
+        (items, total): (impl Iterator<Item = &'i T>, usize),
         matches: impl Fn(&T) -> bool,
         order: impl Fn(&'i T) -> Order<'i>,
         row: impl Fn(&'i T) -> R,
     ) -> Page<R> {
+        let limit = self.limit.unwrap_or(ROWS).min(ROWS_MAX);
+        let is_filtered = self.with_lag || !self.search.trim().is_empty();
+        if !is_filtered && self.sort == S::default() && !self.descending {
+            let rows = items.skip(self.skip).take(limit).map(row).collect();
+            return Page { total, matched: total, rows, incomplete: None };
+        }
         let mut found: Vec<(Order<'i>, &T)> =
-            items.clone().filter(|item| matches(item)).map(|item| (order(item), item)).collect();
+            items.filter(|item| matches(item)).map(|item| (order(item), item)).collect();
         found.sort_by(|(a, _), (b, _)| {
             let is_unknown = |order: &Order<'_>| *order == Order::Unknown;
             let known = if self.descending { b.partial_cmp(a) } else { a.partial_cmp(b) };
             is_unknown(a).cmp(&is_unknown(b)).then(known.unwrap_or(std::cmp::Ordering::Equal))
         });
         let matched = found.len();
-        let limit = self.limit.unwrap_or(ROWS).min(ROWS_MAX);
         let rows = found.into_iter().skip(self.skip).take(limit).map(|(_, item)| row(item));
-        Page { total: items.count(), matched, rows: rows.collect(), incomplete: None }
+        Page { total, matched, rows: rows.collect(), incomplete: None }
     }
 }
 
@@ -94,9 +101,16 @@ mod tests {
         ("e", Some(0)),
     ];
 
-    fn names(query: &ListQuery<()>) -> (usize, String) {
+    #[derive(Default, PartialEq, ToSchema)]
+    enum Sort {
+        #[default]
+        Position,
+        Value,
+    }
+
+    fn names(query: &ListQuery<Sort>) -> (usize, String) {
         let page = query.page(
-            ITEMS.iter(),
+            (ITEMS.iter(), ITEMS.len()),
             |item| query.finds(item.0),
             |item| Order::of(item.1),
             |item| item.0,
@@ -107,9 +121,9 @@ mod tests {
 
     #[test]
     fn unknown_values_are_last_in_both_directions() {
-        let ascending = ListQuery::default();
+        let ascending = ListQuery { sort: Sort::Value, ..ListQuery::default() };
         assert_eq!(names(&ascending), (5, "e a orders.retry c Orders".to_owned()));
-        let descending = ListQuery { descending: true, ..ListQuery::default() };
+        let descending = ListQuery { descending: true, ..ascending };
         assert_eq!(names(&descending), (5, "c a orders.retry e Orders".to_owned()));
     }
 
@@ -117,11 +131,14 @@ mod tests {
     fn pages_are_parts_of_the_matching_rows() {
         let query = ListQuery {
             search: " ORD ".to_owned(),
+            sort: Sort::Value,
             limit: Some(1),
             skip: 1,
             ..ListQuery::default()
         };
         assert_eq!(names(&query), (2, "Orders".to_owned()));
+        let query = ListQuery { skip: 1, limit: Some(2), ..ListQuery::default() };
+        assert_eq!(names(&query), (5, "Orders c".to_owned()));
         let query = ListQuery { skip: 9, ..ListQuery::default() };
         assert_eq!(names(&query), (5, String::new()));
     }

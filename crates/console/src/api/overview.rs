@@ -59,7 +59,6 @@ async fn describe(
     let next = view.next_snapshot();
     let snapshot = view.snapshot().await?;
     let history = view.history.lock();
-    let records_in = sum(snapshot.topics.iter().map(|topic| topic.totals.records_in));
     let records_out = history.last(&Key::AllRecordsOut);
     let size = sum(snapshot.disks.values().map(|disk| Some(disk.used as f64)));
     let figure = |key: Key, now: Option<f64>| history.figure(&key, now, query.hours);
@@ -71,9 +70,9 @@ async fn describe(
         problems: problems(&snapshot, &history, view.warnings()),
         nodes: snapshot.nodes.len(),
         active_nodes: snapshot.nodes.iter().filter(|node| node.is_active()).count(),
-        topics: snapshot.topics.iter().filter(|topic| !topic.topic.is_internal).count(),
+        topics: snapshot.user_topics,
         groups: snapshot.has_groups.then(|| snapshot.groups.len()),
-        records_in: figure(Key::AllRecordsIn, records_in),
+        records_in: figure(Key::AllRecordsIn, snapshot.records_in()),
         records_out: figure(Key::AllRecordsOut, records_out),
         bytes_in: traffic.map(|traffic| figure(Key::BytesIn, traffic.bytes_in)),
         bytes_out: traffic.map(|traffic| figure(Key::BytesOut, traffic.bytes_out)),

@@ -27,13 +27,14 @@ use crate::{
     failure::{Result, check},
     history::{Figure, History, HistoryQuery, Key, Measure, Series},
     snapshot::TopicState,
+    table::Row,
     view::NextSnapshot,
 };
 
 /// Limit of the partitions in a description.
 const PARTITIONS_MAX: usize = 1_000;
 
-#[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 enum Sort {
     #[default]
@@ -136,7 +137,8 @@ async fn list(
     let snapshot = view.snapshot().await?;
     let history = view.history.lock();
     let is_shown = |topic: &&TopicState| query.internal || !topic.topic.is_internal;
-    let topics = snapshot.topics.iter().map(|topic| &**topic).filter(is_shown);
+    let total = if query.internal { snapshot.topics.len() } else { snapshot.user_topics };
+    let topics = (snapshot.topics.iter().filter(is_shown), total);
     let matches = |topic: &TopicState| {
         (!query.with_lag || largest_lag(topic) > Some(0)) && query.finds(topic.name())
     };
@@ -208,9 +210,9 @@ async fn describe(
         snapshot = view.snapshot().await?;
     }
     let topic = snapshot.topic(&name).ok_or_else(|| missing(&name))?;
-    let names: Vec<PartitionName> = (0..topic.ends.len().min(PARTITIONS_MAX))
-        .filter_map(|position| topic.partition(position))
-        .collect();
+    let partitions = topic.topic.partitions.iter().take(PARTITIONS_MAX);
+    let names: Vec<_> =
+        partitions.map(|one| PartitionName::new(topic.name().clone(), one.index)).collect();
     let extents = extent::read(client, &names, Isolation::ReadUncommitted).await?;
     // Not all users may read them.
     let settings = settings::describe_one(client, &Target::Topic(name.clone())).await;
