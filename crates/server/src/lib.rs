@@ -16,12 +16,16 @@
 //! **Not here:** the command line and the commands for a cluster (`cli`), the parts of a node (`broker`), the
 //! configuration keys (`config`).
 
+#![cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only the commands use some parts"))]
+
 mod access;
+#[cfg(feature = "cli")]
 mod config_command;
 #[cfg_attr(not(feature = "console"), path = "no_console.rs")]
 mod console;
 mod http;
 mod https;
+#[cfg(feature = "cli")]
 mod journal_command;
 mod logging;
 mod machine;
@@ -29,20 +33,21 @@ mod net_metrics;
 mod options;
 mod quorum_discovery;
 mod running;
+#[cfg(feature = "cli")]
 mod start;
 
-use std::process::ExitCode;
-
-use chronik_cli::{Cli, Command};
-
+#[cfg(feature = "cli")]
 pub use chronik_cli::Exit;
 pub use http::AdminBindError;
 pub use logging::LogLevel;
 pub use running::{Running, StartError};
 
 /// Runs the command line of this process.
+#[cfg(feature = "cli")]
 #[must_use]
-pub fn main() -> ExitCode {
+pub fn main() -> std::process::ExitCode {
+    use chronik_cli::{Cli, Command};
+
     let (global, command) = Cli::from_process();
     let exit = match &command {
         Command::Start(node) => start::run(node),
@@ -54,5 +59,5 @@ pub fn main() -> ExitCode {
         Command::Console(args) => chronik_cli::run_async(console::run(&global, args)),
         _ => chronik_cli::run(&global, &command),
     };
-    ExitCode::from(exit as u8)
+    (exit as u8).into()
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::{Router, http::HeaderMap};
 use chronik_broker::Node;
+#[cfg(feature = "cli")]
 use chronik_cli::{ConsoleArgs, Failure, Global};
 use chronik_config::NodeConfig;
 use chronik_env::Env;
@@ -32,6 +33,7 @@ pub(crate) fn of_node(
     None
 }
 
+#[cfg(feature = "cli")]
 pub(crate) async fn run(_: &Global, _: &ConsoleArgs) -> Result<(), Failure> {
     Err(Failure::other("this program was built without the console"))
 }
