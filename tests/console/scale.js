@@ -3,6 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { connect } from "node:net";
 import { launch, openPage } from "./browser.js";
 import { Cluster } from "./cluster.js";
@@ -35,6 +36,7 @@ const LISTS = [
   "/nodes",
 ];
 const PAGES = ["/topics", "/"];
+const FLOOR_PAGE = '<!doctype html><table><tr class="data"><td>row</table>';
 const LOADED_TOPIC = "load";
 
 /** @type {{ figure: string, value: number, unit: string, goal: number }[]} */
@@ -142,27 +144,39 @@ async function measureResponses(cluster) {
   }
 }
 
-/** The time from the start of a navigation to the first table row, in a browser without cached files. @param {Cluster} cluster @param {import("playwright-core").Browser} browser */
-async function measureViews(cluster, browser) {
-  for (const path of PAGES) {
-    const times = [];
-    for (let count = 0; count < VIEWS; count++) {
-      const { page } = await openPage(browser, cluster.url);
-      await page.addInitScript(() => {
-        const observer = new MutationObserver(() => {
-          if (!document.querySelector("tr.data")) return;
-          observer.disconnect();
-          requestAnimationFrame(() => performance.mark("usable"));
-        });
-        observer.observe(document, { childList: true, subtree: true });
+/**
+ * The median time from the start of a navigation to the first table row, in a browser without cached files.
+ * @param {import("playwright-core").Browser} browser
+ * @param {string} url
+ */
+async function timeToFirstRow(browser, url) {
+  const times = [];
+  for (let count = 0; count < VIEWS; count++) {
+    const { page } = await openPage(browser, url);
+    await page.addInitScript(() => {
+      const observer = new MutationObserver(() => {
+        if (!document.querySelector("tr.data")) return;
+        observer.disconnect();
+        requestAnimationFrame(() => performance.mark("usable"));
       });
-      await page.goto(path);
-      const usable = () => performance.getEntriesByName("usable")[0]?.startTime;
-      times.push((await (await page.waitForFunction(usable, null, { timeout: WAIT_MS })).jsonValue()) ?? NaN);
-      await page.context().close();
-    }
-    report(`${path}: first table row`, quantile(0.5, times), "ms", 300);
+      observer.observe(document, { childList: true, subtree: true });
+    });
+    await page.goto(url);
+    const usable = () => performance.getEntriesByName("usable")[0]?.startTime;
+    times.push((await (await page.waitForFunction(usable, null, { timeout: WAIT_MS })).jsonValue()) ?? NaN);
+    await page.context().close();
   }
+  return quantile(0.5, times);
+}
+
+/** @param {Cluster} cluster @param {import("playwright-core").Browser} browser */
+async function measureViews(cluster, browser) {
+  const server = createServer((_, response) => response.end(FLOOR_PAGE));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
+  const floor = await timeToFirstRow(browser, `http://127.0.0.1:${port}`).finally(() => server.close());
+  console.log(`floor of this browser and machine: ${floor.toFixed()} ms for a static page with one row`);
+  for (const path of PAGES) report(`${path}: first table row`, await timeToFirstRow(browser, cluster.url + path), "ms", 300);
 }
 
 /** @param {Cluster} cluster @param {import("playwright-core").Browser} browser */
@@ -200,7 +214,7 @@ async function measureCpu(cluster, duration) {
  */
 async function measureConsoles(cluster, browser) {
   const produce = ["bench", "produce", LOADED_TOPIC, "--for", "1h"];
-  const little = cluster.spawn([...produce, "--rate", "100"]);
+  const little = cluster.spawn([...produce, "--rate", "10"]);
   // The consoles that were used before stop reading the cluster.
   await sleep(IDLE_MS);
   const without = await measureCpu(cluster, CPU_MS);
