@@ -98,7 +98,7 @@ const SOAK: &[Stage] = &[
     stage("tls", &["tests/tls/run"]),
     stage(
         "transcripts",
-        &["env", "BROKER=kafka", "cargo", "test", "-p", "chronik-server", "--test", "transcripts"],
+        &["env", "BROKER=kafka", "cargo", "test", "--workspace", "--test", "transcripts"],
     ),
     stage("console-scale", &["tests/console/run", "--scale"]),
 ];
