@@ -14,7 +14,7 @@
 //! **Not here:** the assignment of partitions and leaders, the schedule of flush and retention
 //! rounds (`broker`).
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -112,8 +112,17 @@ pub(crate) struct LogRegistry {
     pub(crate) open: HashMap<TopicPartition, Arc<Log>>,
     /// Logs with journal entries that have not been opened since the start.
     pub(crate) unopened: HashMap<TopicPartition, (LogId, RecoveredLog)>,
+    /// Logs that have left `unopened`, and whose files are being read.
+    recovering: HashSet<TopicPartition>,
     /// Topic names, shared by the partitions of a topic.
     topics: HashMap<TopicId, Arc<str>>,
+}
+
+impl LogRegistry {
+    /// Whether the partition has a log from an earlier run that is not open yet.
+    fn is_from_earlier_run(&self, partition: TopicPartition) -> bool {
+        self.unopened.contains_key(&partition) || self.recovering.contains(&partition)
+    }
 }
 
 /// State that all parts of the storage share.
@@ -367,7 +376,12 @@ impl Storage {
             if **name != *topic_name {
                 *name = topic_name.into();
             }
-            (Arc::clone(name), registry.unopened.remove(&partition))
+            let name = Arc::clone(name);
+            let unopened = registry.unopened.remove(&partition);
+            if unopened.is_some() {
+                registry.recovering.insert(partition);
+            }
+            (name, unopened)
         };
         let (state, id) = match &unopened {
             None => (new_state(config), None),
@@ -375,11 +389,9 @@ impl Storage {
                 match recovery::recover(shared, *id, recovered, &topic, config) {
                     Ok(state) => (state, Some(*id)),
                     Err(error) => {
-                        shared
-                            .registry
-                            .write()
-                            .unopened
-                            .extend(unopened.map(|log| (partition, log)));
+                        let mut registry = shared.registry.write();
+                        registry.recovering.remove(&partition);
+                        registry.unopened.extend(unopened.map(|log| (partition, log)));
                         return Err(error);
                     }
                 }
@@ -391,6 +403,7 @@ impl Storage {
         let mut registry = shared.registry.write();
         registry.open.insert(partition, Arc::clone(&log));
         if let Some(id) = id {
+            registry.recovering.remove(&partition);
             registry.by_id.insert(id, Arc::clone(&log));
         }
         drop(registry);
@@ -407,14 +420,14 @@ impl Storage {
     #[must_use]
     pub fn has_log(&self, partition: TopicPartition) -> bool {
         let registry = self.shared.registry.read();
-        registry.open.contains_key(&partition) || registry.unopened.contains_key(&partition)
+        registry.open.contains_key(&partition) || registry.is_from_earlier_run(partition)
     }
 
     /// Whether the log of the partition has been written.
     #[must_use]
     pub fn is_written(&self, partition: TopicPartition) -> bool {
         let registry = self.shared.registry.read();
-        if registry.unopened.contains_key(&partition) {
+        if registry.is_from_earlier_run(partition) {
             return true;
         }
         let open = registry.open.get(&partition).map(Arc::clone);

@@ -330,6 +330,23 @@ fn unopened_log_is_reported_as_blocking_the_journal_until_it_is_opened() {
     assert_eq!(idle.end(), Offset(2));
 }
 
+#[test]
+fn recovered_log_is_written_while_it_is_opened() {
+    let disk = orphaned_logs();
+    let test = TestStorage::open_with(disk.clone(), other_topic());
+    let storage = test.storage.clone();
+    let (report, reports) = std::sync::mpsc::channel();
+    disk.set_hook(move |_| {
+        report.send((storage.has_log(partition(2)), storage.is_written(partition(2)))).unwrap();
+        DiskFault::None
+    });
+    open_log(&test.storage, partition(2));
+    disk.clear_faults();
+    assert_eq!(reports.try_iter().min(), Some((true, true)));
+    test.storage.delete_log(partition(2)).unwrap();
+    assert!(!test.storage.has_log(partition(2)) && !test.storage.is_written(partition(2)));
+}
+
 /// Idle logs that have filled the journal, including the reserve that clients cannot use.
 fn full_journal_of_idle_logs() -> SimDisk {
     let disk = SimDisk::new(1);

@@ -100,14 +100,10 @@ impl Partitions {
     /// The leader epoch of a partition that this broker leads and that has no log. Its offsets are 0, which a request
     /// can report without opening the partition.
     pub fn epoch_without_log(&self, name: &str, index: i32) -> Option<LeaderEpoch> {
-        let topic_id = self.committed.borrow().image.topic_named(name)?.id;
-        let tp = TopicPartition { topic_id, partition: index };
-        if self.storage.has_log(tp) {
-            return None;
-        }
-        // The storage does not list a log while it is opened, or after a newer image has removed the replica.
-        let _opening = self.opening.lock();
+        // While the image is borrowed, no newer one can remove the replica and its log.
         let committed = self.committed.borrow();
+        let topic_id = committed.image.topic_named(name)?.id;
+        let tp = TopicPartition { topic_id, partition: index };
         let state = committed.image.partition(tp)?;
         (state.leader == self.node_id && !self.storage.has_log(tp)).then_some(state.leader_epoch)
     }
