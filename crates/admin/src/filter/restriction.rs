@@ -223,6 +223,8 @@ fn pipe<'s>(left: Term<&'s str>, right: Term<&'s str>) -> Term<&'s str> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::{prelude::*, sample::select};
+
     use super::*;
     use crate::filter::tests::record;
 
@@ -279,6 +281,66 @@ mod tests {
         assert_eq!(run(".value | -. | floor", "+1.5"), Some(false));
         assert_eq!(run(".value | . - .", "[1]"), Some(false));
         assert_eq!(run(r#".value | type == "string""#, &"9".repeat(100_000)), Some(true));
+    }
+
+    /// Values at the limits of their types, as JSON and as terms.
+    const EXTREMES: &[&str] = &[
+        "null",
+        "true",
+        "0",
+        "-1",
+        "-0.0",
+        "0.5",
+        "1e308",
+        "-1e999",
+        "9223372036854775807",
+        "-9223372036854775808",
+        "-99999999999999999999",
+        "253402300800",
+        r#""""#,
+        r#""-""#,
+        r#"" é\u0000𝄞 ""#,
+        r#""(é|)*$""#,
+        r#""-9223372036854775808""#,
+        r#""9999-12-31T23:59:60Z""#,
+        "[]",
+        r#"[1e999,-1,"a",null]"#,
+        "[[0.5],{}]",
+        r#"{"":1,"a":[]}"#,
+    ];
+    const OPERATORS: &[&str] = &["|", "|", ",", "+", "-", "/", "%", "<", "==", "//"];
+
+    /// Programs of the allowed functions and operators. Some have a wrong number of arguments.
+    fn programs() -> impl Strategy<Value = String> {
+        let leaves = [&[".", ".[]", "0/0"][..], EXTREMES, FUNCTIONS].concat();
+        let leaf = prop_oneof![Just("."), select(leaves)].prop_map(str::to_owned);
+        leaf.prop_recursive(3, 8, 2, |term| {
+            let index = || select(EXTREMES);
+            prop_oneof![
+                4 => (term.clone(), select(OPERATORS), term.clone()).prop_map(|(a, operator, b)| format!("({a}){operator}({b})")),
+                2 => (select(FUNCTIONS), term.clone()).prop_map(|(name, a)| format!("{name}({a})")),
+                1 => (term.clone(), term.clone()).prop_map(|(a, b)| format!("test({a};{b})")),
+                1 => term.clone().prop_map(|a| format!("-({a})")),
+                1 => term.clone().prop_map(|a| format!("[{a}]")),
+                1 => (term.clone(), index()).prop_map(|(a, at)| format!("({a})[{at}]")),
+                1 => (term, index(), index()).prop_map(|(a, from, to)| format!("({a})[{from}:{to}]")),
+            ]
+        })
+    }
+
+    proptest! {
+        /// A panic would stop the node that serves the console.
+        #[test]
+        fn allowed_filters_do_not_panic(program in programs()) {
+            if let Ok(filter) = RestrictedFilter::compile(&format!("[.value|{program}]")) {
+                for value in EXTREMES {
+                    let _ = filter.matches(&record(value));
+                }
+                let mut invalid_text = record("");
+                invalid_text.record.value = Some(b"\xff a\xf0\x9d"[..].into());
+                let _ = filter.matches(&invalid_text);
+            }
+        }
     }
 
     #[test]
