@@ -16,13 +16,12 @@ use flate2::{Compression, write::GzEncoder};
 use rust_embed::{EmbeddedFile, RustEmbed};
 
 use crate::{
-    bundle::{bundle, bundle_styles},
+    bundle::{INDEX, bundle, bundle_styles},
     failure::ApiError,
 };
 
 /// The place in `index.html` that is replaced by the address of the files.
 const PLACEHOLDER: &str = "{{assets}}";
-const INDEX: &str = "index.html";
 const MAIN: &str = "main.js";
 const STYLES: &str = "main.css";
 

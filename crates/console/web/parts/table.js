@@ -47,7 +47,8 @@ export function table(properties) {
 function Table({ label, columns: all, rows, id, start = 0, count = rows.length, onView, sort, detail }) {
   const body = useRef(/** @type {HTMLTableSectionElement | null} */ (null));
   const detailHeight = useRef(0);
-  const [view, setView] = useState({ first: 0, last: Math.min(count, 60) });
+  // The rows below the window follow after the first frame.
+  const [view, setView] = useState({ first: 0, last: Math.min(count, Math.ceil((innerHeight - HEADERS_HEIGHT) / ROW_HEIGHT)) });
   const [width, setWidth] = useState(innerWidth);
   const columns = all.filter((column) => width >= (column.from ?? 0));
   const opened = detail ? start + rows.findIndex((row) => id(row) === detail.id) : -1;
