@@ -145,27 +145,34 @@ async function measureResponses(cluster) {
 }
 
 /**
- * The median time from the start of a navigation to the first table row, in a browser without cached files.
+ * The median time from the start of a navigation until the browser has laid out and painted the first table row, in a new tab
+ * without cached files. All tabs share a window, because Chromium loads its own interface while a new window shows the page.
  * @param {import("playwright-core").Browser} browser
  * @param {string} url
  */
 async function timeToFirstRow(browser, url) {
+  const { page: blank } = await openPage(browser, url);
+  const context = blank.context();
+  const debugging = await context.newCDPSession(blank);
+  // The page reports the time, because polling would load scripts into it.
+  await context.addInitScript(() => {
+    const observer = new MutationObserver(() => {
+      if (!document.querySelector("tr.data")?.checkVisibility()) return;
+      observer.disconnect();
+      requestAnimationFrame(() => scheduler.postTask(() => console.info(performance.now()), { priority: "user-blocking" }));
+    });
+    observer.observe(document, { childList: true, subtree: true, attributeFilter: ["class"] });
+  });
   const times = [];
   for (let count = 0; count < VIEWS; count++) {
-    const { page } = await openPage(browser, url);
-    await page.addInitScript(() => {
-      const observer = new MutationObserver(() => {
-        if (!document.querySelector("tr.data")) return;
-        observer.disconnect();
-        requestAnimationFrame(() => performance.mark("usable"));
-      });
-      observer.observe(document, { childList: true, subtree: true });
-    });
-    await page.goto(url);
-    const usable = () => performance.getEntriesByName("usable")[0]?.startTime;
-    times.push((await (await page.waitForFunction(usable, null, { timeout: WAIT_MS })).jsonValue()) ?? NaN);
-    await page.context().close();
+    await debugging.send("Network.clearBrowserCache");
+    const page = await context.newPage();
+    const reported = page.waitForEvent("console", { predicate: (message) => message.type() === "info", timeout: WAIT_MS });
+    const [time] = await Promise.all([reported, page.goto(url)]);
+    times.push(Number(time.text()));
+    await page.close();
   }
+  await context.close();
   return quantile(0.5, times);
 }
 
