@@ -3,12 +3,15 @@
 
     bench/builds.py [--rounds 5] [--seconds 5] [--dir DIR] OLD NEW
 
-OLD and NEW are binaries of Chronik. They are measured alternately, so that changes in the speed of the machine affect both. Each figure
-is the median of the rounds, with minimum and maximum. The load generators are built from this checkout.
+OLD and NEW are binaries of Chronik. After a warm-up, each load runs on them alternately, so that changes in the speed of the machine affect
+both. Each figure is the median of the rounds, with minimum and maximum. The load generators are built from this checkout, unless
+CHRONIK_BIN is set.
 """
 
 import argparse
+import itertools
 import json
+import os
 import pathlib
 import shutil
 import subprocess
@@ -21,6 +24,8 @@ from rig import Broker, Table, bench, number
 LOADS = [(1, 1), (64, 1), (8, 16)]
 # Records per second.
 RATES = [1_000, 50_000]
+# A new node fills new journal files with zeros. After this load, it reuses its files.
+WARM_UP_RATE, WARM_UP_S = 50_000, 20
 
 
 def main():
@@ -31,46 +36,55 @@ def main():
     parser.add_argument("old")
     parser.add_argument("new")
     arguments = parser.parse_args()
-    rig.build()
+    if "CHRONIK_BIN" not in os.environ:
+        rig.build()
     base = pathlib.Path(tempfile.mkdtemp(prefix="chronik-bench-", dir=arguments.dir))
+    loads = [(f"{rate:,} records/s", at_rate, [rate]) for rate in RATES]
+    loads += [(f"{producers} producers, {in_flight} in flight", closed_loop, [producers, in_flight]) for producers, in_flight in LOADS]
     table = Table()
     try:
-        for at in range(arguments.rounds):
-            costs = {name: measure(table, base / f"{name}-{at}", name, program, arguments.seconds) for name, program in [("old", arguments.old), ("new", arguments.new)]}
-            for load, old in costs["old"].items():
-                table.add(f"{load}: CPU per record, new / old", "at most 1", "×", costs["new"][load] / old)
+        brokers = [(name, start(base / name, getattr(arguments, name))) for name in ("old", "new")]
+        rig.await_quiet_disk(base)
+        for (load, run, options), _ in itertools.product(loads, range(arguments.rounds)):
+            costs = {}
+            for name, broker in brokers:
+                before = broker.cpu_seconds()
+                records, (figure, unit, value) = run(broker, arguments.seconds, *options)
+                costs[name] = (broker.cpu_seconds() - before) * 1e6 / records
+                table.add(f"{load}: CPU per record, {name}", "", "µs", costs[name])
+                table.add(f"{load}: {figure}, {name}", "", unit, value)
+            table.add(f"{load}: CPU per record, new / old", "at most 1", "×", costs["new"] / costs["old"])
+            brokers.reverse()
         table.print()
     finally:
         rig.end_all()
         shutil.rmtree(base, ignore_errors=True)
 
 
-def measure(table, directory, name, program, seconds):
-    """Returns the CPU time per record of each load."""
+def start(directory, program):
     directory.mkdir()
     broker = Broker(directory, program=program)
     broker.start()
-    costs = {}
-    client = [rig.SERVER, "-b", broker.address, "-f", "json"]
-    subprocess.run([*client, "topic", "create", "rate", "-y", "-p", "4"], capture_output=True, check=True)
-    for rate in RATES:
-        before, load = broker.cpu_seconds(), f"{rate:,} records/s"
-        options = ["--rate", str(rate), "--for", f"{seconds}s", "--warm-up", "0s"]
-        result = json.loads(subprocess.run([*client, "bench", "produce", "rate", *options], capture_output=True, check=True).stdout)
-        costs[load] = (broker.cpu_seconds() - before) * 1e6 / result["records"]
-        table.add(f"{load}: CPU per record, {name}", "", "µs", costs[load])
-        table.add(f"{load}: p99, {name}", "", "ms", result["latency_ms"]["p99"])
-    for producers, in_flight in LOADS:
-        before = broker.cpu_seconds()
-        # Without a warm-up, so that all records and their CPU time are counted.
-        out = bench("produce", "--bootstrap", broker.address, "--producers", producers, "--in-flight", in_flight, "--seconds", seconds, "--warmup", 0)
-        load = f"{producers} producers, {in_flight} in flight"
-        costs[load] = (broker.cpu_seconds() - before) * 1e6 / number(out, r": ([\d,]+) in ")
-        table.add(f"{load}: CPU per record, {name}", "", "µs", costs[load])
-        table.add(f"{load}: rate, {name}", "", "records/s", number(out, r"([\d.,]+)/s"))
-    broker.stop()
-    shutil.rmtree(directory)
-    return costs
+    client(broker, "topic", "create", "rate", "-y", "-p", 4)
+    at_rate(broker, WARM_UP_S, WARM_UP_RATE)
+    return broker
+
+
+def client(broker, *words):
+    command = [os.environ.get("CHRONIK_BIN", rig.SERVER), "-b", broker.address, "-f", "json", *map(str, words)]
+    return subprocess.run(command, capture_output=True, check=True).stdout
+
+
+def at_rate(broker, seconds, rate):
+    """Returns the number of records and their latency. Loads have no warm-up, so that all records and their CPU time are counted."""
+    result = json.loads(client(broker, "bench", "produce", "rate", "--rate", rate, "--for", f"{seconds}s", "--warm-up", "0s"))
+    return result["records"], ("p99", "ms", result["latency_ms"]["p99"])
+
+
+def closed_loop(broker, seconds, producers, in_flight):
+    """Returns the number of records and their rate."""
+    out = bench("produce", "--bootstrap", broker.address, "--producers", producers, "--in-flight", in_flight, "--seconds", seconds, "--warmup", 0)
+    return number(out, r": ([\d,]+) in "), ("rate", "records/s", number(out, r"([\d.,]+)/s"))
 
 
 if __name__ == "__main__":
