@@ -145,13 +145,14 @@ async function measureResponses(cluster) {
 }
 
 /**
- * The median time from the start of a navigation until the browser has laid out and painted the first table row, in a new tab
- * without cached files. All tabs share a window, because Chromium loads its own interface while a new window shows the page.
+ * For each address, the median time from the start of a navigation until the browser has laid out and painted the first table row,
+ * in a new tab without cached files. All tabs share a window, because Chromium loads its own interface while a new window shows the
+ * page. The addresses alternate, so that changes in the speed of the machine affect all of them.
  * @param {import("playwright-core").Browser} browser
- * @param {string} url
+ * @param {string[]} urls
  */
-async function timeToFirstRow(browser, url) {
-  const { page: blank } = await openPage(browser, url);
+async function timesToFirstRow(browser, urls) {
+  const { page: blank } = await openPage(browser, "about:blank");
   const context = blank.context();
   const debugging = await context.newCDPSession(blank);
   // The page reports the time, because polling would load scripts into it.
@@ -163,8 +164,8 @@ async function timeToFirstRow(browser, url) {
     });
     observer.observe(document, { childList: true, subtree: true, attributeFilter: ["class"] });
   });
-  const times = [];
-  for (let count = 0; count < VIEWS; count++) {
+  const views = urls.map((url) => ({ url, times: /** @type {number[]} */ ([]) }));
+  for (const { url, times } of range(VIEWS).flatMap(() => views)) {
     await debugging.send("Network.clearBrowserCache");
     const page = await context.newPage();
     const reported = page.waitForEvent("console", { predicate: (message) => message.type() === "info", timeout: WAIT_MS });
@@ -173,7 +174,7 @@ async function timeToFirstRow(browser, url) {
     await page.close();
   }
   await context.close();
-  return quantile(0.5, times);
+  return views.map(({ times }) => quantile(0.5, times));
 }
 
 /** @param {Cluster} cluster @param {import("playwright-core").Browser} browser */
@@ -181,9 +182,10 @@ async function measureViews(cluster, browser) {
   const server = createServer((_, response) => response.end(FLOOR_PAGE));
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
-  const floor = await timeToFirstRow(browser, `http://127.0.0.1:${port}`).finally(() => server.close());
+  const urls = [`http://127.0.0.1:${port}`, ...PAGES.map((path) => cluster.url + path)];
+  const [floor = NaN, ...times] = await timesToFirstRow(browser, urls).finally(() => server.close());
   console.log(`floor of this browser and machine: ${floor.toFixed()} ms for a static page with one row`);
-  for (const path of PAGES) report(`${path}: first table row`, await timeToFirstRow(browser, cluster.url + path), "ms", 300);
+  PAGES.forEach((path, index) => report(`${path}: first table row`, times[index] ?? NaN, "ms", 300));
 }
 
 /** @param {Cluster} cluster @param {import("playwright-core").Browser} browser */
