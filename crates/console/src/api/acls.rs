@@ -56,8 +56,13 @@ async fn list(Extension(view): Caller, Query(query): Query<ListQuery<()>>) -> Re
     let acls = read(view.client().await?).await?;
     let entries: Vec<Entry> = acls.iter().flatten().map(Entry::from).collect();
     let matches = |entry: &Entry| query.finds(&entry.text());
-    let page =
-        query.page((entries.iter(), entries.len()), matches, |_| Order::Unknown, Entry::clone);
+    let page = query.page(
+        (entries.iter(), entries.len()),
+        None,
+        matches,
+        |_| Order::Unknown,
+        Entry::clone,
+    );
     Ok(Json(Acls { enabled: acls.is_some(), page }))
 }
 

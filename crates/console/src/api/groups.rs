@@ -108,7 +108,8 @@ async fn list(
         history: history.short(&Key::Lag(group.id.clone())),
     };
     let groups = (snapshot.groups.iter(), snapshot.groups.len());
-    let page = query.page(groups, matches, |group| order(query.sort, group), row);
+    let busy = (query.sort == Sort::Lag).then(|| snapshot.groups.busy().collect());
+    let page = query.page(groups, busy, matches, |group| order(query.sort, group), row);
     Ok((next, Json(Page { incomplete: snapshot.incomplete(), ..page })))
 }
 

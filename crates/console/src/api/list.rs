@@ -50,6 +50,10 @@ impl Order<'_> {
     pub fn of(number: Option<i64>) -> Self {
         number.map_or(Self::Unknown, |number| Self::Number(number as f64))
     }
+
+    fn is_positive(self) -> bool {
+        matches!(self, Self::Number(number) if number > 0.0)
+    }
 }
 
 impl<S: Default + PartialEq + ToSchema> ListQuery<S> {
@@ -63,9 +67,12 @@ impl<S: Default + PartialEq + ToSchema> ListQuery<S> {
     /// The requested part of the matching items. Items with equal values keep their order.
     ///
     /// The `total` items must be in the default order, so that a list without filters reads only one page of them.
+    /// If `busy` is present, it contains all items with a positive value, so that the largest ones are found without
+    /// reading the others.
     pub fn page<'i, T: 'i, R>(
         &self,
         (items, total): (impl Iterator<Item = &'i T>, usize),
+        busy: Option<Vec<&'i T>>,
         matches: impl Fn(&T) -> bool,
         order: impl Fn(&'i T) -> Order<'i>,
         row: impl Fn(&'i T) -> R,
@@ -76,14 +83,28 @@ impl<S: Default + PartialEq + ToSchema> ListQuery<S> {
             let rows = items.skip(self.skip).take(limit).map(row).collect();
             return Page { total, matched: total, rows, incomplete: None };
         }
-        let mut found: Vec<(Order<'i>, &T)> =
-            items.filter(|item| matches(item)).map(|item| (order(item), item)).collect();
+        let with_order = |item: &'i T| (order(item), item);
+        let mut found: Vec<(Order<'i>, &T)> = Vec::new();
+        let matched = if let Some(busy) = busy.filter(|_| !is_filtered && self.descending) {
+            found.extend(busy.into_iter().map(with_order).filter(|(order, _)| order.is_positive()));
+            let mut zeros_left = self.skip.saturating_add(limit);
+            for (order, item) in items.map(with_order).filter(|(order, _)| !order.is_positive()) {
+                if zeros_left == 0 {
+                    break;
+                }
+                zeros_left -= usize::from(order == Order::Number(0.0));
+                found.push((order, item));
+            }
+            total
+        } else {
+            found.extend(items.filter(|item| matches(item)).map(with_order));
+            found.len()
+        };
         found.sort_by(|(a, _), (b, _)| {
             let is_unknown = |order: &Order<'_>| *order == Order::Unknown;
             let known = if self.descending { b.partial_cmp(a) } else { a.partial_cmp(b) };
             is_unknown(a).cmp(&is_unknown(b)).then(known.unwrap_or(std::cmp::Ordering::Equal))
         });
-        let matched = found.len();
         let rows = found.into_iter().skip(self.skip).take(limit).map(|(_, item)| row(item));
         Page { total, matched, rows: rows.collect(), incomplete: None }
     }
@@ -111,6 +132,7 @@ mod tests {
     fn names(query: &ListQuery<Sort>) -> (usize, String) {
         let page = query.page(
             (ITEMS.iter(), ITEMS.len()),
+            Some(ITEMS.iter().filter(|item| item.1 > Some(0)).collect()),
             |item| query.finds(item.0),
             |item| Order::of(item.1),
             |item| item.0,
@@ -125,6 +147,23 @@ mod tests {
         assert_eq!(names(&ascending), (5, "e a orders.retry c Orders".to_owned()));
         let descending = ListQuery { descending: true, ..ascending };
         assert_eq!(names(&descending), (5, "c a orders.retry e Orders".to_owned()));
+    }
+
+    #[test]
+    fn largest_values_are_found_without_reading_all_idle_items() {
+        let mut items: Vec<_> = (0..100).map(|position| (position, Some(0))).collect();
+        (items[0].1, items[90].1, items[99].1) = (None, Some(1), Some(2));
+        let query = ListQuery {
+            sort: Sort::Value,
+            descending: true,
+            skip: 1,
+            limit: Some(3),
+            ..ListQuery::default()
+        };
+        let read = items.iter().inspect(|item| assert!(item.0 < 10));
+        let busy = Some(items.iter().skip(89).collect());
+        let page = query.page((read, 100), busy, |_| true, |item| Order::of(item.1), |item| item.0);
+        assert_eq!((page.matched, page.rows), (100, vec![90, 1, 2]));
     }
 
     #[test]

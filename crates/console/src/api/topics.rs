@@ -142,8 +142,10 @@ async fn list(
     let matches = |topic: &TopicState| {
         (!query.with_lag || largest_lag(topic) > Some(0)) && query.finds(topic.name())
     };
-    let page =
-        query.page(topics, matches, |topic| order(query.sort, topic), |topic| row(topic, &history));
+    let is_by_activity = matches!(query.sort, Sort::RecordsIn | Sort::Lag);
+    let busy = is_by_activity.then(|| snapshot.topics.busy().filter(is_shown).collect());
+    let row = |topic: &TopicState| row(topic, &history);
+    let page = query.page(topics, busy, matches, |topic| order(query.sort, topic), row);
     Ok((next, Json(Page { incomplete: snapshot.incomplete(), ..page })))
 }
 
