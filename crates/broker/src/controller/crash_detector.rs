@@ -13,12 +13,10 @@ use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 
-/// Pause between two connection attempts.
+/// Pause between the two refused connections that prove a crash.
 const PROBE_INTERVAL: Duration = Duration::from_millis(20);
 /// Time limit of a connection attempt.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
-/// The number of consecutive refusals that prove a crash.
-const REFUSALS: u32 = 2;
 
 /// A broker that has refused connections since a time.
 pub(super) struct CrashedBroker {
@@ -57,11 +55,11 @@ impl CrashDetector {
 }
 
 async fn probe(peers: Peers, id: BrokerId, since: Monotonic) -> Option<CrashedBroker> {
-    for _ in 0..REFUSALS {
-        tokio::time::sleep(PROBE_INTERVAL).await;
-        if peers.is_listening(id, PROBE_TIMEOUT).await != Some(false) {
-            return None;
-        }
+    // The refusal that has started the probe can be older than `since`, so it does not count.
+    let is_listening = || peers.is_listening(id, PROBE_TIMEOUT);
+    if is_listening().await != Some(false) {
+        return None;
     }
-    Some(CrashedBroker { id, since })
+    tokio::time::sleep(PROBE_INTERVAL).await;
+    (is_listening().await == Some(false)).then_some(CrashedBroker { id, since })
 }
