@@ -6,7 +6,7 @@ use chronik_env::Env;
 use chronik_types::Monotonic;
 
 /// The first pause.
-const PAUSE_MIN: Duration = Duration::from_millis(20);
+const PAUSE_MIN: Duration = Duration::from_millis(10);
 /// The longest pause.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
@@ -32,7 +32,8 @@ impl Retry {
             return false;
         }
         tokio::time::sleep(pause).await;
-        self.pause = (self.pause * 2).min(PAUSE_MAX);
+        // Doubled pauses would make an interruption up to twice as long as its cause.
+        self.pause = (self.pause * 3 / 2).min(PAUSE_MAX);
         true
     }
 }
@@ -64,6 +65,6 @@ mod tests {
             clock.advance(before.elapsed());
             attempts += 1;
         }
-        assert!((12..=25).contains(&attempts), "{attempts}");
+        assert!((18..=32).contains(&attempts), "{attempts}");
     }
 }
