@@ -76,8 +76,8 @@ fn writes_are_positional_vectored_and_unbounded(disk: &dyn Disk, dir: &Path) {
     let mut read = vec![0xFF; expected.len()];
     file.read_exact_at(&mut read, 10).unwrap();
     assert_eq!(read, expected);
-    assert_eq!(file.read_to_vec(expected.len(), 10).unwrap(), expected);
-    assert_eq!(kind(file.read_to_vec(expected.len(), 11)), ErrorKind::UnexpectedEof);
+    assert_eq!(file.read_bytes(expected.len(), 10).unwrap(), expected);
+    assert_eq!(kind(file.read_bytes(expected.len(), 11)), ErrorKind::UnexpectedEof);
     file.write_all_at(&[IoSlice::new(b"ab"), IoSlice::new(b""), IoSlice::new(b"c")], 11).unwrap();
     let mut head = [0xFF; 14];
     file.read_exact_at(&mut head, 0).unwrap();

@@ -26,6 +26,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 /// Access mode of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileAccess {
@@ -241,14 +243,14 @@ pub trait DiskFile: Send + Sync {
         }
     }
 
-    /// Reads `len` bytes from `position` into a new buffer.
+    /// Reads `len` bytes from `position` into a new buffer. A large read can bypass the page cache.
     ///
     /// # Errors
     ///
     /// As [`Self::read_exact_at`].
-    fn read_to_vec(&self, len: usize, position: u64) -> io::Result<Vec<u8>> {
+    fn read_bytes(&self, len: usize, position: u64) -> io::Result<Bytes> {
         let mut bytes = vec![0; len];
-        self.read_exact_at(&mut bytes, position).map(|()| bytes)
+        self.read_exact_at(&mut bytes, position).map(|()| bytes.into())
     }
 
     /// Writes all slices, one after the other, from `position`; the file grows as needed. Accepts

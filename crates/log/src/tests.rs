@@ -1,5 +1,6 @@
 mod flushing;
 mod model;
+mod reading;
 mod transactions;
 
 use crate::mutations;

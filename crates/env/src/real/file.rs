@@ -6,11 +6,13 @@ use std::num::NonZeroU64;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use rustix::buffer::spare_capacity;
 use rustix::fs::Advice;
 
 use super::direct::AlignedWriter;
+use super::uncached::UncachedReads;
 use crate::DiskFile;
 
 /// Maximum number of slices in one vectored write on Linux.
@@ -20,11 +22,12 @@ pub struct RealFile {
     file: File,
     /// Copies slices to an aligned buffer, if the file was opened for direct I/O.
     direct: Option<Mutex<AlignedWriter>>,
+    uncached: UncachedReads,
 }
 
 impl RealFile {
     pub fn new(file: File, direct: bool) -> Self {
-        Self { file, direct: direct.then(Mutex::default) }
+        Self { file, direct: direct.then(Mutex::default), uncached: UncachedReads::default() }
     }
 
     /// One vectored write, repeated when a signal interrupts it.
@@ -56,7 +59,10 @@ impl DiskFile for RealFile {
     }
 
     /// Does not fill the buffer with zeros first, which takes as long as a read from the page cache.
-    fn read_to_vec(&self, len: usize, position: u64) -> io::Result<Vec<u8>> {
+    fn read_bytes(&self, len: usize, position: u64) -> io::Result<Bytes> {
+        if let Some(bytes) = self.uncached.read(&self.file, len, position) {
+            return Ok(bytes);
+        }
         let mut bytes = Vec::with_capacity(len);
         while bytes.len() < len {
             let at = position.saturating_add(bytes.len() as u64);
@@ -67,7 +73,7 @@ impl DiskFile for RealFile {
         }
         // The capacity can be larger than requested.
         bytes.truncate(len);
-        Ok(bytes)
+        Ok(bytes.into())
     }
 
     fn write_all_at(&self, slices: &[IoSlice<'_>], mut position: u64) -> io::Result<()> {

@@ -2,6 +2,7 @@
 
 mod direct;
 mod file;
+mod uncached;
 
 use std::fs::{self, File, OpenOptions};
 use std::io;

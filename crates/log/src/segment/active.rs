@@ -270,7 +270,8 @@ impl ActiveSegment {
         }
         let path = path_of(dir, self.base, "index");
         let file = files.read(&path)?;
-        offset_index::lookup(&*file, self.index_entries, target).map_err(DiskError::io(&path))
+        offset_index::lookup(&*file, self.index_entries, |entry| i64::from(entry.offset) <= target)
+            .map_err(DiskError::io(&path))
     }
 
     /// Reads the batches after the last index entry and checks that they end at `end`.

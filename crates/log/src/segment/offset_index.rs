@@ -55,8 +55,12 @@ pub(crate) fn valid_prefix(bytes: &[u8], segment_bytes: u64, end: i64) -> (u64, 
     (count, last)
 }
 
-/// A position at or before the batch that contains `target` (relative), from the first `entries`.
-pub(crate) fn lookup(file: &dyn DiskFile, entries: u64, target: i64) -> std::io::Result<u64> {
+/// The position of the last of the first `entries` that `is_before` a target; 0 if there is none.
+pub(crate) fn lookup(
+    file: &dyn DiskFile,
+    entries: u64,
+    is_before: impl Fn(Entry) -> bool,
+) -> std::io::Result<u64> {
     let (mut low, mut high) = (0, entries);
     let mut position = 0;
     while low < high {
@@ -64,7 +68,7 @@ pub(crate) fn lookup(file: &dyn DiskFile, entries: u64, target: i64) -> std::io:
         let mut bytes = [0; ENTRY_BYTES];
         file.read_exact_at(&mut bytes, middle * ENTRY_BYTES as u64)?;
         let entry = Entry::decode(&bytes);
-        if i64::from(entry.offset) <= target {
+        if is_before(entry) {
             position = u64::try_from(entry.position).unwrap_or(0);
             low = middle + 1;
         } else {

@@ -7,7 +7,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use bytes::Bytes;
 use chronik_protocol::batch::{BatchHeader, batches, verify_crc};
 use chronik_types::Offset;
 
@@ -15,6 +14,7 @@ use crate::error::{DiskError, ReadError};
 use crate::log::{Log, WrittenLog};
 use crate::read::{FetchedBatches, ReadLimit, split_placeholder};
 use crate::segment::active::{ActiveSegment, read_index};
+use crate::segment::offset_index::Entry;
 use crate::segment::scan::SegmentScan;
 use crate::segment::{Segment, offset_index, path_of, time_index, txn_index};
 use crate::storage::SharedStorage;
@@ -36,6 +36,7 @@ pub(crate) struct SegmentView {
     dir: Arc<Path>,
     segments: Vec<ViewedSegment>,
     end: Offset,
+    index_interval_bytes: u64,
     generation: Arc<AtomicU64>,
     view_generation: u64,
 }
@@ -62,6 +63,7 @@ impl Log {
                 let (start, end) = (state.start, state.end);
                 return Err(ReadError::OutOfRange { offset: from, start, end });
             }
+            let index_interval_bytes = state.config.index_interval_bytes;
             let written = state.written.as_mut().ok_or(ReadError::Changed)?;
             let value = read(written);
             let segments = &written.segments;
@@ -90,7 +92,15 @@ impl Log {
             };
             let segments = segments.from(from).iter().enumerate().map(viewed).collect();
             let shared = Arc::clone(&self.shared);
-            let view = SegmentView { shared, dir, segments, end, generation, view_generation };
+            let view = SegmentView {
+                shared,
+                dir,
+                segments,
+                end,
+                index_interval_bytes,
+                generation,
+                view_generation,
+            };
             return Ok((view, value));
         }
     }
@@ -163,21 +173,43 @@ impl SegmentView {
         if first.last_offset() >= limit.end || !fetched.fits(first_bytes, limit) {
             return Ok(Some(fetched));
         }
-        let left = usize::try_from(viewed.segment.bytes - at).unwrap_or(usize::MAX);
-        let len = limit.max_bytes.max(first_bytes).min(left);
-        let mut bytes = file.read_to_vec(len, at).map_err(DiskError::io(&path))?;
+        let len = self.read_length(viewed, at, first_bytes, limit.max_bytes)?;
+        let mut bytes = file.read_bytes(len, at).map_err(DiskError::io(&path))?;
         let (whole, next) = valid_prefix(&bytes, limit.end);
         bytes.truncate(whole);
-        let split = split_placeholder(&first, from);
-        if let Some(split) = &split {
-            bytes.splice(..split.len(), split.iter().copied());
-        }
         // The first batch is complete and within the limit, so only corruption leaves no batch.
         let next = next
             .ok_or_else(|| DiskError::corrupt(&path, at, "the checksum of the batch is wrong"))?;
-        let base = if split.is_some() { from } else { first.base_offset };
-        fetched.push(base, next, Bytes::from(bytes));
+        if let Some(split) = split_placeholder(&first, from) {
+            fetched.push(from, first.next_offset(), split);
+            bytes = bytes.slice(first_bytes..);
+        }
+        if !bytes.is_empty() {
+            fetched.push(first.base_offset, next, bytes);
+        }
         Ok(Some(fetched))
+    }
+
+    /// The number of bytes to read from the batch at `at`. With large batches, a read of `max_bytes` would include
+    /// much of a batch that does not fit.
+    fn read_length(
+        &self,
+        viewed: &ViewedSegment,
+        at: u64,
+        first_bytes: usize,
+        max_bytes: usize,
+    ) -> Result<usize, DiskError> {
+        let mut end = at.saturating_add(max_bytes as u64).min(viewed.segment.bytes);
+        if end < viewed.segment.bytes && first_bytes as u64 > self.index_interval_bytes {
+            let is_before_end =
+                |entry: Entry| u64::try_from(entry.position).is_ok_and(|at| at <= end);
+            let indexed = self.indexed_position(viewed, is_before_end)?;
+            // A batch that starts later than this has its own entry.
+            if indexed >= at {
+                end = end.min(indexed.saturating_add(self.index_interval_bytes));
+            }
+        }
+        Ok(usize::try_from(end - at).unwrap_or(max_bytes).max(first_bytes))
     }
 
     /// The first batch that matches, from the one that contains `from`.
@@ -249,8 +281,18 @@ impl SegmentView {
         Ok(txn_index::decode(&bytes, viewed.segment.base, viewed.end))
     }
 
+    /// A position at or before the batch that contains `from`.
     fn position_before(&self, viewed: &ViewedSegment, from: Offset) -> Result<u64, DiskError> {
         let target = from.since(viewed.segment.base);
+        self.indexed_position(viewed, |entry| i64::from(entry.offset) <= target)
+    }
+
+    /// See [`offset_index::lookup`].
+    fn indexed_position(
+        &self,
+        viewed: &ViewedSegment,
+        is_before: impl Fn(Entry) -> bool,
+    ) -> Result<u64, DiskError> {
         let path = path_of(&self.dir, viewed.segment.base, "index");
         let file = match self.shared.files.read(&path) {
             Ok(file) => file,
@@ -261,7 +303,7 @@ impl SegmentView {
         let in_file = len / offset_index::ENTRY_BYTES as u64;
         let entries = viewed.entries.map_or(in_file, |(entries, _)| entries.min(in_file));
         let position =
-            offset_index::lookup(&*file, entries, target).map_err(DiskError::io(&path))?;
+            offset_index::lookup(&*file, entries, is_before).map_err(DiskError::io(&path))?;
         if position > viewed.segment.bytes {
             return Err(DiskError::corrupt(
                 &path,

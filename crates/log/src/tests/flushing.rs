@@ -77,7 +77,7 @@ impl TestStorage {
         self.append_value(epoch, b"value");
     }
 
-    fn append_value(&self, epoch: i32, value: &[u8]) {
+    pub(super) fn append_value(&self, epoch: i32, value: &[u8]) {
         let mut builder = BatchBuilder::new();
         builder.append(Timestamp(1), None, Some(value), &[]).unwrap();
         let mut bytes = builder.build().unwrap();

@@ -1,0 +1,129 @@
+//! Large reads of data that is not in the page cache.
+//!
+//! Filling the page cache takes about ten times the CPU time of a direct read, and evicts newer data.
+//! It is useful only if the data is read again. The first reader of a range therefore bypasses the page
+//! cache, and a second one fills it, so that any number of readers cause at most two reads of the device.
+
+use std::fs::{File, OpenOptions};
+use std::io::IoSliceMut;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use rustix::buffer::spare_capacity;
+use rustix::fs::OFlags;
+use rustix::io::{Errno, ReadWriteFlags};
+
+use crate::DIRECT_ALIGNMENT;
+
+/// Smaller reads are faster with the kernel's read-ahead.
+const READ_BYTES_MIN: usize = 256 << 10;
+
+/// The large reads of one file.
+#[derive(Default)]
+pub struct UncachedReads {
+    /// Reads that start below this position repeat an earlier one.
+    unread_from: AtomicU64,
+}
+
+impl UncachedReads {
+    /// Reads without the page cache. `None` if the caller must read with it, also after an error, because
+    /// not every filesystem supports direct reads.
+    pub fn read(&self, file: &File, len: usize, position: u64) -> Option<Bytes> {
+        if len < READ_BYTES_MIN {
+            return None;
+        }
+        let unread_from = self.unread_from.fetch_max(position.saturating_add(1), Ordering::Relaxed);
+        // The caller has usually read the start of the range.
+        let middle = position.saturating_add(len as u64 / 2);
+        if position < unread_from || read_cached_byte(file, middle) != Err(Errno::AGAIN) {
+            return None;
+        }
+        read_direct(file, len, position)
+    }
+}
+
+/// Fails with `AGAIN` if the byte is not in the page cache.
+fn read_cached_byte(file: &File, position: u64) -> Result<usize, Errno> {
+    let mut byte = [0];
+    let slices = &mut [IoSliceMut::new(&mut byte)];
+    rustix::io::preadv2(file, slices, position, ReadWriteFlags::NOWAIT)
+}
+
+fn read_direct(file: &File, len: usize, position: u64) -> Option<Bytes> {
+    // The name of the file can belong to another file by now.
+    let path = format!("/proc/self/fd/{}", file.as_raw_fd());
+    let flags = OFlags::DIRECT.bits().cast_signed();
+    let direct = OpenOptions::new().read(true).custom_flags(flags).open(path).ok()?;
+    let skipped = usize::try_from(position % DIRECT_ALIGNMENT as u64).ok()?;
+    let mut buffer = with_aligned_capacity((skipped + len).next_multiple_of(DIRECT_ALIGNMENT));
+    let start = buffer.len() + skipped;
+    rustix::io::pread(&direct, spare_capacity(&mut buffer), position - skipped as u64).ok()?;
+    (buffer.len() >= start + len).then(|| Bytes::from(buffer).slice(start..start + len))
+}
+
+/// A buffer with exactly `bytes` of spare capacity, which is aligned unless the allocator moves a buffer to shrink it.
+fn with_aligned_capacity(bytes: usize) -> Vec<u8> {
+    let mut buffer: Vec<u8> = Vec::with_capacity(bytes + DIRECT_ALIGNMENT);
+    let padding = buffer.as_ptr().align_offset(DIRECT_ALIGNMENT).min(DIRECT_ALIGNMENT);
+    buffer.resize(padding, 0);
+    buffer.shrink_to(padding + bytes);
+    buffer
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::FileExt as _;
+
+    use rustix::fs::Advice;
+
+    use super::*;
+
+    const LEN: usize = READ_BYTES_MIN + 3;
+
+    /// A file without a name, and its content. It is beside the test program, because the directory of
+    /// temporary files can be in memory.
+    fn file(name: &str) -> (File, Vec<u8>) {
+        let path = std::env::current_exe().unwrap().with_extension(name);
+        let content: Vec<u8> = (0..40 * LEN).map(|at| (at % 251) as u8).collect();
+        let file = File::options().read(true).write(true).create(true).truncate(true).open(&path);
+        let file = file.unwrap();
+        rustix::fs::unlink(&path).unwrap();
+        file.write_all_at(&content, 0).unwrap();
+        file.sync_all().unwrap();
+        (file, content)
+    }
+
+    #[test]
+    fn direct_reads_return_any_range_within_the_file() {
+        let (file, content) = file("ranges");
+        for at in [0, 1, DIRECT_ALIGNMENT - 1, DIRECT_ALIGNMENT, content.len() - LEN] {
+            let read = read_direct(&file, LEN, at as u64).unwrap();
+            assert!(read == content[at..at + LEN], "position {at}");
+        }
+        assert_eq!(read_direct(&file, LEN, (content.len() - LEN + 1) as u64), None);
+    }
+
+    #[test]
+    fn only_the_first_large_read_of_uncached_data_is_direct() {
+        let (file, content) = file("policy");
+        // Some filesystems of containers cannot check the page cache.
+        if read_cached_byte(&file, 0) == Err(Errno::OPNOTSUPP) {
+            return;
+        }
+        // A fast device can complete the read that the check of the page cache starts, so one range proves nothing.
+        let is_any_direct = |reads: &UncachedReads, len| {
+            let ranges = (0..content.len() - LEN).step_by(LEN);
+            ranges.filter_map(|at| reads.read(&file, len, at as u64)).count() > 0
+        };
+        let drop_cache = || rustix::fs::fadvise(&file, 0, None, Advice::DontNeed).unwrap();
+        assert!(!is_any_direct(&UncachedReads::default(), LEN), "cached");
+        let reads = UncachedReads::default();
+        drop_cache();
+        assert!(!is_any_direct(&reads, READ_BYTES_MIN - 1), "small");
+        assert!(is_any_direct(&reads, LEN), "first");
+        drop_cache();
+        assert!(!is_any_direct(&reads, LEN), "second");
+    }
+}
