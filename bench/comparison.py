@@ -68,6 +68,7 @@ ROWS = [
     Row("latency at {rate} records/s, p50, ms", "latency", percentile(50), is_in_readme=True),
     Row("the same, p99, ms", "latency", percentile(99), is_in_readme=True),
     Row("the same, p99.9, ms", "latency", percentile(99.9)),
+    Row("p99 as a multiple of the p99 of the chain of threads", "latency", lambda result: percentile(99)(result) / result["chain_p99_ms"]),
     Row("CPU per record at {rate} records/s, µs", "latency", field("cpu_us")),
     Row("records written per second, as many as possible", "throughput", field("records_per_second"), is_in_readme=True),
     Row("CPU per record meanwhile, µs", "throughput", field("cpu_us")),
@@ -107,6 +108,11 @@ class Results:
     def machine_table(self):
         data = self.data["machine"]
         loads = [result for run in self.data["runs"] for part in ("latency", "throughput") for result in run.get(part, {}).values()]
+        latencies = [next(iter(run["latency"].values())) for run in self.data["runs"] if "latency" in run]
+        chain = [
+            [f"chain of eight threads and one fdatasync at 1,000/s, {name}", f"{cell([one[f'chain_{name}_ms'] for one in latencies])} ms"]
+            for name in ("p50", "p99") if latencies
+        ]
         return table(["", ""], [
             ["machine", f"{data['cores']} × {data['cpu']}, {data['memory_gb']} GB, Linux {data['kernel']}"],
             ["file system", data["filesystem"]],
@@ -114,7 +120,7 @@ class Results:
             ["date, rounds", f"{data['date']}, {self.data['rounds']}"],
             ["write of 4 KiB with fdatasync, p50", f"{number(data['sync_us'])} µs"],
             ["round trip of 1 KiB on the loopback network, p50", f"{number(data['round_trip_us'])} µs"],
-            ["message through eight threads and one fdatasync at 1,000/s, p50 and p99", "{} and {} µs".format(*map(number, data["hand_overs_us"]))],
+            *chain,
             ["load average before the start", number(data["load"])],
             ["CPU time withheld by the host (steal)", f"{cell([one['steal_percent'] for one in loads])} %"],
         ])
