@@ -303,9 +303,11 @@ impl Sampler {
 
     async fn read_groups(&mut self, has_details: bool) -> Result<(), ApiError> {
         let listed = self.client.list_groups_once().await?;
+        let is_empty = |state: Option<&str>| state == Some("Empty");
         let mut groups = Vec::with_capacity(listed.len());
         for part in listed.chunks(GROUPS_AT_ONCE) {
-            let ids: Vec<String> = part.iter().map(|group| group.id.clone()).collect();
+            let used = part.iter().filter(|group| !is_empty(group.state.as_deref()));
+            let ids: Vec<String> = used.map(|group| group.id.clone()).collect();
             let members = match has_details {
                 true => self.read_members(&ids).await?,
                 false => HashMap::new(),
@@ -315,9 +317,9 @@ impl Sampler {
                     id: group.id.as_str().into(),
                     kind: group.kind.clone().unwrap_or_else(|| "classic".to_owned()),
                     state: group.state.clone(),
-                    members: members
-                        .get(&group.id)
-                        .copied()
+                    members: is_empty(group.state.as_deref())
+                        .then_some(0)
+                        .or_else(|| members.get(&group.id).copied())
                         .or_else(|| self.snapshot.group(&group.id)?.members),
                     ..GroupState::default()
                 }

@@ -86,11 +86,15 @@ impl<T: Row> Table<T> {
         }
     }
 
-    /// The rows that `last` does not share.
+    /// The rows that `last` does not share at the same position, or more if it is no clone of this table.
     pub fn changed_since<'t>(&'t self, last: &'t Self) -> impl Iterator<Item = &'t T> {
-        let mut last = last.rows.iter();
-        let is_new = move |row: &&Arc<T>| !last.next().is_some_and(|old| Arc::ptr_eq(old, row));
-        self.rows.iter().filter(is_new).map(|row| &**row)
+        // Slices are many times faster than the iterator of the vector.
+        let mut last = last.rows.leaves();
+        self.rows.leaves().flat_map(move |rows| {
+            let mut last = last.next().unwrap_or_default().iter();
+            let is_new = move |row: &&Arc<T>| !last.next().is_some_and(|old| Arc::ptr_eq(old, row));
+            rows.iter().filter(is_new).map(|row| &**row)
+        })
     }
 }
 
@@ -128,6 +132,18 @@ mod tests {
         assert_eq!([names(first.busy()), names(second.busy())], ["ac", "bc"]);
         assert_eq!(names(second.changed_since(&first)), "ab");
         assert_eq!([&first, &second].map(|one| one.named("b").unwrap().1), [Some(0.0), Some(5.0)]);
+    }
+
+    #[test]
+    fn changes_are_found_in_all_parts_of_a_large_table() {
+        let first: Table<Rate> =
+            (0..1000).map(|at| Rate(format!("{at:03} ").into(), None)).collect();
+        let mut second = first.clone();
+        for position in [0, 64, 500, 999] {
+            second.update(position, |row| row.1 = Some(1.0));
+        }
+        assert_eq!(names(second.changed_since(&first)), "000 064 500 999 ");
+        assert_eq!(second.changed_since(&Table::default()).count(), 1000);
     }
 
     #[test]
