@@ -18,6 +18,7 @@ use crate::api::authentication::scram_sessions::ScramSessions;
 use crate::api::authentication::token_keys::ProviderKeys;
 use crate::api::producers::init_producer_id::ProducerIds;
 use crate::api::records::fetch::memory::FetchMemory;
+use crate::api::records::fetch::read_ahead::ReadAhead;
 use crate::api::records::fetch_sessions::FetchSessions;
 use crate::api::topics::lost_brokers::LostBrokers;
 use crate::audit::AuditLog;
@@ -67,6 +68,7 @@ pub(crate) struct Broker {
     pub client_log: LogLimit,
     segment_reads: Semaphore,
     pub fetch_memory: FetchMemory,
+    pub read_ahead: ReadAhead,
 }
 
 /// The components that start before the [`Broker`] is created.
@@ -123,6 +125,7 @@ impl Broker {
             lost_brokers: LostBrokers::new(options.node_id),
             segment_reads: Semaphore::new(SEGMENT_READS_MAX),
             fetch_memory: FetchMemory::default(),
+            read_ahead: ReadAhead::default(),
             scram_sessions: ScramSessions::default(),
             quotas,
             replication_quotas,

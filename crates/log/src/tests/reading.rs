@@ -8,18 +8,30 @@ use chronik_protocol::batch::batches;
 use chronik_types::Offset;
 
 use super::flushing::TestStorage;
-use crate::{LogConfig, LogRead, ReadLimit};
+use crate::{LogConfig, LogRead, ReadLimit, SegmentRead};
 
-#[test]
-fn a_read_returns_all_batches_that_fit_and_reads_little_of_the_next() {
+/// A log whose batches have values of these sizes, and are only in a segment.
+fn flushed(sizes: &[usize]) -> TestStorage {
     let mut test = TestStorage::open(SimDisk::new(1));
-    for bytes in [20_000, 20_000, 10, 2_000, 20_000, 3_000, 3_000, 10, 20_000] {
-        test.append_value(1, &vec![0; bytes]);
+    for bytes in sizes {
+        test.append_value(1, &vec![0; *bytes]);
     }
     test.sync_journal();
     test.storage.flush_all().unwrap();
     test.sync_journal();
-    let test = test.crash();
+    test.crash()
+}
+
+fn segment_read(test: &TestStorage, from: i64, limit: ReadLimit) -> SegmentRead {
+    match test.log.read(Offset(from), limit).unwrap() {
+        LogRead::Segment(read) => read,
+        LogRead::Memory(fetched) => panic!("in memory: {fetched:?}"),
+    }
+}
+
+#[test]
+fn a_read_returns_all_batches_that_fit_and_reads_little_of_the_next() {
+    let test = flushed(&[20_000, 20_000, 10, 2_000, 20_000, 3_000, 3_000, 10, 20_000]);
     let last_read = Arc::new(AtomicU64::new(0));
     let recorded = Arc::clone(&last_read);
     test.disk.set_hook(move |call| {
@@ -30,8 +42,7 @@ fn a_read_returns_all_batches_that_fit_and_reads_little_of_the_next() {
     });
     let read = |max_bytes| {
         let limit = ReadLimit { max_bytes, end: test.log.end(), at_least_one: true };
-        let Ok(LogRead::Segment(read)) = test.log.read(Offset::ZERO, limit) else { panic!() };
-        read.run().unwrap()
+        segment_read(&test, 0, limit).run().unwrap()
     };
     let all = read(usize::MAX).chunks.concat();
     let mut bytes = 0;
@@ -45,4 +56,20 @@ fn a_read_returns_all_batches_that_fit_and_reads_little_of_the_next() {
             assert!(unused <= LogConfig::default().index_interval_bytes, "{unused} of {max_bytes}");
         }
     }
+}
+
+#[test]
+fn a_read_replaces_only_later_reads_that_can_have_its_result() {
+    let (test, other) = (flushed(&[1, 1, 1]), flushed(&[1, 1, 1]));
+    let limit = ReadLimit { max_bytes: 1_000, end: Offset(2), at_least_one: false };
+    let key = segment_read(&test, 0, limit).key();
+    let replaces = |from, limit| key.can_replace(&segment_read(&test, from, limit));
+    assert!(replaces(0, limit));
+    assert!(replaces(0, ReadLimit { end: Offset(3), at_least_one: true, ..limit }));
+    assert!(!replaces(1, limit));
+    assert!(!replaces(0, ReadLimit { end: Offset(1), ..limit }));
+    assert!(!replaces(0, ReadLimit { max_bytes: 999, ..limit }));
+    assert!(!key.can_replace(&segment_read(&other, 0, limit)));
+    test.log.truncate(Offset(1)).unwrap();
+    assert!(!replaces(0, limit));
 }

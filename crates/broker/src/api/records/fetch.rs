@@ -7,6 +7,7 @@
 //! **Not here:** the partitions of an incremental request (`fetch_sessions.rs`).
 
 pub(crate) mod memory;
+pub(crate) mod read_ahead;
 mod response;
 
 use std::borrow::Cow;
@@ -212,7 +213,7 @@ fn once_each(requested: Vec<FetchPartition>) -> Vec<FetchPartition> {
 
 /// Reads until there are `min_bytes` or an urgent result, or until the deadline.
 async fn fetch(
-    broker: &Broker,
+    broker: &Arc<Broker>,
     requested: &[FetchPartition],
     params: &FetchParams,
     deadline: chronik_types::Monotonic,
@@ -255,7 +256,7 @@ async fn fetch(
 }
 
 async fn read_all(
-    broker: &Broker,
+    broker: &Arc<Broker>,
     requested: &[FetchPartition],
     params: &FetchParams,
 ) -> Vec<FetchedPartition> {
@@ -289,7 +290,7 @@ fn concurrent_reads(requested: &[FetchPartition], left: usize) -> usize {
 }
 
 async fn read_one(
-    broker: &Broker,
+    broker: &Arc<Broker>,
     requested: &FetchPartition,
     params: &FetchParams,
     left: usize,
@@ -372,7 +373,7 @@ fn find(
 
 /// Reads up to the end of the readable records; `limit` contains the other limits.
 async fn read_into(
-    broker: &Broker,
+    broker: &Arc<Broker>,
     partition: Arc<Partition>,
     isolation: IsolationLevel,
     limit: ReadLimit,
@@ -424,6 +425,9 @@ async fn read_into(
         at = fetched.next_offset;
     };
     let end = fetched.next_offset;
+    if result.is_from_segment && fetched.bytes > 0 {
+        broker.read_ahead.start(broker, &partition.log, end, limit);
+    }
     result.aborted = isolation.aborted_transactions(broker, &partition.log, from, end).await?;
     broker.metrics.fetched_bytes.inc_by(fetched.bytes as u64);
     result.bytes = fetched.bytes;

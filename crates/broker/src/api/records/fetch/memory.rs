@@ -37,7 +37,10 @@ impl FetchMemory {
         if reserved.is_none() {
             read.limit_to(SHORT_READ_BYTES);
         }
-        let mut fetched = broker.run_read(read).await?;
+        let mut fetched = match broker.read_ahead.take(&read).await {
+            Some(fetched) => fetched,
+            None => broker.run_read(read).await?,
+        };
         if let Some(reserved) = reserved {
             charge(&mut fetched, reserved);
         }
