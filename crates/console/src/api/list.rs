@@ -164,6 +164,10 @@ mod tests {
         let busy = Some(items.iter().skip(89).collect());
         let page = query.page((read, 100), busy, |_| true, |item| Order::of(item.1), |item| item.0);
         assert_eq!((page.matched, page.rows), (100, vec![90, 1, 2]));
+        let idle = (items.iter().take(90), 90);
+        let page =
+            query.page(idle, Some(vec![]), |_| true, |item| Order::of(item.1), |item| item.0);
+        assert_eq!(page.rows, [2, 3, 4]);
     }
 
     #[test]
