@@ -27,6 +27,7 @@ const KEEP_TIME: Duration = Duration::from_secs(10);
 /// See the module.
 pub(crate) struct ReadAhead {
     memory: Arc<Semaphore>,
+    keep_time: Duration,
     reads: Mutex<Vec<StartedRead>>,
 }
 
@@ -39,11 +40,15 @@ struct StartedRead {
 
 impl Default for ReadAhead {
     fn default() -> Self {
-        Self { memory: Arc::new(Semaphore::new(BYTES_MAX)), reads: Mutex::default() }
+        Self::new(BYTES_MAX, KEEP_TIME)
     }
 }
 
 impl ReadAhead {
+    pub fn new(bytes_max: usize, keep_time: Duration) -> Self {
+        Self { memory: Arc::new(Semaphore::new(bytes_max)), keep_time, reads: Mutex::default() }
+    }
+
     /// Starts to read the records at `from`, if they are in a segment.
     pub fn start(&self, broker: &Arc<Broker>, log: &Arc<Log>, from: Offset, limit: ReadLimit) {
         let limit = ReadLimit { at_least_one: false, ..limit };
@@ -57,7 +62,7 @@ impl ReadAhead {
         }
         let (request, requested) = oneshot::channel();
         reads.push(StartedRead { key: read.key(), request });
-        let broker = Arc::clone(broker);
+        let (broker, keep_time) = (Arc::clone(broker), self.keep_time);
         tokio::spawn(async move {
             let _reserved = reserved;
             let fetched = broker.run_read(read).await;
@@ -65,7 +70,7 @@ impl ReadAhead {
             // Otherwise the request reads by itself, and reports an error or returns a batch beyond the limit.
             if let Ok(fetched) = fetched
                 && !fetched.chunks.is_empty()
-                && let Ok(Ok(response)) = timeout(KEEP_TIME, requested).await
+                && let Ok(Ok(response)) = timeout(keep_time, requested).await
             {
                 let _ = response.send(fetched);
             }

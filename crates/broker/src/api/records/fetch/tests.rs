@@ -7,7 +7,9 @@ use chronik_protocol::codec::Records;
 use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::{FetchPartition, FetchRequest, FetchTopic};
 use chronik_types::{Offset, TopicPartition};
+use tokio::time::{sleep, timeout};
 
+use super::read_ahead::ReadAhead;
 use crate::testing::{Cluster, append, content, replicated, send};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -80,6 +82,40 @@ async fn each_response_reads_the_records_of_the_next_one() {
     };
     assert_eq!(take(starts[1]).await, None, "the second response has used these records");
     assert_eq!(take(starts[2]).await.as_deref(), Some(batches[2]));
+    drop(log);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn read_ahead_limits_its_memory_and_drops_unused_records() {
+    const MEMORY: usize = 1 << 20;
+    let cluster = Cluster::with_cache(1, Duration::from_secs(300), 0).await;
+    let (broker, topic_id) = (cluster.broker(1), cluster.create_topic("t", 1, &[1]));
+    let tp = TopicPartition { topic_id, partition: 0 };
+    let (first, second) = (Offset::ZERO, append(broker, tp, "a").unwrap());
+    replicated(broker, tp, append(broker, tp, "b").unwrap()).await;
+    broker.storage.flush_all().unwrap();
+    let log = broker.storage.log(tp).unwrap();
+    let limit = ReadLimit { max_bytes: MEMORY, end: log.end(), at_least_one: true };
+    let is_read = async |read_ahead: &ReadAhead, from| {
+        read_ahead.start(broker, &log, from, limit);
+        let Ok(LogRead::Segment(read)) = log.read(from, limit) else { panic!() };
+        read_ahead.take(&read).await.is_some()
+    };
+
+    let keeping = ReadAhead::new(MEMORY, Duration::from_secs(300));
+    keeping.start(broker, &log, first, limit);
+    assert!(!is_read(&keeping, second).await, "the first read has all memory");
+    assert!(is_read(&keeping, first).await);
+
+    let dropping = ReadAhead::new(MEMORY, Duration::from_millis(50));
+    dropping.start(broker, &log, first, limit);
+    let memory_is_free = async {
+        while !is_read(&dropping, second).await {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(Duration::from_secs(20), memory_is_free).await.expect("the first read expires");
     drop(log);
     cluster.stop().await;
 }
