@@ -108,7 +108,7 @@ class Results:
     def machine_table(self):
         data = self.data["machine"]
         loads = [result for run in self.data["runs"] for part in ("latency", "throughput") for result in run.get(part, {}).values()]
-        latencies = [next(iter(run["latency"].values())) for run in self.data["runs"] if "latency" in run]
+        latencies = [result for run in self.data["runs"] for result in run.get("latency", {}).values()]
         chain = [
             [f"chain of eight threads and one fdatasync at 1,000/s, {name}", f"{cell([one[f'chain_{name}_ms'] for one in latencies])} ms"]
             for name in ("p50", "p99") if latencies

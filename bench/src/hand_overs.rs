@@ -2,11 +2,19 @@
 //!
 //! A request passes through about as many threads of client and broker. At a low rate, each of them waits until its core runs again. On a
 //! virtual machine this can take milliseconds, which explains high percentiles of latencies that no broker causes.
+//!
+//! As in `chronik bench --rate`, a time counts from the planned time of the message. As in a broker, waiting messages share one sync.
 
-use std::io::{PipeReader, Read, Write, pipe};
+use std::fs::File;
+use std::io::{PipeReader, PipeWriter, Read, Write, pipe};
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
+
+use rustix::time::{
+    Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create,
+    timerfd_settime,
+};
 
 use crate::failed::Failed;
 use crate::floors::Wal;
@@ -14,6 +22,8 @@ use crate::stats::Times;
 
 const THREADS: usize = 8;
 const INTERVAL: Duration = Duration::from_millis(1);
+/// A message is one byte, and its number in the sequence gives its planned time.
+const MESSAGES_PER_READ: usize = 4096;
 
 pub fn run(dir: &Path, measured: Duration) -> Result<(), Failed> {
     let path = dir.join(format!(".hand-overs-{}", std::process::id()));
@@ -21,18 +31,17 @@ pub fn run(dir: &Path, measured: Duration) -> Result<(), Failed> {
     std::fs::remove_file(&path)?;
     let (mut last, mut first) = pipe()?;
     for _ in 1..THREADS {
-        let (next, mut out) = pipe()?;
-        let mut message = [0; 8];
-        let mut input = std::mem::replace(&mut last, next);
-        thread::spawn(move || {
-            while input.read_exact(&mut message).and_then(|()| out.write_all(&message)).is_ok() {}
-        });
+        let (next, out) = pipe()?;
+        let input = std::mem::replace(&mut last, next);
+        thread::spawn(move || forward(input, out));
     }
+    let mut timer = start_timer()?;
     let start = Instant::now();
     let receiver = thread::spawn(move || receive(last, wal, start));
     while start.elapsed() < measured {
-        thread::sleep(INTERVAL);
-        first.write_all(&nanos(start).to_ne_bytes())?;
+        let mut intervals = [0; 8];
+        timer.read_exact(&mut intervals)?;
+        first.write_all(&vec![0; usize::try_from(u64::from_ne_bytes(intervals))?])?;
     }
     // The threads end one after the other.
     drop(first);
@@ -44,17 +53,32 @@ pub fn run(dir: &Path, measured: Duration) -> Result<(), Failed> {
     Ok(())
 }
 
-/// The time from sending each message until its sync.
-fn receive(mut input: PipeReader, mut wal: Wal, start: Instant) -> Result<Vec<Duration>, Failed> {
-    let mut times = Vec::new();
-    let mut sent = [0; 8];
-    while input.read_exact(&mut sent).is_ok() {
-        wal.append()?;
-        times.push(Duration::from_nanos(nanos(start).saturating_sub(u64::from_ne_bytes(sent))));
-    }
-    Ok(times)
+/// A timer whose reads return the number of intervals since the last read. A sleep would end up to 50 µs late.
+fn start_timer() -> Result<File, Failed> {
+    let timer = timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::CLOEXEC)?;
+    let interval = Timespec::try_from(INTERVAL)?;
+    let periodic = Itimerspec { it_interval: interval, it_value: interval };
+    timerfd_settime(&timer, TimerfdTimerFlags::empty(), &periodic)?;
+    Ok(timer.into())
 }
 
-fn nanos(start: Instant) -> u64 {
-    u64::try_from(start.elapsed().as_nanos()).unwrap_or(u64::MAX)
+fn forward(mut input: PipeReader, mut out: PipeWriter) {
+    let mut messages = [0; MESSAGES_PER_READ];
+    while let Ok(count @ 1..) = input.read(&mut messages)
+        && out.write_all(&messages[..count]).is_ok()
+    {}
+}
+
+/// The time from the planned time of each message until its sync.
+fn receive(mut input: PipeReader, mut wal: Wal, start: Instant) -> Result<Vec<Duration>, Failed> {
+    let (mut times, mut planned) = (Vec::new(), start);
+    let mut messages = [0; MESSAGES_PER_READ];
+    while let count @ 1.. = input.read(&mut messages)? {
+        wal.append()?;
+        for _ in 0..count {
+            planned += INTERVAL;
+            times.push(planned.elapsed());
+        }
+    }
+    Ok(times)
 }
