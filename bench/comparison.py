@@ -60,6 +60,10 @@ def percentile(wanted):
     return lambda result: result["percentiles"][PERCENTILES.index(wanted)]
 
 
+def p99_by_chain(result):
+    return percentile(99)(result) / result["chain_p99_ms"]
+
+
 def field(name):
     return lambda result: result[name]
 
@@ -68,7 +72,7 @@ ROWS = [
     Row("latency at {rate} records/s, p50, ms", "latency", percentile(50), is_in_readme=True),
     Row("the same, p99, ms", "latency", percentile(99), is_in_readme=True),
     Row("the same, p99.9, ms", "latency", percentile(99.9)),
-    Row("p99 as a multiple of the p99 of the chain of threads", "latency", lambda result: percentile(99)(result) / result["chain_p99_ms"]),
+    Row("p99 as a multiple of the p99 of the chain of threads", "latency", p99_by_chain, is_in_readme=True),
     Row("CPU per record at {rate} records/s, µs", "latency", field("cpu_us")),
     Row("records written per second, as many as possible", "throughput", field("records_per_second"), is_in_readme=True),
     Row("CPU per record meanwhile, µs", "throughput", field("cpu_us")),
