@@ -35,6 +35,7 @@ mod snapshot_file;
 mod state_machine;
 #[cfg(test)]
 mod tests;
+mod tick;
 mod transfer;
 mod type_config;
 mod vote_codec;

@@ -33,6 +33,7 @@ use crate::proposal::{AppliedFuture, PendingProposal, Proposal, ProposeError};
 use crate::settings::{self, ElectionTimeouts, InvalidSettings, SnapshotSettings};
 use crate::snapshot_file::SnapshotFiles;
 use crate::state_machine::{CommittedImage, MetadataStateMachine};
+use crate::tick;
 use crate::type_config::{
     CommittedLeaderId, LogId, Member, TypeConfig, broker_of, epoch_of_term, node_of, offset_of,
     seeded, term_of,
@@ -170,6 +171,7 @@ impl MetadataNode {
         let network = NetworkFactory::new(env.clone(), options.peers.clone());
         let raft = Raft::new(id, config, network, store.clone(), state);
         let raft = seeded(&env.rng, raft).await?;
+        tokio::spawn(tick::pause_while_alone(raft.clone()));
         let lease_time = options.timeouts.election_timeout_max;
         let lease_monitor = LeaseMonitor::new(raft.clone(), id, lease_time);
         let lease = lease_monitor.clone().watch();

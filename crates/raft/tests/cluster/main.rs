@@ -234,6 +234,25 @@ fn an_observer_can_replace_a_voter() {
     cluster.wait_until_caught_up();
 }
 
+#[test]
+fn a_single_node_sends_heartbeats_to_a_member_that_joins_later() {
+    let mut cluster = Cluster::new(9, 1, 1);
+    cluster.host(1).start();
+    let leader = cluster.leader();
+    cluster.run(Proposer::new(leader.clone()).propose_and_apply(1));
+    cluster.host(2).start();
+    eventually("the observer is a member", || leader.members().len() == 2);
+    cluster.wait_until_caught_up();
+    // No more entries are appended, and the last ones cause fewer requests than this.
+    for _ in 0..5 {
+        let since = Instant::now();
+        eventually("the observer acknowledges a heartbeat", || {
+            let waited = since.elapsed();
+            leader.followers()[0].last_contact.is_some_and(|age| age < waited)
+        });
+    }
+}
+
 /// Number of log entries that a restart replays; the environment variable `ENTRIES` overrides it.
 fn entry_count() -> u64 {
     let configured = chronik_env::env_var("ENTRIES").and_then(|count| count.parse().ok());
