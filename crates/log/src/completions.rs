@@ -13,10 +13,8 @@
 use std::sync::Arc;
 
 use chronik_journal::{DurableGroup, DurableRecord, DurableSink, JournalError, LogId};
-use chronik_types::Offset;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
-use crate::log::Log;
 use crate::storage::SharedStorage;
 
 /// An event from the journal.
@@ -88,33 +86,25 @@ impl JournalCompletions {
         match event {
             JournalEvent::Group(group) => {
                 self.shared.record_durable_lsn(group.lsn);
-                self.apply_group(&group.records);
+                self.apply_group(group.records);
             }
             JournalEvent::SpaceFreed => self.shared.admission.grant_waiting(),
             JournalEvent::Failed(reason) => self.shared.stop(reason),
         }
     }
 
-    fn apply_group(&self, records: &[DurableRecord]) {
-        let mut moved: Vec<(Arc<Log>, Offset)> = Vec::new();
-        let mut index_of: std::collections::HashMap<LogId, usize> =
-            std::collections::HashMap::new();
-        for submission in records.chunk_by(|a, b| (a.log, a.ticket) == (b.log, b.ticket)) {
-            let [DurableRecord { log: id, ticket, .. }, ..] = *submission else { continue };
+    fn apply_group(&self, mut records: Vec<DurableRecord>) {
+        // Each log is locked and notified once. The sort keeps the order of its records.
+        records.sort_by_key(|record| record.log);
+        for records in records.chunk_by(|a, b| a.log == b.log) {
+            let [DurableRecord { log: id, .. }, ..] = *records else { continue };
             if id == LogId::JOURNAL {
-                self.shared.votes.durable(ticket);
-                continue;
+                records.iter().for_each(|vote| self.shared.votes.durable(vote.ticket));
+            } else if let Some(log) = self.shared.log_by_id(id)
+                && let Some(durable_end) = log.on_records_durable(records)
+            {
+                log.notify_durable(durable_end);
             }
-            let Some(log) = self.shared.log_by_id(id) else { continue };
-            let Some(durable_end) = log.on_submission_durable(submission) else { continue };
-            let index = *index_of.entry(id).or_insert(moved.len());
-            match moved.get_mut(index) {
-                Some(entry) => entry.1 = durable_end,
-                None => moved.push((log, durable_end)),
-            }
-        }
-        for (log, durable_end) in moved {
-            log.notify_durable(durable_end);
         }
         self.shared.request_flush_if_needed();
         self.shared.admission.grant_waiting();

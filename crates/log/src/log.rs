@@ -438,8 +438,8 @@ impl Log {
         Arc::clone(&self.lock().config)
     }
 
-    /// Processes the durable records of one submission. Returns the durable end offset if it has changed.
-    pub(crate) fn on_submission_durable(
+    /// Processes the records of this log in a durable group. Returns the durable end offset if it has changed.
+    pub(crate) fn on_records_durable(
         self: &Arc<Self>,
         records: &[DurableRecord],
     ) -> Option<Offset> {
