@@ -8,6 +8,9 @@ use crate::entry;
 use crate::frame::{FRAME_BYTES, FrameHeader, padded};
 use crate::{DurableRecord, FlushRecord, JournalRecord, LogId, Lsn};
 
+/// Enough for the header and directory of a small group.
+const HEAD_CAPACITY: usize = 256;
+
 /// Change to the table of logs, applied when the group is durable.
 pub enum DurableEffect {
     Flushed(FlushRecord),
@@ -56,12 +59,14 @@ pub struct Group {
 impl GroupBuilder {
     /// Starts group `number`, to be written at `position` of the file with sequence `file`.
     pub fn new(file: u64, salt: u64, position: u32, number: u64) -> Self {
+        let mut head = Vec::with_capacity(HEAD_CAPACITY);
+        head.resize(FRAME_BYTES, 0);
         Self {
             salt,
             number,
             file,
             position,
-            head: vec![0; FRAME_BYTES],
+            head,
             payloads: Vec::new(),
             payload_bytes: 0,
             count: 0,
