@@ -19,6 +19,9 @@ use crate::DIRECT_ALIGNMENT;
 
 /// Smaller reads are faster with the kernel's read-ahead.
 const READ_BYTES_MIN: usize = 256 << 10;
+/// The page cache is checked this far after a range. Nearer data can be cached only because the kernel reads
+/// ahead, so that one read with the page cache would make all later ones use it.
+const CHECK_DISTANCE_BYTES: u64 = 8 << 20;
 
 /// The large reads of one file.
 #[derive(Default)]
@@ -35,9 +38,9 @@ impl UncachedReads {
             return None;
         }
         let unread_from = self.unread_from.fetch_max(position.saturating_add(1), Ordering::Relaxed);
-        // The caller has usually read the start of the range.
-        let middle = position.saturating_add(len as u64 / 2);
-        if position < unread_from || read_cached_byte(file, middle) != Err(Errno::AGAIN) {
+        // Old data leaves the cache first. The end of the file counts as cached.
+        let later = position.saturating_add(len as u64).saturating_add(CHECK_DISTANCE_BYTES);
+        if position < unread_from || read_cached_byte(file, later) != Err(Errno::AGAIN) {
             return None;
         }
         read_direct(file, len, position)
@@ -86,7 +89,7 @@ mod tests {
     /// temporary files can be in memory.
     fn file(name: &str) -> (File, Vec<u8>) {
         let path = std::env::current_exe().unwrap().with_extension(name);
-        let content: Vec<u8> = (0..40 * LEN).map(|at| (at % 251) as u8).collect();
+        let content: Vec<u8> = (0..80 * LEN).map(|at| (at % 251) as u8).collect();
         let file = File::options().read(true).write(true).create(true).truncate(true).open(&path);
         let file = file.unwrap();
         rustix::fs::unlink(&path).unwrap();
@@ -125,5 +128,24 @@ mod tests {
         assert!(is_any_direct(&reads, LEN), "first");
         drop_cache();
         assert!(!is_any_direct(&reads, LEN), "second");
+    }
+
+    #[test]
+    fn read_ahead_of_the_kernel_does_not_end_direct_reads() {
+        let (file, content) = file("read-ahead");
+        if read_cached_byte(&file, 0) == Err(Errno::OPNOTSUPP) {
+            return;
+        }
+        rustix::fs::fadvise(&file, 0, None, Advice::DontNeed).unwrap();
+        let reads = UncachedReads::default();
+        let is_any_direct = (0..content.len() - LEN).step_by(LEN).any(|at| {
+            // The first reads use the page cache, so that the kernel reads ahead.
+            if at >= 4 * LEN && reads.read(&file, LEN, at as u64).is_some() {
+                return true;
+            }
+            file.read_exact_at(&mut vec![0; LEN], at as u64).unwrap();
+            false
+        });
+        assert!(is_any_direct);
     }
 }
