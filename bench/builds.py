@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the cost of produce requests between two builds of the broker.
 
-    bench/builds.py [--rounds 5] [--seconds 5] [--dir DIR] OLD NEW
+    bench/builds.py [--rounds 5] [--seconds 5] [--only LOAD] [--dir DIR] OLD NEW
 
 OLD and NEW are binaries of Chronik. After a warm-up, each load runs on them alternately, so that changes in the speed of the machine affect
 both. Each figure is the median of the rounds, with minimum and maximum. The load generators are built from this checkout, unless
@@ -10,11 +10,9 @@ CHRONIK_BIN is set.
 
 import argparse
 import itertools
-import json
 import os
 import pathlib
 import shutil
-import subprocess
 import tempfile
 
 import rig
@@ -32,6 +30,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=5)
+    parser.add_argument("--only", default="", metavar="LOAD", help="the start of the name of a load, such as 1,000")
     parser.add_argument("--dir", help="directory on the disk to measure")
     parser.add_argument("old")
     parser.add_argument("new")
@@ -41,6 +40,7 @@ def main():
     base = pathlib.Path(tempfile.mkdtemp(prefix="chronik-bench-", dir=arguments.dir))
     loads = [(f"{rate:,} records/s", at_rate, [rate]) for rate in RATES]
     loads += [(f"{producers} producers, {in_flight} in flight", closed_loop, [producers, in_flight]) for producers, in_flight in LOADS]
+    loads = [load for load in loads if load[0].startswith(arguments.only)]
     table = Table()
     try:
         brokers = [(name, start(base / name, getattr(arguments, name))) for name in ("old", "new")]
@@ -65,20 +65,15 @@ def start(directory, program):
     directory.mkdir()
     broker = Broker(directory, program=program)
     broker.start()
-    client(broker, "topic", "create", "rate", "-y", "-p", 4)
+    rig.client(broker, "topic", "create", "rate", "-y", "-p", 4)
     at_rate(broker, WARM_UP_S, WARM_UP_RATE)
     return broker
 
 
-def client(broker, *words):
-    command = [os.environ.get("CHRONIK_BIN", rig.SERVER), "-b", broker.address, "-f", "json", *map(str, words)]
-    return subprocess.run(command, capture_output=True, check=True).stdout
-
-
 def at_rate(broker, seconds, rate):
-    """Returns the number of records and their latency. Loads have no warm-up, so that all records and their CPU time are counted."""
-    result = json.loads(client(broker, "bench", "produce", "rate", "--rate", rate, "--for", f"{seconds}s", "--warm-up", "0s"))
-    return result["records"], ("p99", "ms", result["latency_ms"]["p99"])
+    """Returns the number of records and their latency."""
+    records, p99 = rig.produce_at_rate(broker, "rate", seconds, rate)
+    return records, ("p99", "ms", p99)
 
 
 def closed_loop(broker, seconds, producers, in_flight):

@@ -1,5 +1,6 @@
 """Shared code of the benchmarks: broker processes, chronik-bench, tables of medians."""
 
+import json
 import os
 import pathlib
 import re
@@ -131,6 +132,17 @@ def produce(port, producers, seconds, in_flight=1, size=1024):
     return number(out, r"([\d.,]+)/s"), number(out, r"p50 ([\d.,]+)")
 
 
+def client(broker, *words):
+    command = [os.environ.get("CHRONIK_BIN", SERVER), "-b", broker.address, "-f", "json", *map(str, words)]
+    return subprocess.run(command, capture_output=True, check=True).stdout
+
+
+def produce_at_rate(broker, topic, seconds, rate):
+    """Returns the number of records and their p99 in ms. There is no warm-up, so that all records and their CPU time are counted."""
+    result = json.loads(client(broker, "bench", "produce", topic, "--rate", rate, "--for", f"{seconds}s", "--warm-up", "0s"))
+    return result["records"], result["latency_ms"]["p99"]
+
+
 def floors(directory, seconds, nodes=None):
     """Limits of the machine, medians in µs: fdatasync, round trip; with `nodes` also a replicated append with a response after the leader's
     sync and after a quorum."""
@@ -155,11 +167,11 @@ class Table:
         row["values"].append(value)
 
     def print(self):
-        print("\n| what | goal | median | minimum to maximum |\n|---|---|---|---|")
+        print("\n| what | goal | median | minimum to maximum | count |\n|---|---|---|---|---|")
         for what, row in self.rows.items():
             values, unit = row["values"], row["unit"]
             shown = lambda v: f"{v:,.0f}" if abs(v) >= 100 else f"{v:.3g}"
-            print(f"| {what} | {row['goal']} | {shown(statistics.median(values))} {unit} | {shown(min(values))} to {shown(max(values))} |")
+            print(f"| {what} | {row['goal']} | {shown(statistics.median(values))} {unit} | {shown(min(values))} to {shown(max(values))} | {len(values)} |")
 
 
 def end_all():

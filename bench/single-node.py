@@ -19,7 +19,9 @@ import time
 import rig
 from rig import Broker, Table, bench, floors, number, produce
 
-PARTS = ["small", "partitions", "journal", "metadata", "transactions", "compaction"]
+PARTS = ["small", "latency", "partitions", "journal", "metadata", "transactions", "compaction"]
+# The part of the CPU time that a quiet host withholds at most.
+QUIET_STEAL = 0.02
 
 
 def small(table, directory, quick):
@@ -49,6 +51,25 @@ def small(table, directory, quick):
         # chronik-bench has a warm-up of one second with the same load.
         table.add(f"syncs/s with {partitions} active partitions", "does not grow", "/s", (broker.metric("chronik_journal_syncs") - syncs) / (time.monotonic() - begin))
         table.add(f"requests/s with {partitions} active partitions", "", "/s", rate)
+    broker.stop()
+
+
+def latency(table, directory, quick):
+    """Latency of a new node at a low rate. The delays of a virtual machine change within seconds, so node and chain run in short turns."""
+    broker = Broker(directory)
+    broker.dir.mkdir(parents=True)
+    broker.start()
+    rig.client(broker, "topic", "create", "rate", "-y", "-p", 4)
+    rig.await_quiet_disk(directory)
+    for _ in range(2 if quick else 10):
+        begin, steal = time.monotonic(), rig.steal_seconds()
+        _, p99 = rig.produce_at_rate(broker, "rate", 3, 1000)
+        chain = number(bench("hand-overs", "--dir", directory, "--seconds", 3), r"p99 ([\d.,]+)") / 1000
+        is_quiet = rig.steal_seconds() - steal < QUIET_STEAL * (time.monotonic() - begin) * os.cpu_count()
+        host = "quiet host" if is_quiet else "busy host"
+        table.add(f"{host}: p99 at 1,000 records/s", "", "ms", p99)
+        table.add(f"{host}: floor: p99 of the chain of threads", "", "ms", chain)
+        table.add(f"{host}: p99 / floor", "at most 1.5", "×", p99 / chain)
     broker.stop()
 
 
@@ -185,6 +206,7 @@ def main():
             print(f"round {at + 1} of {arguments.rounds}, load {load:.1f}", file=sys.stderr)
             rounds = {
                 "small": lambda d: small(table, d, arguments.quick),
+                "latency": lambda d: latency(table, d, arguments.quick),
                 "partitions": lambda d: many_partitions(table, d),
                 "journal": lambda d: long_journal(table, d),
                 "metadata": lambda d: long_metadata(table, d, arguments.entries),
