@@ -149,7 +149,10 @@ impl SimDisk {
     /// Cuts the power after `calls` more changing calls. From then on all calls fail without
     /// effect, until [`SimDisk::crash`].
     pub fn cut_power_after(&self, calls: u64) {
-        self.state.lock().power = Power::OffAfter(calls);
+        let mut state = self.state.lock();
+        if state.power != Power::Off {
+            state.power = Power::OffAfter(calls);
+        }
     }
 
     /// Cancels [`SimDisk::cut_power_after`], unless the power is off already.

@@ -249,6 +249,15 @@ fn full_disk_refuses_only_growth() {
 }
 
 #[test]
+fn second_power_cut_does_not_restore_the_power() {
+    let disk = disk(1);
+    disk.cut_power_after(0);
+    assert!(disk.create_dir_all(Path::new("/d/e")).is_err());
+    disk.cut_power_after(10);
+    assert!(!disk.has_power());
+}
+
+#[test]
 fn same_seed_gives_the_same_disk() {
     let run = |seed| {
         let disk = disk(seed);
