@@ -69,7 +69,7 @@ PROPERTIES
   local voters=(--standalone)
   [[ -z ${CONTROLLERS:-} ]] || voters=(--initial-controllers "$CONTROLLERS")
   java "${quick_jvm[@]}" "$(log4j)" -cp "$lib/*" kafka.tools.StorageTool \
-    format "${voters[@]}" --cluster-id "${CLUSTER_ID:-$(new_id)}" --config "$dir/server.properties" >"$dir/format.log" 2>&1 ||
+    format "${voters[@]}" --cluster-id="${CLUSTER_ID:-$(new_id)}" --config "$dir/server.properties" >"$dir/format.log" 2>&1 ||
     { cat "$dir/format.log" >&2; die "formatting the storage failed"; }
 }
 
