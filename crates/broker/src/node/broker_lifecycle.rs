@@ -102,12 +102,24 @@ impl Lifecycle {
         self.caught_up(&mut progress).await?;
         loop {
             match self.heartbeat(false).await {
-                Ok(reply) if !reply.is_fenced => break,
+                Ok(reply) if !reply.is_fenced => {
+                    // Without heartbeats, the broker can be fenced again before its image shows it as unfenced.
+                    let interval = self.options.cluster.heartbeat_interval;
+                    match tokio::time::timeout(interval, self.unfenced(epoch)).await {
+                        Ok(result) => return result,
+                        Err(_) => progress.log("the metadata image has not caught up yet"),
+                    }
+                    continue;
+                }
                 Ok(_) => progress.log("this broker is still fenced"),
                 Err(error) => progress.log(&error.to_string()),
             }
             tokio::time::sleep(RETRY_BACKOFF).await;
         }
+    }
+
+    /// Waits until the metadata image shows this registration as unfenced or replaced.
+    async fn unfenced(&self, epoch: BrokerEpoch) -> Result<(), RegistrationError> {
         let mut committed = self.metadata.committed();
         let id = self.options.node_id;
         let unfenced = committed.wait_for(|committed| {
