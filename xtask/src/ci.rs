@@ -98,7 +98,16 @@ const SOAK: &[Stage] = &[
     stage("tls", &["tests/tls/run"]),
     stage(
         "transcripts",
-        &["env", "BROKER=kafka", "cargo", "test", "--workspace", "--test", "transcripts"],
+        &[
+            "env",
+            "BROKER=kafka",
+            "cargo",
+            "test",
+            "--workspace",
+            "--test",
+            "program",
+            "transcripts::",
+        ],
     ),
     stage("console-scale", &["tests/console/run", "--scale"]),
 ];

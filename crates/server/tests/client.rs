@@ -1,18 +1,8 @@
 //! The Kafka client against clusters of this program: delivery during failures, reading, groups.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::disallowed_methods,
-    reason = "a test fails where a value is unexpected"
-)]
-
-#[allow(dead_code, reason = "the other tests use the rest")]
-mod support;
-
 use std::{collections::BTreeMap, time::Duration};
 
+use crate::support::{Cluster, multi_threaded};
 use chronik_client::{
     Client, Committed, ConnectionOptions, ConsumedRecord, Fetched, GroupOffsets, Isolation, Member,
     Options, PartitionName, Partitioner, Position, Producer, ProducerOptions, Range, ReadOptions,
@@ -24,10 +14,9 @@ use chronik_protocol::{
     messages::{CreatableTopic, CreateTopicsRequest},
 };
 use chronik_types::{Acks, ErrorCode, HostPort, Timestamp};
-use support::{Cluster, multi_threaded};
 
 async fn connect(cluster: &Cluster) -> Client {
-    let address = |node: &support::Node| {
+    let address = |node: &crate::support::Node| {
         let listener =
             node.running.listeners().iter().find(|info| info.name == "PLAINTEXT").unwrap();
         HostPort { host: "127.0.0.1".to_owned(), port: listener.address.port() }

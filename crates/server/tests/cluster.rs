@@ -1,20 +1,10 @@
 //! Clusters of nodes in one process, on real sockets and files: formation, metadata changes through every node,
 //! controller failover, voter changes.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::disallowed_methods,
-    reason = "a test fails where a value is unexpected"
-)]
-
-mod support;
-
 use std::time::{Duration, Instant};
 
+use crate::support::{Cluster, Node, multi_threaded};
 use chronik_protocol::messages::*;
-use support::{Cluster, Node, multi_threaded};
 
 fn create(name: &str, partitions: i32, factor: i16) -> CreateTopicsRequest<'static> {
     let topic = CreatableTopic {

@@ -1,17 +1,5 @@
 //! API of the web console, at a real node.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::disallowed_methods,
-    reason = "a test fails where a value is unexpected"
-)]
-
-mod identity_provider;
-#[allow(dead_code, reason = "the other tests use the rest")]
-mod program;
-
 use std::{
     io::{BufRead, BufReader, Read, Write},
     net::{TcpListener, TcpStream},
@@ -20,14 +8,14 @@ use std::{
     time::{Duration, Instant},
 };
 
+use crate::identity_provider::{Behavior, CLIENT_ID, CLIENT_SECRET, IdentityProvider, fields};
+use crate::program::{Directory, Node};
 use chronik_client::{
     Client, ConnectionOptions, Options, PartitionName, Producer, ProducerOptions, Record,
     RecordHeader,
 };
 use chronik_env::Env;
 use chronik_types::{HostPort, Timestamp};
-use identity_provider::{Behavior, CLIENT_ID, CLIENT_SECRET, IdentityProvider, fields};
-use program::{Directory, Node};
 use serde_json::{Value, json};
 
 /// Limit for values that appear with the next snapshot.

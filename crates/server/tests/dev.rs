@@ -1,14 +1,6 @@
 //! `chronik dev`: a cluster that survives the loss of a node, and removes its data. Its nodes export the metrics that
 //! the dashboard and the alert rules use.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::disallowed_methods,
-    reason = "a test fails where a value is unexpected"
-)]
-
 use std::{
     collections::BTreeSet,
     io::{BufRead, BufReader, Read, Write},

@@ -1,29 +1,18 @@
 //! Findings of `chronik why`, caused at real nodes.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::disallowed_methods,
-    reason = "a test fails where a value is unexpected"
-)]
-
-#[allow(dead_code, reason = "the other tests use the rest")]
-mod program;
-
 use std::{
     net::TcpListener,
     thread::sleep,
     time::{Duration, Instant},
 };
 
+use crate::program::{Cluster, Directory, Node};
 use chronik_client::{
     Client, Committed, ConnectionOptions, GroupOffsets, Member, Options, PartitionName, Producer,
     ProducerOptions, Range, ReadOptions, Reader, Record,
 };
 use chronik_env::Env;
 use chronik_types::{HostPort, Timestamp};
-use program::{Cluster, Directory, Node};
 use serde_json::Value;
 
 /// Limit for expected states. Nodes write summaries once per minute.

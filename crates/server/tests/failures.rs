@@ -1,19 +1,8 @@
 //! Failures of processes in a cluster.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::disallowed_methods,
-    reason = "a test fails where a value is unexpected"
-)]
-
-#[allow(dead_code, reason = "the other tests use the rest")]
-mod program;
-
 use std::time::{Duration, Instant};
 
-use program::Cluster;
+use crate::program::Cluster;
 use rustix::process::{Pid, Signal, kill_process};
 
 #[test]

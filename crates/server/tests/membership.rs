@@ -1,17 +1,6 @@
 //! Commands that change the nodes of a cluster: `cluster drain`, `cluster remove` and `cluster voters`.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::disallowed_methods,
-    reason = "a test fails where a value is unexpected"
-)]
-
-#[allow(dead_code, reason = "the other tests use the rest")]
-mod program;
-
-use program::Cluster;
+use crate::program::Cluster;
 
 #[test]
 fn a_node_is_drained_and_removed_without_the_loss_of_records() {

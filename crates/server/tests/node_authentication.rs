@@ -1,17 +1,6 @@
 //! Authentication between the nodes of a cluster, each in a process of its own.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::disallowed_methods,
-    reason = "a test fails where a value is unexpected"
-)]
-
-#[allow(dead_code, reason = "the other tests use the rest")]
-mod program;
-
-use program::Cluster;
+use crate::program::Cluster;
 
 const SECRET: &str = "cluster.secret=0123456789abcdef0123456789abcdef";
 const OTHER: &str = "cluster.secret=fedcba9876543210fedcba9876543210";

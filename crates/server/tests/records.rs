@@ -1,18 +1,8 @@
 //! Records through pipes: exact copies, and the end of a pipe.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::disallowed_methods,
-    reason = "a test fails where a value is unexpected"
-)]
-
-#[allow(dead_code, reason = "the other tests use the rest")]
-mod program;
-
 use std::time::{Duration, Instant};
 
+use crate::program::{Directory, Node};
 use bytes::Bytes;
 use chronik_client::{
     Client, ConnectionOptions, Fetched, Options, PartitionName, Producer, ProducerOptions, Range,
@@ -20,7 +10,6 @@ use chronik_client::{
 };
 use chronik_env::{Env, Rng};
 use chronik_types::{HostPort, Timestamp};
-use program::{Directory, Node};
 
 const RECORDS: usize = 500;
 

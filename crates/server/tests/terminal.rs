@@ -1,22 +1,11 @@
 //! The command line in a terminal, through tmux.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::disallowed_methods,
-    reason = "a test fails where a value is unexpected"
-)]
-
-#[allow(dead_code, reason = "the other tests use the rest")]
-mod program;
-
 use std::{
     thread::sleep,
     time::{Duration, Instant},
 };
 
-use program::{Directory, Node};
+use crate::program::{Directory, Node};
 
 const TIMEOUT: Duration = Duration::from_secs(40);
 const TMUX: &str = "SHELL=/bin/bash tmux -u -S tmux.socket";

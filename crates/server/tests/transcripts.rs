@@ -2,22 +2,10 @@
 //!
 //! A transcript is a code block of type `console`. A line that begins with `$ ` is a command for bash; its
 //! output follows, and `? N` if its exit code is not 0. Times, IDs, durations and ports can differ.
-//! `UPDATE=1 cargo test -p chronik-server --test transcripts` writes the current output to the documents.
+//! `UPDATE=1 cargo test -p chronik-server transcripts::` writes the current output to the documents.
 //!
 //! `BROKER=kafka` runs the same commands against Apache Kafka. `transcripts/kafka.md` contains the output that differs
 //! there, with the reason.
-
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::string_slice,
-    clippy::disallowed_methods,
-    reason = "a test fails where a value is unexpected"
-)]
-
-#[allow(dead_code, reason = "the other tests use the rest")]
-mod program;
 
 use std::{
     collections::HashMap,
@@ -25,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use program::{Directory, Node};
+use crate::program::{Directory, Node};
 use regex::Regex;
 
 /// Parts of the output that differ from run to run, and what replaces them.

@@ -1,0 +1,26 @@
+//! Tests of the whole program. They are one test program, because each program links every crate.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    clippy::string_slice,
+    clippy::disallowed_methods,
+    reason = "a test fails where a value is unexpected"
+)]
+
+mod client;
+mod cluster;
+mod command_line;
+mod console;
+mod dev;
+mod diagnosis;
+mod failures;
+mod identity_provider;
+mod membership;
+mod node_authentication;
+mod program;
+mod records;
+mod support;
+mod terminal;
+mod transcripts;
