@@ -6,6 +6,7 @@ pub mod codec;
 pub mod compression;
 pub mod header;
 pub mod messages;
+pub mod node_messages;
 pub mod records;
 pub mod validate;
 pub mod varint;

@@ -9,6 +9,7 @@
 //! **Not here:** framing, size limits and checksums (`chronik-peer`).
 
 use bytes::Bytes;
+use chronik_protocol::node_messages::replication as kind;
 use chronik_types::{BrokerEpoch, ErrorCode, LeaderEpoch, Offset, Purged, TopicPartition};
 
 use crate::divergence::LogPosition;
@@ -16,22 +17,22 @@ use crate::subscription::SubscriptionId;
 
 pub use crate::wire::DecodeError;
 
-/// The kind of a message. Part of the wire format: a number is never reused.
+/// The kind of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u16)]
 #[allow(missing_docs, reason = "documented at the messages of the same name")]
 pub enum MessageKind {
-    Open = 0x0300,
-    Opened = 0x0301,
-    Subscribe = 0x0302,
-    Subscribed = 0x0303,
-    Data = 0x0304,
-    Acks = 0x0305,
-    Watermarks = 0x0306,
-    Unsubscribe = 0x0307,
-    Ended = 0x0308,
-    Credit = 0x0309,
-    Pause = 0x030A,
+    Open = kind::OPEN,
+    Opened = kind::OPENED,
+    Subscribe = kind::SUBSCRIBE,
+    Subscribed = kind::SUBSCRIBED,
+    Data = kind::DATA,
+    Acks = kind::ACKS,
+    Watermarks = kind::WATERMARKS,
+    Unsubscribe = kind::UNSUBSCRIBE,
+    Ended = kind::ENDED,
+    Credit = kind::CREDIT,
+    Pause = kind::PAUSE,
 }
 
 impl MessageKind {

@@ -17,26 +17,7 @@ use crate::entry_codec::MembershipBody;
 use crate::proposal::Proposal;
 use crate::type_config::{CommittedLeaderId, Entry, LogId, TypeConfig, Vote};
 
-/// Message kinds.
-pub(crate) mod kind {
-    pub const PROBE_REQUEST: u16 = 0x0101;
-    pub const PROBE_RESPONSE: u16 = 0x0102;
-    pub const VOTE_REQUEST: u16 = 0x0103;
-    pub const PRE_VOTE_REQUEST: u16 = 0x0104;
-    pub const VOTE_RESPONSE: u16 = 0x0105;
-    pub const TRANSFER_REQUEST: u16 = 0x0106;
-    pub const TRANSFER_RESPONSE: u16 = 0x0107;
-    pub const JOIN_REQUEST: u16 = 0x0108;
-    pub const JOIN_RESPONSE: u16 = 0x0109;
-    pub const APPEND_STREAM: u16 = 0x0110;
-    pub const APPEND_REQUEST: u16 = 0x0111;
-    pub const APPEND_RESPONSE: u16 = 0x0112;
-    pub const SNAPSHOT_STREAM: u16 = 0x0120;
-    pub const SNAPSHOT_CHUNK: u16 = 0x0121;
-    pub const SNAPSHOT_END: u16 = 0x0122;
-    pub const SNAPSHOT_RESPONSE: u16 = 0x0123;
-    pub const ERROR: u16 = 0x01FF;
-}
+pub(crate) use chronik_protocol::node_messages::raft as kind;
 
 /// Why a message from another node was rejected or could not be decoded.
 #[derive(Debug, thiserror::Error)]

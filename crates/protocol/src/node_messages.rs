@@ -1,0 +1,130 @@
+//! The kinds of all messages between nodes (`docs/formats/internal.md`).
+//!
+//! **Invariant:** a number has one meaning, and is never reused.
+
+/// Defines a module of constants for each group, and lists them in its `ALL`.
+macro_rules! kinds {
+    ($($(#[$group_doc:meta])* $group:ident { $($(#[$doc:meta])* $name:ident = $number:literal,)* })*) => {
+        $(
+            $(#[$group_doc])*
+            pub mod $group {
+                $($(#[$doc])* pub const $name: u16 = $number;)*
+
+                /// The name and number of each kind of this module.
+                pub const ALL: &[(&str, u16)] = &[$((stringify!($name), $name)),*];
+            }
+        )*
+
+        #[test]
+        fn no_number_occurs_twice() {
+            let mut names = std::collections::BTreeMap::new();
+            for (name, number) in [$($group::ALL),*].concat() {
+                assert_eq!(names.insert(number, name), None, "{name} reuses {number:#06x}");
+            }
+        }
+    };
+}
+
+kinds! {
+    /// Messages between members of the metadata quorum: `0x01xx`.
+    raft {
+        /// Asks for the state of the data directory of a node.
+        PROBE_REQUEST = 0x0101,
+        /// The response to a probe.
+        PROBE_RESPONSE = 0x0102,
+        /// Requests a vote.
+        VOTE_REQUEST = 0x0103,
+        /// Requests a pre-vote.
+        PRE_VOTE_REQUEST = 0x0104,
+        /// The response to a request for a vote or a pre-vote.
+        VOTE_RESPONSE = 0x0105,
+        /// Asks a voter to take over the leadership.
+        TRANSFER_REQUEST = 0x0106,
+        /// The response to a transfer.
+        TRANSFER_RESPONSE = 0x0107,
+        /// Asks the leader to add the sender to the quorum.
+        JOIN_REQUEST = 0x0108,
+        /// The response to a request to join.
+        JOIN_RESPONSE = 0x0109,
+        /// Opens a stream of append requests.
+        APPEND_STREAM = 0x0110,
+        /// Log entries, or a heartbeat.
+        APPEND_REQUEST = 0x0111,
+        /// The response to an append request.
+        APPEND_RESPONSE = 0x0112,
+        /// Opens a stream with a snapshot.
+        SNAPSHOT_STREAM = 0x0120,
+        /// A part of the image of a snapshot.
+        SNAPSHOT_CHUNK = 0x0121,
+        /// The metadata of a snapshot, after its last chunk.
+        SNAPSHOT_END = 0x0122,
+        /// The response to a snapshot.
+        SNAPSHOT_RESPONSE = 0x0123,
+        /// The response to a rejected request.
+        ERROR = 0x01FF,
+    }
+
+    /// Calls between brokers and controllers: `0x02xx`.
+    control {
+        /// The response to an unsupported message.
+        UNSUPPORTED = 0,
+        /// A forwarded request.
+        FORWARD = 0x0201,
+        /// The outcome of a forwarded request.
+        FORWARDED = 0x0202,
+        /// A relayed request.
+        RELAY = 0x0203,
+        /// The response to a relayed request.
+        RELAYED = 0x0204,
+        /// A message with `AddPartitions`.
+        ADD_PARTITIONS = 0x0205,
+        /// The response, a `Result<AddedPartitions, ErrorCode>`.
+        ADDED_PARTITIONS = 0x0206,
+        /// A message with `WriteMarkers`.
+        WRITE_MARKERS = 0x0207,
+        /// The response, `WrittenMarkers`.
+        WRITTEN_MARKERS = 0x0208,
+        /// A request for the latency of a node.
+        DESCRIBE_LATENCY = 0x0209,
+        /// The response, `Latency`.
+        LATENCY = 0x020A,
+        /// A batch for an internal log. The head is the name of the topic.
+        APPEND = 0x020B,
+        /// The response, a `Result<(), ErrorCode>`.
+        APPENDED = 0x020C,
+        /// A request for the clients of a node.
+        DESCRIBE_CLIENTS = 0x020D,
+        /// The response, a list of `ClientReport`.
+        CLIENTS = 0x020E,
+        /// A request for the traffic of a node.
+        DESCRIBE_TRAFFIC = 0x020F,
+        /// The response, `TrafficReport`.
+        TRAFFIC = 0x0210,
+    }
+
+    /// Messages between the leader and the followers of a partition: `0x03xx`.
+    replication {
+        /// Opens a stream.
+        OPEN = 0x0300,
+        /// The response to [`OPEN`].
+        OPENED = 0x0301,
+        /// Requests subscriptions.
+        SUBSCRIBE = 0x0302,
+        /// Responses to [`SUBSCRIBE`].
+        SUBSCRIBED = 0x0303,
+        /// Records.
+        DATA = 0x0304,
+        /// Acknowledges durable records.
+        ACKS = 0x0305,
+        /// High watermarks and log start offsets that changed without new records.
+        WATERMARKS = 0x0306,
+        /// The follower ends subscriptions.
+        UNSUBSCRIBE = 0x0307,
+        /// The leader ends subscriptions.
+        ENDED = 0x0308,
+        /// Grants credit for more records.
+        CREDIT = 0x0309,
+        /// Pauses the records of subscriptions.
+        PAUSE = 0x030A,
+    }
+}
