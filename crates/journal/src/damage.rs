@@ -96,9 +96,10 @@ impl AcceptedDamage {
     }
 
     /// Removes damage in files that are no longer live, and in headers, because recovery has
-    /// removed those files. Returns whether it removed any.
-    pub fn prune(&mut self, oldest_live: u64) -> bool {
+    /// removed those files, and the `restored` groups. Returns whether it removed any.
+    pub fn prune(&mut self, oldest_live: u64, restored: &[Damage]) -> bool {
         let before = self.0.len();
+        self.0.retain(|damage| !restored.contains(damage));
         self.0.retain(|damage| match damage {
             Damage::Group { file, .. } | Damage::Missing { file } => *file >= oldest_live,
             Damage::Header { .. } => false,

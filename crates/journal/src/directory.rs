@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use chronik_env::Disk;
+use chronik_types::NewerFormat;
 
 use crate::damage::{AcceptedDamage, Damage};
 use crate::file_header::{FileHeader, HeaderBlock, VERSION, read_block};
@@ -62,6 +63,25 @@ pub fn read_slots(disk: &dyn Disk, dir: &Path) -> Result<Vec<SlotFile>, JournalO
     Ok(slots)
 }
 
+/// Checks that this version reads the files in `dir`, if it exists. Changes nothing.
+///
+/// # Errors
+///
+/// When a newer version wrote a file, or a read fails.
+pub fn check_format(disk: &dyn Disk, dir: &Path) -> Result<(), JournalOpenError> {
+    let slots = if disk.exists(dir) { read_slots(disk, dir)? } else { Vec::new() };
+    slots.into_iter().try_for_each(|SlotFile { path, block, .. }| match block {
+        HeaderBlock::Newer(version) => {
+            Err(JournalOpenError::Version { path, format: newer_format(version) })
+        }
+        _ => Ok(()),
+    })
+}
+
+pub fn newer_format(found: u32) -> NewerFormat {
+    NewerFormat { format: "the journal", found, supported: VERSION }
+}
+
 /// Reads the directory and determines the live files.
 pub fn read(
     disk: &dyn Disk,
@@ -75,7 +95,7 @@ pub fn read(
         match block {
             HeaderBlock::Unused => directory.unused.push(path),
             HeaderBlock::Newer(version) => {
-                return Err(JournalOpenError::Version { path, version, known: VERSION });
+                return Err(JournalOpenError::Version { path, format: newer_format(version) });
             }
             HeaderBlock::Damaged if accepted.contains(Damage::Header { slot }) => {
                 directory.skipped = true;

@@ -28,6 +28,15 @@ pub const VOTE_BYTES: usize = 1 + 4 + 4;
 /// Bytes of an encoded [`Purged`].
 const PURGED_BYTES: usize = 8 + 8;
 
+/// The fields of `FLUSHED` and `RESET_TO`. Files of format version 1 have either layout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Layout {
+    /// Without the fields for compaction. It is only read.
+    Short,
+    /// All fields.
+    Long,
+}
+
 /// Length and checksum of a payload; its bytes follow the directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Payload {
@@ -162,7 +171,7 @@ pub fn put_seal(out: &mut Vec<u8>) {
 }
 
 /// Reads the next entry; `None` when the bytes are invalid.
-pub fn read(fields: &mut FieldReader<'_>) -> Option<Entry> {
+pub fn read(fields: &mut FieldReader<'_>, layout: Layout) -> Option<Entry> {
     let kind = fields.u8()?;
     match kind {
         kind::VOTE => {
@@ -191,14 +200,17 @@ pub fn read(fields: &mut FieldReader<'_>) -> Option<Entry> {
         kind::RESET_TO => JournalRecord::ResetTo {
             start: Offset(fields.i64()?),
             epoch: LeaderEpoch(fields.i32()?),
-            purged: read_purged(fields)?,
+            purged: match layout {
+                Layout::Short => Purged::default(),
+                Layout::Long => read_purged(fields)?,
+            },
         },
         kind::START_OFFSET => JournalRecord::StartOffset { start: Offset(fields.i64()?) },
         kind::EPOCH_START => JournalRecord::EpochStart {
             epoch: LeaderEpoch(fields.i32()?),
             start: Offset(fields.i64()?),
         },
-        kind::FLUSHED => JournalRecord::Flushed(read_flushed(fields)?),
+        kind::FLUSHED => JournalRecord::Flushed(read_flushed(fields, layout)?),
         kind::DROP => JournalRecord::Drop,
         _ => return None,
     };
@@ -213,13 +225,21 @@ fn read_purged(fields: &mut FieldReader<'_>) -> Option<Purged> {
     Some(Purged { end: Offset(fields.i64()?), source: LogVersion(fields.u64()?) })
 }
 
-fn read_flushed(fields: &mut FieldReader<'_>) -> Option<FlushRecord> {
+fn read_flushed(fields: &mut FieldReader<'_>, layout: Layout) -> Option<FlushRecord> {
     let lsn = Lsn { file: fields.u64()?, position: fields.u32()? };
     let (start, end) = (Offset(fields.i64()?), Offset(fields.i64()?));
-    let (high_watermark, compacted_end) = (Offset(fields.i64()?), Offset(fields.i64()?));
-    let purged = read_purged(fields)?;
-    let has_segment = fields.u8()? != 0;
-    let segment = (Offset(fields.i64()?), fields.u64()?);
+    let high_watermark = Offset(fields.i64()?);
+    let (compacted_end, purged) = match layout {
+        Layout::Short => (Offset::ZERO, Purged::default()),
+        Layout::Long => (Offset(fields.i64()?), read_purged(fields)?),
+    };
+    // A short entry with two epochs is as long as a long one without epochs. Its epochs are where
+    // these fields are, and they are never all zero.
+    let active_segment = match (fields.u8()?, Offset(fields.i64()?), fields.u64()?) {
+        (0, Offset::ZERO, 0) => None,
+        (1, base, bytes) => Some((base, bytes)),
+        _ => return None,
+    };
     let count = fields.u32()? as usize;
     if count > fields.0.len() / 12 {
         return None;
@@ -228,7 +248,6 @@ fn read_flushed(fields: &mut FieldReader<'_>) -> Option<FlushRecord> {
     for _ in 0..count {
         epochs.push((LeaderEpoch(fields.i32()?), Offset(fields.i64()?)));
     }
-    let active_segment = has_segment.then_some(segment);
     Some(FlushRecord {
         lsn,
         start,
@@ -282,7 +301,10 @@ mod tests {
             put_record(&mut out, LogId(77), &record);
             assert_eq!(out.len(), entry_bytes(&record));
             let mut fields = FieldReader(&out);
-            assert_eq!(read(&mut fields), Some(Entry::Record { log: LogId(77), record }));
+            assert_eq!(
+                read(&mut fields, Layout::Long),
+                Some(Entry::Record { log: LogId(77), record })
+            );
             assert!(fields.0.is_empty());
         }
         let mut out = Vec::new();
@@ -299,7 +321,7 @@ mod tests {
         assert_eq!(out.len(), entry_bytes(&append));
         let payload = Payload { bytes: 7, crc: crc32c(&batch) };
         let entry = Entry::Append { log: LogId(7), base_offset, last_offset, epoch, payload };
-        assert_eq!(read(&mut FieldReader(&out)), Some(entry));
+        assert_eq!(read(&mut FieldReader(&out), Layout::Long), Some(entry));
     }
 
     #[test]
@@ -308,10 +330,10 @@ mod tests {
         put_record(&mut out, LogId(1), &JournalRecord::Flushed(flushed()));
         let count_at = out.len() - 24 - 4;
         out[count_at..count_at + 4].copy_from_slice(&u32::MAX.to_le_bytes());
-        assert_eq!(read(&mut FieldReader(&out)), None);
-        assert_eq!(read(&mut FieldReader(&[200, 0, 0, 0, 0, 0, 0, 0, 0])), None);
+        assert_eq!(read(&mut FieldReader(&out), Layout::Long), None);
+        assert_eq!(read(&mut FieldReader(&[200, 0, 0, 0, 0, 0, 0, 0, 0]), Layout::Long), None);
         for len in 0..out.len() {
-            assert_eq!(read(&mut FieldReader(&out[..len])), None);
+            assert_eq!(read(&mut FieldReader(&out[..len]), Layout::Long), None);
         }
     }
 }

@@ -10,8 +10,10 @@ use crate::field_reader::FieldReader;
 
 /// Bytes of the header block; the first group follows it.
 pub const HEADER_BYTES: u32 = 4096;
-/// The newest format version that this program reads, and the one it writes.
-pub const VERSION: u32 = 1;
+/// The format version that the previous release reads. Its entries have one of two layouts.
+pub const VERSION_1: u32 = 1;
+/// The newest format version. Its entries have the long layout.
+pub const VERSION: u32 = 2;
 
 const MAGIC: [u8; 8] = *b"CHRONIKJ";
 /// Bytes of a copy: magic, CRC and fields.
@@ -195,7 +197,7 @@ mod tests {
     fn unused_short_and_newer_blocks_are_distinguished() {
         assert_eq!(read_block(&[0; 4096]), HeaderBlock::Unused);
         assert_eq!(read_block(&[]), HeaderBlock::Unused);
-        let newer = FileHeader { version: 2, ..header(1) };
-        assert_eq!(read_block(&newer.encode()), HeaderBlock::Newer(2));
+        let newer = FileHeader { version: VERSION + 1, ..header(1) };
+        assert_eq!(read_block(&newer.encode()), HeaderBlock::Newer(VERSION + 1));
     }
 }

@@ -20,7 +20,7 @@ use chronik_env::{Disk, DiskFile, Rng};
 
 use crate::JournalOptions;
 use crate::direct_io::DirectIo;
-use crate::file_header::{FileHeader, HEADER_BYTES, VERSION};
+use crate::file_header::{FileHeader, HEADER_BYTES, VERSION, VERSION_1};
 use crate::file_preparer::{FilePreparer, FreeFile, create_file};
 use crate::frame::BLOCK_BYTES;
 use crate::group::Group;
@@ -186,7 +186,7 @@ impl JournalFiles {
         let FreeFile { path, bytes } = self.acquire_file(bytes_min.saturating_add(HEADER_BYTES))?;
         let sequence = self.next_sequence;
         let header = FileHeader {
-            version: VERSION,
+            version: if self.options.newest_format { VERSION } else { VERSION_1 },
             cluster_id: self.options.cluster_id,
             directory_id: self.options.directory_id,
             node_id: self.options.node_id,

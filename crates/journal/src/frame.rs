@@ -17,6 +17,7 @@ pub const BLOCK_BYTES: u32 = 4096;
 pub const FRAME_BYTES: usize = 64;
 
 const MAGIC: [u8; 4] = *b"CGRP";
+/// The version of this header. The file header has the version of the entries.
 const VERSION: u32 = 1;
 
 /// The header of a group.

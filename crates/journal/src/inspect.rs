@@ -84,7 +84,7 @@ pub fn inspect(
         let header = match slot.block {
             HeaderBlock::Unused => "unused".to_owned(),
             HeaderBlock::Damaged => "DAMAGED: neither copy of the header is readable".to_owned(),
-            HeaderBlock::Newer(version) => format!("unsupported format version {version}"),
+            HeaderBlock::Newer(version) => directory::newer_format(version).to_string(),
             HeaderBlock::Valid(header) => describe(&header),
         };
         visit(InspectItem::File { path: slot.path.clone(), bytes: slot.bytes, header });
@@ -100,8 +100,8 @@ fn describe(header: &FileHeader) -> String {
     let FileHeader { sequence, first_group, previous_last_group, oldest_live, .. } = header;
     format!(
         "file {sequence}, first group {first_group}, last group of the previous file {previous_last_group}, \
-         oldest live file {oldest_live}, node {}, cluster {}, directory {}",
-        header.node_id, header.cluster_id, header.directory_id.0,
+         oldest live file {oldest_live}, node {}, cluster {}, directory {}, format {}",
+        header.node_id, header.cluster_id, header.directory_id.0, header.version,
     )
 }
 

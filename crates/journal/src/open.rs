@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use chronik_env::Env;
+use chronik_types::NewerFormat;
 
 use crate::damage::{AcceptedDamage, Damage, LOSSY};
 use crate::files::JournalFiles;
@@ -60,16 +61,12 @@ pub enum JournalOpenError {
         reason: &'static str,
     },
     /// A newer version of this program wrote a file.
-    #[error(
-        "the journal file {path:?} has format version {version}; this program reads up to {known}"
-    )]
+    #[error("{path:?}: {format}")]
     Version {
         /// The file.
         path: PathBuf,
         /// Its version.
-        version: u32,
-        /// The newest version that this program reads.
-        known: u32,
+        format: NewerFormat,
     },
     /// The files belong to another cluster, node or directory.
     #[error("the journal file {path:?} belongs to another {owner}")]
@@ -101,7 +98,7 @@ pub struct OpenedJournal {
 /// See [`JournalOpenError`].
 pub fn open(
     env: &Env,
-    options: JournalOptions,
+    mut options: JournalOptions,
 ) -> Result<(RecoveredJournal, OpenedJournal), JournalOpenError> {
     options.check().map_err(JournalOpenError::Options)?;
     let disk = env.disk.as_ref();
@@ -110,10 +107,12 @@ pub fn open(
     disk.create_dir_all_durably(&dir).map_err(io)?;
     let mut accepted = AcceptedDamage::load(disk, &dir).map_err(io)?;
     let mut scan = recovery::scan(disk, &options, &accepted)?;
+    // Earlier releases then refuse the journal by its version. Otherwise they would misread it.
+    options.newest_format |= !scan.suits_previous_release;
     scan.make_durable(disk, &options)?;
     let files = scan.recovered_files(disk)?;
     let is_new = files.live.is_empty();
-    if accepted.prune(files.live.front().map_or(u64::MAX, |file| file.sequence)) {
+    if accepted.prune(files.live.front().map_or(u64::MAX, |file| file.sequence), &scan.restored) {
         accepted.save(disk, &dir).map_err(io)?;
     }
     let table = scan.replay.table;

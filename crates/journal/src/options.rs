@@ -37,6 +37,8 @@ pub struct JournalOptions {
     pub recycle: bool,
     /// Whether writes bypass the page cache, if the filesystem supports it.
     pub direct: bool,
+    /// Whether new files have the newest format, which the previous release does not read.
+    pub newest_format: bool,
 }
 
 impl JournalOptions {
@@ -61,6 +63,7 @@ impl JournalOptions {
             free_bytes_floor: 256 << 20,
             recycle: true,
             direct: true,
+            newest_format: false,
         }
     }
 

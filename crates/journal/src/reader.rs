@@ -10,9 +10,9 @@ use bytes::Bytes;
 use chronik_env::{DIRECT_ALIGNMENT, Disk, DiskFile, OpenMode};
 
 use crate::crc::{crc32c, salted};
-use crate::entry::{self, Entry, Payload};
+use crate::entry::{self, Entry, Layout, Payload};
 use crate::field_reader::FieldReader;
-use crate::file_header::{FileHeader, HEADER_BYTES};
+use crate::file_header::{FileHeader, HEADER_BYTES, VERSION_1};
 use crate::frame::{BLOCK_BYTES, FRAME_BYTES, FrameHeader};
 
 /// Bytes of one read.
@@ -29,6 +29,8 @@ pub struct LocatedEntry {
 pub struct ReadGroup {
     pub header: FrameHeader,
     pub entries: Vec<LocatedEntry>,
+    /// [`Layout::Short`] only if the entries are not valid in the long layout.
+    pub layout: Layout,
     /// The bytes of the group, with padding.
     pub bytes: Bytes,
 }
@@ -117,7 +119,8 @@ impl FileReader {
         Ok(self.window.slice(at..end))
     }
 
-    /// Reads the group at `position`; `None` unless it is valid and has this number.
+    /// Reads the group at `position`; `None` unless it is valid and has this number. A directory
+    /// with a correct CRC and unknown entries is an error: it is neither torn nor damaged.
     pub fn group(&mut self, position: u32, number: u64) -> io::Result<Option<ReadGroup>> {
         let Some(header) =
             self.read_frame_header(position)?.filter(|header| header.group == number)
@@ -131,8 +134,26 @@ impl FileReader {
         if bytes.len() < header.padded() as usize {
             return Ok(None);
         }
-        let entries = decode(&header, &bytes);
-        Ok(entries.map(|entries| ReadGroup { header, entries, bytes }))
+        let directory = bytes.get(FRAME_BYTES..FRAME_BYTES + header.directory_bytes as usize);
+        let Some(directory) =
+            directory.filter(|directory| salted(header.salt, directory) == header.directory_crc)
+        else {
+            return Ok(None);
+        };
+        let layouts: &[Layout] = match self.header.version {
+            VERSION_1 => &[Layout::Long, Layout::Short],
+            _ => &[Layout::Long],
+        };
+        let decoded = |layout: &Layout| Some((read_entries(&header, directory, *layout)?, *layout));
+        let (mut entries, layout) = layouts.iter().find_map(decoded).ok_or_else(|| {
+            let text = format!(
+                "the group at position {position} was written by a newer version of Chronik; \
+                 start that version again, see docs/upgrading.md"
+            );
+            io::Error::new(io::ErrorKind::Unsupported, text)
+        })?;
+        let is_whole = attach_payloads(&header, &bytes, &mut entries);
+        Ok(is_whole.then_some(ReadGroup { header, entries, layout, bytes }))
     }
 
     fn read_frame_header(&mut self, position: u32) -> io::Result<Option<FrameHeader>> {
@@ -160,41 +181,40 @@ impl FileReader {
     }
 }
 
-/// Decodes the entries of a group; `None` if a CRC is wrong.
-fn decode(header: &FrameHeader, bytes: &Bytes) -> Option<Vec<LocatedEntry>> {
-    let directory_end = FRAME_BYTES + header.directory_bytes as usize;
-    let directory = bytes.get(FRAME_BYTES..directory_end)?;
-    if salted(header.salt, directory) != header.directory_crc {
-        return None;
-    }
+/// Decodes the directory of a group; `None` unless its entries and their payloads fill the group
+/// exactly.
+fn read_entries(
+    header: &FrameHeader,
+    directory: &[u8],
+    layout: Layout,
+) -> Option<Vec<LocatedEntry>> {
+    let directory_end = FRAME_BYTES + directory.len();
     let mut fields = FieldReader(directory);
-    let mut payload_at = directory_end;
+    let mut end = directory_end as u64;
     let mut entries = Vec::with_capacity(header.count as usize);
     for _ in 0..header.count {
-        let offset = u32::try_from(directory_end - fields.0.len()).ok()?;
-        let entry = entry::read(&mut fields)?;
-        let payload = match entry {
-            Entry::Append { payload, .. } | Entry::Vote { payload } => {
-                take_payload(header, bytes, &mut payload_at, payload)?
-            }
-            _ => Bytes::new(),
-        };
-        entries.push(LocatedEntry { position: header.position + offset, entry, payload });
+        let position = header.position + u32::try_from(directory_end - fields.0.len()).ok()?;
+        let entry = entry::read(&mut fields, layout)?;
+        end += payload_of(&entry).map_or(0, |payload| u64::from(payload.bytes));
+        entries.push(LocatedEntry { position, entry, payload: Bytes::new() });
     }
-    (fields.0.is_empty() && payload_at == header.bytes as usize).then_some(entries)
+    (fields.0.is_empty() && end == u64::from(header.bytes)).then_some(entries)
 }
 
-fn take_payload(
-    header: &FrameHeader,
-    bytes: &Bytes,
-    at: &mut usize,
-    payload: Payload,
-) -> Option<Bytes> {
-    let end = at.checked_add(payload.bytes as usize)?;
-    if end > header.bytes as usize || end > bytes.len() {
-        return None;
+/// Sets the payloads of the entries from [`read_entries`]. Returns whether all CRCs are correct.
+fn attach_payloads(header: &FrameHeader, group: &Bytes, entries: &mut [LocatedEntry]) -> bool {
+    let mut rest = group.slice(FRAME_BYTES + header.directory_bytes as usize..);
+    entries.iter_mut().all(|located| {
+        payload_of(&located.entry).is_none_or(|payload| {
+            located.payload = rest.split_to(payload.bytes as usize);
+            crc32c(&located.payload) == payload.crc
+        })
+    })
+}
+
+fn payload_of(entry: &Entry) -> Option<Payload> {
+    match entry {
+        Entry::Append { payload, .. } | Entry::Vote { payload } => Some(*payload),
+        Entry::Mapping { .. } | Entry::Record { .. } | Entry::Seal => None,
     }
-    let slice = bytes.slice(*at..end);
-    *at = end;
-    (crc32c(&slice) == payload.crc).then_some(slice)
 }

@@ -11,7 +11,8 @@ use chronik_env::{Disk, OpenMode};
 
 use crate::damage::{AcceptedDamage, Damage};
 use crate::directory::{self, FileWithHeader, JournalDirectory};
-use crate::file_header::HEADER_BYTES;
+use crate::entry::Layout;
+use crate::file_header::{HEADER_BYTES, VERSION_1};
 use crate::files::{LiveFile, RecoveredFiles};
 use crate::reader::{FileReader, ReadGroup};
 use crate::replay::JournalReplay;
@@ -40,6 +41,10 @@ pub struct JournalScan {
     pub directory: JournalDirectory,
     pub replay: JournalReplay,
     pub bytes_read: u64,
+    /// Whether the previous release can read the live files.
+    pub suits_previous_release: bool,
+    /// Groups that were accepted as damage, but are valid and were replayed.
+    pub restored: Vec<Damage>,
     /// Whether accepted damage was skipped.
     skipped: bool,
     /// The last valid group's number; 0 if there is none.
@@ -52,26 +57,53 @@ pub struct JournalScan {
 struct FileScanJob<'a> {
     file: &'a FileWithHeader,
     last_group: Option<u64>,
+    /// Whether to replay valid groups that were accepted as damage.
+    restores: bool,
 }
 
 /// The groups of one file, with their positions.
 struct FileScan {
     groups: Vec<(u32, ReadGroup)>,
     bytes_read: u64,
+    restored: Vec<Damage>,
     skipped: bool,
 }
 
 /// Reads all live files without changing them.
+///
+/// Release 5822e3e takes groups in the short layout for damage. If an operator accepted that, they
+/// are replayed only if no run has continued without them: its records would reuse their offsets.
 pub fn scan(
     disk: &dyn Disk,
     options: &JournalOptions,
     accepted: &AcceptedDamage,
+) -> Result<JournalScan, JournalOpenError> {
+    let whole = scan_files(disk, options, accepted, true)?;
+    // Each run starts a new file.
+    let newest = whole.directory.live.keys().next_back();
+    match whole.restored.last() {
+        Some(Damage::Group { file, .. }) if Some(file) != newest => {
+            tracing::warn!("`journal skip` hides valid journal groups; see docs/upgrading.md");
+            drop(whole);
+            scan_files(disk, options, accepted, false)
+        }
+        _ => Ok(whole),
+    }
+}
+
+fn scan_files(
+    disk: &dyn Disk,
+    options: &JournalOptions,
+    accepted: &AcceptedDamage,
+    restores: bool,
 ) -> Result<JournalScan, JournalOpenError> {
     let directory = directory::read(disk, options, accepted)?;
     let files: Vec<FileWithHeader> = directory.live.values().cloned().collect();
     let mut scan = JournalScan {
         replay: JournalReplay::new(files.last().map_or(1, |newest| newest.header.next_log)),
         bytes_read: 0,
+        suits_previous_release: files.iter().all(|file| file.header.version == VERSION_1),
+        restored: Vec::new(),
         skipped: directory.skipped,
         last_group_number: files.first().map_or(0, |oldest| oldest.header.previous_last_group),
         last_group: None,
@@ -79,7 +111,7 @@ pub fn scan(
     };
     let last_groups = files.iter().skip(1).map(|next| Some(next.header.previous_last_group));
     let jobs = files.iter().zip(last_groups.chain([None]));
-    let jobs = jobs.map(|(file, last_group)| FileScanJob { file, last_group });
+    let jobs = jobs.map(|(file, last_group)| FileScanJob { file, last_group, restores });
     if files.iter().map(|file| u64::from(file.bytes)).sum::<u64>() < PARALLEL_BYTES_MIN {
         for job in jobs {
             scan.add_file(&job, scan_file(disk, &job, accepted)?)?;
@@ -99,14 +131,19 @@ fn scan_file(
     job: &FileScanJob<'_>,
     accepted: &AcceptedDamage,
 ) -> Result<FileScan, JournalOpenError> {
-    let FileScanJob { file, last_group: end } = job;
+    let FileScanJob { file, last_group: end, restores } = job;
     let io = |error| JournalOpenError::Io { path: file.path.clone(), error };
     let mut reader = FileReader::open(disk, &file.path, file.header).map_err(io)?;
-    let mut scan = FileScan { groups: Vec::new(), bytes_read: 0, skipped: false };
+    let mut scan =
+        FileScan { groups: Vec::new(), bytes_read: 0, restored: Vec::new(), skipped: false };
     let (mut position, mut number) = (HEADER_BYTES, file.header.first_group);
     let mut last_group = file.header.previous_last_group;
     while end.is_none_or(|end| last_group < end) {
-        if let Some(group) = reader.group(position, number).map_err(io)? {
+        let damage = Damage::Group { file: file.header.sequence, position };
+        let is_accepted = accepted.contains(damage);
+        let group = reader.group(position, number).map_err(io)?;
+        if let Some(group) = group.filter(|_| *restores || !is_accepted) {
+            scan.restored.extend(is_accepted.then_some(damage));
             let group_position = position;
             last_group = number;
             (position, number) = (position + group.header.padded(), number + 1);
@@ -119,8 +156,7 @@ fn scan_file(
         if end.is_none() && later.is_none() {
             break;
         }
-        let damage = Damage::Group { file: file.header.sequence, position };
-        if !accepted.contains(damage) {
+        if !is_accepted {
             let reason = "a durable group is damaged";
             return Err(JournalOpenError::Corrupt { path: file.path.clone(), damage, reason });
         }
@@ -170,10 +206,12 @@ impl JournalScan {
     /// Replays the groups of the next file.
     fn add_file(&mut self, job: &FileScanJob<'_>, scan: FileScan) -> Result<(), JournalOpenError> {
         self.skipped |= scan.skipped;
+        self.restored.extend(scan.restored);
         self.bytes_read += scan.bytes_read;
         self.last_group = None;
         for (position, group) in scan.groups {
             self.last_group_number = group.header.group;
+            self.suits_previous_release &= group.layout == Layout::Long;
             self.last_group = Some(LastGroup { position, bytes: group.bytes.clone() });
             match self.replay.apply_group(group) {
                 // After skipped damage a record may refer to a log whose mapping was lost.

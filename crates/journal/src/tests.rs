@@ -1,4 +1,5 @@
 mod damage;
+mod formats;
 mod harness;
 mod threads;
 mod writing;

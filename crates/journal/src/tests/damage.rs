@@ -109,7 +109,7 @@ fn files_of_another_node_or_a_newer_version_are_rejected() {
     header[8..12].copy_from_slice(&crc.to_le_bytes());
     opened.write_all_at(&[std::io::IoSlice::new(&header)], 0).unwrap();
     let error = test.try_open().err().unwrap();
-    assert!(error.to_string().contains("format version 9"), "{error}");
+    assert!(error.to_string().contains("newer version of Chronik (format 9;"), "{error}");
 }
 
 #[test]
