@@ -32,10 +32,11 @@ pub(crate) async fn run(queue: Arc<CallQueue>, dialer: Arc<Dialer>) {
                 continue;
             }
         };
-        queue.connected();
+        queue.connected(connected.peer.version);
         let connection = FramedConnection::new(
             connected.peer.socket,
             connected.peer.already_read,
+            connected.peer.version,
             connected.peer.hello.keepalive_timeout,
             &dialer.local.options,
         );

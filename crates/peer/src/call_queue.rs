@@ -14,6 +14,7 @@
 //! - A frame is outside the queue only during a write, or after some of its bytes were written. A
 //!   peer processes only complete frames, so it has not processed a call that is queued, or that
 //!   was partially written to a lost connection.
+//! - All queued calls are encoded for the protocol version of the queue.
 //!
 //! **Not here:** the connection (`call_client`); connecting (`dialer`).
 
@@ -26,7 +27,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use crate::{
-    CallError, Message, Options,
+    CallError, Message, Options, VERSIONS,
     frame::{EncodedFrame, FrameType, MessageTooLarge},
 };
 
@@ -49,6 +50,8 @@ struct CallQueueState {
     /// All calls without a response, queued or not.
     pending: BTreeMap<u64, oneshot::Sender<CallResult>>,
     last_id: u64,
+    /// The protocol version of the last connection; the newest one before the first connection.
+    version: u32,
     /// Why the last connection attempt failed; `None` after a success.
     failure: Option<CallError>,
     /// Wakes the connection's task when it is idle.
@@ -70,6 +73,7 @@ pub(crate) enum EnqueueError {
     /// The queue is full; contains the message.
     Full(Message),
     MessageTooLarge(MessageTooLarge),
+    OtherVersion,
     Closed,
 }
 
@@ -84,7 +88,7 @@ pub(crate) enum QueueStatus {
 impl CallQueue {
     pub(crate) fn new(options: &Options) -> Self {
         Self {
-            state: Mutex::default(),
+            state: Mutex::new(CallQueueState { version: VERSIONS.max, ..Default::default() }),
             capacity_freed: Notify::new(),
             queue_bytes_max: options.send_queue_bytes_max,
             frame_bytes_max: options.frame_bytes_max,
@@ -94,6 +98,11 @@ impl CallQueue {
     /// Returns true on the first call; the caller must then start the connection's task.
     pub(crate) fn start_task(&self) -> bool {
         !std::mem::replace(&mut self.state.lock().task_started, true)
+    }
+
+    /// The protocol version for which calls must be encoded.
+    pub(crate) fn version(&self) -> u32 {
+        self.state.lock().version
     }
 
     /// Queues a call, once there is capacity.
@@ -107,6 +116,7 @@ impl CallQueue {
                 Err(EnqueueError::MessageTooLarge(error)) => {
                     return Err(CallError::NotSent(error.to_string()));
                 }
+                Err(EnqueueError::OtherVersion) => return Err(other_version()),
                 Err(EnqueueError::Closed) => return Err(node_removed()),
             }
             capacity_freed.await;
@@ -117,6 +127,9 @@ impl CallQueue {
         let mut state = self.state.lock();
         if state.closed {
             return Err(EnqueueError::Closed);
+        }
+        if request.version != state.version {
+            return Err(EnqueueError::OtherVersion);
         }
         let bytes = request.bytes();
         if !state.queue.is_empty() && state.queue_bytes.saturating_add(bytes) > self.queue_bytes_max
@@ -212,9 +225,15 @@ impl CallQueue {
         self.state.lock().failure = Some(error);
     }
 
-    /// Records a successful connection attempt.
-    pub(crate) fn connected(&self) {
-        self.state.lock().failure = None;
+    /// Records a successful connection attempt. Fails the calls that are encoded for another version.
+    pub(crate) fn connected(&self, version: u32) {
+        let mut state = self.state.lock();
+        state.failure = None;
+        if std::mem::replace(&mut state.version, version) != version {
+            let last_id = state.last_id;
+            drop(state);
+            self.fail(|id, _| id <= last_id, &other_version());
+        }
     }
 
     /// Number of queued calls.
@@ -283,6 +302,10 @@ fn register_task(task: &mut Option<Waker>, cx: &Context<'_>) {
         Some(task) => task.clone_from(cx.waker()),
         None => *task = Some(cx.waker().clone()),
     }
+}
+
+fn other_version() -> CallError {
+    CallError::NotSent("the node has another protocol version".to_owned())
 }
 
 fn node_removed() -> CallError {

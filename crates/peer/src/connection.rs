@@ -46,6 +46,8 @@ pub(crate) enum ConnectionError {
 /// A connection. `T` is the tag by which the owner identifies its frames; pings have none.
 pub(crate) struct FramedConnection<Io, T> {
     io: Io,
+    /// The negotiated protocol version.
+    version: u32,
     reader: FrameReader,
     writer: FrameWriter<Option<T>>,
     keepalive: Keepalive,
@@ -62,11 +64,13 @@ impl<Io: AsyncRead + AsyncWrite + Unpin, T> FramedConnection<Io, T> {
     pub(crate) fn new(
         io: Io,
         already_read: BytesMut,
+        version: u32,
         peer_keepalive_timeout: Duration,
         options: &Options,
     ) -> Self {
         Self {
             io,
+            version,
             reader: FrameReader::new(already_read, options.frame_bytes_max),
             writer: FrameWriter::new(),
             keepalive: Keepalive::new(options.keepalive_timeout, peer_keepalive_timeout),
@@ -96,7 +100,10 @@ impl<Io: AsyncRead + AsyncWrite + Unpin, T> FramedConnection<Io, T> {
             match frame {
                 None => return Poll::Ready(Err(ConnectionError::Disconnected)),
                 Some(frame) if frame.frame_type == FrameType::Ping => {}
-                Some(frame) => return Poll::Ready(Ok(frame)),
+                Some(mut frame) => {
+                    frame.message.version = self.version;
+                    return Poll::Ready(Ok(frame));
+                }
             }
         }
     }

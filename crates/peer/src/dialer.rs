@@ -9,6 +9,7 @@ use tokio::{sync::watch, time::timeout};
 use crate::{
     Address, Authentication, CallError, Channel, ConnectionPurpose, HandshakeRejection, Hello,
     Identity, IdentityCell, OpenError, Options, RejectionCode, VERSIONS,
+    first_release::FirstReleaseDetector,
     handshake::{self, HandshakeError, HandshakePeer},
     hello_codec::ServerHello,
     mutations,
@@ -64,6 +65,7 @@ pub(crate) struct LocalNode {
     pub identity: Arc<IdentityCell>,
     pub options: Options,
     pub refused: RefusedNodes,
+    pub first_release: FirstReleaseDetector,
 }
 
 impl LocalNode {
@@ -87,10 +89,15 @@ impl LocalNode {
             keepalive_timeout: self.options.keepalive_timeout,
         };
         let limit = self.options.connect_timeout;
-        let connect = async |authentication| {
+        let connect = async |authentication| -> Result<_, HandshakeError> {
             let stream = net::connect(&target.host, target.port).await?;
             stream.set_nodelay(true)?;
-            handshake::connect(Box::new(stream), &hello, authentication).await
+            let peer = handshake::connect(Box::new(stream), &hello, authentication).await?;
+            // The first release has no authentication.
+            if peer.version == 1 && matches!(authentication, &Authentication::None) {
+                self.first_release.check(&peer.hello.identity, target).await?;
+            }
+            Ok(peer)
         };
         let attempt = async {
             let authentication = &self.options.authentication;

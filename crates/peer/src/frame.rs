@@ -145,7 +145,7 @@ impl EncodedFrame {
         let length = u32::try_from(bytes).map_err(|_| too_large)?;
         let head_bytes = u32::try_from(message.head.len()).map_err(|_| too_large)?;
 
-        let Message { kind, head, payload } = message;
+        let Message { kind, head, payload, .. } = message;
         let parts = || std::iter::once(head).chain(payload).filter(|part| !part.is_empty());
         let is_small = |part: &&Bytes| part.len() <= COPIED_BYTES_MAX;
         let small: usize = parts().take_while(is_small).map(Bytes::len).sum();

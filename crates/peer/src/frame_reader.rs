@@ -114,7 +114,7 @@ impl FrameReader {
         Ok(ReceivedFrame {
             frame_type: header.frame_type,
             id: header.id,
-            message: Message { kind: header.kind, head, payload },
+            message: Message::new(header.kind, head).with_payload(payload),
         })
     }
 

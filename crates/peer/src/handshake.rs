@@ -9,8 +9,8 @@ use chronik_types::{BrokerId, DirectoryId};
 use tokio::io::AsyncReadExt;
 
 use crate::{
-    Authentication, HandshakeRejection, Hello, Identity, Options, PeerService, RejectionCode,
-    VERSIONS, VersionRange,
+    Authentication, BoxFuture, HandshakeRejection, Hello, Identity, Options, PeerService,
+    RejectionCode, VERSIONS, VersionRange,
     authentication::Handshaking,
     cluster_secret::Role,
     hello_codec::{
@@ -52,10 +52,16 @@ impl HandshakeError {
 pub(crate) struct HandshakePeer<T> {
     /// The hello of the other side.
     pub hello: T,
+    /// The negotiated protocol version.
+    pub version: u32,
     pub socket: BoxedSocket,
     /// Data that arrived after the handshake.
     pub already_read: BytesMut,
 }
+
+/// Checks the release of a peer with protocol version 1.
+pub(crate) type ReleaseCheck<'a> =
+    dyn Fn(Identity) -> BoxFuture<'a, Result<(), HandshakeRejection>> + Sync + 'a;
 
 /// Client side: sends `hello` and waits for the response.
 pub(crate) async fn connect(
@@ -74,9 +80,9 @@ pub(crate) async fn connect(
     check_pair(&hello.identity, &server_hello.identity)?;
     expected.check(&server_hello.identity)?;
     let versions = VersionRange { min: server_hello.version, max: server_hello.version };
-    common_version(hello.versions, versions)?;
+    let version = common_version(hello.versions, versions)?;
     let Handshaking { socket, read, .. } = connection;
-    Ok(HandshakePeer { hello: server_hello, socket, already_read: read })
+    Ok(HandshakePeer { hello: server_hello, version, socket, already_read: read })
 }
 
 /// Server side: waits for a hello after `already_read`, and responds to it.
@@ -86,6 +92,7 @@ pub(crate) async fn accept(
     local: &Identity,
     options: &Options,
     service: &dyn PeerService,
+    check_release: &ReleaseCheck<'_>,
 ) -> Result<HandshakePeer<Hello>, HandshakeError> {
     let (mut connection, received) =
         Handshaking::accept(socket, already_read, &options.authentication).await?;
@@ -96,18 +103,23 @@ pub(crate) async fn accept(
             })
         })
         .and_then(|hello| check_hello(&hello, local, service).map(|version| (hello, version)));
+    let result = match result {
+        Ok((hello, 1)) => check_release(hello.identity.clone()).await.map(|()| (hello, 1)),
+        other => other,
+    };
     let response = match &result {
         Ok((_, version)) => HelloResponse::Accepted(ServerHello {
             identity: local.clone(),
             version: *version,
             keepalive_timeout: options.keepalive_timeout,
+            release: options.release.clone(),
         }),
         Err(rejection) => HelloResponse::Rejected(rejection.clone()),
     };
     connection.send(Role::Server, &encode_hello_response(&response)).await?;
-    let (hello, _) = result?;
+    let (hello, version) = result?;
     let Handshaking { socket, read, .. } = connection;
-    Ok(HandshakePeer { hello, socket, already_read: read })
+    Ok(HandshakePeer { hello, version, socket, already_read: read })
 }
 
 /// Checks a hello. Returns the protocol version of the connection.
@@ -169,7 +181,8 @@ fn check_pair(local: &Identity, peer: &Identity) -> Result<(), HandshakeRejectio
 fn common_version(mine: VersionRange, theirs: VersionRange) -> Result<u32, HandshakeRejection> {
     mine.common(theirs).ok_or_else(|| {
         let text = format!(
-            "one node supports protocol versions {} to {}, the other {} to {}",
+            "one node supports protocol versions {} to {}, the other {} to {}; upgrade one release \
+             at a time, see docs/upgrading.md",
             mine.min, mine.max, theirs.min, theirs.max
         );
         HandshakeRejection::new(RejectionCode::UnsupportedVersion, text)

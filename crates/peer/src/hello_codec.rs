@@ -10,7 +10,8 @@ use crc_fast::crc32_iscsi;
 use prost::Message as _;
 
 use crate::{
-    Channel, ConnectionPurpose, HandshakeRejection, Hello, Identity, RejectionCode, VersionRange,
+    Channel, ConnectionPurpose, HandshakeRejection, Hello, Identity, RejectionCode, Release,
+    VersionRange,
 };
 
 /// Limit of the size of a hello or response, without its length field.
@@ -56,6 +57,7 @@ pub(crate) struct ServerHello {
     pub version: u32,
     /// Time without data after which the sender closes the connection.
     pub keepalive_timeout: Duration,
+    pub release: Release,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -123,6 +125,8 @@ struct ServerHelloFields {
     version: u32,
     #[prost(uint32, tag = "3")]
     keepalive_timeout_ms: u32,
+    #[prost(message, optional, tag = "4")]
+    release: Option<Release>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -187,6 +191,7 @@ pub(crate) fn encode_hello_response(response: &HelloResponse) -> Bytes {
             identity: Some(identity_fields(&hello.identity)),
             version: hello.version,
             keepalive_timeout_ms: millis(hello.keepalive_timeout),
+            release: (hello.version > 1).then(|| hello.release.clone()),
         }),
         HelloResponse::Rejected(rejection) => {
             let end = rejection.text.floor_char_boundary(TEXT_BYTES_MAX);
@@ -204,6 +209,7 @@ pub(crate) fn decode_hello_response(contents: Bytes) -> Result<HelloResponse, He
             identity: identity(hello.identity)?,
             version: hello.version,
             keepalive_timeout: Duration::from_millis(hello.keepalive_timeout_ms.into()),
+            release: hello.release.unwrap_or_default(),
         })),
         Some(HelloResponseField::Rejected(RejectionFields { code, text })) => {
             Ok(HelloResponse::Rejected(HandshakeRejection {

@@ -13,7 +13,7 @@ use crate::{
     ConnectionPurpose, Hello, Identity, Options, PeerService, PeerStream, call_server,
     connection::{ConnectionError, FramedConnection},
     frame::FrameType,
-    handshake::{self, HandshakeError, HandshakePeer},
+    handshake::{self, HandshakeError, HandshakePeer, ReleaseCheck},
     secure_channel::BoxedSocket,
     stream_driver,
     stream_queues::StreamQueues,
@@ -26,9 +26,10 @@ pub(crate) async fn handshake(
     local: &Identity,
     options: &Options,
     service: &dyn PeerService,
+    check_release: &ReleaseCheck<'_>,
 ) -> Result<HandshakePeer<Hello>, HandshakeError> {
     let limit = options.connect_timeout;
-    let peer = handshake::accept(socket, already_read, local, options, service);
+    let peer = handshake::accept(socket, already_read, local, options, service, check_release);
     timeout(limit, peer).await.unwrap_or(Err(HandshakeError::TimedOut(limit)))
 }
 
@@ -39,8 +40,9 @@ pub(crate) async fn serve(
     options: &Options,
     draining: impl Future<Output = ()>,
 ) -> Result<(), ConnectionError> {
-    let HandshakePeer { hello, socket, already_read } = peer;
-    let connection = FramedConnection::new(socket, already_read, hello.keepalive_timeout, options);
+    let HandshakePeer { hello, version, socket, already_read } = peer;
+    let connection =
+        FramedConnection::new(socket, already_read, version, hello.keepalive_timeout, options);
     match hello.purpose {
         ConnectionPurpose::Calls => {
             call_server::run(connection, &hello.identity, hello.channel, service, options, draining)

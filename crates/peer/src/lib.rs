@@ -19,6 +19,7 @@
 //! - [`CallError::NotSent`] is returned only if the peer has not processed the request and will not
 //!   process it, and [`CallError::Unknown`] only if the request was written completely.
 //! - Memory for announced data is never allocated before the data arrives.
+//! - A request is sent only on a connection with the protocol version for which it was encoded.
 //! - Messages are processed only after both sides have passed [`Authentication`].
 //! - All queues are bounded in bytes, and all waits have a deadline. A peer that sends nothing for
 //!   [`Options::keepalive_timeout`] is disconnected, even if the network reports no error.
@@ -38,6 +39,7 @@ mod cluster_secret;
 mod connection;
 mod dialer;
 mod error;
+mod first_release;
 mod frame;
 mod frame_reader;
 mod frame_writer;
@@ -55,6 +57,7 @@ mod options;
 mod peers;
 mod reconnect_backoff;
 mod refused_nodes;
+mod release;
 mod secure_channel;
 mod service;
 mod stream;
@@ -74,5 +77,6 @@ pub use identity::{Identity, IdentityCell};
 pub use message::{Channel, Message};
 pub use options::Options;
 pub use peers::{Address, InboundConnection, Peers};
+pub use release::{FeatureLevels, Release};
 pub use service::{BoxFuture, PeerService};
 pub use stream::{PeerStream, StreamReceiver, StreamSender};

@@ -2,6 +2,8 @@
 
 use bytes::Bytes;
 
+use crate::VERSIONS;
+
 /// Type of the connections between two nodes. Each channel has its own connections, so that urgent
 /// messages never wait for bulk data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -34,12 +36,13 @@ impl Channel {
     }
 }
 
-/// One message. Its meaning is defined by its user: kinds `0x01xx` belong to Raft, `0x02xx` to the
-/// controller, `0x03xx` to replication.
+/// One message. Its meaning is defined by its user; `chronik_protocol::node_messages` lists the kinds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Message {
     /// The message type.
     pub kind: u16,
+    /// The protocol version of its connection, which determines the encoding of the head.
+    pub version: u32,
     /// An encoded protobuf message.
     pub head: Bytes,
     /// Raw bytes, written without a copy. A received payload has one part, or none if it is empty.
@@ -47,10 +50,10 @@ pub struct Message {
 }
 
 impl Message {
-    /// Creates a message without a payload.
+    /// Creates a message without a payload, in the newest protocol version.
     #[must_use]
     pub fn new(kind: u16, head: impl Into<Bytes>) -> Self {
-        Self { kind, head: head.into(), payload: Vec::new() }
+        Self { kind, version: VERSIONS.max, head: head.into(), payload: Vec::new() }
     }
 
     /// Sets the payload.

@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
-use crate::Authentication;
+use crate::{Authentication, Release};
 
 /// Timeouts and limits for all connections to and from other nodes.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// How nodes authenticate each other.
     pub authentication: Authentication,
+    /// The release of this node.
+    pub release: Release,
     /// A connection without incoming data is closed after this time, or up to an eighth later. Each
     /// side sends a ping about four times in the shorter of both sides' timeouts.
     pub keepalive_timeout: Duration,
@@ -34,6 +36,7 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             authentication: Authentication::None,
+            release: Release::default(),
             keepalive_timeout: Duration::from_secs(2),
             connect_timeout: Duration::from_secs(2),
             backoff_min: Duration::from_millis(50),

@@ -13,13 +13,16 @@ use tokio::{
 };
 
 use crate::{
-    CallError, Channel, ConnectionPurpose, Hello, Identity, IdentityCell, Message, OpenError,
-    Options, PeerService, PeerStream, call_client,
+    Authentication, BoxFuture, CallError, Channel, ConnectionPurpose, HandshakeRejection, Hello,
+    Identity, IdentityCell, Message, OpenError, Options, PeerService, PeerStream, Release,
+    call_client,
     call_queue::CallQueue,
     connection::FramedConnection,
     dialer::{DialError, Dialer, LocalNode},
+    first_release::FirstReleaseDetector,
     frame::{EncodedFrame, FrameType},
     handshake::{HandshakeError, HandshakePeer},
+    hello_codec::ServerHello,
     inbound,
     refused_nodes::RefusedNodes,
     stream_driver,
@@ -70,11 +73,22 @@ impl Peers {
         let inner = PeersInner {
             rng: env.rng.fork("peers"),
             clock: env.clock,
-            local: Arc::new(LocalNode { identity, options, refused: RefusedNodes::default() }),
+            local: Arc::new(LocalNode {
+                identity,
+                options,
+                refused: RefusedNodes::default(),
+                first_release: FirstReleaseDetector::default(),
+            }),
             nodes: Mutex::default(),
             rejection_log: LogLimit::default(),
         };
         Self { inner: Arc::new(inner) }
+    }
+
+    /// The id of this node.
+    #[must_use]
+    pub fn node_id(&self) -> BrokerId {
+        self.inner.local.identity.get().node_id
     }
 
     /// Sets the address of `node`. An existing connection is kept. A changed address ends the
@@ -111,9 +125,7 @@ impl Peers {
         nodes.iter().map(|(id, node)| (*id, node.address.borrow().clone())).collect()
     }
 
-    /// Sends `request` to `to` and waits for the response. Connects first if there is no
-    /// connection. A failed connection attempt fails all calls that wait for it. Dropping the
-    /// future cancels the call.
+    /// [`Self::call_with`] for a request that is the same in all protocol versions.
     ///
     /// # Errors
     /// See [`CallError`].
@@ -124,9 +136,40 @@ impl Peers {
         request: Message,
         deadline: Monotonic,
     ) -> Result<Message, CallError> {
+        self.call_with(to, channel, |_| request.clone(), deadline).await
+    }
+
+    /// Sends the request that `encode` returns for the protocol version of the connection to `to`,
+    /// and waits for the response. Connects first if there is no connection. A failed connection
+    /// attempt fails all calls that wait for it. Dropping the future cancels the call.
+    ///
+    /// # Errors
+    /// See [`CallError`].
+    pub async fn call_with(
+        &self,
+        to: BrokerId,
+        channel: Channel,
+        encode: impl Fn(u32) -> Message,
+        deadline: Monotonic,
+    ) -> Result<Message, CallError> {
         let Some(call_queue) = self.call_queue(to, channel) else {
             return Err(CallError::NotSent(format!("the address of node {to} is unknown")));
         };
+        loop {
+            let version = call_queue.version();
+            match self.send(&call_queue, Message { version, ..encode(version) }, deadline).await {
+                Err(CallError::NotSent(_)) if call_queue.version() != version => {}
+                outcome => return outcome,
+            }
+        }
+    }
+
+    async fn send(
+        &self,
+        call_queue: &CallQueue,
+        request: Message,
+        deadline: Monotonic,
+    ) -> Result<Message, CallError> {
         let mut call = match timeout(self.remaining(deadline), call_queue.enqueue(request)).await {
             Ok(call) => call?,
             Err(_) => {
@@ -154,17 +197,18 @@ impl Peers {
         deadline: Monotonic,
     ) -> Result<(Identity, Message), CallError> {
         let local = &*self.inner.local;
-        let connecting = local.connect(address, None, channel, ConnectionPurpose::Calls);
-        let Ok(connected) = timeout(self.remaining(deadline), connecting).await else {
-            return Err(CallError::NotSent("timed out while connecting".to_owned()));
-        };
-        let target = format!("{}:{}", address.host, address.port);
-        let connected = connected.map_err(|error| DialError::new(&target, error))?;
-        let HandshakePeer { hello, socket, already_read } = connected.peer;
+        let HandshakePeer { hello, version, socket, already_read } =
+            self.connect_once(address, None, channel, deadline).await?;
         let call_queue = CallQueue::new(&local.options);
-        let connection =
-            FramedConnection::new(socket, already_read, hello.keepalive_timeout, &local.options);
-        let mut call = call_queue.enqueue(request).await?;
+        call_queue.connected(version);
+        let connection = FramedConnection::new(
+            socket,
+            already_read,
+            version,
+            hello.keepalive_timeout,
+            &local.options,
+        );
+        let mut call = call_queue.enqueue(Message { version, ..request }).await?;
         let connection_task = async {
             call_client::run_connection(&call_queue, connection, std::future::pending()).await;
             call_queue.connection_failed(CallError::NotSent("disconnected".to_owned()));
@@ -181,6 +225,37 @@ impl Peers {
             Ok(response) => Ok((hello.identity, response?)),
             Err(_) => Err(call.timed_out()),
         }
+    }
+
+    /// The release that runs as `node` at `address` now; `None` if it supports only protocol
+    /// version 1. A node responds as soon as it listens.
+    ///
+    /// # Errors
+    /// See [`CallError`].
+    pub async fn release_of(
+        &self,
+        node: BrokerId,
+        address: &Address,
+        deadline: Monotonic,
+    ) -> Result<Option<Release>, CallError> {
+        let peer = self.connect_once(address, Some(node), Channel::Control, deadline).await?;
+        Ok((peer.version > 1).then_some(peer.hello.release))
+    }
+
+    /// Makes one attempt to open a separate connection for calls.
+    async fn connect_once(
+        &self,
+        address: &Address,
+        node: Option<BrokerId>,
+        channel: Channel,
+        deadline: Monotonic,
+    ) -> Result<HandshakePeer<ServerHello>, CallError> {
+        let connecting = self.inner.local.connect(address, node, channel, ConnectionPurpose::Calls);
+        let Ok(connected) = timeout(self.remaining(deadline), connecting).await else {
+            return Err(CallError::NotSent("timed out while connecting".to_owned()));
+        };
+        let target = format!("{}:{}", address.host, address.port);
+        Ok(connected.map_err(|error| DialError::new(&target, error))?.peer)
     }
 
     /// Waits until a node refuses a connection, which a node without a process does. Each refusal is
@@ -226,9 +301,9 @@ impl Peers {
         let Ok(connected) = attempt else {
             return unreachable(format!("timed out while connecting to node {to}"));
         };
-        let HandshakePeer { hello, socket, already_read } = connected?.peer;
+        let HandshakePeer { hello, version, socket, already_read } = connected?.peer;
         let mut connection =
-            FramedConnection::new(socket, already_read, hello.keepalive_timeout, options);
+            FramedConnection::new(socket, already_read, version, hello.keepalive_timeout, options);
         connection.push((), first);
         let queues = Arc::new(StreamQueues::new(options));
         let stream = PeerStream::new(hello.identity, &queues);
@@ -254,7 +329,9 @@ impl Peers {
         let LocalNode { identity, options, .. } = &*self.inner.local;
         let local = identity.get();
         let io = Box::new(io);
-        match inbound::handshake(io, already_read, &local, options, &*service).await {
+        let check_release = |peer| -> BoxFuture<'_, _> { Box::pin(self.inner.check_release(peer)) };
+        match inbound::handshake(io, already_read, &local, options, &*service, &check_release).await
+        {
             Ok(peer) => {
                 self.inner.on_inbound_connection(peer.hello.identity.node_id);
                 Some(InboundConnection {
@@ -344,6 +421,22 @@ impl PeersInner {
         };
         let channels = Channel::ALL.map(|channel| (channel, outbound(channel))).into();
         RemoteNode { address, channels }
+    }
+
+    /// Rejects a node of the first release. A node that cannot be probed now is probed by the first
+    /// connection to it.
+    async fn check_release(&self, peer: Identity) -> Result<(), HandshakeRejection> {
+        let LocalNode { options, first_release, .. } = &*self.local;
+        let authentication = &options.authentication;
+        let is_open =
+            matches!(authentication, Authentication::None) || authentication.is_optional();
+        let address =
+            self.nodes.lock().get(&peer.node_id).map(|node| node.address.borrow().clone());
+        let Some(address) = address.filter(|_| is_open) else { return Ok(()) };
+        match timeout(options.connect_timeout / 4, first_release.check(&peer, &address)).await {
+            Ok(Err(HandshakeError::Rejected(rejection))) => Err(rejection),
+            _ => Ok(()),
+        }
     }
 
     /// Resets the backoff for `node`: a node that connects to this one is running.

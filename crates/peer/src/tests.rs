@@ -9,3 +9,4 @@ mod liveness;
 mod reconnect;
 mod streams;
 pub(crate) mod support;
+mod versions;

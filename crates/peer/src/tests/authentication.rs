@@ -90,7 +90,14 @@ async fn server(socket: DuplexStream) -> Result<(), HandshakeError> {
     let (service, _streams) = TestService::new();
     let options = options(&["secret"], false);
     let me = identity(1);
-    let peer = handshake::accept(Box::new(socket), Bytes::new(), &me, &options, &*service);
+    let peer = handshake::accept(
+        Box::new(socket),
+        Bytes::new(),
+        &me,
+        &options,
+        &*service,
+        &super::support::no_check,
+    );
     peer.await.map(|_| ())
 }
 
@@ -154,6 +161,7 @@ async fn a_server_without_the_secret_is_not_accepted() {
     let hello = ServerHello {
         identity: identity(1),
         version: 1,
+        release: crate::Release::default(),
         keepalive_timeout: Duration::from_secs(2),
     };
     let response = encode_hello_response(&HelloResponse::Accepted(hello));

@@ -35,6 +35,7 @@ impl ClientConnection {
             let connection = FramedConnection::new(
                 local_io,
                 BytesMut::new(),
+                crate::VERSIONS.max,
                 options.keepalive_timeout,
                 &options,
             );

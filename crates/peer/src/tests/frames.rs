@@ -109,7 +109,7 @@ prop_compose! {
         head in part(),
         payload in prop::collection::vec(part(), 0..4),
     ) -> ReceivedFrame {
-        ReceivedFrame { frame_type, id, message: Message { kind, head, payload } }
+        ReceivedFrame { frame_type, id, message: Message::new(kind, head).with_payload(payload) }
     }
 }
 

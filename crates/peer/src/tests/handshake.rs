@@ -8,11 +8,11 @@ use proptest::prelude::*;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
 use super::support::{
-    CLUSTER, ECHO, TestNode, TestService, hello, identity, message, send_hello, serve,
+    CLUSTER, ECHO, TestNode, TestService, hello, identity, message, no_check, send_hello, serve,
 };
 use crate::{
     Authentication, CallError, ConnectionPurpose, HandshakeRejection, Hello, Identity, OpenError,
-    Options, RejectionCode, VersionRange,
+    Options, RejectionCode, Release, VERSIONS, VersionRange,
     handshake::{self, HandshakeError},
     hello_codec::{
         HelloError, HelloResponse, ServerHello, decode_hello, decode_hello_response, encode_hello,
@@ -41,7 +41,8 @@ async fn client_result(hello: Hello, server_hello: ServerHello) -> Result<(), Ha
 }
 
 fn server_hello(identity: Identity, version: u32) -> ServerHello {
-    ServerHello { identity, version, keepalive_timeout: Duration::from_secs(2) }
+    let release = Release::default();
+    ServerHello { identity, version, keepalive_timeout: Duration::from_secs(2), release }
 }
 
 /// Rejected pairs: the hello of node 2, the identity of node 1, and the reason.
@@ -60,7 +61,7 @@ fn mismatches() -> Vec<(Hello, Identity, RejectionCode)> {
         ),
         (hello(1, 1, ConnectionPurpose::Calls), identity(1), RejectionCode::DuplicateNodeId),
         (
-            Hello { versions: VersionRange { min: 2, max: 9 }, ..hello_to_first() },
+            Hello { versions: VersionRange { min: VERSIONS.max + 1, max: 9 }, ..hello_to_first() },
             identity(1),
             RejectionCode::UnsupportedVersion,
         ),
@@ -73,7 +74,14 @@ async fn the_server_rejects_mismatches() {
         let (mut io, local_io) = duplex(4096);
         let (service, _streams) = TestService::new();
         let options = Options::default();
-        let server = handshake::accept(Box::new(local_io), Bytes::new(), &me, &options, &*service);
+        let server = handshake::accept(
+            Box::new(local_io),
+            Bytes::new(),
+            &me,
+            &options,
+            &*service,
+            &no_check,
+        );
         let (response, received) = tokio::join!(send_hello(&mut io, &hello), server);
         let HelloResponse::Rejected(rejection) = response else { panic!("{code:?} is accepted") };
         assert_eq!(rejection.code, code, "{rejection}");
@@ -104,7 +112,7 @@ async fn versions_are_negotiated_and_unknown_clusters_are_accepted() {
     let HelloResponse::Accepted(server_hello) = server_response(&newer).await else {
         panic!("rejected")
     };
-    assert_eq!((server_hello.identity, server_hello.version), (identity(1), 1));
+    assert_eq!((server_hello.identity, server_hello.version), (identity(1), VERSIONS.max));
     let empty = Identity { cluster_id: None, ..identity(2) };
     let empty = Hello { identity: empty, ..hello(2, 1, ConnectionPurpose::Calls) };
     assert!(matches!(server_response(&empty).await, HelloResponse::Accepted(_)));
@@ -165,6 +173,7 @@ fn the_encoding_matches_the_documented_format() {
     golden.extend(crc_fast::crc32_iscsi(&contents).to_be_bytes());
     golden.extend(contents);
     let hello = Hello {
+        versions: VersionRange { min: 1, max: 1 },
         expected_directory: Some(DirectoryId(Uuid([1; 16]))),
         ..hello(2, 1, ConnectionPurpose::Stream)
     };

@@ -45,8 +45,13 @@ async fn calls_to_a_timed_out_peer_are_unknown() {
     let options = Options::default();
     let queue = Arc::new(CallQueue::new(&options));
     let (mut peer, local_io) = duplex(4096);
-    let connection =
-        FramedConnection::new(local_io, BytesMut::new(), options.keepalive_timeout, &options);
+    let connection = FramedConnection::new(
+        local_io,
+        BytesMut::new(),
+        crate::VERSIONS.max,
+        options.keepalive_timeout,
+        &options,
+    );
     let before = Instant::now();
     let client = run_connection(&queue, connection, std::future::pending());
     let mut call = queue.enqueue(message(ECHO)).await.unwrap();

@@ -1,0 +1,163 @@
+//! Protocol versions: golden files, and connections with nodes of earlier releases.
+
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use chronik_env::net::{self, TcpListener};
+use chronik_types::{BrokerId, DirectoryId, Uuid};
+use tokio::io::AsyncWriteExt;
+
+use super::support::{
+    ECHO, ScriptedPeer, TestNode, address_of, hello, identity, message, test_deadline,
+};
+use crate::{
+    Address, Authentication, CallError, Channel, ClusterSecret, ConnectionPurpose, FeatureLevels,
+    HandshakeRejection, Hello, Message, Options, RejectionCode, Release, VERSIONS, VersionRange,
+    frame::{EncodedFrame, FrameType},
+    handshake::{self, read_envelope},
+    hello_codec::{
+        HelloResponse, ServerHello, encode_hello, encode_hello_response, encode_proofs,
+        encode_tls_request, is_tls_request,
+    },
+    secure_channel::BoxedSocket,
+};
+
+/// The response of each earlier release to a TLS request.
+const FIRST_RELEASE: RejectionCode = RejectionCode::InvalidHello;
+const SECOND_RELEASE: RejectionCode = RejectionCode::NoClusterSecret;
+
+fn release() -> Release {
+    let features = vec![FeatureLevels { name: "a.version".to_owned(), min: 1, max: 4 }];
+    Release { version: "7.8.9".to_owned(), features }
+}
+
+fn accepted(version: u32) -> HelloResponse {
+    let (identity, keepalive_timeout) = (identity(2), Duration::from_secs(2));
+    HelloResponse::Accepted(ServerHello {
+        identity,
+        version,
+        keepalive_timeout,
+        release: release(),
+    })
+}
+
+fn hello_up_to(max: u32) -> Hello {
+    Hello { versions: VersionRange { min: 1, max }, ..hello(2, 1, ConnectionPurpose::Calls) }
+}
+
+/// Node 2 with protocol version 1, which echoes calls.
+async fn earlier_node(response_to_tls: RejectionCode) -> Address {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = address_of(listener.local_addr().unwrap());
+    let serve = move |mut socket: BoxedSocket| async move {
+        let first = read_envelope(&mut socket, &mut BytesMut::new()).await.unwrap();
+        let response = match is_tls_request(&first) {
+            true => HelloResponse::Rejected(HandshakeRejection::new(response_to_tls, "")),
+            false => accepted(1),
+        };
+        socket.write_all(&encode_hello_response(&response)).await.unwrap();
+        let mut peer = ScriptedPeer::new(socket);
+        while let Ok(Some(frame)) = peer.receive().await {
+            if frame.frame_type == FrameType::Request {
+                peer.send(FrameType::Response, frame.id, &frame.message).await;
+            }
+        }
+    };
+    tokio::spawn(async move {
+        loop {
+            tokio::spawn(serve(Box::new(listener.accept().await.unwrap().0)));
+        }
+    });
+    address
+}
+
+/// The version of the response from node 2, and the version for which the request was encoded.
+async fn call_two(one: &TestNode) -> Result<(u32, u8), CallError> {
+    let encode = |version| Message::new(ECHO, vec![version as u8]);
+    let response = one.peers.call_with(BrokerId(2), Channel::Control, encode, test_deadline());
+    response.await.map(|response| (response.version, response.head[0]))
+}
+
+/// Connects to `one` as node 2 with protocol version 1.
+async fn connect_as_earlier_node(one: &TestNode) -> Result<BoxedSocket, String> {
+    let socket = net::connect(&one.address.host, one.address.port).await.unwrap();
+    let peer = handshake::connect(Box::new(socket), &hello_up_to(1), &Authentication::None).await;
+    peer.map(|peer| peer.socket).map_err(|error| error.to_string())
+}
+
+#[test]
+fn handshakes_and_frames_match_the_golden_file_of_each_version() {
+    for version in VERSIONS.min..=VERSIONS.max {
+        let check = |name, bytes: &[u8]| {
+            chronik_golden::check(&format!("messages/connection-{version}"), name, bytes);
+        };
+        let expected_directory = Some(DirectoryId(Uuid([5; 16])));
+        check("hello", &encode_hello(&Hello { expected_directory, ..hello_up_to(version) }));
+        check("acceptance", &encode_hello_response(&accepted(version)));
+        let rejection = HelloResponse::Rejected(HandshakeRejection::not_admitted("why"));
+        check("rejection", &encode_hello_response(&rejection));
+        check("TLS request", &encode_tls_request());
+        check("TLS accepted", &encode_hello_response(&HelloResponse::TlsAccepted));
+        check("proofs", &encode_proofs(vec![Bytes::from_static(&[6; 32])]));
+        let frame = EncodedFrame::new(FrameType::Request, 7, &message(0x0201), 100).unwrap();
+        let mut bytes = Vec::new();
+        for part in frame.parts() {
+            bytes.extend_from_slice(part);
+        }
+        check("frame", &bytes);
+    }
+}
+
+#[tokio::test]
+async fn calls_are_encoded_for_the_version_of_each_connection() {
+    let one = TestNode::start(1).await;
+    let two = TestNode::start(2).await;
+    one.set_address_of(&two);
+    assert_eq!(call_two(&one).await, Ok((2, 2)));
+
+    // The node goes back to the previous release.
+    two.stop().await;
+    one.peers.set_address(BrokerId(2), earlier_node(SECOND_RELEASE).await);
+    let mut outcome = call_two(&one).await;
+    if outcome.is_err() {
+        // The first call can be sent on the closed connection.
+        outcome = call_two(&one).await;
+    }
+    assert_eq!(outcome, Ok((1, 1)));
+}
+
+#[tokio::test]
+async fn a_call_of_the_previous_release_has_its_version() {
+    let one = TestNode::start(1).await;
+    one.peers.set_address(BrokerId(2), earlier_node(SECOND_RELEASE).await);
+    let mut two = ScriptedPeer::new(connect_as_earlier_node(&one).await.unwrap());
+    two.send(FrameType::Request, 1, &message(ECHO)).await;
+    two.expect(FrameType::Response).await;
+    assert_eq!(one.service.calls()[0].1.version, 1);
+}
+
+#[tokio::test]
+async fn the_first_release_is_refused_in_both_directions_with_the_advice() {
+    let two = earlier_node(FIRST_RELEASE).await;
+    let secret = ClusterSecret::new(&[chronik_types::Secret::new("secret")], true);
+    for authentication in [Authentication::None, Authentication::Secret(secret)] {
+        let options = Options { authentication, ..Options::default() };
+        let one = TestNode::start_as(identity(1), options).await;
+        one.peers.set_address(BrokerId(2), two.clone());
+        let inbound = connect_as_earlier_node(&one).await.unwrap_err();
+        let outbound = call_two(&one).await.unwrap_err().to_string();
+        for error in [inbound, outbound] {
+            assert!(error.contains("stop all nodes"), "{error}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_node_reports_its_release() {
+    let one = TestNode::start(1).await;
+    let two = TestNode::start_as(identity(2), Options { release: release(), ..Options::default() });
+    let (two, earlier) = (two.await, earlier_node(SECOND_RELEASE).await);
+    let release_at = async |address| one.peers.release_of(two.id(), address, test_deadline()).await;
+    assert_eq!(release_at(&two.address).await, Ok(Some(release())));
+    assert_eq!(release_at(&earlier).await, Ok(None));
+}
