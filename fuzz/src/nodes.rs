@@ -22,6 +22,9 @@ pub fn peers(mut data: &[u8]) {
         let _ = data.split(payload.clone());
     }
     let message = Message::new(kind, Bytes::copy_from_slice(head)).with_payload(vec![payload]);
-    chronik_broker::fuzzing::forwarded(&message);
-    chronik_broker::fuzzing::transaction(&message);
+    for version in chronik_peer::VERSIONS.min..=chronik_peer::VERSIONS.max {
+        let message = Message { version, ..message.clone() };
+        chronik_broker::fuzzing::forwarded(&message);
+        chronik_broker::fuzzing::transaction(&message);
+    }
 }

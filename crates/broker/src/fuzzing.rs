@@ -2,8 +2,9 @@
 
 use chronik_peer::Message;
 
+use crate::control::decode_request;
 use crate::controller::forwarding;
-use crate::transaction::messages::{AddPartitions, WriteMarkers, decode};
+use crate::transaction::messages::{AddPartitions, WriteMarkers};
 
 /// Decodes a forwarded controller request or its response.
 pub fn forwarded(message: &Message) {
@@ -13,6 +14,6 @@ pub fn forwarded(message: &Message) {
 
 /// Decodes a message between a partition leader and a transaction coordinator.
 pub fn transaction(message: &Message) {
-    let _ = decode::<AddPartitions>(message.kind, message).is_ok();
-    let _ = decode::<WriteMarkers>(message.kind, message).is_ok();
+    let _ = decode_request::<AddPartitions>(message.kind, message).is_ok();
+    let _ = decode_request::<WriteMarkers>(message.kind, message).is_ok();
 }

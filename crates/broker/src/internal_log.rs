@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_log::AppendOrigin;
-use chronik_peer::{Channel, Message};
+use chronik_peer::Message;
 use chronik_protocol::batch::{BatchBuilder, BatchHeader};
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::internal_topics::is_internal_log;
@@ -20,13 +20,9 @@ use serde::Serialize;
 
 use crate::Broker;
 use crate::api::topics::create_topics;
+use crate::control::{self, kind};
 use crate::partition::Partition;
-use crate::transaction::messages::{decode, encode};
 
-/// The kind of a message with a batch for an internal log. The head is the name of the topic.
-pub(crate) const APPEND: u16 = 0x020B;
-/// The kind of the response, a `Result<(), ErrorCode>`.
-const APPENDED: u16 = 0x020C;
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A batch of records: their time, key and value.
@@ -69,17 +65,17 @@ pub(crate) async fn append(
     let leader = state.partitions.get(0).map(|partition| partition.leader);
     let leader = leader.filter(|leader| *leader != broker.options.node_id);
     let leader = leader.ok_or(ErrorCode::LeaderNotAvailable)?;
-    let mut message = encode(APPEND, &topic.to_owned());
-    message.payload = vec![batch.batch.freeze()];
+    let (request, payload) = ((kind::APPEND, &topic.to_owned()), Some(batch.batch.freeze()));
     let deadline = broker.env.clock.monotonic().after(TIMEOUT);
-    let response = broker.controller.peers().call(leader, Channel::Control, message, deadline);
+    let response = control::call(broker.controller.peers(), leader, request, payload, deadline);
     let response = response.await.map_err(|_| ErrorCode::NetworkException)?;
-    decode(APPENDED, &response).unwrap_or(Err(ErrorCode::UnknownServerError))
+    control::decode_response(kind::APPENDED, &response)
+        .unwrap_or(Err(ErrorCode::UnknownServerError))
 }
 
 /// Handles the batch of another node; `None` if the message is malformed.
 pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Option<Message> {
-    let topic: String = decode(APPEND, message).ok()?;
+    let topic: String = control::decode_request(kind::APPEND, message).ok()?;
     let [batch] = message.payload.as_slice() else { return None };
     let batch = valid(batch.as_ref().into()).ok()?;
     if !is_internal_log(&topic) {
@@ -89,7 +85,7 @@ pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Option<Me
         Some(partition) => append_to(broker, &partition, batch).await,
         None => Err(ErrorCode::NotLeaderOrFollower),
     };
-    Some(encode(APPENDED, &appended))
+    Some(control::encode(kind::APPENDED, &appended, message.version))
 }
 
 /// One of the first `count` partitions that this node leads.

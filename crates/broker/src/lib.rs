@@ -20,6 +20,7 @@ mod api;
 mod audit;
 mod authorization;
 mod broker;
+mod control;
 mod controller;
 mod coordinator;
 mod event_log;

@@ -2,8 +2,6 @@
 
 use chronik_types::ErrorCode;
 
-use crate::impl_codec;
-
 /// A Kafka error code with an optional message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{code}{}", message.as_ref().map(|m| format!(": {m}")).unwrap_or_default())]
@@ -13,7 +11,6 @@ pub struct ApiError {
     /// Kafka's message, where Kafka sends one.
     pub message: Option<String>,
 }
-impl_codec!(struct ApiError { code, message });
 
 impl ApiError {
     /// An error with a message.

@@ -54,7 +54,6 @@
 mod acknowledged;
 mod balance;
 mod broker_lifecycle;
-mod codec;
 mod config_rules;
 mod controller;
 mod durability;
@@ -78,7 +77,6 @@ mod testing;
 mod topic_configs;
 mod topic_name;
 
-pub use codec::{Codec, DecodeError};
 pub use controller::{Controller, NotActive, Outcome};
 pub use durability::{Durability, LeaderGate, MetadataAcks, Release};
 pub use error::ApiError;

@@ -8,7 +8,6 @@ use chronik_security::quota::{BucketKey, Buckets, Quota, TokenBucket, Windows};
 use chronik_types::{ErrorCode, Monotonic};
 
 use crate::error::ApiError;
-use crate::impl_codec;
 use crate::options::Options;
 use crate::request::Response;
 
@@ -23,7 +22,6 @@ pub struct MutatingClient {
     /// version of the request has no error for them.
     pub strict: bool,
 }
-impl_codec!(struct MutatingClient { user, client_id, strict });
 
 /// The use of the quota by all clients.
 #[derive(Debug)]

@@ -8,7 +8,6 @@ use chronik_metadata::ProducerIdBlock;
 use chronik_security::acl::Acl;
 use chronik_types::{BrokerEpoch, BrokerId, Monotonic};
 
-use crate::codec::{Codec, DecodeError};
 use crate::error::ApiError;
 use crate::handlers::{
     AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterConfigsResult, AlterPartition,
@@ -17,7 +16,6 @@ use crate::handlers::{
     CreateTopics, DeleteAcls, DeleteTopicResult, DeleteTopics, ElectLeaderResult, ElectLeaders,
     IncrementalAlterConfigs, ReassignResult, RegisterBroker, UpdateFeatures,
 };
-use crate::impl_codec;
 
 /// The time and a random number, which the driver provides for each request.
 #[derive(Clone, Copy, Debug)]
@@ -51,26 +49,6 @@ pub enum Request {
     DeleteAcls(DeleteAcls),
     AlterClientQuotas(AlterClientQuotas),
 }
-impl_codec!(enum Request {
-    1 = Bootstrap(request),
-    2 = CreateTopics(request),
-    3 = CreatePartitions(request),
-    4 = DeleteTopics(request),
-    5 = AlterConfigs(request),
-    6 = IncrementalAlterConfigs(request),
-    7 = RegisterBroker(request),
-    8 = BrokerHeartbeat(request),
-    9 = UnregisterBroker(request),
-    10 = AllocateProducerIds(request),
-    11 = AlterPartition(request),
-    12 = ElectLeaders(request),
-    13 = AlterPartitionReassignments(request),
-    14 = UpdateFeatures(request),
-    15 = AlterScramCredentials(request),
-    16 = CreateAcls(request),
-    17 = DeleteAcls(request),
-    18 = AlterClientQuotas(request),
-});
 
 /// The response to the request of the same name. An `Err` of the whole response means that the whole
 /// request was rejected.
@@ -101,42 +79,6 @@ pub enum Response {
         /// The time that the client has to wait, in milliseconds.
         throttle_time_ms: i32,
     },
-}
-impl_codec!(enum Response {
-    1 = Bootstrap,
-    2 = CreateTopics(result),
-    3 = CreatePartitions(results),
-    4 = DeleteTopics(result),
-    5 = AlterConfigs(results),
-    6 = IncrementalAlterConfigs(results),
-    7 = RegisterBroker(result),
-    8 = BrokerHeartbeat(result),
-    9 = UnregisterBroker(result),
-    10 = AllocateProducerIds(result),
-    11 = AlterPartition(result),
-    12 = ElectLeaders(results),
-    13 = AlterPartitionReassignments(results),
-    14 = UpdateFeatures(result),
-    15 = AlterScramCredentials(results),
-    16 = CreateAcls(results),
-    17 = DeleteAcls(results),
-    18 = AlterClientQuotas(results),
-    19 = Throttled { response, throttle_time_ms },
-});
-
-/// The response in [`Response::Throttled`], which is of another kind: the depth of a message is limited.
-impl Codec for Box<Response> {
-    fn encode(&self, out: &mut Vec<u8>) {
-        Response::encode(self, out);
-    }
-
-    fn decode(input: &mut &[u8]) -> Result<Self, DecodeError> {
-        const THROTTLED: u8 = 19;
-        if input.first() == Some(&THROTTLED) {
-            return Err(DecodeError);
-        }
-        Response::decode(input).map(Self::new)
-    }
 }
 
 impl Request {

@@ -83,7 +83,7 @@ fn describe(layers: Layers<'_>) -> Arc<[EffectiveConfig]> {
         let key = effective.key;
         let shown = effective.value.filter(|_| !key.is_sensitive());
         EffectiveConfig {
-            name: key.name,
+            name: key.name.into(),
             is_sensitive: key.is_sensitive(),
             source: effective.source.wire(),
             value: shown.map(|value| match key.default {
@@ -93,6 +93,6 @@ fn describe(layers: Layers<'_>) -> Arc<[EffectiveConfig]> {
         }
     });
     let mut configs: Vec<_> = effective.collect();
-    configs.sort_by_key(|config| config.name);
+    configs.sort_by(|a, b| a.name.cmp(&b.name));
     configs.into()
 }

@@ -14,11 +14,12 @@ use std::time::Duration;
 use chronik_controller::{AllocateProducerIds, Request, Response};
 use chronik_env::Env;
 use chronik_metadata::MetadataImage;
-use chronik_peer::{CallError, Channel, Message, Peers};
+use chronik_peer::{CallError, Message, Peers};
 use chronik_raft::{Leadership, MetadataNode};
 use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, Monotonic, Offset};
 use tokio::sync::{mpsc, oneshot, watch};
 
+use crate::control::{self, kind};
 use crate::controller::QueuedRequest;
 use crate::controller::forwarding::{self, AuthorizedRequest, ForwardOutcome};
 use crate::mutations;
@@ -144,7 +145,7 @@ impl ControllerHandle {
                 ForwardOutcome::Unsupported
             }
         };
-        forwarding::encode_outcome(&outcome)
+        control::encode(kind::FORWARDED, &outcome, message.version)
     }
 
     /// The metadata image for clients, if it contains acknowledged topic changes that are not committed
@@ -255,8 +256,9 @@ impl Inner {
         deadline: Monotonic,
     ) -> ForwardOutcome {
         let timeout = deadline.since(self.env.clock.monotonic());
-        let message = forwarding::encode_request(request, timeout);
-        match self.peers.call(leader, Channel::Control, message, deadline).await {
+        let (content, payload) = forwarding::forward(request, timeout);
+        match control::call(&self.peers, leader, (kind::FORWARD, &content), payload, deadline).await
+        {
             Ok(reply) => forwarding::decode_outcome(&reply),
             Err(CallError::Unknown(reason)) => {
                 tracing::debug!(leader = leader.0, reason, "no response from the controller");

@@ -1,26 +1,30 @@
-//! Forwarding of controller requests between nodes: the messages and their encoding.
+//! Forwarding of controller requests between nodes: the messages.
 //!
-//! **Invariants**
-//! - A request with an unknown field or variant is rejected, never handled in part.
-//! - The outcome distinguishes requests that were carried out, were not carried out, or may have been
-//!   carried out.
+//! **Invariant:** the outcome distinguishes requests that were carried out, were not carried out, or may
+//! have been carried out.
 //!
-//! **Not here:** the encoding of requests and responses (`chronik_controller::Codec`); routing and
-//! retries (`client`); connections (`chronik-peer`).
+//! **Not here:** their encoding (`control`); routing and retries (`client`); connections (`chronik-peer`).
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_controller::{Codec, DecodeError, Request, Response, impl_codec};
+use chronik_controller::{Request, Response};
 use chronik_metadata::MetadataImage;
 use chronik_peer::Message;
 use chronik_types::Offset;
 
-/// The kind of a message with a forwarded request.
-pub(crate) const FORWARD: u16 = 0x0201;
-/// The kind of a message with the outcome of a forwarded request.
-const FORWARDED: u16 = 0x0202;
+use crate::control::{self, DecodeError, kind};
+
+/// The content of a message with a forwarded request. Its payload is the principal.
+#[derive(Clone, Debug)]
+pub(crate) struct ForwardedRequest {
+    /// The time that the receiver has to respond.
+    pub timeout_ms: u64,
+    /// See [`AuthorizedRequest`].
+    pub acls: Option<u64>,
+    pub request: Request,
+}
 
 /// The outcome of a request on the node that received it.
 #[derive(Clone, Debug, PartialEq)]
@@ -41,13 +45,6 @@ pub(crate) enum ForwardOutcome {
     /// Not carried out: the access control entries have changed since the request was authorized.
     RightsChanged,
 }
-impl_codec!(enum ForwardOutcome {
-    1 = Completed { response, visible_at },
-    2 = NotController,
-    3 = Unknown,
-    4 = Unsupported,
-    5 = RightsChanged,
-});
 
 /// A request to the controller, with the fingerprint of the access control entries that allowed it. It is `None` for
 /// requests of nodes and super users.
@@ -66,14 +63,15 @@ impl AuthorizedRequest {
     }
 }
 
-/// The message that forwards a request; the receiver has `timeout` to respond.
-pub(crate) fn encode_request(authorized: &AuthorizedRequest, timeout: Duration) -> Message {
-    let mut head = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX).to_bytes();
-    authorized.acls.encode(&mut head);
-    authorized.request.encode(&mut head);
-    // Nodes that do not record authors ignore the payload.
-    let principal = authorized.principal.iter().map(|name| Bytes::copy_from_slice(name.as_bytes()));
-    Message::new(FORWARD, head).with_payload(principal.collect())
+/// The content and the payload of the message that forwards a request.
+pub(crate) fn forward(
+    authorized: &AuthorizedRequest,
+    timeout: Duration,
+) -> (ForwardedRequest, Option<Bytes>) {
+    let AuthorizedRequest { request, acls, principal } = authorized.clone();
+    let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
+    let payload = principal.map(|name| Bytes::copy_from_slice(name.as_bytes()));
+    (ForwardedRequest { timeout_ms, acls, request }, payload)
 }
 
 /// Decodes a forwarded request and its timeout.
@@ -83,26 +81,18 @@ pub(crate) fn encode_request(authorized: &AuthorizedRequest, timeout: Duration) 
 pub(crate) fn decode_request(
     message: &Message,
 ) -> Result<(AuthorizedRequest, Duration), DecodeError> {
-    if message.kind != FORWARD {
-        return Err(DecodeError);
-    }
-    let (timeout_ms, (acls, request)) = Codec::from_bytes(&message.head)?;
+    let ForwardedRequest { timeout_ms, acls, request } =
+        control::decode_request(kind::FORWARD, message)?;
     let payload = message.body();
     let name = str::from_utf8(&payload).map_err(|_| DecodeError)?;
     let principal = (!name.is_empty()).then(|| Arc::from(name));
     Ok((AuthorizedRequest { request, acls, principal }, Duration::from_millis(timeout_ms)))
 }
 
-/// The message with the outcome of a forwarded request.
-pub(crate) fn encode_outcome(outcome: &ForwardOutcome) -> Message {
-    Message::new(FORWARDED, outcome.to_bytes())
-}
-
 /// Decodes an outcome. It is unknown if the message is malformed, because the request may have been
 /// carried out.
 pub(crate) fn decode_outcome(message: &Message) -> ForwardOutcome {
-    let outcome = (message.kind == FORWARDED).then(|| Codec::from_bytes(&message.head));
-    outcome.and_then(Result::ok).unwrap_or(ForwardOutcome::Unknown)
+    control::decode_response(kind::FORWARDED, message).unwrap_or(ForwardOutcome::Unknown)
 }
 
 #[cfg(test)]

@@ -18,12 +18,9 @@ use chronik_types::Monotonic;
 use prost::Message as _;
 
 use crate::authorization::Restricted;
+use crate::control::kind::{RELAY, RELAYED};
 use crate::controller::ControllerHandle;
 
-/// The kind of a message with a relayed request.
-pub(crate) const RELAY: u16 = 0x0203;
-/// The kind of a message with the response to a relayed request.
-const RELAYED: u16 = 0x0204;
 /// The maximum wait for a leadership change before a request is retried.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
@@ -143,5 +140,18 @@ impl ControllerHandle {
             }
         };
         tokio::time::timeout(self.time_until(deadline), response).await.unwrap_or(None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn heads_match_their_golden_file() {
+        let request = RelayHead { api_key: 55, version: 2 }.encode_to_vec();
+        chronik_golden::check("messages/relay-1", "RELAY", &request);
+        let response = encode_response(Some(Bytes::new()));
+        chronik_golden::check("messages/relay-1", "RELAYED", &response.head);
     }
 }

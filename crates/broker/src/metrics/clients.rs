@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::impl_codec;
 use chronik_protocol::api::ApiKey;
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
@@ -32,7 +31,6 @@ pub struct ClientName {
     /// The name and version of the client library.
     pub software: Option<String>,
 }
-impl_codec!(struct ClientName { principal, client_id, host, software });
 
 /// Totals of a client.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -56,9 +54,6 @@ pub struct Usage {
     /// The time that this node needed for those responses.
     pub response_ms: f64,
 }
-impl_codec!(struct Usage {
-    requests, received_bytes, sent_bytes, segment_bytes, errors, throttled_ms, late_fetches, pause_ms, response_ms
-});
 
 /// The usage of a node by a client.
 #[derive(Clone, Debug, PartialEq)]
@@ -74,7 +69,6 @@ pub struct ClientReport {
     /// The totals.
     pub usage: Usage,
 }
-impl_codec!(struct ClientReport { node, name, connections, seconds, usage });
 
 /// Two totals that begin one period apart. The older one is reported.
 struct Totals([(Monotonic, Usage); 2]);

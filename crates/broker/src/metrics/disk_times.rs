@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use chronik_controller::impl_codec;
 use chronik_journal::Durations;
 
 /// The disk times of a node. Without writes in the last ten seconds, they are `None`.
@@ -17,7 +16,6 @@ pub struct DiskTimes {
     /// The time that 99 % of the writes do not exceed, in milliseconds.
     pub write_p99_ms: Option<f64>,
 }
-impl_codec!(struct DiskTimes { node, sync_ms, sync_p99_ms, write_p99_ms });
 
 impl DiskTimes {
     pub(crate) fn new(node: i32, writes: &Durations, syncs: &Durations) -> Self {

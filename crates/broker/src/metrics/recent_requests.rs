@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::impl_codec;
 use chronik_protocol::api::ApiKey;
 use chronik_types::{Monotonic, Timestamp};
 use parking_lot::Mutex;
@@ -28,7 +27,6 @@ pub struct Latency {
     /// The disk times of each node.
     pub disks: Vec<DiskTimes>,
 }
-impl_codec!(struct Latency { apis, slowest, disks });
 
 /// The time of the requests of one API.
 #[derive(Clone, Debug, PartialEq)]
@@ -40,7 +38,6 @@ pub struct ApiLatency {
     /// The total milliseconds of each phase.
     pub phases: Vec<(String, f64)>,
 }
-impl_codec!(struct ApiLatency { api, requests, phases });
 
 /// A slow request.
 #[derive(Clone, Debug, PartialEq)]
@@ -58,7 +55,6 @@ pub struct SlowRequest {
     /// The milliseconds of each phase.
     pub phases: Vec<(String, f64)>,
 }
-impl_codec!(struct SlowRequest { node, time, api, client_id, topic, phases });
 
 impl Latency {
     /// Adds the requests of another node.

@@ -5,27 +5,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{Codec, impl_codec};
-use chronik_peer::{Channel, Message};
+use chronik_peer::Message;
 use futures_util::future::join_all;
 
+use crate::control::kind::{
+    CLIENTS, DESCRIBE_CLIENTS, DESCRIBE_LATENCY, DESCRIBE_TRAFFIC, LATENCY, TRAFFIC,
+};
+use crate::control::{self, Content};
 use crate::metrics::clients::ClientReport;
 use crate::metrics::recent_requests::Latency;
-use crate::transaction::messages::{decode, encode};
 use crate::{Broker, Node};
 
-/// The kind of a request for the latency of a node.
-pub(crate) const DESCRIBE_LATENCY: u16 = 0x0209;
-/// The kind of the response, [`Latency`].
-const LATENCY: u16 = 0x020A;
-/// The kind of a request for the clients of a node.
-pub(crate) const DESCRIBE_CLIENTS: u16 = 0x020D;
-/// The kind of the response, a list of [`ClientReport`].
-const CLIENTS: u16 = 0x020E;
-/// The kind of a request for the traffic of a node.
-pub(crate) const DESCRIBE_TRAFFIC: u16 = 0x020F;
-/// The kind of the response, [`TrafficReport`].
-const TRAFFIC: u16 = 0x0210;
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The traffic of the clients of a node.
@@ -42,21 +32,20 @@ pub struct TrafficReport {
     /// Times of recent Produce requests, each with its number of measured requests.
     pub produce_micros: Vec<(u64, u64)>,
 }
-impl_codec!(struct TrafficReport { node, seconds, produced_bytes, fetched_bytes, produce_micros });
 
 /// Handles [`DESCRIBE_LATENCY`].
-pub(crate) fn describe_latency(broker: &Broker) -> Message {
-    encode(LATENCY, &own_latency(broker))
+pub(crate) fn describe_latency(broker: &Broker, version: u32) -> Message {
+    control::encode(LATENCY, &own_latency(broker), version)
 }
 
 /// Handles [`DESCRIBE_CLIENTS`].
-pub(crate) fn describe_clients(broker: &Broker) -> Message {
-    encode(CLIENTS, &own_clients(broker))
+pub(crate) fn describe_clients(broker: &Broker, version: u32) -> Message {
+    control::encode(CLIENTS, &own_clients(broker), version)
 }
 
 /// Handles [`DESCRIBE_TRAFFIC`].
-pub(crate) fn describe_traffic(broker: &Broker) -> Message {
-    encode(TRAFFIC, &own_traffic(broker))
+pub(crate) fn describe_traffic(broker: &Broker, version: u32) -> Message {
+    control::encode(TRAFFIC, &own_traffic(broker), version)
 }
 
 fn own_traffic(broker: &Broker) -> TrafficReport {
@@ -115,7 +104,7 @@ impl Node {
 }
 
 /// The responses of the other brokers, and the brokers that are fenced or do not respond.
-async fn request_others<T: Codec>(
+async fn request_others<T: Content>(
     broker: &Broker,
     request: u16,
     response: u16,
@@ -128,9 +117,9 @@ async fn request_others<T: Codec>(
         if is_fenced {
             return Err(node.0);
         }
-        let message = Message::new(request, Vec::new());
-        let reply = broker.controller.peers().call(node, Channel::Control, message, deadline).await;
-        reply.ok().and_then(|reply| decode(response, &reply).ok()).ok_or(node.0)
+        let reply =
+            control::call(broker.controller.peers(), node, (request, &()), None, deadline).await;
+        reply.ok().and_then(|reply| control::decode_response(response, &reply).ok()).ok_or(node.0)
     });
     let (mut responses, mut missing) = (Vec::new(), Vec::new());
     for result in join_all(calls).await {

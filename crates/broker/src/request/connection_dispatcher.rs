@@ -32,16 +32,13 @@ use tokio::sync::watch;
 
 use crate::api::cluster::relayed_requests;
 use crate::audit::Kind;
-use crate::controller::{forwarding, quorum_relay};
+use crate::control::{self, kind};
 use crate::node::measurements;
 use crate::node::options::Options;
 use crate::request::processing_time::measured;
 use crate::request::router;
-use crate::transaction::{markers, messages};
+use crate::transaction::markers;
 use crate::{Broker, internal_log, replication};
-
-/// The kind of the response to an unsupported message.
-const UNSUPPORTED: u16 = 0;
 
 /// The stage of the node start.
 enum StartStage {
@@ -141,21 +138,20 @@ impl Inner {
         if from.cluster_id != Some(broker.cluster_id) {
             return None;
         }
+        let version = request.version;
         match request.kind {
-            forwarding::FORWARD => {
-                Some(broker.controller.handle_forwarded(from.node_id, &request).await)
-            }
-            quorum_relay::RELAY => Some(relayed_requests::handle(&broker, &request).await),
-            measurements::DESCRIBE_LATENCY => Some(measurements::describe_latency(&broker)),
-            measurements::DESCRIBE_CLIENTS => Some(measurements::describe_clients(&broker)),
-            measurements::DESCRIBE_TRAFFIC => Some(measurements::describe_traffic(&broker)),
-            messages::ADD_PARTITIONS => {
-                let request = messages::decode(messages::ADD_PARTITIONS, &request).ok()?;
+            kind::FORWARD => Some(broker.controller.handle_forwarded(from.node_id, &request).await),
+            kind::RELAY => Some(relayed_requests::handle(&broker, &request).await),
+            kind::DESCRIBE_LATENCY => Some(measurements::describe_latency(&broker, version)),
+            kind::DESCRIBE_CLIENTS => Some(measurements::describe_clients(&broker, version)),
+            kind::DESCRIBE_TRAFFIC => Some(measurements::describe_traffic(&broker, version)),
+            kind::ADD_PARTITIONS => {
+                let request = control::decode_request(kind::ADD_PARTITIONS, &request).ok()?;
                 let added = broker.transactions.add_partitions(&broker, request).await;
-                Some(messages::encode(messages::ADDED_PARTITIONS, &added))
+                Some(control::encode(kind::ADDED_PARTITIONS, &added, version))
             }
-            messages::WRITE_MARKERS => markers::handle(&broker, &request).await,
-            internal_log::APPEND => internal_log::handle(&broker, &request).await,
+            kind::WRITE_MARKERS => markers::handle(&broker, &request).await,
+            kind::APPEND => internal_log::handle(&broker, &request).await,
             _ => None,
         }
     }
@@ -255,7 +251,7 @@ impl PeerService for NodeService {
                         kind,
                         "unsupported message from another node"
                     );
-                    Message::new(UNSUPPORTED, Bytes::new())
+                    Message::new(kind::UNSUPPORTED, Bytes::new())
                 }
             }
         })

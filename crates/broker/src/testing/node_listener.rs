@@ -13,12 +13,12 @@ use tokio::task::JoinHandle;
 
 use super::TestCoordinator;
 use crate::broker::Broker;
+use crate::control::kind::{ADD_PARTITIONS, ADDED_PARTITIONS, APPEND, WRITE_MARKERS};
+use crate::control::{decode_request, encode};
 use crate::internal_log;
 use crate::replication;
 use crate::transaction::markers;
-use crate::transaction::messages::{
-    ADD_PARTITIONS, ADDED_PARTITIONS, AddPartitions, WRITE_MARKERS, decode, encode,
-};
+use crate::transaction::messages::AddPartitions;
 
 /// Serves other nodes until `close`. The task ends when all connections are closed.
 pub(super) async fn listen(
@@ -67,7 +67,8 @@ impl PeerService for TestPeerService {
         Box::pin(async move {
             match request.kind {
                 ADD_PARTITIONS => {
-                    let question: AddPartitions = decode(ADD_PARTITIONS, &request).expect("valid");
+                    let question: AddPartitions =
+                        decode_request(ADD_PARTITIONS, &request).expect("valid");
                     let replaced = self.coordinator.lock().respond(&question);
                     let answer = match replaced {
                         Some(answer) => answer,
@@ -75,12 +76,10 @@ impl PeerService for TestPeerService {
                             self.broker.transactions.add_partitions(&self.broker, question).await
                         }
                     };
-                    encode(ADDED_PARTITIONS, &answer)
+                    encode(ADDED_PARTITIONS, &answer, request.version)
                 }
                 WRITE_MARKERS => markers::handle(&self.broker, &request).await.expect("valid"),
-                internal_log::APPEND => {
-                    internal_log::handle(&self.broker, &request).await.expect("valid")
-                }
+                APPEND => internal_log::handle(&self.broker, &request).await.expect("valid"),
                 _ => Message::default(),
             }
         })

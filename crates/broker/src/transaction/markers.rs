@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use chronik_journal::WriteClass;
 use chronik_log::{AppendOrigin, MarkerChecks};
-use chronik_peer::{CallError, Channel, Message};
+use chronik_peer::{CallError, Message};
 use chronik_protocol::batch::{
     BatchHeader, EndTransactionMarker, TransactionResult, end_transaction_marker,
 };
@@ -25,13 +25,12 @@ use futures_util::future::join_all;
 
 use crate::Broker;
 use crate::api::records::fetch::check_epoch;
+use crate::control::{self, kind};
 use crate::mutations;
 use crate::partition::latch::Latch;
 use crate::partition::offset_waiters::AckCondition;
 use crate::request::error::RequestError;
-use crate::transaction::messages::{
-    TransactionMarker, WRITE_MARKERS, WRITTEN_MARKERS, WriteMarkers, WrittenMarkers, decode, encode,
-};
+use crate::transaction::messages::{TransactionMarker, WriteMarkers, WrittenMarkers};
 
 impl TransactionMarker {
     /// The origin for the append of the marker.
@@ -112,10 +111,10 @@ pub(crate) async fn send(
     // make those of other transactions fail, too.
     let timeout = deadline.since(broker.env.clock.monotonic()) / 2;
     let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
-    let request = encode(WRITE_MARKERS, &WriteMarkers { markers, timeout_ms });
+    let request = (kind::WRITE_MARKERS, &WriteMarkers { markers, timeout_ms });
     let peers = broker.controller.peers();
-    let response = peers.call(node, Channel::Control, request, deadline).await?;
-    match decode::<WrittenMarkers>(WRITTEN_MARKERS, &response) {
+    let response = control::call(peers, node, request, None, deadline).await?;
+    match control::decode_response::<WrittenMarkers>(kind::WRITTEN_MARKERS, &response) {
         Ok(written) if written.results.len() == count => Ok(written.results),
         _ => Err(CallError::Unknown("the response is malformed".to_owned())),
     }
@@ -123,7 +122,8 @@ pub(crate) async fn send(
 
 /// Handles markers from the transaction coordinator on another node; `None` if the message is malformed.
 pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Option<Message> {
-    let WriteMarkers { markers, timeout_ms } = decode(WRITE_MARKERS, message).ok()?;
+    let WriteMarkers { markers, timeout_ms } =
+        control::decode_request(kind::WRITE_MARKERS, message).ok()?;
     let deadline = broker.env.clock.monotonic().after(Duration::from_millis(timeout_ms));
     let image = broker.committed.borrow().image.clone();
     let results = if broker.is_registered(&image) {
@@ -132,5 +132,5 @@ pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Option<Me
         // On a new disk, a marker would be the first record of the log, and this log differs from all others.
         vec![Err(ErrorCode::NotLeaderOrFollower); markers.len()]
     };
-    Some(encode(WRITTEN_MARKERS, &WrittenMarkers { results }))
+    Some(control::encode(kind::WRITTEN_MARKERS, &WrittenMarkers { results }, message.version))
 }

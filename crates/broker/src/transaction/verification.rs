@@ -10,15 +10,13 @@ use std::sync::Arc;
 
 use chronik_coordinator::partition_of;
 use chronik_log::{TransactionStart, VerificationGuard};
-use chronik_peer::Channel;
 use chronik_types::internal_topics::TRANSACTION_STATE;
 use chronik_types::{BrokerId, ErrorCode, Monotonic};
 
 use crate::Broker;
+use crate::control::{self, kind};
 use crate::partition::Partition;
-use crate::transaction::messages::{
-    ADD_PARTITIONS, ADDED_PARTITIONS, AddPartitions, AddedPartitions, decode, encode,
-};
+use crate::transaction::messages::{AddPartitions, AddedPartitions};
 
 /// Verifies that these partitions can receive batches of one producer's transaction. The result of each
 /// partition is the error code of the log or of the coordinator; COORDINATOR_NOT_AVAILABLE means that there
@@ -106,14 +104,14 @@ async fn ask(
         let answer = broker.transactions.add_partitions(broker, request);
         return tokio::time::timeout(left, answer).await.unwrap_or(Err(unavailable));
     }
-    let question = encode(ADD_PARTITIONS, &request);
+    let question = (kind::ADD_PARTITIONS, &request);
     let peers = broker.controller.peers();
-    let answer = peers.call(coordinator, Channel::Control, question, deadline).await;
+    let answer = control::call(peers, coordinator, question, None, deadline).await;
     let answer = answer.map_err(|error| {
         tracing::debug!(coordinator = coordinator.0, %error, "no answer from the transaction coordinator");
         unavailable
     })?;
-    decode(ADDED_PARTITIONS, &answer).unwrap_or(Err(unavailable))
+    control::decode_response(kind::ADDED_PARTITIONS, &answer).unwrap_or(Err(unavailable))
 }
 
 /// The leader of the partition of `__transaction_state` for a transactional ID.

@@ -7,7 +7,6 @@ use chronik_types::{BrokerEpoch, BrokerId, ErrorCode};
 
 use crate::broker_lifecycle::check_epoch;
 use crate::error::ApiError;
-use crate::impl_codec;
 use crate::metadata_update::MetadataUpdate;
 
 /// Request of a broker for a block of producer IDs.
@@ -18,7 +17,6 @@ pub struct AllocateProducerIds {
     /// The epoch of its registration.
     pub broker_epoch: BrokerEpoch,
 }
-impl_codec!(struct AllocateProducerIds { broker_id, broker_epoch });
 
 /// The number of IDs in a block, as in Kafka.
 const BLOCK_LEN: i32 = 1000;

@@ -7,7 +7,6 @@ use chronik_security::quota::{EntityPart, InvalidEntity, InvalidQuota, Quota, Qu
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
-use crate::impl_codec;
 use crate::metadata_update::MetadataUpdate;
 
 /// Sets and removes quotas.
@@ -18,7 +17,6 @@ pub struct AlterClientQuotas {
     /// Only validate the request.
     pub validate_only: bool,
 }
-impl_codec!(struct AlterClientQuotas { entities, validate_only });
 
 /// The changes of one entity.
 #[derive(Clone, Debug, Default)]
@@ -28,7 +26,6 @@ pub struct QuotaChanges {
     /// Configuration keys and values; `None` removes the quota.
     pub quotas: Vec<(String, Option<f64>)>,
 }
-impl_codec!(struct QuotaChanges { entity, quotas });
 
 /// Handles AlterClientQuotas. Returns the result for each entity, in order.
 pub(super) fn handle(

@@ -15,7 +15,6 @@ use chronik_types::{BrokerId, ErrorCode};
 use crate::config_rules::{MIN_INSYNC_REPLICAS, check_configs, check_min_isr};
 use crate::error::ApiError;
 use crate::handlers::NamedValues;
-use crate::impl_codec;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 
@@ -27,7 +26,6 @@ pub struct ResourceName {
     /// The topic, the broker ID (empty for all brokers) or the group.
     pub name: String,
 }
-impl_codec!(struct ResourceName { resource_type, name });
 
 /// Replaces the whole dynamic configuration of resources.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +35,6 @@ pub struct AlterConfigs {
     /// Only validate the request.
     pub validate_only: bool,
 }
-impl_codec!(struct AlterConfigs { resources, validate_only });
 
 /// Changes single values in the dynamic configuration of resources.
 #[derive(Clone, Debug, Default)]
@@ -47,7 +44,6 @@ pub struct IncrementalAlterConfigs {
     /// Only validate the request.
     pub validate_only: bool,
 }
-impl_codec!(struct IncrementalAlterConfigs { resources, validate_only });
 
 /// The change of one configuration value.
 #[derive(Clone, Debug, Default)]
@@ -59,7 +55,6 @@ pub struct ConfigChange {
     /// The value to set, append or subtract.
     pub value: Option<String>,
 }
-impl_codec!(struct ConfigChange { name, operation, value });
 
 /// The result for one resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,7 +64,6 @@ pub struct AlterConfigsResult {
     /// Whether its configuration was changed.
     pub result: Result<(), ApiError>,
 }
-impl_codec!(struct AlterConfigsResult { resource, result });
 
 /// Handles AlterConfigs.
 pub(super) fn handle(

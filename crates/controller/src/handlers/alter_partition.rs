@@ -7,9 +7,9 @@ use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, PartitionId, 
 use crate::broker_lifecycle::check_epoch;
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
+use crate::mutations;
 use crate::options::Options;
 use crate::partition_change::{PartitionChangeBuilder, TopicRules, ids};
-use crate::{impl_codec, mutations};
 
 /// Request of a partition leader to change in-sync sets.
 #[derive(Clone, Debug)]
@@ -21,7 +21,6 @@ pub struct AlterPartition {
     /// Each is handled independently.
     pub partitions: Vec<AlterPartitionData>,
 }
-impl_codec!(struct AlterPartition { broker_id, broker_epoch, partitions });
 
 /// The proposed in-sync set of one partition.
 #[derive(Clone, Debug)]
@@ -39,9 +38,6 @@ pub struct AlterPartitionData {
     /// Whether the leader has not yet recovered from an unclean election.
     pub recovering: bool,
 }
-impl_codec!(struct AlterPartitionData {
-    topic_id, partition, leader_epoch, partition_epoch, new_isr, recovering,
-});
 
 /// The result for one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,7 +49,6 @@ pub struct AlterPartitionResult {
     /// The new state of the partition.
     pub result: Result<PartitionState, ApiError>,
 }
-impl_codec!(struct AlterPartitionResult { topic_id, partition, result });
 
 /// The state of a partition, as returned to its leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,7 +64,6 @@ pub struct PartitionState {
     /// The partition epoch.
     pub partition_epoch: i32,
 }
-impl_codec!(struct PartitionState { leader, leader_epoch, isr, recovering, partition_epoch });
 
 /// Handles AlterPartition.
 pub(super) fn handle(

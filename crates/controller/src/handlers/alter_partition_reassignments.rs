@@ -14,7 +14,6 @@ use chronik_metadata::{MetadataImage, Partition, Topic};
 use chronik_types::{BrokerId, ErrorCode, PartitionId};
 
 use crate::error::ApiError;
-use crate::impl_codec;
 use crate::metadata_update::MetadataUpdate;
 use crate::new_partitions::check_assignment;
 use crate::options::Options;
@@ -28,7 +27,6 @@ pub struct AlterPartitionReassignments {
     /// Whether the replication factor of a partition can change.
     pub allow_replication_factor_change: bool,
 }
-impl_codec!(struct AlterPartitionReassignments { partitions, allow_replication_factor_change });
 
 /// The reassignment of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,7 +38,6 @@ pub struct ReassignPartition {
     /// The new replicas, in order of preference; `None` cancels the current reassignment.
     pub replicas: Option<Vec<BrokerId>>,
 }
-impl_codec!(struct ReassignPartition { topic, partition, replicas });
 
 /// The result for one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +49,6 @@ pub struct ReassignResult {
     /// Whether the reassignment was started or canceled.
     pub result: Result<(), ApiError>,
 }
-impl_codec!(struct ReassignResult { topic, partition, result });
 
 /// Handles AlterPartitionReassignments.
 pub(super) fn handle(

@@ -10,7 +10,6 @@ use chronik_security::sasl::{ITERATIONS_MAX, ITERATIONS_MIN, ScramCredential, Sc
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
-use crate::impl_codec;
 use crate::metadata_update::MetadataUpdate;
 
 /// Sets and deletes credentials.
@@ -21,7 +20,6 @@ pub struct AlterScramCredentials {
     /// Random bytes: the key for the salts of unknown users, if the cluster has none yet.
     pub unknown_user_key: Vec<u8>,
 }
-impl_codec!(struct AlterScramCredentials { changes, unknown_user_key });
 
 /// The change of one credential.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +31,6 @@ pub struct ScramChange {
     /// The new credential; `None` deletes it.
     pub credential: Option<ScramCredential>,
 }
-impl_codec!(struct ScramChange { user, mechanism, credential });
 
 /// Handles AlterUserScramCredentials. Returns the result for each user.
 pub(super) fn handle(

@@ -5,7 +5,6 @@ use chronik_types::Uuid;
 
 use crate::features::set_level;
 use crate::handlers::alter_scram_credentials::{self, ScramChange};
-use crate::impl_codec;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 
@@ -21,7 +20,6 @@ pub struct Bootstrap {
     /// Random bytes: the key for the salts of unknown users.
     pub unknown_user_key: Vec<u8>,
 }
-impl_codec!(struct Bootstrap { cluster_id, features, users, unknown_user_key });
 
 /// Handles Bootstrap. It has no effect on a cluster that has an ID: its features may have been disabled
 /// since, or may not be supported by every node.

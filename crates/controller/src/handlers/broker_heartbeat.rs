@@ -6,7 +6,6 @@ use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, Monotonic};
 
 use crate::broker_lifecycle::{check_epoch, fence, move_leaderships_away, unfence};
 use crate::error::ApiError;
-use crate::impl_codec;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::sessions::Sessions;
@@ -25,9 +24,6 @@ pub struct BrokerHeartbeat {
     /// Whether the broker requests a controlled shutdown.
     pub wants_shutdown: bool,
 }
-impl_codec!(struct BrokerHeartbeat {
-    broker_id, broker_epoch, is_caught_up, wants_fence, wants_shutdown,
-});
 
 /// Response to a heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +35,6 @@ pub struct BrokerHeartbeatReply {
     /// Whether the broker can stop.
     pub should_shut_down: bool,
 }
-impl_codec!(struct BrokerHeartbeatReply { is_caught_up, is_fenced, should_shut_down });
 
 /// Handles BrokerHeartbeat.
 pub(super) fn handle(

@@ -7,7 +7,6 @@ use chronik_security::acl::{Acl, AclFilter, CLUSTER, ResourceType};
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
-use crate::impl_codec;
 use crate::metadata_update::MetadataUpdate;
 
 /// Creates entries. An entry that exists already is not an error.
@@ -16,7 +15,6 @@ pub struct CreateAcls {
     /// The entries. Each is handled independently.
     pub acls: Vec<Acl>,
 }
-impl_codec!(struct CreateAcls { acls });
 
 /// Deletes all entries that a filter selects.
 #[derive(Clone, Debug, Default)]
@@ -24,7 +22,6 @@ pub struct DeleteAcls {
     /// The filters.
     pub filters: Vec<AclFilter>,
 }
-impl_codec!(struct DeleteAcls { filters });
 
 /// Handles CreateAcls. Returns the result for each entry, in order.
 pub(super) fn create(

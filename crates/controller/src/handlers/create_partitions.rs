@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use chronik_types::{BrokerId, ErrorCode};
 
 use crate::error::ApiError;
-use crate::impl_codec;
 use crate::internal_topics::partition_count_key;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutation_quota::{MutatingClient, MutationQuota};
@@ -22,7 +21,6 @@ pub struct CreatePartitions {
     /// The client, if it has a mutation quota.
     pub client: Option<MutatingClient>,
 }
-impl_codec!(struct CreatePartitions { topics, validate_only, client });
 
 /// The new number of partitions of one topic.
 #[derive(Clone, Debug, Default)]
@@ -34,7 +32,6 @@ pub struct CreatePartitionsTopic {
     /// The replicas of each new partition; `None` lets the controller choose them.
     pub assignments: Option<Vec<Vec<BrokerId>>>,
 }
-impl_codec!(struct CreatePartitionsTopic { name, count, assignments });
 
 /// Handles CreatePartitions.
 pub(super) fn handle(

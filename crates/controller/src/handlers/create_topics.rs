@@ -13,7 +13,6 @@ use chronik_types::{BrokerId, ErrorCode, PartitionId, TopicId};
 use crate::config_rules::check_topic_caching;
 use crate::error::ApiError;
 use crate::handlers::NamedValues;
-use crate::impl_codec;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutation_quota::{MutatingClient, MutationQuota};
 use crate::new_partitions::{NewPartitions, assign_partitions, place_partitions};
@@ -31,7 +30,6 @@ pub struct CreateTopics {
     /// The client, if it has a mutation quota.
     pub client: Option<MutatingClient>,
 }
-impl_codec!(struct CreateTopics { topics, validate_only, client });
 
 /// A topic to create.
 #[derive(Clone, Debug, Default)]
@@ -50,9 +48,6 @@ pub struct CreatableTopic {
     /// The configuration of the topic; the last value of a key is used.
     pub configs: NamedValues,
 }
-impl_codec!(struct CreatableTopic {
-    name, topic_id, num_partitions, replication_factor, assignments, configs,
-});
 
 /// The replicas of one partition.
 #[derive(Clone, Debug, Default)]
@@ -62,7 +57,6 @@ pub struct ReplicaAssignment {
     /// The replicas, in order of preference.
     pub brokers: Vec<BrokerId>,
 }
-impl_codec!(struct ReplicaAssignment { partition, brokers });
 
 /// The result for one topic.
 #[derive(Clone, Debug, PartialEq)]
@@ -72,7 +66,6 @@ pub struct CreateTopicResult {
     /// The topic that was created, or would be.
     pub result: Result<CreatedTopic, ApiError>,
 }
-impl_codec!(struct CreateTopicResult { name, result });
 
 /// Description of a new topic, for clients that are authorized to see it.
 #[derive(Clone, Debug, PartialEq)]
@@ -86,13 +79,12 @@ pub struct CreatedTopic {
     /// Every topic key, ordered by name.
     pub configs: Arc<[EffectiveConfig]>,
 }
-impl_codec!(struct CreatedTopic { topic_id, num_partitions, replication_factor, configs });
 
 /// The effective value of one topic key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EffectiveConfig {
     /// The key.
-    pub name: &'static str,
+    pub name: Cow<'static, str>,
     /// Its value; `None` for a sensitive key.
     pub value: Option<Cow<'static, str>>,
     /// Kafka's number of the configuration source.
@@ -100,7 +92,6 @@ pub struct EffectiveConfig {
     /// Whether the key is sensitive.
     pub is_sensitive: bool,
 }
-impl_codec!(struct EffectiveConfig { name, value, source, is_sensitive });
 
 /// Handles CreateTopics.
 pub(super) fn handle(

@@ -7,7 +7,6 @@ use chronik_metadata::record::{Change, RemoveTopic};
 use chronik_types::{ErrorCode, TopicId};
 
 use crate::error::ApiError;
-use crate::impl_codec;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutation_quota::{MutatingClient, MutationQuota};
 use crate::options::Options;
@@ -20,7 +19,6 @@ pub struct DeleteTopics {
     /// The client, if it has a mutation quota.
     pub client: Option<MutatingClient>,
 }
-impl_codec!(struct DeleteTopics { topics, client });
 
 /// Reference to a topic by name or by ID, not both.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,7 +28,6 @@ pub struct TopicReference {
     /// Its ID; zero for none.
     pub topic_id: TopicId,
 }
-impl_codec!(struct TopicReference { name, topic_id });
 
 /// The result for one topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,7 +39,6 @@ pub struct DeleteTopicResult {
     /// Whether it was deleted.
     pub result: Result<(), ApiError>,
 }
-impl_codec!(struct DeleteTopicResult { name, topic_id, result });
 
 /// Handles DeleteTopics.
 pub(super) fn handle(

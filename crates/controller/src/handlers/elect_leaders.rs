@@ -4,7 +4,6 @@ use chronik_metadata::record::Change;
 use chronik_types::{ErrorCode, PartitionId};
 
 use crate::error::ApiError;
-use crate::impl_codec;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::partition_change::{Election, PartitionChangeBuilder, TopicRules};
@@ -17,7 +16,6 @@ pub enum ElectionType {
     /// Elects any active replica; records can be lost.
     Unclean,
 }
-impl_codec!(enum ElectionType { 0 = Preferred, 1 = Unclean, });
 
 /// Elects leaders of partitions.
 #[derive(Clone, Debug)]
@@ -27,7 +25,6 @@ pub struct ElectLeaders {
     /// The partitions, by topic; `None` for all.
     pub partitions: Option<Vec<(String, Vec<PartitionId>)>>,
 }
-impl_codec!(struct ElectLeaders { election, partitions });
 
 /// The result for one partition. The response to a request for all partitions omits those that need no
 /// election.
@@ -40,7 +37,6 @@ pub struct ElectLeaderResult {
     /// Whether a leader was elected.
     pub result: Result<(), ApiError>,
 }
-impl_codec!(struct ElectLeaderResult { topic, partition, result });
 
 /// Handles ElectLeaders.
 pub(super) fn handle(

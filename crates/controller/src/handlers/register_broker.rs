@@ -9,9 +9,9 @@ use chronik_types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, Monotonic, Uu
 use crate::broker_lifecycle::{DataLoss, end_earlier_incarnation};
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
+use crate::mutations;
 use crate::options::Options;
 use crate::sessions::Sessions;
-use crate::{impl_codec, mutations};
 
 /// Registration of a broker at its start.
 #[derive(Clone, Debug)]
@@ -42,10 +42,6 @@ pub struct RegisterBroker {
     /// `write.caching` can lack acknowledged records.
     pub clean_shutdown: bool,
 }
-impl_codec!(struct RegisterBroker {
-    broker_id, cluster_id, incarnation, listeners, internal, rack, directories, features,
-    earlier_incarnations, storage, clean_shutdown,
-});
 
 /// Handles RegisterBroker.
 pub(super) fn handle(

@@ -5,7 +5,6 @@ use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
 use crate::features::{FEATURES, METADATA_VERSION, set_level};
-use crate::impl_codec;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::partition_change::ELR_FEATURE;
@@ -21,7 +20,6 @@ pub struct UpdateFeatures {
     /// Only validate the request.
     pub validate_only: bool,
 }
-impl_codec!(struct UpdateFeatures { updates, validate_only });
 
 /// The change of one feature.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,7 +31,6 @@ pub struct FeatureUpdate {
     /// Kafka's number: 1 upgrade, 2 safe downgrade, 3 unsafe downgrade.
     pub upgrade_type: i8,
 }
-impl_codec!(struct FeatureUpdate { name, level, upgrade_type });
 
 /// Handles UpdateFeatures.
 pub(super) fn handle(

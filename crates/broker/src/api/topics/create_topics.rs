@@ -75,7 +75,7 @@ fn result(result: CreateTopicResult) -> CreatableTopicResult<'static> {
         Err(error) => return failed(result.name, error.code, error.message),
     };
     let configs = created.configs.iter().map(|config| CreatableTopicConfigs {
-        name: config.name.into(),
+        name: config.name.clone(),
         value: config.value.clone(),
         read_only: false,
         config_source: config.source,

@@ -36,7 +36,7 @@ fn partition_count_and_replication_factor_have_defaults() {
 fn the_response_has_every_topic_key_with_its_source() {
     let mut cluster = Cluster::with(1, &[("log.retention.hours", "1")]);
     let created = cluster.create(with_configs(1, &[("cleanup.policy", Some("compact"))])).unwrap();
-    assert!(created.configs.is_sorted_by_key(|config| config.name));
+    assert!(created.configs.is_sorted_by_key(|config| &config.name));
     assert_eq!(created.configs.len(), chronik_config_keys::topic_keys().count());
     let find = |name| {
         let config = created.configs.iter().find(|config| config.name == name).unwrap();

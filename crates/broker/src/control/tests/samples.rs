@@ -1,4 +1,6 @@
-//! Random requests and responses of every kind.
+//! Random contents of every control message.
+//!
+//! **Invariant:** the values of a seed never change, because the golden files contain them.
 
 use chronik_controller::*;
 use chronik_metadata::{
@@ -9,17 +11,31 @@ use chronik_security::acl::{
 };
 use chronik_security::sasl::ScramCredential;
 use chronik_types::{
-    BrokerEpoch, BrokerId, DirectoryId, ErrorCode, LeaderEpoch, ProducerId, TopicId, Uuid,
+    BrokerEpoch, BrokerId, DirectoryId, ErrorCode, LeaderEpoch, Offset, ProducerId, TopicId,
+    TransactionProtocol, Uuid,
+};
+
+use crate::transaction::messages::{
+    AddPartitions, AddedPartitions, TransactionMarker, WriteMarkers,
+};
+use crate::{
+    ApiLatency, ClientName, ClientReport, DiskTimes, Latency, SlowRequest, TrafficReport, Usage,
 };
 
 /// Random values from a seed.
 pub(super) struct Samples {
     state: u64,
+    /// Whether every list has an element and every option a value.
+    is_full: bool,
 }
 
 impl Samples {
     pub(super) fn new(seed: u64) -> Self {
-        Self { state: seed | 1 }
+        Self { state: seed | 1, is_full: false }
+    }
+
+    pub(super) fn full(seed: u64) -> Self {
+        Self { is_full: true, ..Self::new(seed) }
     }
 
     fn next(&mut self) -> u64 {
@@ -49,11 +65,11 @@ impl Samples {
     }
 
     fn maybe<T>(&mut self, of: impl FnOnce(&mut Self) -> T) -> Option<T> {
-        self.flag().then(|| of(self))
+        (self.is_full || self.flag()).then(|| of(self))
     }
 
     fn list<T>(&mut self, mut of: impl FnMut(&mut Self) -> T) -> Vec<T> {
-        let len = self.next() % 4;
+        let len = if self.is_full { 1 } else { self.next() % 4 };
         (0..len).map(|_| of(self)).collect()
     }
 
@@ -65,13 +81,13 @@ impl Samples {
         BrokerEpoch(self.int().into())
     }
 
-    fn error(&mut self) -> ApiError {
+    pub(super) fn error(&mut self) -> ApiError {
         let message = self.maybe(Self::text);
         ApiError { code: ErrorCode::InvalidRequest, message }
     }
 
     fn result<T>(&mut self, of: impl FnOnce(&mut Self) -> T) -> Result<T, ApiError> {
-        if self.flag() { Ok(of(self)) } else { Err(self.error()) }
+        if self.is_full || self.flag() { Ok(of(self)) } else { Err(self.error()) }
     }
 
     fn bytes(&mut self) -> Vec<u8> {
@@ -110,16 +126,34 @@ impl Samples {
 
     fn acl_filter(&mut self) -> AclFilter {
         AclFilter {
-            pattern: if self.flag() { PatternFilter::Match } else { PatternFilter::Any },
+            pattern: match self.next() % 3 {
+                0 => PatternFilter::Match,
+                1 => PatternFilter::Any,
+                _ => PatternFilter::Exact(PatternType::Prefixed),
+            },
+            resource_type: self.maybe(|_| ResourceType::Group),
+            host: self.maybe(Self::text),
+            permission: self.maybe(|_| Permission::Deny),
             resource: self.maybe(Self::text),
             principal: self.maybe(Self::text),
             operation: self.maybe(|_| Operation::Write),
-            ..AclFilter::default()
         }
     }
 
     fn resource(&mut self) -> ResourceName {
         ResourceName { resource_type: self.int() as i8, name: self.text() }
+    }
+
+    fn real(&mut self) -> f64 {
+        f64::from(self.small()) / 4.0
+    }
+
+    fn protocol(&mut self) -> TransactionProtocol {
+        if self.flag() { TransactionProtocol::V1 } else { TransactionProtocol::V2 }
+    }
+
+    pub(super) fn outcomes(&mut self) -> Vec<Result<(), ErrorCode>> {
+        [vec![Ok(())], self.list(|_| Err(ErrorCode::NotLeaderOrFollower))].concat()
     }
 }
 
@@ -316,7 +350,7 @@ fn created(g: &mut Samples) -> CreatedTopic {
     let (topic_id, num_partitions) = (TopicId(g.uuid()), g.int());
     let replication_factor = g.small();
     let configs = g.list(|g| EffectiveConfig {
-        name: "retention.ms",
+        name: "retention.ms".into(),
         value: g.maybe(Samples::text).map(Into::into),
         source: g.int() as i8,
         is_sensitive: g.flag(),
@@ -326,4 +360,89 @@ fn created(g: &mut Samples) -> CreatedTopic {
 
 fn config_results(g: &mut Samples) -> Vec<AlterConfigsResult> {
     g.list(|g| AlterConfigsResult { resource: g.resource(), result: g.result(|_| ()) })
+}
+
+pub(super) fn add_partitions(g: &mut Samples) -> AddPartitions {
+    AddPartitions {
+        transactional_id: g.text(),
+        producer_id: ProducerId(g.int().into()),
+        producer_epoch: g.small(),
+        protocol: g.protocol(),
+        partitions: g.list(|g| (TopicId(g.uuid()), g.int())),
+    }
+}
+
+pub(super) fn added_partitions(g: &mut Samples) -> Result<AddedPartitions, ErrorCode> {
+    Ok(AddedPartitions { coordinator_epoch: g.int(), results: g.outcomes() })
+}
+
+pub(super) fn write_markers(g: &mut Samples) -> WriteMarkers {
+    let markers = g.list(|g| TransactionMarker {
+        topic_id: TopicId(g.uuid()),
+        partition: g.int(),
+        leader_epoch: LeaderEpoch(g.int()),
+        producer_id: ProducerId(g.int().into()),
+        producer_epoch: g.small(),
+        is_commit: g.flag(),
+        protocol: g.protocol(),
+        coordinator_epoch: g.int(),
+        prepare_offset: g.maybe(|g| Offset(g.int().into())),
+    });
+    WriteMarkers { markers, timeout_ms: g.next() }
+}
+
+pub(super) fn latency(g: &mut Samples) -> Latency {
+    let phases = |g: &mut Samples| g.list(|g| (g.text(), g.real()));
+    Latency {
+        apis: g.list(|g| ApiLatency { api: g.text(), requests: g.next(), phases: phases(g) }),
+        slowest: g.list(|g| SlowRequest {
+            node: g.int(),
+            time: g.int().into(),
+            api: g.text(),
+            client_id: g.maybe(Samples::text),
+            topic: g.maybe(Samples::text),
+            phases: phases(g),
+        }),
+        disks: g.list(|g| DiskTimes {
+            node: g.int(),
+            sync_ms: g.maybe(Samples::real),
+            sync_p99_ms: g.maybe(Samples::real),
+            write_p99_ms: g.maybe(Samples::real),
+        }),
+    }
+}
+
+pub(super) fn clients(g: &mut Samples) -> Vec<ClientReport> {
+    g.list(|g| ClientReport {
+        node: g.int(),
+        name: g.maybe(|g| ClientName {
+            principal: g.text(),
+            client_id: g.text(),
+            host: g.text(),
+            software: g.maybe(Samples::text),
+        }),
+        connections: g.next(),
+        seconds: g.real(),
+        usage: Usage {
+            requests: g.next(),
+            received_bytes: g.next(),
+            sent_bytes: g.next(),
+            segment_bytes: g.next(),
+            errors: g.next(),
+            throttled_ms: g.next(),
+            late_fetches: g.next(),
+            pause_ms: g.real(),
+            response_ms: g.real(),
+        },
+    })
+}
+
+pub(super) fn traffic(g: &mut Samples) -> TrafficReport {
+    TrafficReport {
+        node: g.int(),
+        seconds: g.real(),
+        produced_bytes: g.next(),
+        fetched_bytes: g.next(),
+        produce_micros: g.list(|g| (g.next(), g.next())),
+    }
 }

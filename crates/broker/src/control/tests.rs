@@ -1,0 +1,244 @@
+//! Tests of the encodings: golden files, round trips, later fields, and malformed messages.
+
+mod samples;
+
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+use std::ops::RangeInclusive;
+
+use chronik_controller::{BrokerHeartbeat, Request, Response};
+use chronik_peer::VERSIONS;
+use chronik_types::{BrokerEpoch, ErrorCode, Offset};
+use prost::Message as _;
+use samples::Samples;
+
+use super::*;
+use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
+use crate::transaction::messages::WrittenMarkers;
+
+const REQUESTS: usize = 18;
+const ALL_VERSIONS: RangeInclusive<u32> = VERSIONS.min..=VERSIONS.max;
+
+/// A message, and a function that decodes a message of its type to text.
+struct Sample {
+    name: String,
+    message: Message,
+    content: String,
+    decode: fn(&Message) -> Result<String, DecodeError>,
+}
+
+fn sample<T: Content + Debug>(kind: u16, variant: &str, content: &T, version: u32) -> Sample {
+    let (kind_name, _) = kind::ALL.iter().find(|(_, number)| *number == kind).unwrap();
+    Sample {
+        name: format!("{kind_name} {variant}").trim_end().to_owned(),
+        message: encode(kind, content, version),
+        content: format!("{content:?}"),
+        decode: |message| decode_request::<T>(message.kind, message).map(|got| format!("{got:?}")),
+    }
+}
+
+fn variant(value: &impl Debug) -> String {
+    format!("{value:?}").split(['(', ' ']).next().unwrap().to_owned()
+}
+
+fn completed(response: Response) -> ForwardOutcome {
+    ForwardOutcome::Completed { response, visible_at: Offset(9) }
+}
+
+fn throttled(response: Response) -> Response {
+    Response::Throttled { response: Box::new(response), throttle_time_ms: 5 }
+}
+
+/// A sample of each kind of message, request and response. Each has its own values from `g`.
+fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
+    let mut all = vec![
+        sample(kind::ADD_PARTITIONS, "", &samples::add_partitions(&mut g()), version),
+        sample(kind::ADDED_PARTITIONS, "", &samples::added_partitions(&mut g()), version),
+        sample(kind::WRITE_MARKERS, "", &samples::write_markers(&mut g()), version),
+        sample(kind::WRITTEN_MARKERS, "", &WrittenMarkers { results: g().outcomes() }, version),
+        sample(kind::APPEND, "", &"__chronik_events".to_owned(), version),
+        sample(kind::APPENDED, "", &Err::<(), _>(ErrorCode::NotLeaderOrFollower), version),
+        sample(kind::DESCRIBE_LATENCY, "", &(), version),
+        sample(kind::LATENCY, "", &samples::latency(&mut g()), version),
+        sample(kind::DESCRIBE_CLIENTS, "", &(), version),
+        sample(kind::CLIENTS, "", &samples::clients(&mut g()), version),
+        sample(kind::DESCRIBE_TRAFFIC, "", &(), version),
+        sample(kind::TRAFFIC, "", &samples::traffic(&mut g()), version),
+    ];
+    for n in 0..REQUESTS {
+        let request = samples::request(n, &mut g());
+        let name = variant(&request);
+        let request = ForwardedRequest { timeout_ms: 1500, acls: Some(7), request };
+        all.push(sample(kind::FORWARD, &name, &request, version));
+        let response = samples::response(n, &mut g());
+        assert_eq!(variant(&response), name);
+        all.push(sample(kind::FORWARDED, &name, &completed(response), version));
+    }
+    for (name, outcome) in [
+        ("error", completed(Response::UpdateFeatures(Err(g().error())))),
+        ("Throttled", completed(throttled(Response::Bootstrap))),
+        ("NotController", ForwardOutcome::NotController),
+        ("Unknown", ForwardOutcome::Unknown),
+        ("Unsupported", ForwardOutcome::Unsupported),
+        ("RightsChanged", ForwardOutcome::RightsChanged),
+    ] {
+        all.push(sample(kind::FORWARDED, name, &outcome, version));
+    }
+    all
+}
+
+#[test]
+fn every_message_matches_the_golden_file_of_each_version() {
+    for version in ALL_VERSIONS {
+        // Several seeds, so that each flag is set in one of them.
+        for seed in [1, 1 << 20, 1 << 40, 1 << 50] {
+            for Sample { name, message, .. } in all(|| Samples::full(seed), version) {
+                let file = format!("messages/control-{version}");
+                chronik_golden::check(&file, &format!("{name} {seed:x}"), &message.head);
+            }
+        }
+    }
+}
+
+#[test]
+fn every_kind_has_a_sample() {
+    let samples = all(|| Samples::new(1), VERSIONS.max);
+    let names: BTreeSet<_> = samples.iter().map(|sample| &sample.name).collect();
+    assert_eq!(names.len(), samples.len());
+    // These have no content, or their own protobuf messages.
+    let others = [kind::UNSUPPORTED, kind::RELAY, kind::RELAYED];
+    for (name, kind) in kind::ALL.iter().filter(|(_, kind)| !others.contains(kind)) {
+        assert!(samples.iter().any(|sample| sample.message.kind == *kind), "{name}");
+    }
+}
+
+/// Such a node cannot decode a response to CreateTopics with another key. To add a key, omit it from
+/// `CreatedTopic` in `version_1`.
+#[test]
+fn nodes_with_version_1_know_all_topic_keys() {
+    let known = chronik_golden::read("messages/control-1", "topic keys");
+    let known: Vec<_> = str::from_utf8(&known).unwrap().split(',').collect();
+    for key in chronik_config_keys::topic_keys() {
+        assert!(known.contains(&key.name), "{}", key.name);
+    }
+}
+
+/// The heartbeat of a later version, as prost derives it.
+#[derive(Clone, PartialEq, prost::Message)]
+struct LaterHeartbeat {
+    #[prost(sint32, tag = "1")]
+    broker_id: i32,
+    #[prost(sint64, tag = "2")]
+    broker_epoch: i64,
+    #[prost(bool, tag = "3")]
+    is_caught_up: bool,
+    #[prost(string, tag = "6")]
+    later: String,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct LaterHead {
+    #[prost(message, required, tag = "1")]
+    content: LaterHeartbeat,
+}
+
+fn heartbeat() -> BrokerHeartbeat {
+    BrokerHeartbeat {
+        broker_id: BrokerId(-3),
+        broker_epoch: BrokerEpoch(300),
+        is_caught_up: true,
+        wants_fence: false,
+        wants_shutdown: false,
+    }
+}
+
+#[test]
+fn a_later_field_is_invisible_until_it_is_set_and_then_only_a_response_decodes() {
+    let later = |text: &str| {
+        let later = text.to_owned();
+        let content =
+            LaterHeartbeat { broker_id: -3, broker_epoch: 300, is_caught_up: true, later };
+        Message::new(kind::FORWARD, LaterHead { content }.encode_to_vec())
+    };
+    assert_eq!(later(""), encode(kind::FORWARD, &heartbeat(), VERSIONS.max));
+    assert!(decode_request::<BrokerHeartbeat>(kind::FORWARD, &later("")).is_ok());
+    let set = later(&"x".repeat(200));
+    assert!(decode_request::<BrokerHeartbeat>(kind::FORWARD, &set).is_err());
+    let response: BrokerHeartbeat = decode_response(kind::FORWARD, &set).unwrap();
+    assert_eq!(format!("{response:?}"), format!("{:?}", heartbeat()));
+}
+
+#[test]
+fn a_request_with_an_unknown_variant_or_a_further_field_does_not_decode() {
+    let request = Request::BrokerHeartbeat(heartbeat());
+    let decodes_after = |version, change: fn(&mut Vec<u8>)| {
+        let valid = encode(kind::FORWARD, &request, version);
+        let mut head = valid.head.to_vec();
+        change(&mut head);
+        decode_request::<Request>(kind::FORWARD, &Message { head: head.into(), ..valid }).is_ok()
+    };
+    // The variant, then the number of fields.
+    assert!(decodes_after(1, |head| assert_eq!(head[..2], [8, 5])));
+    assert!(!decodes_after(1, |head| head[0] = 200));
+    assert!(!decodes_after(1, |head| head[1] += 1));
+    assert!(!decodes_after(1, |head| head.push(1)));
+    // The key and length of the content, then the key of the variant.
+    assert!(decodes_after(2, |head| assert_eq!(head[2], 8 << 3 | 2)));
+    assert!(!decodes_after(2, |head| {
+        head.splice(1..3, [head[1] + 1, 0xFA, 0x01]);
+    }));
+    assert!(!decodes_after(2, |head| head.extend([2 << 3, 1])));
+}
+
+#[test]
+fn throttled_responses_are_not_nested() {
+    for version in ALL_VERSIONS {
+        let nested = completed(throttled(throttled(Response::Bootstrap)));
+        let message = encode(kind::FORWARDED, &nested, version);
+        assert_eq!(decode_response::<ForwardOutcome>(kind::FORWARDED, &message), Err(DecodeError));
+    }
+}
+
+#[test]
+fn an_error_code_of_a_later_version_is_still_an_error() {
+    let decode = |code: i16| {
+        let message = encode(kind::APPENDED, &Err::<(), _>(code), VERSIONS.max);
+        decode_response::<Result<(), ErrorCode>>(kind::APPENDED, &message)
+    };
+    assert_eq!(decode(30_000), Ok(Err(ErrorCode::UnknownServerError)));
+    assert_eq!(decode(0), Err(DecodeError));
+}
+
+proptest::proptest! {
+    #[test]
+    fn messages_decode_as_they_were_encoded(seed: u64, version in ALL_VERSIONS) {
+        for Sample { name, message, content, decode } in all(|| Samples::new(seed), version) {
+            assert_eq!(decode(&message), Ok(content), "{name}");
+        }
+    }
+
+    #[test]
+    fn changed_bytes_cause_no_panic(
+        seed: u64,
+        version in ALL_VERSIONS,
+        at: usize,
+        with in proptest::collection::vec(proptest::prelude::any::<u8>(), 1..20),
+    ) {
+        for Sample { message, decode, .. } in all(|| Samples::new(seed), version) {
+            let mut head = message.head.to_vec();
+            let at = at % head.len().max(1);
+            head.splice(at..head.len().min(at + with.len()), with.iter().copied());
+            let _ = decode(&Message { head: head.into(), ..message });
+        }
+    }
+
+    #[test]
+    fn a_request_that_is_cut_short_does_not_decode(seed: u64, version in ALL_VERSIONS, at: usize) {
+        for Sample { name, message, decode, .. } in all(|| Samples::new(seed), version) {
+            if message.kind == kind::FORWARD {
+                let head = message.head.slice(..at % message.head.len());
+                assert!(decode(&Message { head, ..message }).is_err(), "{name}");
+            }
+        }
+    }
+}
