@@ -10,6 +10,7 @@
 pub(crate) mod background;
 pub(crate) mod broker_lifecycle;
 mod compaction;
+pub(crate) mod feature_levels;
 pub(crate) mod flush_watch;
 pub(crate) mod identity;
 pub(crate) mod incarnations;
@@ -18,7 +19,9 @@ pub(crate) mod measurements;
 pub(crate) mod meta_properties;
 pub(crate) mod metadata_log;
 pub(crate) mod options;
+pub(crate) mod releases;
 pub(crate) mod start;
+mod versioned_text;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -9,11 +9,13 @@ use crate::options::Options;
 use crate::partition_change::ELR_FEATURE;
 
 pub(crate) const METADATA_VERSION: &str = "metadata.version";
-/// The version of the records in the metadata log. `metadata.version` cannot express it, because its
-/// levels are defined by Kafka.
-pub(crate) const RECORD_VERSION: &str = "chronik.metadata.version";
+/// The version of the records in the metadata log and of the other stored formats. `metadata.version`
+/// cannot express it, because its levels are defined by Kafka.
+pub const RECORD_VERSION: &str = "chronik.metadata.version";
 /// The level of [`RECORD_VERSION`] from which batches have authors.
 pub(crate) const AUTHORS_LEVEL: i16 = 1;
+/// The level of [`RECORD_VERSION`] from which journal files have format version 2.
+pub const JOURNAL_2_LEVEL: i16 = 2;
 
 /// A feature that this version supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +36,12 @@ pub const FEATURES: &[SupportedFeature] = &[
     SupportedFeature { name: ELR_FEATURE, min: 0, max: 1, initial: 1 },
     // From level 2 on, producers let partition leaders add partitions to transactions (KIP-890).
     SupportedFeature { name: "transaction.version", min: 0, max: 2, initial: 2 },
-    SupportedFeature { name: RECORD_VERSION, min: 0, max: AUTHORS_LEVEL, initial: AUTHORS_LEVEL },
+    SupportedFeature {
+        name: RECORD_VERSION,
+        min: 0,
+        max: JOURNAL_2_LEVEL,
+        initial: JOURNAL_2_LEVEL,
+    },
 ];
 
 /// The supported levels, for the registration of a broker.

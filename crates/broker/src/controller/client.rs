@@ -11,7 +11,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{AllocateProducerIds, Request, Response};
+use chronik_controller::{AllocateProducerIds, Request, Response, UpdateFeatures};
 use chronik_env::Env;
 use chronik_metadata::MetadataImage;
 use chronik_peer::{CallError, Message, Peers};
@@ -24,6 +24,7 @@ use crate::controller::QueuedRequest;
 use crate::controller::forwarding::{self, AuthorizedRequest, ForwardOutcome};
 use crate::mutations;
 use crate::node::options::Options;
+use crate::node::releases;
 
 /// The maximum wait for a leadership change before a request is retried.
 pub(crate) const RETRY_BACKOFF: Duration = Duration::from_millis(50);
@@ -243,6 +244,13 @@ impl Inner {
         &self,
         request: AuthorizedRequest,
     ) -> Result<ForwardOutcome, ControllerError> {
+        if let Request::UpdateFeatures(UpdateFeatures { updates, .. }) = &request.request
+            && let Err(error) =
+                releases::check_upgrade(&self.env, &self.metadata, &self.peers, updates).await
+        {
+            let response = Response::UpdateFeatures(Err(error));
+            return Ok(ForwardOutcome::Completed { response, visible_at: Offset::ZERO });
+        }
         let (outcome, receiver) = oneshot::channel();
         let queued = self.queue.send(QueuedRequest { request, outcome }).await;
         queued.map_err(|_| ControllerError::Stopped)?;

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use chronik_controller::{FEATURES, SupportedFeature};
 use chronik_raft::{ElectionCounts, MetadataNode};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
@@ -21,6 +22,9 @@ impl Collector for QuorumMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let leadership = self.0.leadership();
         let leads = i64::from(self.0.leads(leadership));
+        let image = self.0.image();
+        let can_be_raised =
+            |feature: &SupportedFeature| image.feature(feature.name).unwrap_or(0) < feature.max;
         let gauges = [
             (
                 "chronik_active_controller",
@@ -28,6 +32,11 @@ impl Collector for QuorumMetrics {
                 leads,
             ),
             ("chronik_metadata_term", "Term of the metadata quorum", leadership.epoch.0.into()),
+            (
+                "chronik_upgrade_unfinished",
+                "Whether this node supports a higher feature level than the cluster has (1 or 0)",
+                FEATURES.iter().any(can_be_raised).into(),
+            ),
         ];
         for (name, help, value) in gauges {
             let gauge = ConstGauge::new(value);

@@ -78,7 +78,7 @@ pub(crate) fn spawn_unregistered(broker: &Arc<Broker>, stop: &watch::Receiver<bo
     tokio::spawn(until(stop.clone(), Replication::run(Arc::clone(broker))));
 }
 
-async fn until(mut stop: watch::Receiver<bool>, task: impl Future<Output = ()>) {
+pub(super) async fn until(mut stop: watch::Receiver<bool>, task: impl Future<Output = ()>) {
     tokio::select! {
         biased;
         _ = stop.wait_for(|stop| *stop) => {}

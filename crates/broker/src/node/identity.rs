@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use chronik_env::Env;
-use chronik_types::{BrokerId, DirectoryId, Uuid};
+use chronik_types::{BrokerId, DirectoryId, NewerFormat, Uuid};
 
 use crate::node::meta_properties::MetaProperties;
 
@@ -41,6 +41,14 @@ pub enum IdentityError {
         path: PathBuf,
         /// The invalid part.
         reason: String,
+    },
+    /// A newer version wrote the file.
+    #[error("{}: {format}", path.display())]
+    Newer {
+        /// The file.
+        path: PathBuf,
+        /// Its version.
+        format: NewerFormat,
     },
     /// The directory belongs to another node or cluster.
     #[error("{} belongs to {key} {found}, but this node has {expected}; set log.dirs to the directories of this node, or restore its {key}", path.display())]

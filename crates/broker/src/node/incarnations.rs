@@ -14,9 +14,10 @@ use std::path::{Path, PathBuf};
 use chronik_env::Env;
 use chronik_types::Uuid;
 
+use crate::node::versioned_text;
+
 const FILE: &str = "incarnations";
-/// Read limit; a valid file is much smaller.
-const FILE_BYTES_MAX: u64 = 64 << 10;
+const KEY: &str = "incarnation";
 /// Maximum number of incarnations after repeated starts without a confirmed registration. The file keeps the
 /// oldest and the newest ones.
 const INCARNATIONS_MAX: usize = 256;
@@ -73,32 +74,12 @@ impl Incarnations {
 }
 
 fn format(incarnations: &[Uuid]) -> Vec<u8> {
-    let mut text = "version=1\n".to_owned();
-    for incarnation in incarnations {
-        text.push_str(&format!("incarnation={incarnation}\n"));
-    }
-    text.into_bytes()
+    versioned_text::format(incarnations.iter().map(|incarnation| (KEY, incarnation)))
 }
 
 /// A corrupt file counts as empty. The controller then assumes that data is missing, which is safe.
 fn read(env: &Env, path: &Path) -> io::Result<Vec<Uuid>> {
-    if !env.disk.exists(path) {
-        return Ok(Vec::new());
-    }
-    let bytes = env.disk.read(path, FILE_BYTES_MAX)?;
-    let parsed = parse(&String::from_utf8_lossy(&bytes));
-    Ok(parsed.unwrap_or_else(|| {
-        tracing::warn!(
-            file = %path.display(),
-            "corrupt incarnation file; the replicas on this broker are copied again from other brokers"
-        );
-        Vec::new()
-    }))
-}
-
-fn parse(text: &str) -> Option<Vec<Uuid>> {
-    let rest = text.strip_prefix("version=1\n")?;
-    rest.lines().map(|line| line.strip_prefix("incarnation=")?.parse().ok()).collect()
+    versioned_text::read(env, path, |key, value| value.parse().ok().filter(|_| key == KEY))
 }
 
 #[cfg(test)]
@@ -149,10 +130,25 @@ mod tests {
     fn corrupt_file_counts_as_empty() {
         let env = env();
         begin(&env);
-        for corrupt in ["", "version=2\n", "version=1\nincarnation=x\n"] {
+        for corrupt in ["", "version=x\n", "version=1\nincarnation=x\n"] {
             let path = Path::new("/a").join(FILE);
             env.disk.write_atomically(&path, corrupt.as_bytes()).expect("written");
             assert!(begin(&env).earlier().is_empty(), "{corrupt}");
         }
+    }
+
+    #[test]
+    fn a_file_of_a_newer_version_is_refused_and_not_changed() {
+        let (env, path) = (env(), Path::new("/a").join(FILE));
+        env.disk.write_atomically(&path, b"version=2\n").expect("written");
+        let error = Incarnations::begin(&env, Path::new("/a")).expect_err("newer").to_string();
+        assert!(error.contains("written by a newer version"), "{error}");
+        assert_eq!(env.disk.read(&path, 100).expect("readable"), b"version=2\n");
+    }
+
+    #[test]
+    fn the_file_matches_its_golden_file() {
+        let file = format(&[Uuid([1; 16]), Uuid([2; 16])]);
+        chronik_golden::check("node/incarnations-1", "file", &file);
     }
 }

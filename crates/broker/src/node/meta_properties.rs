@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use chronik_env::Disk;
-use chronik_types::{BrokerId, DirectoryId, Uuid};
+use chronik_types::{BrokerId, DirectoryId, NewerFormat, Uuid};
 
 use crate::node::identity::IdentityError;
 
@@ -38,12 +38,16 @@ impl MetaProperties {
         if !disk.exists(&path) {
             return Ok(None);
         }
-        match disk.read(&path, FILE_BYTES_MAX) {
-            Ok(bytes) => parse(&String::from_utf8_lossy(&bytes))
-                .map(Some)
-                .map_err(|reason| IdentityError::Malformed { path, reason }),
-            Err(source) => Err(IdentityError::Io { path, source }),
+        let text = match disk.read(&path, FILE_BYTES_MAX) {
+            Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+            Err(source) => return Err(IdentityError::Io { path, source }),
+        };
+        let version = text.lines().find_map(|line| line.strip_prefix("version=")?.parse().ok());
+        if let Some(found @ 2..) = version {
+            let format = NewerFormat { format: "the file", found, supported: 1 };
+            return Err(IdentityError::Newer { path, format });
         }
+        parse(&text).map(Some).map_err(|reason| IdentityError::Malformed { path, reason })
     }
 
     /// Replaces the file of data directory `dir`.
@@ -104,6 +108,7 @@ mod tests {
             text,
             "cluster.id=BwcHBwcHBwcHBwcHBwcHBw\ndirectory.id=AQEBAQEBAQEBAQEBAQEBAQ\nnode.id=3\nversion=1\n"
         );
+        chronik_golden::check("node/meta-properties-1", "file", text.as_bytes());
         assert_eq!(parse(&format!("# comment\n\n{text}other=1\n")), Ok(properties));
     }
 
@@ -113,8 +118,14 @@ mod tests {
         let dir = Path::new("/a");
         disk.create_dir_all(dir).expect("dir");
         assert_eq!(MetaProperties::read(&disk, dir).expect("no file"), None);
-        disk.write_atomically(&MetaProperties::path(dir), b"version=7\n").expect("file");
+        disk.write_atomically(&MetaProperties::path(dir), b"version=0\n").expect("file");
         let error = MetaProperties::read(&disk, dir).expect_err("malformed").to_string();
-        assert!(error.contains("/a/meta.properties: unsupported version 7"), "{error}");
+        assert!(error.contains("/a/meta.properties: unsupported version 0"), "{error}");
+        disk.write_atomically(&MetaProperties::path(dir), b"version=7\n").expect("file");
+        let error = MetaProperties::read(&disk, dir).expect_err("newer").to_string();
+        assert!(
+            error.contains("written by a newer version") && !error.contains("remove"),
+            "{error}"
+        );
     }
 }

@@ -1,17 +1,21 @@
 //! Node start: from the data directories to a broker that serves clients.
 //!
 //! ```text
-//! identity ► [discover the cluster] ► storage (journal recovery) ► metadata quorum
+//! identity, formats ► [releases of the voters ► discover the cluster] ► storage (journal recovery)
+//!          ► metadata quorum
 //!          ► controller ► register (no time limit) ► unfenced ► background tasks ► serve clients
 //! ```
 //!
 //! A node that is the only voter starts without contact to other nodes.
+//!
+//! **Invariant:** a node changes no file before it has checked that no newer version wrote its data.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use chronik_config::{NodeAuthentication, Voter};
+use chronik_controller::{JOURNAL_2_LEVEL, RECORD_VERSION};
 use chronik_env::Env;
 use chronik_log::{RecoveryReport, Storage};
 use chronik_net::Service;
@@ -21,7 +25,7 @@ use chronik_raft::bootstrap::{
     QuorumRole,
 };
 use chronik_raft::{Member, MetadataNode, SnapshotSettings};
-use chronik_types::Uuid;
+use chronik_types::{BrokerId, Uuid};
 use tokio::sync::watch;
 
 use crate::broker::{Broker, BrokerParts};
@@ -30,9 +34,11 @@ use crate::metrics::{self, Metrics};
 use crate::node::Node;
 use crate::node::background;
 use crate::node::broker_lifecycle::{Lifecycle, RegistrationError};
+use crate::node::feature_levels::FeatureFile;
 use crate::node::identity::{DataDirectories, Identity, IdentityError};
 use crate::node::incarnations::Incarnations;
 use crate::node::options::{Endpoint, Options};
+use crate::node::releases;
 use crate::replication::Replication;
 use crate::request::connection_dispatcher::ConnectionDispatcher;
 
@@ -42,6 +48,17 @@ pub enum StartError {
     /// A data directory is not usable or belongs to another node.
     #[error(transparent)]
     Identity(#[from] IdentityError),
+    /// A newer version wrote the data, or its format could not be read.
+    #[error("cannot use the data directory: {0}")]
+    Format(std::io::Error),
+    /// A running voter has a release with which this node cannot be in one cluster.
+    #[error("cannot join node {node}: {reason}")]
+    IncompatibleVoter {
+        /// The voter.
+        node: BrokerId,
+        /// The difference, and its remedy.
+        reason: String,
+    },
     /// The incarnation of this start could not be written.
     #[error("failed to update the file `incarnations` in the first data directory: {0}")]
     Incarnations(std::io::Error),
@@ -80,6 +97,7 @@ pub struct Starting {
     env: Env,
     options: Options,
     data_directories: DataDirectories,
+    features: FeatureFile,
     incarnations: Incarnations,
     peers: Peers,
     own_identity: Arc<IdentityCell>,
@@ -96,6 +114,7 @@ impl Starting {
     /// See [`StartError`].
     pub fn prepare(env: Env, options: Options) -> Result<Self, StartError> {
         let data_directories = DataDirectories::read(&env, options.node_id, &options.log_dirs)?;
+        let features = check_formats(&env, &options).map_err(StartError::Format)?;
         let incarnations = Incarnations::begin(&env, first_dir(&options));
         let incarnations = incarnations.map_err(StartError::Incarnations)?;
         let directory = data_directories.directories.first().copied().unwrap_or_default();
@@ -107,6 +126,7 @@ impl Starting {
         }));
         let peer_options = chronik_peer::Options {
             authentication: authentication(&options),
+            release: releases::own(),
             ..chronik_peer::Options::default()
         };
         let peers = Peers::new(env.clone(), Arc::clone(&own_identity), peer_options);
@@ -129,6 +149,7 @@ impl Starting {
             env,
             options,
             data_directories,
+            features,
             incarnations,
             peers,
             own_identity,
@@ -149,12 +170,15 @@ impl Starting {
     /// # Errors
     /// See [`StartError`].
     pub async fn start(self) -> Result<Node, StartError> {
+        let voters = self.options.cluster.quorum.voters.iter();
+        let others = voters.filter(|voter| voter.id != self.options.node_id).collect();
+        releases::check_voters(&self.env, &self.peers, others).await?;
         let decision = self.decide().await?;
         let identity = self.data_directories.write_cluster_id(&self.env, decision.cluster_id)?;
         self.own_identity.set_cluster_id(decision.cluster_id);
         let (env, options) = (self.env, self.options);
         let (storage, completions, report) =
-            Storage::open(env.clone(), storage_options(&options, &identity))?;
+            Storage::open(env.clone(), storage_options(&options, &identity, &self.features))?;
         log_recovery(&report);
         let completions = tokio::spawn(chronik_env::wake_through_io(completions.run()));
         let (stop, stopped) = watch::channel(false);
@@ -174,6 +198,8 @@ impl Starting {
             peers: self.peers.clone(),
         };
         let metadata = MetadataNode::start(env.clone(), storage.clone(), quorum).await?;
+        let follow_features = self.features.follow(env.clone(), metadata.committed());
+        tokio::spawn(background::until(stopped.clone(), follow_features));
         let (metrics, registry) = Metrics::new();
         let (controller, controlling) = controller::start(
             env.clone(),
@@ -264,6 +290,14 @@ impl Starting {
     }
 }
 
+/// Checks that this version reads the stored formats, and returns the feature levels. Changes nothing.
+fn check_formats(env: &Env, options: &Options) -> std::io::Result<FeatureFile> {
+    let features = FeatureFile::read(env, first_dir(options))?;
+    let journal = chronik_journal::check_format(&*env.disk, &journal_dir(options));
+    journal.map_err(std::io::Error::other)?;
+    Ok(features)
+}
+
 /// How this node connects to others, and which connections it accepts. The dispatcher checks the rest.
 fn authentication(options: &Options) -> Authentication {
     match (&options.node_authentication, &options.node_client) {
@@ -316,6 +350,10 @@ fn first_dir(options: &Options) -> &Path {
     options.log_dirs.first().map_or(Path::new("."), |dir| dir.as_path())
 }
 
+fn journal_dir(options: &Options) -> PathBuf {
+    options.journal_dir.clone().unwrap_or_else(|| first_dir(options).join("journal"))
+}
+
 fn snapshot_dir(options: &Options) -> PathBuf {
     first_dir(options).join("metadata-snapshots")
 }
@@ -325,9 +363,12 @@ const JOURNAL_BLOCK_BYTES: u32 = 4096;
 /// The minimum size of a direct write to a segment is this part of a journal file: 256 KiB by default.
 const DIRECT_WRITES_PER_FILE: u32 = 256;
 
-fn storage_options(options: &Options, identity: &Identity) -> chronik_log::Options {
-    let dir = options.journal_dir.clone();
-    let dir = dir.unwrap_or_else(|| first_dir(options).join("journal"));
+fn storage_options(
+    options: &Options,
+    identity: &Identity,
+    features: &FeatureFile,
+) -> chronik_log::Options {
+    let dir = journal_dir(options);
     let directory = identity.directories.first().copied().unwrap_or_default();
     let mut journal =
         chronik_journal::JournalOptions::new(dir, identity.cluster_id, options.node_id, directory);
@@ -339,6 +380,7 @@ fn storage_options(options: &Options, identity: &Identity) -> chronik_log::Optio
     journal.group_bytes_max = options.journal_group_max_bytes;
     journal.recycle = options.journal_recycle;
     journal.direct = options.journal_direct_io;
+    journal.newest_format = features.level(RECORD_VERSION) >= JOURNAL_2_LEVEL;
     journal.free_bytes_floor = options.free_bytes_floor;
     let mut storage = chronik_log::Options::new(options.log_dirs.clone(), journal);
     storage.unflushed_bytes_max = options.unflushed_bytes_max;

@@ -1,4 +1,6 @@
 //! DescribeCluster API (key 60): describes the cluster and its brokers or controllers.
+//!
+//! The tagged fields from 10,000 on are extensions of Chronik. Kafka ignores them.
 
 use std::borrow::Cow;
 
@@ -12,6 +14,7 @@ messages! {
         include_cluster_authorized_operations: bool;
         endpoint_type: i8, 1+, default 1;
         include_fenced_brokers: bool, 2+;
+        include_node_versions: bool, 0+ ignorable, tag 10000;
     }
 
     /// The cluster id, the controller and the nodes.
@@ -24,6 +27,21 @@ messages! {
         controller_id: i32, default -1;
         brokers: Vec<DescribeClusterBroker<'a>>;
         cluster_authorized_operations: i32, default -2147483648;
+        node_versions: Vec<DescribeClusterNodeVersion<'a>>, 0+ ignorable, tag 10000;
+    }
+
+    /// The version of a broker or controller; null if the node does not respond.
+    struct DescribeClusterNodeVersion<'a> {
+        node_id: i32;
+        version: Option<Cow<'a, str>>;
+        features: Vec<DescribeClusterFeature<'a>>;
+    }
+
+    /// The levels of a feature that a node supports.
+    struct DescribeClusterFeature<'a> {
+        name: Cow<'a, str>;
+        min_version: i16;
+        max_version: i16;
     }
 
     struct DescribeClusterBroker<'a> {

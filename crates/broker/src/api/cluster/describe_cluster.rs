@@ -2,13 +2,16 @@
 
 use std::borrow::Cow;
 
+use chronik_peer::FeatureLevels;
 use chronik_protocol::messages::{
-    DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
+    DescribeClusterBroker, DescribeClusterFeature, DescribeClusterNodeVersion,
+    DescribeClusterRequest, DescribeClusterResponse,
 };
 use chronik_types::ErrorCode;
 
 use crate::Broker;
 use crate::api::topics::metadata::{CLUSTER_OPERATIONS, controller};
+use crate::node::releases::{self, NodeRelease};
 use crate::request::context::RequestContext;
 
 /// Endpoint types.
@@ -27,6 +30,8 @@ pub(crate) async fn handle(
         BROKERS if !on_controllers => {}
         other => return wrong_endpoint_type(other, on_controllers),
     }
+    let node_versions =
+        if request.include_node_versions { node_versions(broker).await } else { Vec::new() };
     let image = broker.committed.borrow().image.clone();
     let included = image.brokers().filter(|b| request.include_fenced_brokers || !b.fenced);
     let brokers = included
@@ -49,8 +54,25 @@ pub(crate) async fn handle(
         controller_id: controller(broker, &image),
         brokers,
         cluster_authorized_operations: if operations { CLUSTER_OPERATIONS } else { i32::MIN },
+        node_versions,
         ..Default::default()
     }
+}
+
+async fn node_versions(broker: &Broker) -> Vec<DescribeClusterNodeVersion<'static>> {
+    let level = |level: i32| i16::try_from(level).unwrap_or(i16::MAX);
+    let feature = |levels: FeatureLevels| DescribeClusterFeature {
+        name: levels.name.into(),
+        min_version: level(levels.min),
+        max_version: level(levels.max),
+    };
+    let nodes = releases::of_all(&broker.env, &broker.metadata, broker.controller.peers()).await;
+    let version = |NodeRelease { node, version, features }| DescribeClusterNodeVersion {
+        node_id: node.0,
+        version: version.map(Cow::Owned),
+        features: features.into_iter().map(feature).collect(),
+    };
+    nodes.into_iter().map(version).collect()
 }
 
 /// The voters of the metadata quorum, with their endpoints for other nodes.
