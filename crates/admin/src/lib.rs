@@ -29,6 +29,7 @@ pub mod status;
 pub mod topics;
 pub mod units;
 pub mod users;
+pub mod versions;
 
 pub use chronik_client::Error;
 

@@ -4,6 +4,7 @@ mod drain;
 mod health;
 mod remove;
 mod show;
+pub(crate) mod upgrade;
 mod voters;
 
 use std::time::Duration;
@@ -41,6 +42,10 @@ pub enum ClusterCommand {
     Drain(drain::DrainArgs),
     /// Remove a drained node from the cluster
     Remove(remove::RemoveArgs),
+    /// Print the version of each node, and the feature levels of the cluster
+    Versions,
+    /// Raise all features after all nodes are upgraded; there is no way back afterwards
+    FinishUpgrade(upgrade::FinishArgs),
 }
 
 /// Arguments of all changes of a node.
@@ -72,6 +77,8 @@ pub(crate) async fn run(context: &Context, command: &ClusterCommand) -> Result<(
         ClusterCommand::Voters { command: Some(command) } => voters::change(context, command).await,
         ClusterCommand::Drain(args) => drain::run(context, args).await,
         ClusterCommand::Remove(args) => remove::run(context, args).await,
+        ClusterCommand::Versions => upgrade::show(context).await,
+        ClusterCommand::FinishUpgrade(args) => upgrade::finish(context, args).await,
     }
 }
 

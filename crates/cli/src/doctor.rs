@@ -4,10 +4,12 @@ mod network;
 mod safety;
 mod write;
 
+use chronik_admin::versions;
 use clap::Args;
 use serde::Serialize;
 
 use crate::{
+    cluster::upgrade,
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
@@ -87,6 +89,13 @@ pub(crate) async fn run(context: &Context, args: &DoctorArgs) -> Result<()> {
         let client = context.client().await?;
         network::check_brokers(context, &client, &mut report).await?;
         safety::check(&client, &mut report).await?;
+        // Not all users may describe the versions. Kafka keeps some features disabled by default.
+        if let Ok(versions) = versions::read(&client).await
+            && versions.nodes.iter().any(|node| node.version.is_some())
+            && let Some((finding, help)) = upgrade::unfinished(&versions)
+        {
+            report.warning(format!("the {finding}"), help)?;
+        }
         if args.write {
             write::check(context, &client, &mut report).await?;
         }
