@@ -322,24 +322,6 @@ mod tests {
     }
 
     #[test]
-    fn kafka_snapshot_matches_golden_bytes() {
-        let bytes = encode_kafka(&sample());
-        let mut golden: Vec<u8> = vec![0, 1];
-        let mut body: Vec<u8> = vec![0, 0, 0, 1];
-        body.extend_from_slice(&77_i64.to_be_bytes());
-        body.extend_from_slice(&2_i16.to_be_bytes());
-        body.extend_from_slice(&49_i32.to_be_bytes());
-        body.extend_from_slice(&49_i64.to_be_bytes());
-        body.extend_from_slice(&9_i32.to_be_bytes());
-        body.extend_from_slice(&1_004_i64.to_be_bytes());
-        body.extend_from_slice(&(-1_i32).to_be_bytes());
-        body.extend_from_slice(&30_i64.to_be_bytes());
-        golden.extend_from_slice(&crc_fast::crc32_iscsi(&body).to_be_bytes());
-        golden.extend_from_slice(&body);
-        assert_eq!(bytes, golden);
-    }
-
-    #[test]
     fn decode_rejects_changed_and_missing_bytes() {
         let bytes = encode(&sample());
         for at in 0..bytes.len() {

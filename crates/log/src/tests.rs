@@ -1,4 +1,5 @@
 mod flushing;
+mod golden;
 mod model;
 mod reading;
 mod transactions;

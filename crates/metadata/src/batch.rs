@@ -62,4 +62,4 @@ pub fn decode_batch(bytes: &[u8]) -> Result<MetadataBatch, DecodeBatchError> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

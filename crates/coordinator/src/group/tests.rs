@@ -1,5 +1,6 @@
 //! Tests of group shards: text scenarios, random operations and individual rules.
 
+mod golden;
 mod harness;
 mod property;
 mod rules;

@@ -1,5 +1,6 @@
 //! Tests of transaction shards: text scenarios, random operations and individual rules.
 
+mod golden;
 mod harness;
 mod property;
 pub(crate) mod rules;

@@ -83,13 +83,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_match_golden_bytes() {
-        let entry = Entry { offset: 0x0102, position: 0x0A0B0C };
-        assert_eq!(entry.encode(), [0, 0, 1, 2, 0, 0x0A, 0x0B, 0x0C]);
-        assert_eq!(Entry::decode(&entry.encode()), entry);
-    }
-
-    #[test]
     fn valid_prefix_ends_at_decreasing_or_out_of_range_entries() {
         let encode = |entries: &[(i32, i32)]| -> Vec<u8> {
             let entry = |&(offset, position): &(i32, i32)| Entry { offset, position }.encode();

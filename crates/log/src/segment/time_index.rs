@@ -86,13 +86,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_match_golden_bytes() {
-        let entry = Entry { timestamp: 0x0102_0304, offset: 7 };
-        assert_eq!(entry.encode(), [0, 0, 0, 0, 1, 2, 3, 4, 0, 0, 0, 7]);
-        assert_eq!(Entry::decode(&entry.encode()), entry);
-    }
-
-    #[test]
     fn valid_prefix_is_increasing_and_below_the_end() {
         let entries = [(5, 0), (9, 4), (8, 6), (12, 9)];
         let encode = |&(timestamp, offset): &(i64, i32)| Entry { timestamp, offset }.encode();

@@ -59,24 +59,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_match_golden_bytes() {
-        let transaction = AbortedTransaction {
-            producer_id: ProducerId(1),
-            first_offset: Offset(2),
-            last_offset: Offset(3),
-            last_stable_offset: Offset(4),
-        };
-        let bytes = encode(&transaction);
-        let mut golden = vec![0; 2];
-        for value in 1..=4 {
-            golden.extend_from_slice(&[0, 0, 0, 0, 0, 0, 0, value]);
-        }
-        assert_eq!(bytes.as_slice(), golden);
-        assert_eq!(decode(&bytes, Offset(0), Offset(4)), [transaction]);
-        assert_eq!(decode(&bytes, Offset(0), Offset(3)), []);
-    }
-
-    #[test]
     fn zeros_are_not_decoded_as_a_transaction() {
         assert_eq!(decode(&[0; 3 * ENTRY_BYTES], Offset(0), Offset(9)), []);
     }

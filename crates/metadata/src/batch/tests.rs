@@ -7,31 +7,44 @@ fn id(low: u64) -> WireUuid {
     WireUuid { high: 0x0102_0304_0506_0708, low }
 }
 
-/// One record of each type, with all fields set to values that are encoded.
-fn all_record_types() -> Vec<Change> {
+fn broker() -> RegisterBroker {
+    RegisterBroker {
+        broker_id: 3,
+        broker_epoch: 300,
+        incarnation: id(1),
+        listeners: vec![Listener {
+            name: "P".to_owned(),
+            host: "h".to_owned(),
+            port: 9092,
+            security_protocol: 1,
+        }],
+        rack: Some("r".to_owned()),
+        directories: vec![id(2)],
+        features: vec![SupportedFeature { name: "f".to_owned(), min: 1, max: 2 }],
+        storage: StorageHealth::Intact.into(),
+        fenced: true,
+        in_controlled_shutdown: true,
+        internal: Some(InternalEndpoint { host: "i".to_owned(), port: 9093 }),
+    }
+}
+
+/// One record of each type, in the order of their tags. The fields of a record have distinct values.
+pub(crate) fn all_record_types() -> Vec<Change> {
     let event = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
+    let acl = AccessControlEntry {
+        resource_type: 2,
+        pattern_type: 4,
+        resource: "t".to_owned(),
+        principal: "User:u".to_owned(),
+        host: "*".to_owned(),
+        operation: 5,
+        permission: 3,
+    };
     vec![
         Change::NoOp(NoOp {}),
         Change::ClusterId(ClusterId { cluster_id: "c".to_owned() }),
         Change::FeatureLevel(FeatureLevel { name: "f".to_owned(), level: 25 }),
-        Change::RegisterBroker(RegisterBroker {
-            broker_id: 3,
-            broker_epoch: 300,
-            incarnation: id(1),
-            listeners: vec![Listener {
-                name: "P".to_owned(),
-                host: "h".to_owned(),
-                port: 9092,
-                security_protocol: 1,
-            }],
-            rack: Some("r".to_owned()),
-            directories: vec![id(2)],
-            features: vec![SupportedFeature { name: "f".to_owned(), min: 1, max: 2 }],
-            storage: StorageHealth::Intact.into(),
-            fenced: true,
-            in_controlled_shutdown: true,
-            internal: Some(InternalEndpoint { host: "i".to_owned(), port: 9093 }),
-        }),
+        Change::RegisterBroker(broker()),
         Change::UnregisterBroker(event),
         Change::FenceBroker(event),
         Change::UnfenceBroker(event),
@@ -39,10 +52,10 @@ fn all_record_types() -> Vec<Change> {
         Change::Topic(Topic { topic_id: id(4), name: "t".to_owned() }),
         Change::Partition(Partition {
             topic_id: id(4),
-            partition: 1,
+            partition: 7,
             replicas: vec![1, 2],
             isr: vec![1],
-            leader: -1,
+            leader: -2,
             leader_epoch: 5,
             partition_epoch: 6,
             recovering: true,
@@ -55,17 +68,17 @@ fn all_record_types() -> Vec<Change> {
         Change::AddPartitions(AddPartitions {
             topic_id: id(4),
             first_partition: 2,
-            replication_factor: 2,
-            replicas: vec![1, 2, 2, 1],
+            replication_factor: 3,
+            replicas: vec![1, 2, 3, 3, 2, 1],
             out_of_sync: vec![2],
         }),
         Change::PartitionChange(PartitionChange {
             topic_id: id(4),
-            partition: 1,
-            leader: Some(-1),
-            isr: Some(BrokerIds { ids: vec![] }),
+            partition: 7,
+            leader: Some(-2),
+            isr: Some(BrokerIds { ids: vec![6] }),
             replicas: Some(BrokerIds { ids: vec![1] }),
-            recovering: Some(false),
+            recovering: Some(true),
             elr: Some(BrokerIds { ids: vec![2] }),
             last_known_elr: Some(BrokerIds { ids: vec![3] }),
             adding_replicas: Some(BrokerIds { ids: vec![4] }),
@@ -77,7 +90,7 @@ fn all_record_types() -> Vec<Change> {
             resource_type: 2,
             resource_name: "t".to_owned(),
             name: "k".to_owned(),
-            value: Some(String::new()),
+            value: Some("v".to_owned()),
         }),
         Change::ProducerIds(ProducerIds {
             broker_id: 3,
@@ -85,63 +98,64 @@ fn all_record_types() -> Vec<Change> {
             next_producer_id: 2000,
         }),
         Change::Counters(Counters { next_broker_epoch: 8, next_producer_id: 9 }),
+        Change::ScramCredential(ScramCredential {
+            user: "u".to_owned(),
+            mechanism: 2,
+            iterations: 4096,
+            salt: vec![3],
+            stored_key: vec![4],
+            server_key: vec![5],
+        }),
+        Change::RemoveScramCredential(RemoveScramCredential { user: "u".to_owned(), mechanism: 2 }),
+        Change::UnknownUserKey(UnknownUserKey { key: vec![6] }),
+        Change::CreateAcl(acl.clone()),
+        Change::DeleteAcl(acl),
+        Change::ClientQuota(ClientQuota {
+            entity: vec![QuotaEntityPart {
+                entity_type: "user".to_owned(),
+                name: Some("u".to_owned()),
+            }],
+            key: "producer_byte_rate".to_owned(),
+            value: Some(1024.0),
+        }),
     ]
 }
 
-/// The encoding on existing disks. Lines never change; a new record type appends one.
-const GOLDEN: &[&str] = &[
-    "0a00",
-    "12030a0163",
-    "1a050a01661032",
-    "2254080310ac021a12090807060504030201110100000000000000220b0a015012016818844720012a017232120908070605040302011102000000000000003a070a0166100218044001480150015a060a0169108547",
-    "2a05080310ac02",
-    "3205080310ac02",
-    "3a05080310ac02",
-    "4205080310ac02",
-    "4a170a12090807060504030201110400000000000000120174",
-    "52590a1209080706050403020111040000000000000010011a02010222010128013005380640014a01025201035a01046201056a120908070605040302011106000000000000006a12090807060504030201110700000000000000",
-    "5a210a12090807060504030201110400000000000000100218022204010202012a0102",
-    "624b0a120908070605040302011104000000000000001001180122002a030a010130003a030a010242030a01034a030a010452030a01055a140a12090807060504030201110600000000000000",
-    "6a140a12090807060504030201110400000000000000",
-    "720a08021201741a016b2200",
-    "7a08080310ac0218d00f",
-    "82010408081009",
-];
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-#[test]
-fn record_encoding_is_stable() {
-    let encoded: Vec<_> = all_record_types()
-        .into_iter()
-        .map(|change| hex(&MetadataRecord::from(change).encode_to_vec()))
-        .collect();
-    assert_eq!(encoded, GOLDEN);
-}
-
-#[test]
-fn batch_encoding_is_stable() {
-    let batch = MetadataBatch {
-        term: 300,
-        sequence: 2,
-        previous_sequence: 1,
-        records: vec![Change::NoOp(NoOp {}).into()],
-        authors: vec![],
-    };
+/// Compares a batch with its sample in the golden file of a level of `chronik.metadata.version`.
+fn check_batch(level: u8, sample: &str, change: Change, authors: Vec<Author>) {
+    let records = vec![change.into()];
+    let batch = MetadataBatch { term: 300, sequence: 3, previous_sequence: 2, records, authors };
     let bytes = encode_batch(&batch);
-    assert_eq!(hex(&bytes), "0108ac0210021801220 20a00".replace(' ', ""));
+    chronik_golden::check(&format!("metadata/batch-level-{level}"), sample, &bytes);
     assert_eq!(decode_batch(&bytes), Ok(batch));
 }
 
 #[test]
-fn author_encoding_is_stable() {
-    let author = Author { principal: "U:a".to_owned(), time_ms: 9, start: 1, end: 2 };
-    let batch = MetadataBatch { authors: vec![author], ..MetadataBatch::default() };
-    let bytes = encode_batch(&batch);
-    assert_eq!(hex(&bytes), "012a0b0a03553a61100918012002");
-    assert_eq!(decode_batch(&bytes), Ok(batch));
+fn level_0_matches_its_golden_file() {
+    for (change, tag) in all_record_types().into_iter().zip(1..=22) {
+        check_batch(0, &format!("record {tag}"), change, vec![]);
+    }
+    // Fields with the same value could be exchanged unnoticed.
+    let fenced = RegisterBroker { in_controlled_shutdown: false, ..broker() };
+    check_batch(0, "fenced broker", Change::RegisterBroker(fenced.clone()), vec![]);
+    let unfenced = RegisterBroker { fenced: false, ..fenced };
+    check_batch(0, "unfenced broker", Change::RegisterBroker(unfenced), vec![]);
+}
+
+#[test]
+fn level_1_matches_its_golden_file() {
+    let author = Author { principal: "U:a".to_owned(), time_ms: 9, start: 4, end: 5 };
+    check_batch(1, "author", Change::NoOp(NoOp {}), vec![author]);
+}
+
+#[test]
+fn every_record_type_has_a_golden_sample() {
+    for tag in 1..2_000 {
+        let mut empty = Vec::new();
+        prost::encoding::message::encode(tag, &NoOp {}, &mut empty);
+        let is_known = MetadataRecord::decode(&*empty).map_or(true, |it| it.change.is_some());
+        assert_eq!(is_known, tag <= 22, "record {tag} needs a new level and its golden file");
+    }
 }
 
 #[test]
@@ -182,7 +196,7 @@ proptest::proptest! {
     }
 
     #[test]
-    fn damaged_batches_do_not_panic(at in 1usize..400, with: u8) {
+    fn damaged_batches_do_not_panic(at in 1usize..1_000, with: u8) {
         let records = all_record_types().into_iter().map(Into::into).collect();
         let batch = MetadataBatch { term: 1, sequence: 1, previous_sequence: 0, records, authors: vec![] };
         let mut bytes = encode_batch(&batch).to_vec();

@@ -40,13 +40,31 @@ fn large_image_round_trips_in_several_frames() {
 }
 
 #[test]
-fn snapshot_format_is_stable() {
-    let hex: String = bytes(&image(1, 1)).iter().map(|byte| format!("{byte:02x}")).collect();
-    assert_eq!(
-        hex,
-        "434852494d41474501000000470000000a038201000a164a140a090903000000000000001207746f7069632d30\
-         0a1952170a090903000000000000001a0301020322030102032802120d0804102c191ac8a6ed78c593f7"
-    );
+fn snapshots_match_their_golden_file() {
+    let mut full = MetadataImage::default();
+    for change in crate::batch::tests::all_record_types() {
+        let change = match change {
+            Change::Partition(it) => Change::Partition(record::Partition { partition: 0, ..it }),
+            Change::ClusterId(_)
+            | Change::FeatureLevel(_)
+            | Change::RegisterBroker(_)
+            | Change::Topic(_)
+            | Change::Config(_)
+            | Change::Counters(_)
+            | Change::ScramCredential(_)
+            | Change::UnknownUserKey(_)
+            | Change::CreateAcl(_)
+            | Change::ClientQuota(_) => change,
+            _ => continue,
+        };
+        full.replay(&change.into()).unwrap();
+    }
+    full.replay(&config(4, "3".to_owned(), (&"k".to_owned(), &"v".to_owned())).into()).unwrap();
+    full.last_batch = BatchId { term: 4, sequence: 44 };
+    for (sample, image) in [("one partition", image(1, 1)), ("all records", full)] {
+        chronik_golden::check("metadata/image-1", sample, &bytes(&image));
+        assert_eq!(read(write(&image)), Ok(image));
+    }
 }
 
 #[test]

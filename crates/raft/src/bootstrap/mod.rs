@@ -24,7 +24,7 @@
 
 mod decision;
 mod discovery;
-mod probe_codec;
+pub(crate) mod probe_codec;
 
 pub use decision::{BootstrapDecision, DirectoryState, QuorumRole, Voter};
 pub use discovery::{

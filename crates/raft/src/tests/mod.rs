@@ -3,6 +3,7 @@
 
 mod conflicting_snapshot;
 mod durable_files;
+mod golden;
 pub(crate) mod log_model;
 mod storage_suite;
 mod support;

@@ -15,31 +15,13 @@ fn tp(topic: u8, partition: PartitionId) -> TopicPartition {
     TopicPartition { topic_id: TopicId(Uuid([topic; 16])), partition }
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-fn assert_to_leader(message: ToLeader, kind: u16, head: &str) {
-    let (found, bytes) = message.encode();
-    assert_eq!((found as u16, hex(&bytes)), (kind, head.to_owned()), "{message:?}");
-    assert_eq!(ToLeader::decode(kind, &bytes), Ok(message));
-}
-
-fn assert_to_follower(message: ToFollower, kind: u16, head: &str) {
-    let (found, bytes) = message.encode();
-    assert_eq!((found as u16, hex(&bytes)), (kind, head.to_owned()), "{message:?}");
-    assert_eq!(ToFollower::decode(kind, &bytes), Ok(message));
-}
-
-#[test]
-fn messages_to_leaders_have_stable_bytes() {
+fn messages_to_leaders() -> Vec<ToLeader> {
     let open = OpenRequest {
         stream: StreamKind::CatchUp,
         broker_epoch: BrokerEpoch(3),
         session: 0x1122_3344_5566_7788,
         window: 1 << 20,
     };
-    assert_to_leader(ToLeader::Open(open), 0x0300, "0802100619887766554433221120808040");
     let log = LogPosition {
         start: Offset(1),
         end: Offset(9),
@@ -51,11 +33,6 @@ fn messages_to_leaders_have_stable_bytes() {
     let subscribe =
         |tp| PartitionSubscribe { tp, leader_epoch: LeaderEpoch(4), subscription: ID, log };
     let all = vec![subscribe(tp(1, 0)), subscribe(tp(1, 5)), subscribe(tp(2, 0))];
-    assert_to_leader(
-        ToLeader::Subscribe(all),
-        0x0302,
-        "0a640901010101010101011101010101010101011a2611080706050403020118082001280930ffffffffffffffffff013804600768808080801070061a28080511080706050403020118082001280930ffffffffffffffffff013804600768808080801070060a3a0902020202020202021102020202020202021a2611080706050403020118082001280930ffffffffffffffffff01380460076880808080107006",
-    );
     let ack = PartitionAck {
         tp: tp(1, 5),
         leader_epoch: LeaderEpoch(4),
@@ -63,30 +40,20 @@ fn messages_to_leaders_have_stable_bytes() {
         durable: Offset(300),
         log_start: Offset(2),
     };
-    assert_to_leader(
-        ToLeader::Acks(vec![ack]),
-        0x0305,
-        "0a260901010101010101011101010101010101011a1208051108070605040302011808200230ac02",
-    );
     let unsubscribe = PartitionUnsubscribe { tp: tp(1, 5), subscription: ID };
-    assert_to_leader(
-        ToLeader::Unsubscribe(vec![unsubscribe]),
-        0x0307,
-        "0a1f0901010101010101011101010101010101011a0b0805110807060504030201",
-    );
-    assert_to_leader(ToLeader::Credit(300), 0x0309, "08ac02");
     let pause = PartitionPause { tp: tp(1, 5), subscription: ID, millis: 300 };
-    assert_to_leader(
+    vec![
+        ToLeader::Open(open),
+        ToLeader::Subscribe(all),
+        ToLeader::Acks(vec![ack]),
+        ToLeader::Unsubscribe(vec![unsubscribe]),
+        ToLeader::Credit(300),
         ToLeader::Pause(vec![pause]),
-        0x030A,
-        "0a220901010101010101011101010101010101011a0e080511080706050403020178ac02",
-    );
+    ]
 }
 
-#[test]
-fn messages_to_followers_have_stable_bytes() {
+fn messages_to_followers() -> Vec<ToFollower> {
     let opened = OpenResponse { broker_epoch: BrokerEpoch::NONE };
-    assert_to_follower(ToFollower::Opened(opened), 0x0301, "0801");
     let responses = [
         SubscribeResponse::Accepted(LeaderWatermarks {
             high_watermark: Offset(8),
@@ -104,11 +71,6 @@ fn messages_to_followers_have_stable_bytes() {
         subscription: ID,
         response,
     });
-    assert_to_follower(
-        ToFollower::Subscribed(responses.into()),
-        0x0303,
-        "0a630901010101010101011101010101010101011a1108051108070605040302012001400858011a1108051108070605040302012807380658021a17080511080706050403020120145803601e6880808080101a1008051108070605040302015094015804",
-    );
     let part = PartitionData {
         tp: tp(1, 5),
         leader_epoch: LeaderEpoch(4),
@@ -118,29 +80,42 @@ fn messages_to_followers_have_stable_bytes() {
         high_watermark: Offset(8),
         log_start: Offset(1),
     };
-    assert_to_follower(
-        ToFollower::Data(DataHeader { parts: vec![part] }),
-        0x0304,
-        "0a290901010101010101011101010101010101011a1508051108070605040302011808200128094008483d",
-    );
     let watermark = PartitionWatermark {
         tp: tp(1, 5),
         subscription: ID,
         high_watermark: Offset(8),
         log_start: Offset(1),
     };
-    assert_to_follower(
-        ToFollower::Watermarks(vec![watermark]),
-        0x0306,
-        "0a230901010101010101011101010101010101011a0f080511080706050403020120014008",
-    );
     let ended =
         EndedSubscription { tp: tp(1, 5), subscription: ID, code: ErrorCode::NotLeaderOrFollower };
-    assert_to_follower(
+    vec![
+        ToFollower::Opened(opened),
+        ToFollower::Subscribed(responses.into()),
+        ToFollower::Data(DataHeader { parts: vec![part] }),
+        ToFollower::Watermarks(vec![watermark]),
         ToFollower::Ended(vec![ended]),
-        0x0308,
-        "0a210901010101010101011101010101010101011a0d0805110807060504030201500c",
-    );
+    ]
+}
+
+#[test]
+fn every_kind_of_message_matches_its_golden_file() {
+    let mut encoded = Vec::new();
+    for message in messages_to_leaders() {
+        let (kind, head) = message.encode();
+        assert_eq!(ToLeader::decode(kind as u16, &head), Ok(message));
+        encoded.push((kind as u16, head));
+    }
+    for message in messages_to_followers() {
+        let (kind, head) = message.encode();
+        assert_eq!(ToFollower::decode(kind as u16, &head), Ok(message));
+        encoded.push((kind as u16, head));
+    }
+    for (name, kind) in chronik_protocol::node_messages::replication::ALL {
+        let sample = encoded.iter().find(|(found, _)| found == kind);
+        let (_, head) = sample.unwrap_or_else(|| panic!("{name} has no sample"));
+        let bytes = [&kind.to_be_bytes()[..], head].concat();
+        chronik_golden::check("messages/replication-1", name, &bytes);
+    }
 }
 
 #[test]
