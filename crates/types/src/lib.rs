@@ -24,7 +24,7 @@ pub use epoch::{BrokerEpoch, LeaderEpoch, ProducerEpoch};
 pub use error_code::ErrorCode;
 pub use host_port::HostPort;
 pub use ids::{BrokerId, DirectoryId, PartitionId, ProducerId, TopicId, TopicPartition};
-pub use newer_format::NewerFormat;
+pub use newer_format::{NewerFormat, newer_content};
 pub use offset::Offset;
 pub use purged::{LogVersion, Purged};
 pub use secret::Secret;
