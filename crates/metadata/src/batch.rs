@@ -1,12 +1,15 @@
 //! Encoding and strict decoding of metadata batches.
 
 use bytes::Bytes;
+use chronik_types::{NewerFormat, newer_content};
 use prost::Message as _;
 
 use crate::record::MetadataBatch;
 
 /// The first byte of an encoded batch: the version of the encoding, not of the records.
 const FORMAT: u8 = 1;
+/// The name of a batch in errors.
+const NAME: &str = "the metadata log entry";
 
 /// An entry of the metadata log cannot be decoded. The node must stop, because its image would
 /// differ from those of other nodes.
@@ -15,19 +18,20 @@ pub enum DecodeBatchError {
     /// The entry has no bytes.
     #[error("empty metadata log entry")]
     Empty,
-    /// The entry has an unsupported encoding.
-    #[error(
-        "unsupported format {0} of a metadata log entry; this version supports format {FORMAT}"
-    )]
+    /// No version writes this encoding.
+    #[error("invalid format {0} of a metadata log entry")]
     Format(u8),
+    /// The entry has the encoding of a later version.
+    #[error(transparent)]
+    Newer(#[from] NewerFormat),
     /// The entry is not a Protocol Buffers message.
     #[error("malformed metadata log entry: {0}")]
     Malformed(#[from] prost::DecodeError),
     /// The record with this index has an unknown type.
-    #[error("metadata log entry has an unknown record type (record {0}); upgrade this node")]
+    #[error("{}", newer_content(NAME, format_args!("type of record {}", .0)))]
     UnknownRecord(usize),
     /// A record or the batch has an unknown field.
-    #[error("metadata log entry has unknown fields; upgrade this node")]
+    #[error("{}", newer_content(NAME, "fields"))]
     UnknownField,
 }
 
@@ -47,6 +51,7 @@ pub fn encode_batch(batch: &MetadataBatch) -> Bytes {
 /// including records and fields of later versions.
 pub fn decode_batch(bytes: &[u8]) -> Result<MetadataBatch, DecodeBatchError> {
     let (format, body) = bytes.split_first().ok_or(DecodeBatchError::Empty)?;
+    NewerFormat::check(NAME, (*format).into(), FORMAT.into())?;
     if *format != FORMAT {
         return Err(DecodeBatchError::Format(*format));
     }

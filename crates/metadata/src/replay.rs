@@ -5,7 +5,7 @@ use std::sync::Arc;
 use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_security::sasl::{ScramCredential, ScramMechanism};
-use chronik_types::{BrokerEpoch, BrokerId, TopicId};
+use chronik_types::{BrokerEpoch, BrokerId, TopicId, newer_content};
 
 use crate::image::{
     BatchId, BrokerList, BrokerRegistration, ConfigResource, MetadataImage, Partition, Partitions,
@@ -14,12 +14,15 @@ use crate::image::{
 use crate::mutations;
 use crate::record::{self, Change, MetadataBatch, MetadataRecord};
 
+/// The name of a record in errors.
+const NAME: &str = "the metadata record";
+
 /// A record contradicts the image. The node must stop, because its image is not the result of this
 /// log.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs, reason = "see the error messages")]
 pub enum ReplayError {
-    #[error("metadata record of an unknown type; upgrade this node")]
+    #[error("{}", newer_content(NAME, "type"))]
     UnknownRecord,
     #[error("metadata record refers to unknown topic {0}")]
     NoSuchTopic(TopicId),
@@ -33,8 +36,8 @@ pub enum ReplayError {
     NoSuchBroker { id: BrokerId, epoch: BrokerEpoch },
     #[error("metadata record refers to unknown configuration resource {0}")]
     NoSuchResource(String),
-    #[error("metadata record has an unknown quota {0}; upgrade this node")]
-    UnknownQuota(String),
+    #[error("{}", newer_content(NAME, .0))]
+    UnknownValue(String),
     #[error("metadata record has a number out of range")]
     NumberOutOfRange,
 }
@@ -146,7 +149,7 @@ impl MetadataImage {
 
     fn replay_quota(&mut self, record: &record::ClientQuota) -> Result<(), ReplayError> {
         let parts = record.entity.iter().map(|part| (&*part.entity_type, part.name.as_deref()));
-        let unknown = |what: &str| ReplayError::UnknownQuota(what.to_owned());
+        let unknown = |what: &str| ReplayError::UnknownValue(format!("quota {what}"));
         let entity = QuotaEntity::from_parts(parts).map_err(|error| unknown(&error.to_string()))?;
         let quota = Quota::from_key(&record.key).ok_or_else(|| unknown(&record.key))?;
         Arc::make_mut(&mut self.quotas).set(&entity, quota, record.value);
@@ -274,6 +277,12 @@ impl MetadataImage {
     }
 
     fn replay_config(&mut self, record: &record::Config) -> Result<(), ReplayError> {
+        if ConfigResource::from_wire(record.resource_type, "").is_none() {
+            return Err(ReplayError::UnknownValue(format!(
+                "resource type {}",
+                record.resource_type
+            )));
+        }
         let no_such = || ReplayError::NoSuchResource(record.resource_name.clone());
         let resource = ConfigResource::from_wire(record.resource_type, &record.resource_name)
             .ok_or_else(no_such)?;
@@ -296,7 +305,7 @@ impl MetadataImage {
 fn acl(record: &record::AccessControlEntry) -> Result<Acl, ReplayError> {
     fn known<T>(code: i32, from_code: impl Fn(i8) -> Option<T>) -> Result<T, ReplayError> {
         let value = i8::try_from(code).ok().and_then(from_code);
-        value.ok_or(ReplayError::NumberOutOfRange)
+        value.ok_or_else(|| ReplayError::UnknownValue(format!("code {code} in an ACL")))
     }
     Ok(Acl {
         resource_type: known(record.resource_type, ResourceType::from_code)?,
@@ -310,8 +319,9 @@ fn acl(record: &record::AccessControlEntry) -> Result<Acl, ReplayError> {
 }
 
 fn scram_user(name: &str, mechanism: i32) -> Result<ScramUser, ReplayError> {
+    let unknown = || ReplayError::UnknownValue(format!("SCRAM mechanism {mechanism}"));
     let mechanism = i8::try_from(mechanism).ok().and_then(ScramMechanism::from_code);
-    Ok(ScramUser::new(name, mechanism.ok_or(ReplayError::NumberOutOfRange)?))
+    Ok(ScramUser::new(name, mechanism.ok_or_else(unknown)?))
 }
 
 fn set_config(configs: &mut Arc<crate::ConfigMap>, record: &record::Config) {

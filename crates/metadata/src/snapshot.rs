@@ -12,6 +12,7 @@
 //! **Not here:** the Raft log id, the file and the transfer of a snapshot (`chronik-raft`).
 
 use bytes::{BufMut as _, Bytes, BytesMut};
+use chronik_types::{NewerFormat, newer_content};
 use prost::Message as _;
 
 use crate::image::{BatchId, MetadataImage, scram_record};
@@ -20,7 +21,10 @@ use crate::replay::ReplayError;
 
 const MAGIC: [u8; 8] = *b"CHRIMAGE";
 const FORMAT: u32 = 1;
-const HEADER_BYTES: usize = 12;
+/// The name of a snapshot in errors.
+const NAME: &str = "the metadata image";
+/// Bytes of the magic and the format, which are the first chunk of [`write()`].
+pub const HEADER_BYTES: usize = 12;
 /// A frame ends after the record that reaches this size.
 const FRAME_BYTES: usize = 256 * 1024;
 /// Longer frames are rejected. The largest record has one configuration value and its names.
@@ -50,13 +54,15 @@ struct SnapshotEnd {
 pub enum SnapshotError {
     #[error("not a metadata snapshot")]
     Magic,
-    #[error("unsupported metadata snapshot format {0}; this version supports format {FORMAT}")]
+    #[error("invalid metadata snapshot format {0}")]
     Format(u32),
+    #[error(transparent)]
+    Newer(#[from] NewerFormat),
     #[error("metadata snapshot has a frame of {0} bytes, which is too long")]
     FrameTooLong(usize),
     #[error("metadata snapshot has a malformed frame: {0}")]
     Malformed(#[from] prost::DecodeError),
-    #[error("metadata snapshot has unknown fields; upgrade this node")]
+    #[error("{}", newer_content(NAME, "records or fields"))]
     UnknownField,
     #[error(transparent)]
     Replay(#[from] ReplayError),
@@ -66,6 +72,18 @@ pub enum SnapshotError {
     Truncated,
     #[error("metadata snapshot has a hash mismatch")]
     HashMismatch,
+}
+
+impl SnapshotError {
+    /// Whether a newer version wrote the snapshot, provided that a checksum has confirmed its bytes.
+    #[must_use]
+    pub fn is_newer(&self) -> bool {
+        use ReplayError::{UnknownRecord, UnknownValue};
+        matches!(
+            self,
+            Self::Newer(_) | Self::UnknownField | Self::Replay(UnknownRecord | UnknownValue(_))
+        )
+    }
 }
 
 /// Encodes a snapshot of `image`, in chunks of about 256 KiB.
@@ -176,11 +194,12 @@ impl SnapshotReader {
 
     fn apply(&mut self, frame: &[u8]) -> Result<(), SnapshotError> {
         let decoded = SnapshotFrame::decode(frame)?;
-        for record in &decoded.records {
-            self.image.replay(record)?;
-        }
+        // Checked first, because a record without its unknown fields can contradict the image.
         if decoded.encoded_len() != frame.len() {
             return Err(SnapshotError::UnknownField);
+        }
+        for record in &decoded.records {
+            self.image.replay(record)?;
         }
         self.end = decoded.end;
         Ok(())
@@ -190,6 +209,7 @@ impl SnapshotReader {
 fn check_header(header: &[u8]) -> Result<(), SnapshotError> {
     let format = header.strip_prefix(&MAGIC).ok_or(SnapshotError::Magic)?;
     let format = format.first_chunk::<4>().map_or(0, |bytes| u32::from_le_bytes(*bytes));
+    NewerFormat::check(NAME, format, FORMAT)?;
     if format == FORMAT { Ok(()) } else { Err(SnapshotError::Format(format)) }
 }
 

@@ -185,8 +185,16 @@ fn unknown_field_is_an_error_in_batch_and_record() {
 
 #[test]
 fn unsupported_format_is_an_error() {
-    assert_eq!(decode_batch(&[2]), Err(DecodeBatchError::Format(2)));
+    assert_eq!(decode_batch(&[0]), Err(DecodeBatchError::Format(0)));
     assert_eq!(decode_batch(&[]), Err(DecodeBatchError::Empty));
+}
+
+#[test]
+fn higher_format_unknown_record_and_unknown_field_are_called_newer() {
+    for bytes in [&[2][..], &[FORMAT, 0x22, 0x03, 0xC2, 0x0C, 0x00], &[FORMAT, 0x78, 0x01]] {
+        let text = decode_batch(bytes).unwrap_err().to_string();
+        assert!(text.contains("written by a newer version"), "{text}");
+    }
 }
 
 proptest::proptest! {

@@ -68,6 +68,32 @@ fn snapshots_match_their_golden_file() {
 }
 
 #[test]
+fn higher_format_and_unknown_content_are_called_newer() {
+    let with_frame = |frame: Vec<u8>| {
+        let header = write(&MetadataImage::default()).next().unwrap();
+        [&header[..], &(frame.len() as u32).to_le_bytes(), &frame].concat()
+    };
+    let with_record = |change: Change| {
+        with_frame(SnapshotFrame { records: vec![change.into()], end: None }.encode_to_vec())
+    };
+    for bytes in [
+        b"CHRIMAGE\x02\0\0\0".to_vec(),
+        // { 15: 1 }; { records: [{ 200: {} }] }
+        with_frame(vec![0x78, 0x01]),
+        with_frame(vec![0x0A, 0x03, 0xC2, 0x0C, 0x00]),
+        // The defaults of these records are unknown values.
+        with_record(Change::ClientQuota(record::ClientQuota::default())),
+        with_record(Change::Config(record::Config::default())),
+        with_record(Change::CreateAcl(record::AccessControlEntry::default())),
+        with_record(Change::ScramCredential(record::ScramCredential::default())),
+    ] {
+        let error = read([bytes.into()]).unwrap_err();
+        let is_named = error.to_string().contains("written by a newer version");
+        assert!(error.is_newer() && is_named, "{error}");
+    }
+}
+
+#[test]
 fn truncated_snapshot_is_an_error() {
     let bytes = bytes(&image(2, 2));
     for end in 0..bytes.len() {
