@@ -1,7 +1,7 @@
 //! Encoding of a Raft entry as a record batch with one record.
 //!
 //! The value of the record is a protobuf message with exactly one payload: blank, changes (an
-//! encoded `MetadataBatch`) or membership. An unknown payload is an error that stops the node,
+//! encoded `MetadataBatch`) or membership. An unknown payload or field stops the node,
 //! because skipping an entry would make its image diverge from the others. Each entry also stores
 //! the end of the committed log at the time of writing, which a restart reads back.
 
@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Bytes, BytesMut};
 use chronik_protocol::batch::{self, BatchBuilder, BuildError};
-use chronik_types::{BrokerId, DirectoryId, LeaderEpoch, Offset, Timestamp, Uuid};
+use chronik_types::{BrokerId, DirectoryId, LeaderEpoch, Offset, Timestamp, Uuid, newer_content};
 use openraft::{EntryPayload, Membership};
 use prost::Message;
 
@@ -160,6 +160,10 @@ pub(crate) fn decode(chunk: &Bytes) -> Result<Vec<StoredEntry>, EntryError> {
         let value =
             record.value.ok_or_else(|| error(offset, "the record has no value".to_owned()))?;
         let body = EntryBody::decode(value).map_err(|e| error(offset, e.to_string()))?;
+        // The encoding of known fields is unique, and the log has verified the checksum.
+        if body.encoded_len() != value.len() {
+            return Err(error(offset, newer_content("the entry", "type or fields")));
+        }
         let committed_end = Offset(body.committed_end);
         let payload = payload(body).map_err(|reason| error(offset, reason))?;
         let entry = Entry { log_id: log_id(header.leader_epoch, offset), payload };
@@ -175,6 +179,6 @@ fn payload(body: EntryBody) -> Result<EntryPayload<Proposal, u64, Member>, Strin
             Ok(EntryPayload::Normal(Proposal::from_encoded(bytes)))
         }
         Some(PayloadBody::Membership(body)) => Ok(EntryPayload::Membership(body.try_into()?)),
-        None => Err("unknown entry type; upgrade this node".into()),
+        None => Err("the entry has no type".into()),
     }
 }

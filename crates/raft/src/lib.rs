@@ -51,6 +51,7 @@ pub use previous_leader::PreviousLeader;
 pub use proposal::{AppliedFuture, LeaderSyncedFuture, PendingProposal, ProposeError};
 pub use quorum::{FollowerLag, QuorumMember};
 pub use settings::{ElectionTimeouts, InvalidSettings, SnapshotSettings};
+pub use snapshot_file::check_snapshot_format;
 pub use state_machine::CommittedImage;
 pub use transfer::TransferError;
 pub use type_config::Member;

@@ -8,14 +8,17 @@
 //! - A file under its final name is complete, and both the file and its directory entry are synced.
 //!   Temporary files are never read.
 //! - Older snapshots are removed only after a newer one and its directory entry are synced.
+//! - Every version starts with the magic and the format version, and ends with the checksum. So a
+//!   newer format can be distinguished from damage.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use chronik_env::Env;
-use chronik_metadata::snapshot::{self, SnapshotReader};
+use chronik_env::{Env, OpenMode};
+use chronik_metadata::snapshot::{self, SnapshotError, SnapshotReader};
+use chronik_types::{NewerFormat, newer_content};
 use openraft::SnapshotMeta;
 use openraft::type_config::alias::SnapshotOf;
 use parking_lot::Mutex;
@@ -27,6 +30,8 @@ use crate::type_config::{LogId, StoredMembership, TypeConfig, epoch_of, log_id, 
 
 const MAGIC: &[u8; 8] = b"CHRKSNAP";
 const FORMAT_VERSION: u32 = 1;
+/// The name of the file in errors.
+const NAME: &str = "the metadata snapshot";
 const SUFFIX: &str = ".checkpoint";
 /// Limit for reading a snapshot: larger than any image that fits in memory.
 const SNAPSHOT_BYTES_MAX: u64 = 4 << 30;
@@ -91,18 +96,74 @@ impl SnapshotFiles {
         let Some(name) = list(env, &self.dir)?.pop() else { return Ok(None) };
         let path = self.dir.join(name);
         let bytes = env.disk.read(&path, SNAPSHOT_BYTES_MAX)?;
-        let snapshot = decode(Bytes::from(bytes)).map_err(|error| {
-            io::Error::new(
-                io::ErrorKind::InvalidData,
-                format!(
-                    "metadata snapshot {} is corrupt: {error}; restore the file from a backup or \
-                     from the data directory of another member",
-                    path.display()
-                ),
-            )
-        })?;
+        let snapshot = decode(Bytes::from(bytes)).map_err(|error| error.at(&path))?;
         *self.newest.lock() = snapshot.meta.last_log_id;
         Ok(Some(snapshot))
+    }
+}
+
+/// Checks that this version knows the format of the newest snapshot. Writes nothing, and reads only the
+/// headers unless they have a higher version.
+///
+/// # Errors
+/// Only if the snapshot is intact and has a newer format. The start of the quorum reports other failures.
+pub fn check_snapshot_format(env: &Env, snapshot_dir: &Path) -> io::Result<()> {
+    let Some(name) = list(env, snapshot_dir).unwrap_or_default().pop() else { return Ok(()) };
+    let path = snapshot_dir.join(name);
+    if has_higher_version(env, &path).unwrap_or(false)
+        && let Ok(bytes) = env.disk.read(&path, SNAPSHOT_BYTES_MAX)
+        && let Err(error @ DecodeError::Newer(_)) = decode(bytes.into())
+    {
+        return Err(error.at(&path));
+    }
+    Ok(())
+}
+
+/// Whether the file or its image has a higher version. Does not verify the checksum.
+fn has_higher_version(env: &Env, path: &Path) -> io::Result<bool> {
+    let file = env.disk.open(path, OpenMode::READ)?;
+    let mut numbers = file.read_bytes(8, MAGIC.len() as u64)?;
+    if numbers.try_get_u32()? > FORMAT_VERSION {
+        return Ok(true);
+    }
+    // The image follows the magic, the version, the header with its length, and the length of a chunk.
+    let image_start = MAGIC.len() as u64 + 12 + u64::from(numbers.try_get_u32()?);
+    let image_header = file.read_bytes(snapshot::HEADER_BYTES, image_start)?;
+    Ok(SnapshotReader::default().push(&image_header).is_err_and(|error| error.is_newer()))
+}
+
+/// Why a snapshot file cannot be decoded.
+enum DecodeError {
+    Corrupt(String),
+    /// The file is intact, and was written by a newer version.
+    Newer(String),
+}
+
+impl DecodeError {
+    fn corrupt(why: impl ToString) -> Self {
+        Self::Corrupt(why.to_string())
+    }
+
+    fn at(self, path: &Path) -> io::Error {
+        let path = path.display();
+        match self {
+            Self::Corrupt(why) => io::Error::new(
+                io::ErrorKind::InvalidData,
+                format!(
+                    "metadata snapshot {path} is corrupt: {why}; restore the file from a backup or \
+                     from the data directory of another member"
+                ),
+            ),
+            Self::Newer(why) => {
+                io::Error::new(io::ErrorKind::Unsupported, format!("{path}: {why}"))
+            }
+        }
+    }
+}
+
+impl From<SnapshotError> for DecodeError {
+    fn from(error: SnapshotError) -> Self {
+        if error.is_newer() { Self::Newer(error.to_string()) } else { Self::corrupt(error) }
     }
 }
 
@@ -157,34 +218,43 @@ fn encode(snapshot: &Snapshot) -> Vec<u8> {
     out.into()
 }
 
-fn decode(mut bytes: Bytes) -> Result<Snapshot, String> {
-    let body_len = bytes.len().checked_sub(4).ok_or("the file is too short")?;
+fn decode(mut bytes: Bytes) -> Result<Snapshot, DecodeError> {
+    let body_len =
+        bytes.len().checked_sub(4).ok_or_else(|| DecodeError::corrupt("the file is too short"))?;
     let mut tail = bytes.split_off(body_len);
     if tail.get_u32() != crc(&bytes) {
-        return Err("the checksum does not match".to_owned());
+        return Err(DecodeError::corrupt("the checksum does not match"));
     }
-    let magic = bytes.try_get_u64().map_err(|e| e.to_string())?;
+    let magic = bytes.try_get_u64().map_err(DecodeError::corrupt)?;
     if magic.to_be_bytes() != *MAGIC {
-        return Err("the file does not start with the snapshot magic".to_owned());
+        return Err(DecodeError::corrupt("the file does not start with the snapshot magic"));
     }
-    let format = bytes.try_get_u32().map_err(|e| e.to_string())?;
+    let format = bytes.try_get_u32().map_err(DecodeError::corrupt)?;
+    NewerFormat::check(NAME, format, FORMAT_VERSION)
+        .map_err(|newer| DecodeError::Newer(newer.to_string()))?;
     if format != FORMAT_VERSION {
-        return Err(format!("format version {format} is not supported by this release"));
+        return Err(DecodeError::Corrupt(format!("format version {format} is invalid")));
     }
-    let header = SnapshotHeader::decode(take_chunk(&mut bytes)?).map_err(|e| e.to_string())?;
+    let encoded = take_chunk(&mut bytes)?;
+    let header = SnapshotHeader::decode(&*encoded).map_err(DecodeError::corrupt)?;
+    if header.encoded_len() != encoded.len() {
+        return Err(DecodeError::Newer(newer_content(NAME, "fields")));
+    }
     let mut reader = SnapshotReader::default();
     loop {
         let chunk = take_chunk(&mut bytes)?;
         if chunk.is_empty() {
             break;
         }
-        reader.push(&chunk).map_err(|e| e.to_string())?;
+        reader.push(&chunk)?;
     }
-    let image = reader.finish().map_err(|e| e.to_string())?;
+    let image = reader.finish()?;
     let log_id_at = |offset: Option<i64>, epoch| {
         offset.map(|o| log_id(chronik_types::LeaderEpoch(epoch), chronik_types::Offset(o)))
     };
-    let membership = header.membership.ok_or("the membership is missing")?.try_into()?;
+    let membership =
+        header.membership.ok_or_else(|| DecodeError::corrupt("the membership is missing"))?;
+    let membership = membership.try_into().map_err(DecodeError::Corrupt)?;
     let stored = StoredMembership::new(
         log_id_at(header.membership_offset, header.membership_epoch),
         membership,
@@ -198,13 +268,13 @@ fn decode(mut bytes: Bytes) -> Result<Snapshot, String> {
     })
 }
 
-fn take_chunk(bytes: &mut Bytes) -> Result<Bytes, String> {
-    let len = bytes.try_get_u32().map_err(|e| e.to_string())? as usize;
+fn take_chunk(bytes: &mut Bytes) -> Result<Bytes, DecodeError> {
+    let len = bytes.try_get_u32().map_err(DecodeError::corrupt)? as usize;
     if len > bytes.len() {
-        return Err(format!(
+        return Err(DecodeError::Corrupt(format!(
             "a chunk of {len} bytes exceeds the {} bytes left in the file",
             bytes.len()
-        ));
+        )));
     }
     Ok(bytes.split_to(len))
 }

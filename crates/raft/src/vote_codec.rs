@@ -3,7 +3,7 @@
 use std::io;
 
 use bytes::Bytes;
-use chronik_types::{BrokerId, LeaderEpoch};
+use chronik_types::{BrokerId, LeaderEpoch, newer_content};
 
 use crate::type_config::{Vote, broker_of, epoch_of_term, node_of, term_of};
 
@@ -16,6 +16,13 @@ pub(crate) fn encode(vote: &Vote) -> Bytes {
 }
 
 pub(crate) fn decode(bytes: &[u8]) -> io::Result<Vote> {
+    // The checksum of the journal has confirmed the bytes.
+    if bytes.len() > 9 {
+        return Err(io::Error::new(
+            io::ErrorKind::Unsupported,
+            newer_content("the vote", "fields"),
+        ));
+    }
     let invalid = || io::Error::new(io::ErrorKind::InvalidData, "the vote on disk is corrupt");
     let bytes: &[u8; 9] = bytes.try_into().map_err(|_| invalid())?;
     let &[a, b, c, d, e, f, g, h, committed] = bytes;

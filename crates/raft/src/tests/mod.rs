@@ -5,5 +5,6 @@ mod conflicting_snapshot;
 mod durable_files;
 mod golden;
 pub(crate) mod log_model;
+mod newer_format;
 mod storage_suite;
 mod support;
