@@ -8,7 +8,9 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use chronik_env::Env;
-use chronik_types::{LeaderEpoch, Offset, TopicId};
+use chronik_types::{LeaderEpoch, NewerFormat, Offset, TopicId};
+
+use crate::error::DiskError;
 
 pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
 pub(crate) const LEADER_EPOCHS: &str = "leader-epoch-checkpoint";
@@ -33,6 +35,16 @@ pub(crate) fn parse_partition_metadata(text: &str) -> Option<TopicId> {
 pub(crate) fn read_partition_metadata(env: &Env, dir: &Path) -> Option<TopicId> {
     let bytes = env.disk.read(&dir.join(PARTITION_METADATA), BYTES_MAX).ok()?;
     parse_partition_metadata(std::str::from_utf8(&bytes).ok()?)
+}
+
+/// Fails if `partition.metadata` has a higher version. A missing or invalid file is accepted.
+pub(crate) fn check_format(env: &Env, dir: &Path) -> Result<(), DiskError> {
+    let path = dir.join(PARTITION_METADATA);
+    let bytes = env.disk.read(&path, BYTES_MAX).unwrap_or_default();
+    let text = String::from_utf8_lossy(&bytes);
+    let version = text.lines().next().and_then(|line| line.strip_prefix("version:"));
+    let version = version.and_then(|number| number.trim().parse().ok()).unwrap_or(0);
+    NewerFormat::check("the partition metadata", version, 0).map_err(DiskError::newer(&path))
 }
 
 pub(crate) fn leader_epochs(epochs: &[(LeaderEpoch, Offset)]) -> String {

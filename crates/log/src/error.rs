@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use chronik_protocol::batch::{BatchHeader, RebuildError};
-use chronik_types::{LeaderEpoch, Offset, TopicPartition};
+use chronik_types::{LeaderEpoch, NewerFormat, Offset, TopicPartition};
 
 /// An operation on a file or directory failed.
 #[derive(Debug, thiserror::Error)]
@@ -12,7 +12,7 @@ use chronik_types::{LeaderEpoch, Offset, TopicPartition};
 pub struct FileError {
     /// The file or directory.
     pub path: PathBuf,
-    /// The error of the operating system.
+    /// The error of the operating system, or `Unsupported` with a [`NewerFormat`].
     pub error: io::Error,
 }
 
@@ -35,7 +35,7 @@ pub struct CorruptFile {
 /// Reading or writing the files of a log failed.
 #[derive(Debug, thiserror::Error)]
 pub enum DiskError {
-    /// The operating system returned an error.
+    /// The operating system returned an error, or the file has a newer format.
     #[error(transparent)]
     File(#[from] FileError),
     /// The file does not contain what was written.
@@ -46,6 +46,10 @@ pub enum DiskError {
 impl DiskError {
     pub(crate) fn io(path: &Path) -> impl FnOnce(io::Error) -> Self + '_ {
         move |error| Self::File(FileError { path: path.to_owned(), error })
+    }
+
+    pub(crate) fn newer(path: &Path) -> impl FnOnce(NewerFormat) -> Self + '_ {
+        move |newer| Self::io(path)(io::Error::new(io::ErrorKind::Unsupported, newer))
     }
 
     pub(crate) fn corrupt(path: &Path, position: u64, why: &'static str) -> Self {

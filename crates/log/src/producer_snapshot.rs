@@ -14,14 +14,15 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use chronik_types::{Offset, ProducerEpoch};
+use chronik_env::{DirEntry, Env};
+use chronik_types::{NewerFormat, Offset, ProducerEpoch};
 
 use crate::append::parse_marker;
 use crate::error::DiskError;
 use crate::mutations;
 use crate::producers::{BATCHES_KEPT, BatchMetadata, EndedTransaction, ProducerEntry, Producers};
 use crate::segment::scan::SegmentScan;
-use crate::segment::{Segment, Segments, index_entries, path_of};
+use crate::segment::{Segment, Segments, index_entries, parse_file_name, path_of};
 use crate::storage::SharedStorage;
 
 const VERSION: i16 = 1;
@@ -84,6 +85,30 @@ fn put_i32(bytes: &mut Vec<u8>, count: usize) {
 
 fn transaction_start(producer: &ProducerEntry) -> i64 {
     producer.transaction_start.map_or(-1, |offset| offset.0)
+}
+
+/// Fails if the last `.producers` file in the `listing` of `dir` has a newer format. An unreadable file is
+/// accepted: it is reported when it is needed.
+pub(crate) fn check_format(env: &Env, dir: &Path, listing: &[DirEntry]) -> Result<(), DiskError> {
+    let files = listing.iter().filter_map(|entry| parse_file_name(&entry.name));
+    let Some((at, suffix)) = files.filter(|(_, suffix)| *suffix == "producers").max() else {
+        return Ok(());
+    };
+    let path = path_of(dir, at, suffix);
+    let bytes = env.disk.read(&path, BYTES_MAX).unwrap_or_default();
+    check_version(&bytes).map_err(DiskError::newer(&path))
+}
+
+/// Fails if a `.producers` file has a higher version and a valid checksum.
+fn check_version(bytes: &[u8]) -> Result<(), NewerFormat> {
+    let Some((&[high, low, ref crc @ ..], body)) = bytes.split_first_chunk::<6>() else {
+        return Ok(());
+    };
+    let version = u32::try_from(i16::from_be_bytes([high, low])).unwrap_or(0);
+    match NewerFormat::check("the producer snapshot", version, VERSION as u32) {
+        Err(newer) if *crc == crc_fast::crc32_iscsi(body).to_be_bytes() => Err(newer),
+        _ => Ok(()),
+    }
 }
 
 /// Decodes a `.producers` file.
@@ -238,6 +263,7 @@ impl ProducerLoader {
                 }
                 Err(error) => return Err(DiskError::io(&path)(error)),
             };
+            check_version(&bytes).map_err(DiskError::newer(&path))?;
             match decode(&bytes) {
                 Ok(producers) => return Ok(Some((*at, producers))),
                 Err(why) => {

@@ -12,6 +12,8 @@
 //!   truncated.
 //! - Recovery writes nothing that a later recovery depends on, so it can be interrupted and
 //!   repeated.
+//! - A log whose `partition.metadata` or last producer snapshot has a newer format is not opened, so
+//!   that no flush, truncation or retention changes its files.
 //! - The duration does not depend on the size of segments.
 //!
 //! **Not here:** the effect of the journal records (`replay`).
@@ -32,6 +34,7 @@ use crate::deletion::Deletion;
 use crate::dirs::{LogDirs, dir_name};
 use crate::error::{DiskError, LogError};
 use crate::log::{LogState, WrittenLog};
+use crate::producer_snapshot;
 use crate::replay::{ReplayedLog, replay};
 use crate::segment::{
     PRODUCER_SUFFIXES, SEGMENT_SUFFIXES, Segment, Segments, parse_file_name, path_of,
@@ -126,6 +129,7 @@ fn find_segments(
         }
         return Ok(Segments::empty(replayed.flushed_end));
     };
+    checkpoint::check_format(env, &dir)?;
     if flushed.active_segment.is_none()
         && checkpoint::read_partition_metadata(env, &dir) != Some(partition.topic_id)
     {
@@ -138,6 +142,7 @@ fn find_segments(
         return Ok(Segments::empty(replayed.flushed_end));
     }
     let listing = swap::recover(env, &dir)?;
+    producer_snapshot::check_format(env, &dir, &listing)?;
     let mut files = LogFiles::new(&listing, flushed, replayed);
     if let Some((base, bytes)) = flushed.active_segment {
         let untruncated = needed && replayed.flushed_end == flushed.end;

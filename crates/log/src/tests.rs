@@ -1,6 +1,7 @@
 mod flushing;
 mod golden;
 mod model;
+mod newer_format;
 mod reading;
 mod transactions;
 

@@ -99,8 +99,9 @@ impl ActiveSegment {
         active.index_entries = entries;
         let scan_from = last.map_or(0, |entry| u64::try_from(entry.position).unwrap_or(0));
         active.load_time_index(files, dir, relative_end)?;
-        let txn = read_index(files, &path_of(dir, segment.base, "txnindex"))?;
-        active.txn_entries = txn_index::decode(&txn, segment.base, end).len() as u64;
+        let path = path_of(dir, segment.base, "txnindex");
+        let aborted = txn_index::decode(&read_index(files, &path)?, segment.base, end);
+        active.txn_entries = aborted.map_err(DiskError::newer(&path))?.len() as u64;
         active.scan_tail(files, dir, scan_from, end)?;
         Ok(active)
     }

@@ -3,7 +3,7 @@
 //! Entries of 34 bytes, big-endian: version 0 (i16), producer ID, first offset, last offset, last
 //! stable offset (i64 each). Ordered by last offset.
 
-use chronik_types::{Offset, ProducerId};
+use chronik_types::{NewerFormat, Offset, ProducerId};
 
 use crate::transactions::AbortedTransaction;
 
@@ -29,7 +29,11 @@ pub(crate) fn encode(transaction: &AbortedTransaction) -> [u8; ENTRY_BYTES] {
 }
 
 /// The entries whose marker is in `[base, end)`. Later entries come from an aborted flush.
-pub(crate) fn decode(bytes: &[u8], base: Offset, end: Offset) -> Vec<AbortedTransaction> {
+pub(crate) fn decode(
+    bytes: &[u8],
+    base: Offset,
+    end: Offset,
+) -> Result<Vec<AbortedTransaction>, NewerFormat> {
     let mut transactions: Vec<AbortedTransaction> = Vec::new();
     for chunk in bytes.chunks_exact(ENTRY_BYTES) {
         let Some((version, fields)) = chunk.split_first_chunk::<2>() else { break };
@@ -46,12 +50,14 @@ pub(crate) fn decode(bytes: &[u8], base: Offset, end: Offset) -> Vec<AbortedTran
         // A transaction has a record before its marker. Zeros from a lost write do not fulfil this.
         let begins_before = transaction.first_offset < last;
         let is_within = (base..end).contains(&last);
-        if i16::from_be_bytes(*version) != VERSION || !ascends || !begins_before || !is_within {
+        let Ok(version) = u32::try_from(i16::from_be_bytes(*version)) else { break };
+        if !ascends || !begins_before || !is_within {
             break;
         }
+        NewerFormat::check("the transaction index", version, VERSION as u32)?;
         transactions.push(transaction);
     }
-    transactions
+    Ok(transactions)
 }
 
 #[cfg(test)]
@@ -60,6 +66,6 @@ mod tests {
 
     #[test]
     fn zeros_are_not_decoded_as_a_transaction() {
-        assert_eq!(decode(&[0; 3 * ENTRY_BYTES], Offset(0), Offset(9)), []);
+        assert_eq!(decode(&[0; 3 * ENTRY_BYTES], Offset(0), Offset(9)), Ok(vec![]));
     }
 }

@@ -278,7 +278,7 @@ impl SegmentView {
     ) -> Result<Vec<AbortedTransaction>, DiskError> {
         let path = path_of(&self.dir, viewed.segment.base, "txnindex");
         let bytes = read_index(&self.shared.files, &path)?;
-        Ok(txn_index::decode(&bytes, viewed.segment.base, viewed.end))
+        txn_index::decode(&bytes, viewed.segment.base, viewed.end).map_err(DiskError::newer(&path))
     }
 
     /// A position at or before the batch that contains `from`.

@@ -12,7 +12,9 @@ use chronik_types::{
 };
 
 use crate::admission::AdmissionOutcome;
-use crate::{FlushError, JournalCompletions, Log, LogConfig, LogListener, Options, Storage};
+use crate::{
+    FlushError, JournalCompletions, Log, LogConfig, LogError, LogListener, Options, Storage,
+};
 
 /// The highest offset that was reported as durable.
 #[derive(Default)]
@@ -41,6 +43,10 @@ impl TestStorage {
     }
 
     fn with_direct_writes(disk: SimDisk, direct_write_bytes: usize) -> Self {
+        Self::try_open(disk, direct_write_bytes).unwrap()
+    }
+
+    pub(super) fn try_open(disk: SimDisk, direct_write_bytes: usize) -> Result<Self, LogError> {
         let clock = Arc::new(ManualClock::new(Timestamp(1)));
         let env = Env {
             disk: Arc::new(disk.clone()),
@@ -64,8 +70,8 @@ impl TestStorage {
         let config = Arc::new(LogConfig::default());
         let listener = Arc::<TestListener>::default();
         let class = WriteClass::Client;
-        let log = storage.open_log(id, "topic", config, class, Arc::clone(&listener) as _).unwrap();
-        Self { disk, clock, log, storage, completions, writer, listener }
+        let log = storage.open_log(id, "topic", config, class, Arc::clone(&listener) as _)?;
+        Ok(Self { disk, clock, log, storage, completions, writer, listener })
     }
 
     /// The highest offset that was reported as durable.
