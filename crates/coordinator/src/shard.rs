@@ -2,8 +2,9 @@
 
 use bytes::Bytes;
 use chronik_metadata::MetadataImage;
-use chronik_protocol::codec::DecodeError;
-use chronik_types::{ErrorCode, Monotonic, Offset, ProducerId, Timestamp};
+use chronik_protocol::codec::{Decode, DecodeError, Versioned};
+use chronik_protocol::records::decode_versioned;
+use chronik_types::{ErrorCode, Monotonic, NewerFormat, Offset, ProducerId, Timestamp};
 
 use crate::{AppendFailure, ClientInfo, Effects, PendingRequests, Request, RequestId};
 
@@ -34,7 +35,7 @@ pub trait Shard: Sized + Send + 'static {
     /// takes effect when the transaction commits.
     ///
     /// # Errors
-    /// When the type of the record is unknown or the record is malformed. The state is unchanged.
+    /// When the record has an unknown type or a newer version, or is malformed. The state is unchanged.
     fn replay(
         &mut self,
         offset: Offset,
@@ -127,10 +128,26 @@ pub enum ReplayError {
     /// The shard has no state for this type of record. The driver can skip the record.
     #[error("unknown record type {0}")]
     UnknownType(i16),
+    /// The value has a newer version. Skipping the record would lose state.
+    #[error(transparent)]
+    Newer(#[from] NewerFormat),
     /// The key or the value does not match its schema.
     #[error("malformed record: {0}")]
     Malformed(#[from] DecodeError),
     /// The fields of the record contradict each other.
     #[error("inconsistent record: {0}")]
     Inconsistent(String),
+}
+
+/// Decodes the value of a record; `name` describes the record in an error.
+pub(crate) fn decode_record_value<'a, M: Decode<'a> + Versioned>(
+    name: &'static str,
+    value: &'a [u8],
+) -> Result<M, ReplayError> {
+    decode_versioned(value).map_err(|error| match error {
+        DecodeError::UnsupportedVersion(found) if found > M::MAX => {
+            NewerFormat { format: name, found: found as u32, supported: M::MAX as u32 }.into()
+        }
+        error => error.into(),
+    })
 }

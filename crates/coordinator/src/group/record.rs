@@ -14,8 +14,7 @@ use bytes::Bytes;
 use chronik_protocol::codec::Encode;
 use chronik_protocol::records::{
     ConsumerProtocolSubscription, GroupMetadataKey, GroupMetadataValue, MemberMetadata,
-    OffsetCommitKey, OffsetCommitValue, RecordKey, decode_consumer_protocol, decode_versioned,
-    encode_versioned,
+    OffsetCommitKey, OffsetCommitValue, RecordKey, decode_consumer_protocol, encode_versioned,
 };
 use chronik_types::{Offset, PartitionId, Timestamp, TopicId};
 
@@ -23,6 +22,7 @@ use super::classic_group::Group;
 use super::member::Member;
 use super::offsets::CommittedOffset;
 use super::{GroupId, MemberId};
+use crate::shard::decode_record_value;
 use crate::{Record, ReplayError};
 
 const GROUP_METADATA_VALUE: i16 = 3;
@@ -88,7 +88,7 @@ pub(super) fn decode(
 }
 
 fn decode_offset(record: Offset, value: &[u8]) -> Result<CommittedOffset, ReplayError> {
-    let value: OffsetCommitValue<'_> = decode_versioned(value)?;
+    let value: OffsetCommitValue<'_> = decode_record_value("the committed offset", value)?;
     Ok(CommittedOffset {
         record,
         topic_id: TopicId(value.topic_id),
@@ -101,7 +101,7 @@ fn decode_offset(record: Offset, value: &[u8]) -> Result<CommittedOffset, Replay
 }
 
 fn decode_group(group: &str, bytes: &Bytes) -> Result<StoredGroup, ReplayError> {
-    let value: GroupMetadataValue<'_> = decode_versioned(bytes)?;
+    let value: GroupMetadataValue<'_> = decode_record_value("the group record", bytes)?;
     let inconsistent = |flaw| ReplayError::Inconsistent(format!("group {group} has {flaw}"));
     let (mut ids, mut instances) = (BTreeSet::new(), BTreeSet::new());
     for member in &value.members {

@@ -18,6 +18,7 @@ use chronik_types::{ProducerEpoch, ProducerId, Timestamp, TransactionProtocol};
 use super::partition_set::PartitionSet;
 use super::state::{State, StoredTransaction};
 use super::{ProducerIdentity, TransactionalId};
+use crate::shard::decode_record_value;
 use crate::{Record, ReplayError};
 
 const KEY: i16 = 0;
@@ -74,7 +75,7 @@ pub(super) fn decode(
 }
 
 fn decode_value(id: &str, value: &[u8]) -> Result<StoredTransaction, ReplayError> {
-    let value: TransactionLogValue<'_> = decode_versioned(value)?;
+    let value: TransactionLogValue<'_> = decode_record_value("the transaction record", value)?;
     let inconsistent =
         |flaw| ReplayError::Inconsistent(format!("transactional ID {id} has {flaw}"));
     if value.producer_id < 0 || value.producer_epoch < 0 {

@@ -216,6 +216,17 @@ fn a_heartbeat_response_does_not_wait_for_replication() {
 }
 
 #[test]
+fn values_of_a_higher_version_are_called_newer() {
+    let mut shard = GroupShard::new(config());
+    for file in ["coordinator/offset-commit-4", "coordinator/group-metadata-3"] {
+        let key = chronik_golden::read(file, "key");
+        let error = shard.replay(Offset(0), None, &key, Some(&vec![0, 5].into())).unwrap_err();
+        let text = error.to_string();
+        assert!(text.contains("written by a newer version of Chronik (format 5;"), "{text}");
+    }
+}
+
+#[test]
 fn unknown_record_types_and_malformed_records_are_different_errors() {
     let mut shard = GroupShard::new(config());
     assert_eq!(

@@ -275,6 +275,7 @@ fn unknown_record_types_and_malformed_records_are_different_errors() {
     assert_eq!(replay(&[0, 5, 1, 2], &[]), Err(ReplayError::UnknownType(5)));
     assert!(matches!(replay(&[0, 0, 9, 9], &[]), Err(ReplayError::Malformed(_))));
     assert!(matches!(replay(&[0, 0, 0, 1, b'x'], &[0, 1]), Err(ReplayError::Malformed(_))));
+    assert!(matches!(replay(&[0, 0, 0, 1, b'x'], &[0, 2]), Err(ReplayError::Newer(_))));
     assert!(shard.transactions.is_empty());
 }
 
