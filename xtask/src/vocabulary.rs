@@ -99,7 +99,7 @@ fn contains(line: &str, word: &str) -> bool {
 }
 
 /// The text files under version control.
-fn tracked_texts(root: &Path) -> Vec<(String, String)> {
+pub fn tracked_texts(root: &Path) -> Vec<(String, String)> {
     let listed = std::process::Command::new("git")
         .args(["ls-files", "--cached", "--others", "--exclude-standard"])
         .current_dir(root)
