@@ -24,3 +24,4 @@ mod records;
 mod support;
 mod terminal;
 mod transcripts;
+mod upgrade;

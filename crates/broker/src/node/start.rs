@@ -60,7 +60,7 @@ pub enum StartError {
         reason: String,
     },
     /// The incarnation of this start could not be written.
-    #[error("failed to update the file `incarnations` in the first data directory: {0}")]
+    #[error("cannot use the file `incarnations` in the first data directory: {0}")]
     Incarnations(std::io::Error),
     /// No voters are configured.
     #[error(
@@ -295,6 +295,7 @@ fn check_formats(env: &Env, options: &Options) -> std::io::Result<FeatureFile> {
     let features = FeatureFile::read(env, first_dir(options))?;
     let journal = chronik_journal::check_format(&*env.disk, &journal_dir(options));
     journal.map_err(std::io::Error::other)?;
+    chronik_raft::check_snapshot_format(env, &snapshot_dir(options))?;
     Ok(features)
 }
 
