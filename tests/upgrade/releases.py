@@ -1,0 +1,62 @@
+"""The list of releases, and their programs, built from git."""
+
+import os
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+from runner.common import REPOSITORY, SetupError, command
+
+LIST = Path(__file__).with_name("releases.txt")
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chronik/releases"
+BUILD_TIMEOUT_S = 3600
+
+
+def commits() -> list[str]:
+    """Oldest first."""
+    return LIST.read_text().split()
+
+
+def add(commit: str) -> None:
+    if commit not in commits():
+        LIST.write_text("".join(f"{line}\n" for line in [*commits(), commit]))
+
+
+def resolve(name: str) -> str:
+    """The abbreviated hash of a commit or tag."""
+    git = ["git", "-C", REPOSITORY, "rev-parse"]
+    found = subprocess.run([*git, "--quiet", "--verify", f"{name}^{{commit}}"], check=False, capture_output=True, text=True)
+    if found.returncode == 0:
+        return found.stdout[:7]
+    if command([*git, "--is-shallow-repository"]).strip() == "true":
+        raise SetupError(f"this clone is shallow and does not contain {name}; run `git fetch --unshallow`")
+    raise SetupError(f"{name} is not a commit of this repository")
+
+
+def program(commit: str) -> Path:
+    """The debug build of a release. It is compiled unless it is in the cache."""
+    binary = CACHE / commit / "chronik-server"
+    if binary.exists():
+        return binary
+    resolve(commit)
+    print(f"building release {commit} into {binary.parent}", flush=True)
+    binary.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=binary.parent) as temporary:
+        source = Path(temporary)
+        target = source / "target"
+        command(["git", "archive", "--output", source / "source.tar", commit], cwd=REPOSITORY)
+        command(["tar", "-xf", "source.tar"], cwd=source)
+        # In a shared build directory, Cargo can take the crates of one version for those of another.
+        environment = {**os.environ, "CARGO_TARGET_DIR": str(target), "CARGO_BUILD_BUILD_DIR": str(target)}
+        command(["cargo", "build", "--locked", "--bin", binary.name], cwd=source, env=environment, timeout=BUILD_TIMEOUT_S)
+        (target / "debug" / binary.name).rename(binary)
+    return binary
+
+
+def program_under_test() -> Path:
+    name = os.environ.get("CHRONIK_BIN", REPOSITORY / "target/release/chronik-server")
+    binary = Path(name).absolute()
+    if not (shutil.which(binary) and shutil.which(binary.with_name("chronik"))):
+        raise SetupError(f"{binary} and `chronik` beside it are needed: `cargo build --release`, or set CHRONIK_BIN")
+    return binary
