@@ -1,0 +1,49 @@
+"""The state that a cluster has acknowledged. Fixtures store it as JSON, so new fields need defaults."""
+
+from dataclasses import dataclass, field
+
+
+@dataclass
+class Acknowledged:
+    # The settings of each topic that were changed. The empty name stands for the cluster.
+    settings: dict[str, dict[str, str]]
+    # For each partition of each topic: the start offset, and the committed records from there on, as `line` returns them.
+    start_offsets: dict[str, list[int]] = field(default_factory=dict)
+    records: dict[str, list[list[str]]] = field(default_factory=dict)
+    # The offset that each group has committed for partition 0 of a topic.
+    group_offsets: dict[str, dict[str, int]] = field(default_factory=dict)
+    # Transactional IDs.
+    open_transactions: list[str] = field(default_factory=list)
+    # For each user: the SCRAM mechanism and password, the topics that it may read, and its quotas.
+    logins: dict[str, list[str]] = field(default_factory=dict)
+    grants: dict[str, list[str]] = field(default_factory=dict)
+    quotas: dict[str, dict[str, float]] = field(default_factory=dict)
+    # The number of sent records, which makes each one unique.
+    sent: int = 0
+
+    def add_topic(self, topic: str, partitions: int, settings: dict[str, str]) -> None:
+        self.settings[topic] = dict(settings)
+        self.start_offsets[topic] = [0] * partitions
+        self.records[topic] = [[] for _ in range(partitions)]
+
+    def remove_topic(self, topic: str) -> None:
+        del self.settings[topic], self.start_offsets[topic], self.records[topic]
+
+    def is_compacted(self, topic: str) -> bool:
+        return self.settings[topic].get("cleanup.policy") == "compact"
+
+
+def line(offset: int, timestamp: int, key: bytes, value: bytes | None, headers: list[tuple[str, bytes]] | None) -> str:
+    """A record as text; `-` is the value of a tombstone."""
+    words = [offset, timestamp, key.decode(), "-" if value is None else value.decode()]
+    return " ".join(map(str, words + [f"{name}={content.decode()}" for name, content in headers or []]))
+
+
+def offset_of(record: str) -> int:
+    return int(record.split()[0])
+
+
+def compact(records: list[str]) -> list[str]:
+    """The records that no compaction may remove."""
+    latest = {record.split()[2]: record for record in records}
+    return sorted((record for record in latest.values() if record.split()[3] != "-"), key=offset_of)

@@ -1,0 +1,138 @@
+"""Comparison of a running cluster with what it has acknowledged."""
+
+import functools
+from collections.abc import Callable
+from contextlib import closing
+
+import admin
+from acknowledged import Acknowledged, compact, line
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
+from confluent_kafka.admin import AdminClient
+from kafka.record import MemoryRecords
+from nodes import POLL_S, TIMEOUT_S, Cluster, Node
+from runner.common import Failure, Late, await_state
+from writer import client_settings, group_client
+
+# Stored by the first release, and without effect since. Nodes need not list it.
+OBSOLETE_SETTING = "record.validation"
+
+
+def initial_state(cluster: Cluster) -> Acknowledged:
+    """A new cluster stores some of its static settings."""
+    return Acknowledged(settings={"": admin.settings(cluster.brokers[0], "")})
+
+
+def compare(cluster: Cluster, state: Acknowledged) -> None:
+    for node in cluster.brokers:
+        eventually(functools.partial(compare_metadata, node, state))
+        for topic, partitions in state.records.items():
+            for partition in range(len(partitions)):
+                eventually(functools.partial(compare_replica, node, state, topic, partition))
+    compare_committed_records(cluster, state)
+    compare_group_offsets(cluster, state)
+    compare_logins(cluster.brokers[-1], state)
+
+
+def expect(what: str, found: object, expected: object) -> None:
+    if found != expected:
+        raise Failure(f"{what}: found {found}, expected {expected}")
+
+
+def eventually(check: Callable[[], None]) -> None:
+    """Followers learn of metadata and high watermarks after the acknowledgement."""
+    failures = []
+
+    def passes() -> bool:
+        try:
+            check()
+        except Failure as failure:
+            failures.append(failure)
+            return False
+        return True
+
+    try:
+        await_state("equal state", passes, TIMEOUT_S / 2, POLL_S)
+    except Late:
+        raise failures[-1] from None
+
+
+def compare_metadata(node: Node, state: Acknowledged) -> None:
+    topics = {topic.name: len(topic.partitions) for topic in admin.metadata(node).topics if not topic.name.startswith("__")}
+    expect(f"topics on node {node.number}", topics, {topic: len(partitions) for topic, partitions in state.records.items()})
+    for topic, expected in state.settings.items():
+        found = admin.settings(node, topic)
+        found.pop(OBSOLETE_SETTING, None)
+        expect(f"settings of {topic or 'the cluster'} on node {node.number}", found, expected)
+    if state.grants:
+        expect(f"ACLs on node {node.number}", admin.grants(node), state.grants)
+    if state.quotas:
+        expect(f"quotas on node {node.number}", admin.quotas(node), state.quotas)
+
+
+def compare_replica(node: Node, state: Acknowledged, topic: str, partition: int) -> None:
+    """The replica has all committed records, and no open transaction."""
+    what, found = f"{topic}-{partition} on node {node.number}", set()
+    start = offset = state.start_offsets[topic][partition]
+    while (result := admin.fetch(node, topic, partition, offset)).records:
+        batches = MemoryRecords(bytes(result.records))
+        while batch := batches.next_batch():
+            offset = batch.next_offset
+            if not batch.is_control_batch:
+                found |= {line(r.offset, r.timestamp, r.key, r.value, r.headers) for r in batch}
+    expect(f"error code of {what}", result.error_code, 0)
+    expect(f"start offset of {what}", result.log_start_offset, start)
+    expect(f"last stable offset of {what}", result.last_stable_offset, result.high_watermark)
+    expected = state.records[topic][partition]
+    missing = [record for record in (compact(expected) if state.is_compacted(topic) else expected) if record not in found]
+    expect(f"missing records of {what}", missing[:5], [])
+
+
+def compare_committed_records(cluster: Cluster, state: Acknowledged) -> None:
+    """A consumer receives exactly the committed records: no duplicates, and none of aborted transactions."""
+    found = {(topic, partition): [] for topic, partitions in state.records.items() for partition in range(len(partitions))}
+    unfinished = set(found)
+    consumer = Consumer({
+        **client_settings(cluster), "group.id": "unused", "enable.auto.commit": False, "isolation.level": "read_committed",
+        "auto.offset.reset": "error", "enable.partition.eof": True, "check.crcs": True, "fetch.wait.max.ms": 50,
+    })
+
+    def finished() -> bool:
+        for message in consumer.consume(10_000, POLL_S):
+            where = message.topic(), message.partition()
+            if not message.error():
+                found[where].append(line(message.offset(), message.timestamp()[1], message.key(), message.value(), message.headers()))
+            elif message.error().code() == KafkaError._PARTITION_EOF:
+                unfinished.discard(where)
+            else:
+                raise Failure(f"reading {where} failed: {message.error()}")
+        return not unfinished
+
+    try:
+        consumer.assign([TopicPartition(*where, OFFSET_BEGINNING) for where in found])
+        await_state("the end of all partitions", finished, TIMEOUT_S)
+    finally:
+        consumer.close()
+    for (topic, partition), records in found.items():
+        expected = state.records[topic][partition]
+        expect(f"records of {topic}-{partition} that were not committed", sorted(set(records) - set(expected))[:5], [])
+        if state.is_compacted(topic):
+            records, expected = compact(records), compact(expected)
+        if records != expected:
+            raise Failure(f"{topic}-{partition} has {len(records)} of {len(expected)} records, or has them in another order")
+
+
+def compare_group_offsets(cluster: Cluster, state: Acknowledged) -> None:
+    for group, expected in state.group_offsets.items():
+        with closing(group_client(cluster, group)) as consumer:
+            found = consumer.committed([TopicPartition(topic, 0) for topic in state.records], TIMEOUT_S)
+        expect(f"offsets of group {group}", {entry.topic: entry.offset for entry in found if entry.offset >= 0}, expected)
+
+
+def compare_logins(node: Node, state: Acknowledged) -> None:
+    """Each user can log in, and sees only the topics that it may read."""
+    for user, (mechanism, password) in state.logins.items():
+        client = AdminClient({
+            "bootstrap.servers": f"{node.host}:{node.sasl_port}", "log_level": 0, "security.protocol": "SASL_PLAINTEXT",
+            "sasl.mechanism": mechanism, "sasl.username": user, "sasl.password": password,
+        })
+        expect(f"topics of user {user}", sorted(client.list_topics(timeout=TIMEOUT_S).topics), state.grants[user])

@@ -1,0 +1,53 @@
+"""The commands `chronik cluster versions` and `chronik cluster finish-upgrade`."""
+
+import functools
+import json
+import subprocess
+from pathlib import Path
+from typing import Any
+
+import releases
+from compare import eventually, expect
+from nodes import TIMEOUT_S, Cluster, Node
+from runner.common import Failure, command
+
+CONDITION_NOT_MET = 10
+
+
+def chronik(node: Node, exit_code: int, *arguments: str) -> str:
+    program = releases.program_under_test().with_name("chronik")
+    words = [program, "-b", node.address, "cluster", *arguments]
+    done = subprocess.run(words, check=False, capture_output=True, text=True, timeout=2 * TIMEOUT_S)
+    if done.returncode != exit_code:
+        raise Failure(f"`cluster {arguments[0]}` on node {node.number} exited with {done.returncode}, not {exit_code}: {done.stdout}{done.stderr}")
+    return done.stdout
+
+
+@functools.cache
+def version_of(program: Path) -> str:
+    return command([program, "--version"]).split()[1]
+
+
+def check_report(cluster: Cluster, finished: bool) -> None:
+    """Each broker reports the version of each node, and whether the upgrade is finished."""
+    def check(node: Node) -> None:
+        report: dict[str, Any] = json.loads(chronik(node, 0, "versions", "--format", "json"))
+        found = {entry["id"]: entry["version"] for entry in report["nodes"]}
+        expect(f"versions on node {node.number}", found, {each.number: version_of(each.program) for each in cluster.nodes})
+        expect(f"`finished` on node {node.number}", report["finished"], finished)
+        if finished:
+            expect("features below their highest level", [each for each in report["features"] if each["level"] != each["supported"]], [])
+
+    for node in cluster.brokers:
+        eventually(functools.partial(check, node))
+
+
+def check_finish_is_refused(cluster: Cluster) -> None:
+    for node in cluster.brokers:
+        chronik(node, CONDITION_NOT_MET, "finish-upgrade", "--yes")
+    check_report(cluster, finished=False)
+
+
+def finish(cluster: Cluster) -> None:
+    chronik(cluster.brokers[-1], 0, "finish-upgrade", "--yes")
+    check_report(cluster, finished=True)
