@@ -1,0 +1,46 @@
+"""The files of a fixture: an archive of data directories, and what the nodes had acknowledged."""
+
+import json
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+import releases
+from acknowledged import Acknowledged
+from nodes import Cluster
+from runner.common import command
+
+FOLDER = Path(__file__).with_name("fixtures")
+
+
+@dataclass
+class Fixture:
+    commit: str
+    size: int
+    killed: bool
+
+    @property
+    def name(self) -> str:
+        return f"{self.commit}/{self.size}-node-{'killed' if self.killed else 'stopped'}"
+
+    @property
+    def host(self) -> str:
+        """The metadata contains this address. Each fixture has its own, so that they can run at the same time."""
+        return f"127.85.{releases.commits().index(self.commit) + 1}.{10 * self.size + self.killed}"
+
+    def save(self, cluster: Cluster, state: Acknowledged) -> None:
+        # Without their zeros, the journals of all nodes fit into the window of the compression.
+        for path in cluster.folder.glob("*/data/journal/*.journal"):
+            command(["fallocate", "--dig-holes", path])
+        (FOLDER / self.commit).mkdir(parents=True, exist_ok=True)
+        options = ["--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner"]
+        folders = [node.data.relative_to(cluster.folder) for node in cluster.nodes]
+        command(["tar", *options, "-cJf", FOLDER / f"{self.name}.tar.xz", *folders], cwd=cluster.folder)
+        (FOLDER / f"{self.name}.json").write_text(json.dumps(asdict(state), indent=1) + "\n")
+
+    def load(self, cluster: Cluster) -> Acknowledged:
+        command(["tar", "-xf", FOLDER / f"{self.name}.tar.xz"], cwd=cluster.folder)
+        return Acknowledged(**json.loads((FOLDER / f"{self.name}.json").read_text()))
+
+
+def fixtures_of(commit: str) -> list[Fixture]:
+    return [Fixture(commit, size, killed) for size in (3, 1) for killed in (True, False)]

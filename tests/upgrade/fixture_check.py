@@ -1,0 +1,73 @@
+"""A program runs on a copy of a fixture."""
+
+import re
+from pathlib import Path
+
+import admin
+import journal
+import versions
+from acknowledged import offset_of
+from compare import compare
+from fixture import Fixture
+from nodes import Cluster, Node
+from runner.common import Failure
+from writer import TransactionWriter, Writer
+
+DAMAGE = re.compile(r"^.*((?i:damaged|corrupt|unreadable)|lossy=true|-stray| ERROR ).*", re.MULTILINE)
+
+
+def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = True) -> None:
+    with Cluster(folder, fixture.host, fixture.size, program) as cluster:
+        state = fixture.load(cluster)
+        node = cluster.nodes[0]
+        ends = {(topic, at): offset_of(lines[-1]) + 1 for topic, records in state.records.items() for at, lines in enumerate(records)}
+        newest_files = [journal.entries(node, {})[-1].file for node in cluster.nodes]
+        cluster.start()
+        # A new producer aborts the open transaction, unless its timeout has done so.
+        resumed = [TransactionWriter(cluster, state, name) for name in state.open_transactions]
+        compare(cluster, state)
+
+        admin.configure(node, "", "message.max.bytes", "3000000")
+        state.settings[""]["message.max.bytes"] = "3000000"
+        admin.create_topic(node, "later", 1, {})
+        state.add_topic("later", 1, {})
+        writer = Writer(cluster, state)
+        write_to_all_topics(writer)
+        # After `kill -9`, the next recovery is to replay entries of both programs.
+        if not fixture.killed:
+            cluster.flush()
+        if finish:
+            versions.finish(cluster)
+        write_to_all_topics(writer)
+        for transactions in resumed:
+            transactions.commit("transactions", 2)
+        topic_names = admin.topic_names(node)
+
+        cluster.kill()
+        for node, newest in zip(cluster.nodes, newest_files):
+            check_not_refilled(node, [entry for entry in journal.entries(node, topic_names) if entry.file > newest], ends)
+        cluster.start()
+        compare(cluster, state)
+        for node in cluster.nodes:
+            if damage := DAMAGE.search(node.log_path.read_text()):
+                raise Failure(f"node {node.number} logged: {damage[0]}")
+        cluster.stop()
+
+
+def write_to_all_topics(writer: Writer) -> None:
+    for topic in writer.state.records:
+        writer.send(topic, 2)
+    writer.flush()
+    writer.note_delivered()
+
+
+def check_not_refilled(node: Node, new_entries: list[journal.Entry], ends: dict[tuple[str, int], int]) -> None:
+    """A replica that could not read its own records would get them from the leader, and pass the comparison."""
+    first_appends: dict[tuple[str | None, int], int] = {}
+    for entry in new_entries:
+        if append := re.match(r"append (\d+)", entry.text):
+            where = entry.topic, entry.partition
+            first_appends[where] = min(int(append[1]), first_appends.get(where, int(append[1])))
+    for where, end in ends.items():
+        if first_appends.get(where, -1) < end:
+            raise Failure(f"node {node.number} continued {where} at offset {first_appends.get(where)}, although it had {end} records")

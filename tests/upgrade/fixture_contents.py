@@ -1,0 +1,175 @@
+"""The contents of a new fixture: everything that its release can store."""
+
+import contextlib
+import re
+from pathlib import Path
+
+import admin
+import journal
+from acknowledged import offset_of
+from compare import OBSOLETE_SETTING, compare, initial_state
+from confluent_kafka import TopicPartition
+from confluent_kafka.admin import (
+    AdminClient,
+    ScramCredentialInfo,
+    ScramMechanism,
+    UserScramCredentialUpsertion,
+)
+from fixture import Fixture
+from nodes import POLL_S, TIMEOUT_S, Cluster, Node, has_security
+from runner.common import Failure, await_state
+from writer import COMPACTED, TransactionWriter, Writer, client_settings, group_client
+
+CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
+# More than `metadata.log.max.entries.between.snapshots`.
+METADATA_CHANGES = 130
+
+
+class Contents:
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster, self.state, self.node = cluster, initial_state(cluster), cluster.nodes[0]
+        self.transactions = admin.has_transactions(self.node)
+
+    def create_topic(self, topic: str, partitions: int, settings: dict[str, str] | None = None) -> None:
+        admin.create_topic(self.node, topic, partitions, settings or {})
+        self.state.add_topic(topic, partitions, settings or {})
+
+    def configure(self, topic: str, key: str, value: str) -> None:
+        admin.configure(self.node, topic, key, value)
+        self.state.settings[topic][key] = value
+
+    def delete_records(self, topic: str, offset: int) -> None:
+        client = AdminClient(client_settings(self.cluster))
+        for result in client.delete_records([TopicPartition(topic, 0, offset)], request_timeout=TIMEOUT_S).values():
+            result.result()
+        self.state.start_offsets[topic][0] = offset
+        self.state.records[topic][0] = [record for record in self.state.records[topic][0] if offset_of(record) >= offset]
+
+    def commit_offset(self, group: str, topic: str, offset: int) -> None:
+        with contextlib.closing(group_client(self.cluster, group)) as consumer:
+            consumer.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)
+        self.state.group_offsets.setdefault(group, {})[topic] = offset
+
+    def add_user(self, user: str, mechanism: ScramMechanism) -> None:
+        if not has_security(self.node.program):
+            return
+        upsertion = UserScramCredentialUpsertion(user, ScramCredentialInfo(mechanism, 4096), b"password")
+        client = AdminClient(client_settings(self.cluster))
+        client.alter_user_scram_credentials([upsertion], request_timeout=TIMEOUT_S)[user].result()
+        self.state.logins[user] = [mechanism.name.replace("_", "-"), "password"]
+        admin.grant(self.node, user, "codecs")
+        self.state.grants[user] = ["codecs"]
+        admin.set_quota(self.node, user, "producer_byte_rate", 1e6)
+        self.state.quotas[user] = {"producer_byte_rate": 1e6}
+
+    def write_records(self) -> None:
+        """Writes to all topics, with all codecs, and in transactions."""
+        for codec in CODECS:
+            Writer(self.cluster, self.state, {"compression.type": codec, "linger.ms": 100}).write("codecs", 4)
+        writer = Writer(self.cluster, self.state)
+        for topic in self.state.records:
+            writer.write(topic, 2)
+        self.commit_offset("readers", "codecs", len(self.state.records["codecs"][0]))
+        if self.transactions:
+            transactions = TransactionWriter(self.cluster, self.state, "payments")
+            transactions.commit("transactions", 2)
+            transactions.abort("transactions", 2)
+
+    def compact(self) -> None:
+        if "compacted_logs" not in self.node.http("/metrics"):
+            return
+        writer = Writer(self.cluster, self.state)
+        writer.write("compacted", 1, tombstones=True)
+
+        def purged(node: Node) -> bool:
+            return any(re.search(r"purged up to [1-9]", entry.text) for entry in journal.entries(node, {}))
+
+        def write_and_check() -> bool:
+            writer.write("compacted", 6)
+            self.cluster.flush()
+            return all(map(purged, self.cluster.nodes))
+
+        await_state("the removal of tombstones", write_and_check, TIMEOUT_S, 1)
+
+    def write(self) -> None:
+        cluster = self.cluster
+        self.create_topic("codecs", 1, {"segment.ms": "10000"})
+        self.create_topic("compacted", 1, COMPACTED)
+        self.create_topic("transactions", 2)
+        self.create_topic("trimmed", 1, {"segment.ms": "10000"})
+        self.create_topic("deleted", 1)
+        self.configure("", "message.max.bytes", "2000000")
+        with contextlib.suppress(admin.Refused):
+            admin.configure(self.node, "", OBSOLETE_SETTING, "header")
+        self.add_user("alice", ScramMechanism.SCRAM_SHA_256)
+        self.commit_offset("idle", "codecs", 0)
+        # A restart of three nodes changes the leaders, so the topics get different numbers of leader epochs.
+        for number in (1, 2, 3):
+            if number > 1:
+                cluster.stop()
+                cluster.start()
+            self.create_topic(f"since-start-{number}", len(cluster.nodes))
+            self.write_records()
+        self.delete_records("since-start-1", 3)
+        self.compact()
+        cluster.flush()
+        self.write_after_flush()
+
+    def write_after_flush(self) -> None:
+        """These records and changes stay in the journal."""
+        cluster = self.cluster
+        # The last node misses records and metadata that the leaders delete before it returns.
+        if len(cluster.nodes) > 1:
+            cluster.stop(cluster.nodes[-1])
+        Writer(cluster, self.state).write("trimmed", 4)
+        # The end of a batch: in the first two releases, a follower cannot continue from a start offset inside a batch.
+        self.delete_records("trimmed", offset_of(self.state.records["trimmed"][0][-1]) + 1)
+        for change in range(METADATA_CHANGES):
+            self.configure("codecs", "max.message.bytes", str(1_000_000 + change))
+        cluster.start()
+        for node in cluster.nodes:
+            await_state("a metadata snapshot", lambda node=node: list(node.data.glob("*/*.checkpoint")), TIMEOUT_S, POLL_S)
+        admin.delete_topic(self.node, "deleted")
+        self.state.remove_topic("deleted")
+        self.create_topic("unflushed", 1)
+        self.configure("", "log.index.interval.bytes", "200")
+        self.configure("trimmed", "retention.bytes", "1000000000")
+        self.add_user("bob", ScramMechanism.SCRAM_SHA_512)
+        self.write_records()
+        compare(cluster, self.state)
+        if self.transactions:
+            TransactionWriter(cluster, self.state, "unfinished").begin("transactions", 2)
+            self.state.open_transactions.append("unfinished")
+            Writer(cluster, self.state).write("transactions", 2)
+
+
+def check_journals(cluster: Cluster, topic_names: dict[str, str]) -> None:
+    """The journals contain the entries whose layout is most likely to be misread."""
+    epochs, resets = set(), 0
+    for node in cluster.nodes:
+        for entry in journal.entries(node, topic_names):
+            if entry.topic and entry.text.startswith("flushed"):
+                # A flush writes the same epochs to this file; its second line is their number.
+                checkpoint = node.data / f"{entry.topic}-{entry.partition}/leader-epoch-checkpoint"
+                epochs.add(min(3, int(checkpoint.read_text().split()[1])))
+            resets += bool(entry.topic) and entry.text.startswith("reset to")
+    if missing := {1, 2, 3} - epochs:
+        raise Failure(f"no FLUSHED entry has this number of leader epochs: {missing}")
+    if not resets:
+        raise Failure("there is no RESET_TO entry")
+
+
+def write_fixture(fixture: Fixture, program: Path, folder: Path) -> None:
+    with Cluster(folder, fixture.host, fixture.size, program) as cluster:
+        cluster.start()
+        contents = Contents(cluster)
+        contents.write()
+        topic_names = admin.topic_names(cluster.nodes[0])
+        if fixture.killed:
+            cluster.kill()
+        else:
+            cluster.stop()
+        # A single node has no followers, and its partitions stay in their first leader epoch.
+        if fixture.size > 1:
+            check_journals(cluster, topic_names)
+        fixture.save(cluster, contents.state)
