@@ -1,0 +1,106 @@
+"""Continuous writes, transactions and admin requests."""
+
+import functools
+import itertools
+import threading
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Self
+
+import admin
+from acknowledged import Acknowledged
+from kafka import errors
+from nodes import POLL_S, TIMEOUT_S, Cluster
+from runner.common import await_state
+from writer import COMPACTED, TransactionWriter, Writer
+
+PAUSE_S = 0.1
+# A new segment after about 1,000 records of the load.
+SEGMENTS = {"segment.ms": "1000000"}
+TOPICS = {"records": SEGMENTS, "transactions": SEGMENTS, "compacted": {**COMPACTED, **SEGMENTS}}
+# A round has five admin requests, so three rounds send each of them to each of three nodes. One round can have begun already.
+ROUNDS = 4
+# The responses while the active controller changes, and while a stopping broker cannot get new replicas (as in Kafka).
+TEMPORARY = (errors.NotControllerError, errors.RequestTimedOutError, errors.InvalidReplicationFactorError)
+# The responses to the repetition of a request that had succeeded.
+DONE_BEFORE = (errors.TopicAlreadyExistsError, errors.UnknownTopicOrPartitionError)
+
+
+class Load:
+    """Runs inside its context. `state` is complete afterwards."""
+
+    def __init__(self, cluster: Cluster, state: Acknowledged) -> None:
+        self.cluster, self.state = cluster, state
+        self.next_node = itertools.cycle(cluster.brokers)
+        for topic, settings in TOPICS.items():
+            self.request(admin.create_topic, topic, 3, settings)
+            state.add_topic(topic, 3, settings)
+        self.writer = Writer(cluster, state)
+        self.transactions = TransactionWriter(cluster, state, "load")
+        self.rounds = dict.fromkeys([self.write, self.transact, self.administer], 0)
+        self.stopped = threading.Event()
+        self.threads = ThreadPoolExecutor(len(self.rounds))
+
+    def __enter__(self) -> Self:
+        self.running = [self.threads.submit(self.repeat, work) for work in self.rounds]
+        return self
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        self.stopped.set()
+        self.threads.shutdown()
+        if kind is None:
+            for thread in self.running:
+                thread.result()
+
+    def repeat(self, work: Callable[[int], None]) -> None:
+        while not self.stopped.wait(PAUSE_S):
+            work(self.rounds[work])
+            self.rounds[work] += 1
+
+    def await_rounds(self) -> None:
+        """Waits until each kind of work has succeeded some more times."""
+        before = dict(self.rounds)
+
+        def advanced() -> bool:
+            for thread in self.running:
+                if thread.done():
+                    thread.result()
+            return all(self.rounds[work] >= count + ROUNDS for work, count in before.items())
+
+        await_state("progress of the load", advanced, 2 * TIMEOUT_S, POLL_S)
+
+    def write(self, number: int) -> None:
+        self.writer.send("compacted", 1, tombstones=number % 50 == 0)
+        self.writer.write("records", 5)
+
+    def transact(self, number: int) -> None:
+        (self.transactions.abort if number % 3 == 1 else self.transactions.commit)("transactions", 2)
+
+    def administer(self, number: int) -> None:
+        topic, previous = f"admin-{number}", f"admin-{number - 1}"
+        self.request(admin.create_topic, topic, 1, {})
+        self.request(admin.configure, topic, "retention.bytes", str(number))
+        self.request(admin.grant, "alice", topic)
+        self.state.add_topic(topic, 1, {"retention.bytes": str(number)})
+        self.state.grants["alice"] = [topic]
+        if number:
+            self.request(admin.revoke, "alice", previous)
+            self.request(admin.delete_topic, previous)
+            self.state.remove_topic(previous)
+
+    def request(self, send: Callable[..., None], *arguments: object) -> None:
+        """Sends a request to the next node, and repeats it on the others if that node or the controller is restarting."""
+        def accepted(attempts: itertools.count) -> bool:
+            repeated = next(attempts) > 0
+            try:
+                send(next(self.next_node), *arguments)
+            except ConnectionError:
+                return False
+            except admin.Refused as refusal:
+                if refusal.error in TEMPORARY:
+                    return False
+                if not (repeated and refusal.error in DONE_BEFORE):
+                    raise
+            return True
+
+        await_state(f"{send.__name__}{arguments}", functools.partial(accepted, itertools.count()), TIMEOUT_S, POLL_S)

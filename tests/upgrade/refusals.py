@@ -1,0 +1,119 @@
+"""Combinations of versions that must be refused, without damage."""
+
+import hashlib
+import re
+import shutil
+from pathlib import Path
+
+import admin
+import releases
+import versions
+from acknowledged import Acknowledged
+from compare import compare, expect, initial_state
+from nodes import POLL_S, TIMEOUT_S, Cluster, Node
+from runner.broker import REPLICATED
+from runner.common import Failure, await_state
+from writer import Writer
+
+ADVICE = "stop all nodes"
+REJECTED = re.compile("cannot connect to node.*handshake rejected")
+
+
+def start_with_records(cluster: Cluster) -> Acknowledged:
+    cluster.start()
+    state = initial_state(cluster)
+    admin.create_topic(cluster.nodes[0], "records", 3, {})
+    state.add_topic("records", 3, {})
+    Writer(cluster, state).write("records", 10)
+    return state
+
+
+def launch(node: Node, program: Path) -> None:
+    node.program = program
+    node.launch()
+
+
+def check_never_ready(node: Node) -> None:
+    if node.ready_text in node.log():
+        raise Failure(f"node {node.number} became ready:\n{node.tail()}")
+
+
+def old_controller(folder: Path, host: str) -> None:
+    """A node of the previous release prevents the finish, also if it is only a controller."""
+    old, new = releases.program(releases.commits()[-1]), releases.program_under_test()
+    with Cluster(folder, host, 3, old, dict.fromkeys(REPLICATED, "2")) as cluster:
+        controller = cluster.nodes[-1]
+        controller.is_broker = False
+        state = start_with_records(cluster)
+        for node in cluster.brokers:
+            cluster.restart(node, new)
+        versions.check_finish_is_refused(cluster)
+        # After this restart, the old node is not the active controller.
+        cluster.restart(controller, old)
+        versions.check_finish_is_refused(cluster)
+        cluster.restart(controller, new)
+        versions.finish(cluster)
+        versions.finish(cluster)
+        compare(cluster, state)
+
+
+def after_finish(folder: Path, host: str, is_broker: bool) -> None:
+    """The previous release does not join after the finish, neither with the data of a node nor without."""
+    old, new = releases.program(releases.commits()[-1]), releases.program_under_test()
+    with Cluster(folder, host, 3, old, dict.fromkeys(REPLICATED, "3" if is_broker else "2")) as cluster:
+        node = cluster.nodes[-1]
+        node.is_broker = is_broker
+        state = start_with_records(cluster)
+        cluster.stop()
+        cluster.start(new)
+        versions.finish(cluster)
+        for keep_data in (True, False):
+            cluster.stop(node)
+            if not keep_data:
+                shutil.rmtree(node.data)
+            launch(node, old)
+            await_state("the refusal of the previous release", lambda: not node.alive() or REJECTED.search(node.log()), TIMEOUT_S, POLL_S)
+            # A node that is only a controller reports that it is ready before it has contact with the others.
+            if is_broker:
+                check_never_ready(node)
+            node.kill()
+            Writer(cluster, state).write("records", 10)
+            cluster.start(new)
+            compare(cluster, state)
+
+
+def stop_all(folder: Path, host: str) -> None:
+    """The first release shares a cluster with no other one. Its upgrade needs a stop of all nodes."""
+    first, new = releases.program(releases.commits()[0]), releases.program_under_test()
+    with Cluster(folder, host, 3, first) as cluster:
+        state = start_with_records(cluster)
+        *others, node = cluster.nodes
+
+        def journal_files() -> dict[str, str]:
+            return {path.name: hashlib.sha256(path.read_bytes()).hexdigest() for path in (node.data / "journal").iterdir()}
+
+        cluster.stop(node)
+        before = journal_files()
+        launch(node, new)
+        node.await_exit_code(1)
+        expect(f"`{ADVICE}` in the message", ADVICE in node.log(), True)
+        expect("journal files", journal_files(), before)
+        cluster.start(first)
+        Writer(cluster, state).write("records", 10)
+        compare(cluster, state)
+
+        cluster.stop()
+        for other in others:
+            launch(other, new)
+        for other in others:
+            other.await_ready()
+        launch(node, first)
+        await_state(f"`{ADVICE}` in the log of the old node", lambda: ADVICE in node.log(), TIMEOUT_S, POLL_S)
+        await_state(f"`{ADVICE}` in the log of a new node", lambda: any(ADVICE in other.log() for other in others), TIMEOUT_S, POLL_S)
+        check_never_ready(node)
+        node.kill()
+
+        cluster.start(new)
+        versions.finish(cluster)
+        Writer(cluster, state).write("records", 10)
+        compare(cluster, state)

@@ -1,0 +1,57 @@
+"""A rolling upgrade under load, the way back, and the upgrade again."""
+
+from pathlib import Path
+
+import releases
+import versions
+from compare import compare, initial_state
+from load import Load
+from nodes import Cluster
+from runner.common import Failure
+
+ELECTIONS_MAX = 10
+
+
+def rolling(folder: Path, host: str, secret: bool) -> None:
+    old, new = releases.program(releases.commits()[-1]), releases.program_under_test()
+    with Cluster(folder, host, 3, old, {"cluster.secret": "5e" * 32} if secret else {}) as cluster:
+        cluster.start()
+        state = initial_state(cluster)
+        with Load(cluster, state) as load:
+            load.await_rounds()
+            for source, target in ((old, new), (new, old), (old, new)):
+                replace_all(cluster, load, source, target)
+            versions.check_report(cluster, finished=False)
+            versions.finish(cluster)
+            load.await_rounds()
+        compare(cluster, state)
+        cluster.stop()
+        cluster.start()
+        compare(cluster, state)
+
+
+def replace_all(cluster: Cluster, load: Load, source: Path, target: Path) -> None:
+    """The active controller is replaced last. While the cluster is mixed, both programs are the active controller."""
+    controller = cluster.active_controller()
+    *others, last = sorted(cluster.nodes, key=lambda node: node is controller)
+    for node in others:
+        cluster.restart(node, target)
+        run_mixed(cluster, load, source)
+    run_mixed(cluster, load, target)
+    cluster.restart(last, target)
+    load.await_rounds()
+
+
+def run_mixed(cluster: Cluster, load: Load, controller_program: Path) -> None:
+    for _ in range(ELECTIONS_MAX):
+        controller = cluster.active_controller()
+        if controller.program != controller_program:
+            cluster.restart(controller, controller.program)
+            continue
+        # The next program of each node finds segments, and later records in the journal.
+        cluster.flush()
+        load.await_rounds()
+        versions.check_finish_is_refused(cluster)
+        if cluster.active_controller() is controller:
+            return
+    raise Failure(f"{controller_program} did not stay the active controller")
