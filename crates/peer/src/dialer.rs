@@ -1,6 +1,9 @@
 //! Dialer: opens connections to one node on one channel, one attempt at a time, with backoff.
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicU32, Ordering},
+};
 
 use chronik_env::{Clock, Rng, net};
 use chronik_types::BrokerId;
@@ -8,7 +11,7 @@ use tokio::{sync::watch, time::timeout};
 
 use crate::{
     Address, Authentication, CallError, Channel, ConnectionPurpose, HandshakeRejection, Hello,
-    Identity, IdentityCell, OpenError, Options, RejectionCode, VERSIONS,
+    Identity, IdentityCell, OpenError, Options, RejectionCode, VERSIONS, VersionRange,
     first_release::FirstReleaseDetector,
     handshake::{self, HandshakeError, HandshakePeer},
     hello_codec::ServerHello,
@@ -66,6 +69,8 @@ pub(crate) struct LocalNode {
     pub options: Options,
     pub refused: RefusedNodes,
     pub first_release: FirstReleaseDetector,
+    /// The lowest protocol version of new connections. It only increases.
+    pub version_min: AtomicU32,
 }
 
 impl LocalNode {
@@ -81,7 +86,7 @@ impl LocalNode {
         let local = self.identity.get();
         let hello = Hello {
             identity: local.clone(),
-            versions: VERSIONS,
+            versions: VersionRange { min: self.version_min.load(Ordering::Relaxed), ..VERSIONS },
             channel,
             purpose,
             expected_node,

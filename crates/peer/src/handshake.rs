@@ -59,9 +59,9 @@ pub(crate) struct HandshakePeer<T> {
     pub already_read: BytesMut,
 }
 
-/// Checks the release of a peer with protocol version 1.
+/// Checks a peer with an older protocol version.
 pub(crate) type ReleaseCheck<'a> =
-    dyn Fn(Identity) -> BoxFuture<'a, Result<(), HandshakeRejection>> + Sync + 'a;
+    dyn Fn(Identity, u32) -> BoxFuture<'a, Result<(), HandshakeRejection>> + Sync + 'a;
 
 /// Client side: sends `hello` and waits for the response.
 pub(crate) async fn connect(
@@ -104,7 +104,9 @@ pub(crate) async fn accept(
         })
         .and_then(|hello| check_hello(&hello, local, service).map(|version| (hello, version)));
     let result = match result {
-        Ok((hello, 1)) => check_release(hello.identity.clone()).await.map(|()| (hello, 1)),
+        Ok((hello, version)) if version < VERSIONS.max => {
+            check_release(hello.identity.clone(), version).await.map(|()| (hello, version))
+        }
         other => other,
     };
     let response = match &result {
@@ -181,8 +183,8 @@ fn check_pair(local: &Identity, peer: &Identity) -> Result<(), HandshakeRejectio
 fn common_version(mine: VersionRange, theirs: VersionRange) -> Result<u32, HandshakeRejection> {
     mine.common(theirs).ok_or_else(|| {
         let text = format!(
-            "one node supports protocol versions {} to {}, the other {} to {}; upgrade one release \
-             at a time, see docs/upgrading.md",
+            "one node supports protocol versions {} to {}, the other {} to {}; upgrade the older \
+             node, see docs/upgrading.md",
             mine.min, mine.max, theirs.min, theirs.max
         );
         HandshakeRejection::new(RejectionCode::UnsupportedVersion, text)

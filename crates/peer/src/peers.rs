@@ -1,6 +1,13 @@
 //! Peers: connections to and from all other nodes.
 
-use std::{collections::BTreeMap, fmt, future::Future, io, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fmt,
+    future::Future,
+    io,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use chronik_env::{Clock, Env, LogLimit, Rng, net};
@@ -14,8 +21,8 @@ use tokio::{
 
 use crate::{
     Authentication, BoxFuture, CallError, Channel, ConnectionPurpose, HandshakeRejection, Hello,
-    Identity, IdentityCell, Message, OpenError, Options, PeerService, PeerStream, Release,
-    call_client,
+    Identity, IdentityCell, Message, OpenError, Options, PeerService, PeerStream, RejectionCode,
+    Release, VERSIONS, call_client,
     call_queue::CallQueue,
     connection::FramedConnection,
     dialer::{DialError, Dialer, LocalNode},
@@ -78,6 +85,7 @@ impl Peers {
                 options,
                 refused: RefusedNodes::default(),
                 first_release: FirstReleaseDetector::default(),
+                version_min: VERSIONS.min.into(),
             }),
             nodes: Mutex::default(),
             rejection_log: LogLimit::default(),
@@ -89,6 +97,11 @@ impl Peers {
     #[must_use]
     pub fn node_id(&self) -> BrokerId {
         self.inner.local.identity.get().node_id
+    }
+
+    /// Refuses new connections with nodes that do not support this protocol version.
+    pub fn require_version(&self, version: u32) {
+        self.inner.local.version_min.fetch_max(version, Ordering::Relaxed);
     }
 
     /// Sets the address of `node`. An existing connection is kept. A changed address ends the
@@ -329,7 +342,9 @@ impl Peers {
         let LocalNode { identity, options, .. } = &*self.inner.local;
         let local = identity.get();
         let io = Box::new(io);
-        let check_release = |peer| -> BoxFuture<'_, _> { Box::pin(self.inner.check_release(peer)) };
+        let check_release = |peer, version| -> BoxFuture<'_, _> {
+            Box::pin(self.inner.check_release(peer, version))
+        };
         match inbound::handshake(io, already_read, &local, options, &*service, &check_release).await
         {
             Ok(peer) => {
@@ -423,16 +438,24 @@ impl PeersInner {
         RemoteNode { address, channels }
     }
 
-    /// Rejects a node of the first release. A node that cannot be probed now is probed by the first
-    /// connection to it.
-    async fn check_release(&self, peer: Identity) -> Result<(), HandshakeRejection> {
-        let LocalNode { options, first_release, .. } = &*self.local;
+    /// Rejects a node below the required version, or of the first release. A node that cannot be
+    /// probed now is probed by the first connection to it.
+    async fn check_release(&self, peer: Identity, version: u32) -> Result<(), HandshakeRejection> {
+        let LocalNode { options, first_release, version_min, .. } = &*self.local;
+        if version < version_min.load(Ordering::Relaxed) {
+            let text = format!(
+                "the cluster has finished an upgrade to a newer version than that of node {}; \
+                 upgrade that node, see docs/upgrading.md",
+                peer.node_id
+            );
+            return Err(HandshakeRejection::new(RejectionCode::UnsupportedVersion, text));
+        }
         let authentication = &options.authentication;
         let is_open =
             matches!(authentication, Authentication::None) || authentication.is_optional();
         let address =
             self.nodes.lock().get(&peer.node_id).map(|node| node.address.borrow().clone());
-        let Some(address) = address.filter(|_| is_open) else { return Ok(()) };
+        let Some(address) = address.filter(|_| is_open && version == 1) else { return Ok(()) };
         match timeout(options.connect_timeout / 4, first_release.check(&peer, &address)).await {
             Ok(Err(HandshakeError::Rejected(rejection))) => Err(rejection),
             _ => Ok(()),

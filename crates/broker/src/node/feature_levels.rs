@@ -1,7 +1,8 @@
 //! Feature file: the highest level that each feature has had, in `features` in the first of `log.dirs`.
 //!
 //! The levels determine which formats a node writes. The metadata log has them too, but a node must know them
-//! before it opens its storage: to refuse the data of a newer version unchanged, and to select the journal format.
+//! before it opens its storage: to refuse the data of a newer version unchanged, and to select the journal format
+//! and the protocol versions.
 //!
 //! **Invariant:** a level in the file never decreases, because data that was written at that level remains.
 
@@ -9,9 +10,10 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use chronik_controller::FEATURES;
+use chronik_controller::{FEATURES, JOURNAL_2_LEVEL, RECORD_VERSION};
 use chronik_env::Env;
 use chronik_metadata::MetadataImage;
+use chronik_peer::Peers;
 use chronik_raft::CommittedImage;
 use chronik_types::NewerFormat;
 use tokio::sync::watch;
@@ -51,12 +53,30 @@ impl FeatureFile {
     }
 
     /// The highest level that a feature has had.
-    pub fn level(&self, name: &str) -> i16 {
+    fn level(&self, name: &str) -> i16 {
         self.levels.get(name).copied().unwrap_or(0)
     }
 
+    /// Whether the cluster has ended the way back to journal version 1 and protocol version 1.
+    pub fn has_left_version_1(&self) -> bool {
+        self.level(RECORD_VERSION) >= JOURNAL_2_LEVEL
+    }
+
+    /// Refuses nodes that are too old for these levels. Nodes that are only controllers do not register, so the
+    /// controller cannot refuse them.
+    pub fn refuse_older_nodes(&self, peers: &Peers) {
+        if self.has_left_version_1() {
+            peers.require_version(2);
+        }
+    }
+
     /// Updates the file whenever the cluster raises a level.
-    pub async fn follow(mut self, env: Env, mut committed: watch::Receiver<CommittedImage>) {
+    pub async fn follow(
+        mut self,
+        env: Env,
+        peers: Peers,
+        mut committed: watch::Receiver<CommittedImage>,
+    ) {
         loop {
             let image = match committed.wait_for(|now| self.is_behind(&now.image)).await {
                 Ok(now) => now.image.clone(),
@@ -65,6 +85,7 @@ impl FeatureFile {
             for (name, level) in image.features() {
                 self.levels.insert(name.to_owned(), level.max(self.level(name)));
             }
+            self.refuse_older_nodes(&peers);
             let (env, path, text) = (env.clone(), self.path.clone(), self.format());
             let write = move || env.disk.write_atomically(&path, &text);
             if let Err(error) = chronik_env::blocking(write).await {

@@ -15,7 +15,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use chronik_config::{NodeAuthentication, Voter};
-use chronik_controller::{JOURNAL_2_LEVEL, RECORD_VERSION};
 use chronik_env::Env;
 use chronik_log::{RecoveryReport, Storage};
 use chronik_net::Service;
@@ -130,6 +129,7 @@ impl Starting {
             ..chronik_peer::Options::default()
         };
         let peers = Peers::new(env.clone(), Arc::clone(&own_identity), peer_options);
+        features.refuse_older_nodes(&peers);
         let bootstrap_options = BootstrapOptions {
             node_id: options.node_id,
             directory,
@@ -170,9 +170,12 @@ impl Starting {
     /// # Errors
     /// See [`StartError`].
     pub async fn start(self) -> Result<Node, StartError> {
-        let voters = self.options.cluster.quorum.voters.iter();
-        let others = voters.filter(|voter| voter.id != self.options.node_id).collect();
-        releases::check_voters(&self.env, &self.peers, others).await?;
+        // After the upgrade, a voter that is too old must not keep the others from starting.
+        if !self.features.has_left_version_1() {
+            let voters = self.options.cluster.quorum.voters.iter();
+            let others = voters.filter(|voter| voter.id != self.options.node_id).collect();
+            releases::check_voters(&self.env, &self.peers, others).await?;
+        }
         let decision = self.decide().await?;
         let identity = self.data_directories.write_cluster_id(&self.env, decision.cluster_id)?;
         self.own_identity.set_cluster_id(decision.cluster_id);
@@ -198,7 +201,8 @@ impl Starting {
             peers: self.peers.clone(),
         };
         let metadata = MetadataNode::start(env.clone(), storage.clone(), quorum).await?;
-        let follow_features = self.features.follow(env.clone(), metadata.committed());
+        let follow_features =
+            self.features.follow(env.clone(), self.peers.clone(), metadata.committed());
         tokio::spawn(background::until(stopped.clone(), follow_features));
         let (metrics, registry) = Metrics::new();
         let (controller, controlling) = controller::start(
@@ -381,7 +385,7 @@ fn storage_options(
     journal.group_bytes_max = options.journal_group_max_bytes;
     journal.recycle = options.journal_recycle;
     journal.direct = options.journal_direct_io;
-    journal.newest_format = features.level(RECORD_VERSION) >= JOURNAL_2_LEVEL;
+    journal.newest_format = features.has_left_version_1();
     journal.free_bytes_floor = options.free_bytes_floor;
     let mut storage = chronik_log::Options::new(options.log_dirs.clone(), journal);
     storage.unflushed_bytes_max = options.unflushed_bytes_max;

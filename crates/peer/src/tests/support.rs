@@ -48,7 +48,7 @@ pub fn hello(from: u8, to: u8, purpose: ConnectionPurpose) -> Hello {
 }
 
 /// Accepts every release.
-pub fn no_check(_: Identity) -> BoxFuture<'static, Result<(), HandshakeRejection>> {
+pub fn no_check(_: Identity, _: u32) -> BoxFuture<'static, Result<(), HandshakeRejection>> {
     Box::pin(std::future::ready(Ok(())))
 }
 

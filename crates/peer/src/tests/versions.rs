@@ -153,6 +153,18 @@ async fn the_first_release_is_refused_in_both_directions_with_the_advice() {
 }
 
 #[tokio::test]
+async fn the_previous_release_is_refused_in_both_directions_after_the_upgrade() {
+    let one = TestNode::start(1).await;
+    one.peers.set_address(BrokerId(2), earlier_node(SECOND_RELEASE).await);
+    one.peers.require_version(2);
+    let inbound = connect_as_earlier_node(&one).await.unwrap_err();
+    let outbound = call_two(&one).await.unwrap_err().to_string();
+    for error in [inbound, outbound] {
+        assert!(error.contains("no common protocol version"), "{error}");
+    }
+}
+
+#[tokio::test]
 async fn a_node_reports_its_release() {
     let one = TestNode::start(1).await;
     let two = TestNode::start_as(identity(2), Options { release: release(), ..Options::default() });
