@@ -16,7 +16,7 @@ use flate2::{Compression, write::GzEncoder};
 use rust_embed::{EmbeddedFile, RustEmbed};
 
 use crate::{
-    bundle::{INDEX, bundle, bundle_styles},
+    bundle::{INDEX, MissingFile, bundle, bundle_styles},
     failure::ApiError,
 };
 
@@ -71,7 +71,14 @@ fn missing() -> Response {
 }
 
 fn asset(name: &str, is_compressed: bool) -> Response {
-    let Some(Content { plain, compressed }) = content(name) else { return missing() };
+    let Content { plain, compressed } = match content(name) {
+        Ok(Some(content)) => content,
+        Ok(None) => return missing(),
+        Err(MissingFile(file)) => {
+            let error = format!("{name} requires {file}, which does not exist");
+            return ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, error).into_response();
+        }
+    };
     let kind = match name.rsplit_once('.').map_or("", |(_, ending)| ending) {
         "css" => "text/css; charset=utf-8",
         "js" | "mjs" => "text/javascript; charset=utf-8",
@@ -97,15 +104,15 @@ fn asset(name: &str, is_compressed: bool) -> Response {
 }
 
 /// The script is kept, because it is large and the first view waits for it.
-fn content(name: &str) -> Option<Content> {
-    static SCRIPT: OnceLock<Content> = OnceLock::new();
-    let script = || Content::new(bundle(MAIN, text));
-    match name {
-        MAIN if cfg!(debug_assertions) => Some(script()),
-        MAIN => Some(SCRIPT.get_or_init(script).clone()),
-        STYLES => Some(Content::new(bundle_styles(STYLES, text))),
+fn content(name: &str) -> Result<Option<Content>, MissingFile> {
+    static SCRIPT: OnceLock<Result<Content, MissingFile>> = OnceLock::new();
+    let script = || bundle(MAIN, text).map(Content::new);
+    Ok(match name {
+        MAIN if cfg!(debug_assertions) => Some(script()?),
+        MAIN => Some(SCRIPT.get_or_init(script).clone()?),
+        STYLES => Some(Content::new(bundle_styles(STYLES, text)?)),
         _ => text(name).map(Content::new),
-    }
+    })
 }
 
 fn text(name: &str) -> Option<String> {
@@ -158,7 +165,9 @@ fn hash() -> Cow<'static, str> {
     let calculate = || {
         let files: Vec<EmbeddedFile> = Files::iter().filter_map(|name| Files::get(&name)).collect();
         let hashes = files.iter().flat_map(|file| file.metadata.sha256_hash());
-        let hashed: Vec<u8> = hashes.chain(bundle(MAIN, text).into_bytes()).collect();
+        // The request for the script reports a missing file.
+        let script = bundle(MAIN, text).unwrap_or_default();
+        let hashed: Vec<u8> = hashes.chain(script.into_bytes()).collect();
         let hash = digest(&SHA256, &hashed);
         hash.as_ref().iter().take(8).map(|byte| format!("{byte:02x}")).collect()
     };
@@ -168,6 +177,13 @@ fn hash() -> Cow<'static, str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_imported_file_exists() {
+        for name in [MAIN, STYLES] {
+            assert_eq!(content(name).err(), None, "{name}");
+        }
+    }
 
     #[test]
     fn only_the_import_map_is_an_allowed_inline_script() {

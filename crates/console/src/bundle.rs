@@ -4,20 +4,34 @@
 /// The document, whose import map contains the files of the libraries.
 pub(crate) const INDEX: &str = "index.html";
 
+/// A file that the pages import, but that does not exist.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct MissingFile(pub String);
+
+fn require(read: impl Fn(&str) -> Option<String>, name: &str) -> Result<String, MissingFile> {
+    read(name).ok_or_else(|| MissingFile(name.to_owned()))
+}
+
 /// Joins a module with all modules that it imports, which must not form cycles. `read` returns the text of a module.
-pub(crate) fn bundle(main: &str, read: impl Fn(&str) -> Option<String>) -> String {
-    let document = read(INDEX).unwrap_or_default();
+pub(crate) fn bundle(
+    main: &str,
+    read: impl Fn(&str) -> Option<String>,
+) -> Result<String, MissingFile> {
+    let document = require(&read, INDEX)?;
     let mut bundle = Bundle { read, document, modules: Vec::new(), text: String::new() };
-    bundle.add(main);
-    bundle.text
+    bundle.add(main)?;
+    Ok(bundle.text)
 }
 
 /// Joins the style sheets that `main` lists with `@import "name";`.
-pub(crate) fn bundle_styles(main: &str, read: impl Fn(&str) -> Option<String>) -> String {
-    let text = read(main).unwrap_or_default();
+pub(crate) fn bundle_styles(
+    main: &str,
+    read: impl Fn(&str) -> Option<String>,
+) -> Result<String, MissingFile> {
+    let text = require(&read, main)?;
     let names =
         text.lines().filter_map(|line| line.strip_prefix("@import \"")?.strip_suffix("\";"));
-    names.filter_map(read).collect()
+    names.map(|name| require(&read, name)).collect()
 }
 
 struct Bundle<R> {
@@ -30,18 +44,18 @@ struct Bundle<R> {
 
 impl<R: Fn(&str) -> Option<String>> Bundle<R> {
     /// Adds a module as a function that returns its exports. Returns its number.
-    fn add(&mut self, name: &str) -> usize {
+    fn add(&mut self, name: &str) -> Result<usize, MissingFile> {
         if let Some(number) = self.modules.iter().position(|known| known == name) {
-            return number;
+            return Ok(number);
         }
-        let text = (self.read)(name).unwrap_or_default();
+        let text = require(&self.read, name)?;
         let is_library = name.starts_with("vendor/");
         let Module { imports, body, exports } =
             if is_library { Module::of_library(&text) } else { Module::of_page(&text) };
         let mut head = String::new();
         for (names, address) in imports {
             let file = library(&self.document, address).unwrap_or_else(|| resolve(name, address));
-            let number = self.add(&file);
+            let number = self.add(&file)?;
             head += &format!("const {{ {} }} = module{number};\n", names.replace(" as ", ": "));
         }
         let number = self.modules.len();
@@ -50,7 +64,7 @@ impl<R: Fn(&str) -> Option<String>> Bundle<R> {
         self.text += &format!(
             "// {name}\nconst module{number} = (() => {{\n{head}{body}return {{ {exports} }};\n}})();\n"
         );
-        number
+        Ok(number)
     }
 }
 
@@ -160,7 +174,7 @@ mod tests {
             "main.css" => Some("/* All. */\n@import \"b\";\n@import \"a\";\n".to_owned()),
             _ => Some(format!("{name} {{}}\n")),
         };
-        assert_eq!(bundle_styles("main.css", read), "b {}\na {}\n");
+        assert_eq!(bundle_styles("main.css", read).unwrap(), "b {}\na {}\n");
     }
 
     #[test]
@@ -175,7 +189,19 @@ mod tests {
         let expected = "// lib/a.js\nconst module0 = (() => {\nasync function a() {}\nconst C = `\n\
             import { x } from \"y\";`;\nreturn { a, C };\n})();\n\
             // main.js\nconst module1 = (() => {\nconst { a: b } = module0;\n// Start.\n\nb();\nreturn {  };\n})();\n";
-        assert_eq!(bundle("main.js", read), expected);
+        assert_eq!(bundle("main.js", read).unwrap(), expected);
+    }
+
+    #[test]
+    fn a_missing_file_is_an_error() {
+        let read = |name: &str| match name {
+            INDEX => Some(String::new()),
+            "main.js" => Some("import { a } from \"./lib/a.js\";".to_owned()),
+            "main.css" => Some("@import \"a.css\";".to_owned()),
+            _ => None,
+        };
+        assert_eq!(bundle("main.js", read), Err(MissingFile("lib/a.js".to_owned())));
+        assert_eq!(bundle_styles("main.css", read), Err(MissingFile("a.css".to_owned())));
     }
 
     #[test]
