@@ -85,17 +85,28 @@ mod tests {
 
     const LEN: usize = READ_BYTES_MIN + 3;
 
-    /// A file without a name, and its content. It is beside the test program, because the directory of
-    /// temporary files can be in memory.
+    /// A file without a name, and its content. It is beside the test program or in the directory of temporary
+    /// files, whichever supports direct reads and checks of the page cache.
     fn file(name: &str) -> (File, Vec<u8>) {
-        let path = std::env::current_exe().unwrap().with_extension(name);
         let content: Vec<u8> = (0..80 * LEN).map(|at| (at % 251) as u8).collect();
-        let file = File::options().read(true).write(true).create(true).truncate(true).open(&path);
-        let file = file.unwrap();
-        rustix::fs::unlink(&path).unwrap();
-        file.write_all_at(&content, 0).unwrap();
-        file.sync_all().unwrap();
-        (file, content)
+        let program = std::env::current_exe().unwrap();
+        let directories = [program.parent().unwrap().to_owned(), std::env::temp_dir()];
+        for directory in &directories {
+            let path = directory.join(format!("chronik-{name}-{}", std::process::id()));
+            let file = File::options().read(true).write(true).create_new(true).open(&path).unwrap();
+            rustix::fs::unlink(&path).unwrap();
+            file.write_all_at(&content, 0).unwrap();
+            file.sync_all().unwrap();
+            let direct = rustix::fs::fcntl_setfl(&file, OFlags::DIRECT);
+            rustix::fs::fcntl_setfl(&file, OFlags::empty()).unwrap();
+            if direct.is_ok() && read_cached_byte(&file, 0) != Err(Errno::OPNOTSUPP) {
+                return (file, content);
+            }
+        }
+        panic!(
+            "this test cannot run: the filesystems of {directories:?} lack O_DIRECT or RWF_NOWAIT, as tmpfs and \
+             overlayfs can; set TMPDIR to a directory on ext4 or XFS (in a container: a volume)"
+        );
     }
 
     #[test]
@@ -111,10 +122,6 @@ mod tests {
     #[test]
     fn only_the_first_large_read_of_uncached_data_is_direct() {
         let (file, content) = file("policy");
-        // Some filesystems of containers cannot check the page cache.
-        if read_cached_byte(&file, 0) == Err(Errno::OPNOTSUPP) {
-            return;
-        }
         // A fast device can complete the read that the check of the page cache starts, so one range proves nothing.
         let is_any_direct = |reads: &UncachedReads, len| {
             let ranges = (0..content.len() - LEN).step_by(LEN);
@@ -133,9 +140,6 @@ mod tests {
     #[test]
     fn read_ahead_of_the_kernel_does_not_end_direct_reads() {
         let (file, content) = file("read-ahead");
-        if read_cached_byte(&file, 0) == Err(Errno::OPNOTSUPP) {
-            return;
-        }
         rustix::fs::fadvise(&file, 0, None, Advice::DontNeed).unwrap();
         let reads = UncachedReads::default();
         let is_any_direct = (0..content.len() - LEN).step_by(LEN).any(|at| {
