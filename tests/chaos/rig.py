@@ -86,10 +86,6 @@ def need_loop_devices():
         raise SetupError("needs loop devices (/dev/loop-control)")
 
 
-def filesystems():
-    return [fs for fs in ("ext4", "xfs") if shutil.which(f"mkfs.{fs}")]
-
-
 class LoopDisk:
     """A filesystem in a sparse file, mounted at `path`, whose power can be cut."""
 
@@ -98,7 +94,7 @@ class LoopDisk:
     def __init__(self, folder, name, megabytes, fs="ext4"):
         need_loop_devices()
         if shutil.which(f"mkfs.{fs}") is None:
-            raise SetupError(f"needs mkfs.{fs}")
+            raise SetupError(f"needs mkfs.{fs}; install {'xfsprogs' if fs == 'xfs' else 'e2fsprogs'}")
         self.image, self.path, self.fs = folder / f"{name}.img", folder / name, fs
         self.path.mkdir()
         with self.image.open("wb") as image:

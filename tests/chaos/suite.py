@@ -12,7 +12,7 @@ import kill9
 import powercut
 import hostile_client
 from cycles import Plan
-from rig import HERE, Failure, SetupError, filesystems
+from rig import HERE, Failure, LoopDisk, SetupError
 
 CYCLES = {"quick": 4, "default": 20, "full": 100}
 # Each kind of fault once, or three times.
@@ -97,7 +97,7 @@ def tests(level):
     yield "the checker detects each anomaly", test_checker
     yield "hostile clients do not affect other clients", hostile_clients
     yield "the power cut of this machine loses unsynced data", lambda _: powercut.sample()
-    for fs in filesystems() if level == "full" else ["ext4"]:
+    for fs in LoopDisk.OPTIONS if level == "full" else ["ext4"]:
         yield f"{cycles} power cuts on {fs}", lambda options, fs=fs: cut(options, fs, cycles)
     for what, path in LEFT_OUT[level].items():
         yield f"skipped syncs of {what} are detected", lambda options, path=path: without_fsync(options, path)
@@ -133,13 +133,13 @@ def main(options):
         print("\n".join(name for name, _ in chosen))
         return 0
     print(f"seed {options.seed}", flush=True)
-    counts, strict = {"passed": 0, "FAILED": 0, "skipped": 0}, os.environ.get("CI") == "true"
+    counts, strict = {"passed": 0, "FAILED": 0, "skipped": 0}, os.environ.get("CI") == "true" or options.level == "full"
     for name, test in chosen:
         print(f"{name} …", flush=True)
         began = time.monotonic()
         verdict, text = outcome(test, options)
         if verdict == "skipped" and strict:
-            verdict, text = "FAILED", f"did not run, and CI=true wants it to: {text}"
+            verdict, text = "FAILED", f"did not run, but --full and CI=true require every test: {text}"
         counts[verdict] += 1
         print(f"{verdict} ({time.monotonic() - began:.1f} s){': ' + text if text else ''}", flush=True)
     skipped = f", {counts['skipped']} skipped" if counts["skipped"] else ""
