@@ -2,8 +2,8 @@
 //!
 //! **Invariants**
 //! - Other machines reach only health and metrics, unless users must log in or the console is public.
-//! - A web page of another origin can neither change anything nor read responses, also if its name is resolved to
-//!   this machine (DNS rebinding).
+//! - A web page of another origin can neither change anything nor read more than health and metrics, also if its
+//!   name is resolved to this machine (DNS rebinding).
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -19,7 +19,7 @@ use axum::{
 };
 use chronik_config::AdminUsers;
 
-/// The paths that monitoring systems use.
+/// The paths that monitoring systems use, from any machine and with any name in `Host`.
 const FOR_MONITORING: [&str; 3] = ["/livez", "/readyz", "/metrics"];
 
 /// Rejects requests that are not allowed.
@@ -49,15 +49,17 @@ fn reason_to_reject(
     path: &str,
     headers: &HeaderMap,
 ) -> Option<&'static str> {
-    let is_for_monitoring = FOR_MONITORING.contains(&path);
-    if !is_local && !is_for_monitoring && users == AdminUsers::Local {
+    if FOR_MONITORING.contains(&path) {
+        return None;
+    }
+    if !is_local && users == AdminUsers::Local {
         return Some(
             "other machines can only use /livez, /readyz and /metrics, because clients need no login; see console.public",
         );
     }
     let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    // The cookies of a session protect the other paths, because browsers do not send them to other names.
-    if is_local && (is_for_monitoring || users != AdminUsers::LoggedIn) && !is_this_machine(host) {
+    // The cookies of a session protect users who log in, because browsers do not send them to other names.
+    if is_local && users != AdminUsers::LoggedIn && !is_this_machine(host) {
         return Some("the Host header is neither localhost nor an IP address");
     }
     let is_change = !matches!(*method, Method::GET | Method::HEAD);
@@ -124,7 +126,7 @@ mod tests {
         let foreign_read =
             accepts(access, true, Method::GET, "/api/v1/topics", "127.0.0.1:1", "http://a");
         assert!(foreign_read, "browsers do not show the response to the foreign page");
-        assert!(!accepts(access, true, Method::GET, "/metrics", "evil.example", ""));
+        assert!(!accepts(access, true, Method::GET, "/api/v1/topics", "evil.example", ""));
     }
 
     #[test]
