@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use clap::{Args, Parser, Subcommand, builder::FalseyValueParser};
+use clap::{Args, CommandFactory, Parser, Subcommand, builder::FalseyValueParser};
 use clap_complete::ArgValueCandidates;
 
 use crate::{
@@ -32,6 +32,14 @@ const AFTER_HELP: &str = "\
 Without a command, chronik starts a node. Its configuration: --config, then KAFKA_* variables
 (KAFKA_LOG_DIRS is log.dirs), then --override.";
 
+/// The name of this program: `chronik-server` if it was started as such, otherwise `chronik`.
+fn program_name() -> &'static str {
+    const SERVER: &str = "chronik-server";
+    let arguments = chronik_env::arguments();
+    let file = arguments.first().and_then(|path| path.rsplit('/').next());
+    if file.is_some_and(|file| file.starts_with(SERVER)) { SERVER } else { "chronik" }
+}
+
 /// Kafka-compatible event streaming: starts nodes, and works with any Kafka cluster.
 #[derive(Debug, Parser)]
 #[command(name = "chronik", version, after_help = format!("{AFTER_HELP}\n\n{}", exit::HELP))]
@@ -43,6 +51,13 @@ pub struct Cli {
     /// Options of all commands.
     #[command(flatten)]
     pub global: Global,
+}
+
+impl Cli {
+    /// The definition of the commands, with the name of this program in its version.
+    pub(crate) fn of_program() -> clap::Command {
+        Self::command().name(program_name())
+    }
 }
 
 /// Options of all commands.

@@ -54,7 +54,7 @@ mod watch;
 mod why;
 
 use chronik_admin::{extent, lag, sizes, units};
-use clap::{CommandFactory, Parser, error::ErrorKind};
+use clap::{CommandFactory, FromArgMatches, error::ErrorKind};
 
 pub use args::{Cli, Command, ConsoleArgs, Global, JournalCommand, NodeArgs};
 pub use browser::open_browser;
@@ -73,7 +73,8 @@ impl Cli {
     #[must_use]
     pub fn from_process() -> (Global, Command) {
         completion::respond();
-        let cli = Self::parse();
+        let cli = Self::from_arg_matches(&Self::of_program().get_matches());
+        let cli = cli.unwrap_or_else(|error| error.exit());
         let choice = match cli.global.color {
             Color::Auto => anstream::ColorChoice::Auto,
             Color::Always => anstream::ColorChoice::Always,
@@ -205,9 +206,7 @@ async fn dispatch(context: &Context, command: &Command) -> Result<(), Failure> {
         Command::Top => top::run(context).await,
         Command::Completion { shell } => completion::print(&context.output, *shell),
         Command::Manual { directory } => manual::write(&context.env, directory),
-        Command::Version => {
-            context.output.text(&format!("chronik {}\n", env!("CARGO_PKG_VERSION")))
-        }
+        Command::Version => context.output.text(&Cli::of_program().render_version()),
         Command::Start(_)
         | Command::Journal(_)
         | Command::Profile(_)
@@ -218,6 +217,8 @@ async fn dispatch(context: &Context, command: &Command) -> Result<(), Failure> {
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser;
+
     use super::*;
 
     fn parse(words: &[&str]) -> Result<(Global, Command), clap::Error> {

@@ -319,9 +319,16 @@ fn cluster_status_prints_a_table_or_json() {
 }
 
 #[test]
-fn version_is_one_line() {
-    let output = run(&["version"]);
-    assert_eq!(output.status.code(), Some(0));
-    let text = String::from_utf8(output.stdout).unwrap();
-    assert!(text.starts_with("chronik ") && text.lines().count() == 1, "{text}");
+fn the_version_has_the_name_of_the_program() {
+    for (name, program) in [
+        ("chronik", env!("CARGO_BIN_EXE_chronik")),
+        ("chronik-server", env!("CARGO_BIN_EXE_chronik-server")),
+    ] {
+        for argument in ["version", "--version", "-V"] {
+            let output = Command::new(program).env_clear().arg(argument).output().unwrap();
+            assert_eq!(output.status.code(), Some(0));
+            let expected = format!("{name} {}\n", env!("CARGO_PKG_VERSION"));
+            assert_eq!(String::from_utf8(output.stdout).unwrap(), expected);
+        }
+    }
 }
