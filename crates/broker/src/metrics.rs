@@ -17,6 +17,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use chronik_protocol::api::{ApiKey, SUPPORTED_APIS};
+use chronik_security::quota::Quota;
 use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::EncodeLabelSet;
@@ -143,6 +144,13 @@ impl Metrics {
 
 /// Registers the metrics that are read from the broker at each scrape, and those that never change.
 pub(crate) fn register_collectors(root: &mut Registry, broker: &Arc<Broker>) {
+    // These counters exist from the start, so that Prometheus also sees the first delay. The quota of new
+    // connections delays no request.
+    let of_clients = Quota::ALL.into_iter().filter(|quota| *quota != Quota::ConnectionCreationRate);
+    let of_replicas = [&broker.replication_quotas.leader, &broker.replication_quotas.follower];
+    for quota in of_clients.map(Quota::key).chain(of_replicas.map(|quota| quota.key)) {
+        broker.metrics.throttled.get_or_create(&QuotaLabel { quota }).inc_by(0);
+    }
     let exposures: Family<KindLabel, Gauge> = Family::default();
     for kind in &broker.options.exposures {
         exposures.get_or_create(&KindLabel { kind }).set(1);

@@ -82,6 +82,9 @@ pub struct LeaderGate {
 }
 
 impl LeaderGate {
+    /// The results of [`Self::closed_by`], in the order of its checks.
+    pub const CONDITIONS: [&'static str; 4] = ["term", "lease", "transfer", "backlog"];
+
     /// Whether the response can be sent; if not, it waits for the commit. `backlog_age_max` is the
     /// smaller of `metadata.leader.ack.max.lag.ms` and the lease.
     #[must_use]
@@ -92,17 +95,9 @@ impl LeaderGate {
     /// The condition that closes the gate, as a label for metrics; `None` if the gate is open.
     #[must_use]
     pub fn closed_by(self, backlog_age_max: Duration) -> Option<&'static str> {
-        if !self.same_term {
-            Some("term")
-        } else if !self.has_lease {
-            Some("lease")
-        } else if self.transfer_pending {
-            Some("transfer")
-        } else if self.backlog_age > backlog_age_max {
-            Some("backlog")
-        } else {
-            None
-        }
+        let is_late = self.backlog_age > backlog_age_max;
+        let closes = [!self.same_term, !self.has_lease, self.transfer_pending, is_late];
+        Self::CONDITIONS.into_iter().zip(closes).find_map(|(label, closes)| closes.then_some(label))
     }
 }
 

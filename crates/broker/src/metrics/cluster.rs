@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use chronik_controller::LeaderGate;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -62,8 +63,11 @@ impl ClusterMetrics {
             "Replicas added to or removed from the in-sync replicas by this broker as leader",
             metrics.isr_changes.clone(),
         );
-        // Both counters exist from the start, so that Prometheus also sees the first change.
+        // All counters exist from the start, so that Prometheus also sees the first change.
         metrics.isr_changed(0, 0);
+        for reason in LeaderGate::CONDITIONS {
+            metrics.fallbacks.get_or_create(&ReasonLabel { reason }).inc_by(0);
+        }
         metrics
     }
 
