@@ -2,8 +2,8 @@
 //!
 //! **Invariants**
 //! - The stored configuration of a topic is valid as a whole, together with the broker defaults.
-//! - The stored configuration of brokers has only known keys that can be changed at run time. Each value
-//!   is valid by itself.
+//! - A new value of a broker has a known key that can be changed at run time, and is valid by itself. A stored
+//!   value never prevents the change of another one, also if only the release that stored it accepts it.
 
 use chronik_config_keys::{
     ConfigKey, ConfigMap, DynamicScope, Layers, broker_key, group_key, listener_key,
@@ -30,6 +30,11 @@ pub(crate) fn check_configs(
     resource: &ConfigResource,
     configs: &ConfigMap,
 ) -> Result<(), ApiError> {
+    let changed = || {
+        let (stored, mut changed) = (image.configs(resource), configs.clone());
+        changed.retain(|name, value| stored.get(name) != Some(value));
+        changed
+    };
     match resource {
         ConfigResource::Topic(name) => {
             validate_topic_name(name).map_err(|error| {
@@ -43,14 +48,14 @@ pub(crate) fn check_configs(
             Ok(())
         }
         ConfigResource::Broker(id) => {
-            check_broker_configs(options, configs, true)?;
+            check_broker_configs(options, &changed(), true)?;
             if image.broker(*id).is_none() {
                 let message = format!("No node with id {id} found.");
                 return Err(ApiError::new(ErrorCode::BrokerIdNotRegistered, message));
             }
             Ok(())
         }
-        ConfigResource::DefaultBroker => check_broker_configs(options, configs, false),
+        ConfigResource::DefaultBroker => check_broker_configs(options, &changed(), false),
         ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => check_group_configs(configs),
     }
 }

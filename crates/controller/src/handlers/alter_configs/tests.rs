@@ -258,3 +258,25 @@ fn passwords_and_new_paths_cannot_be_set_dynamically() {
     }
     assert_eq!(set("listener.name.ssl.ssl.keystore.location", "/a"), "ok");
 }
+
+#[test]
+fn stored_values_that_are_no_longer_accepted_do_not_prevent_other_changes() {
+    let options = Options::new(BrokerId(1), Default::default());
+    for name in ["", "1"] {
+        let resource = resource(4, name);
+        let target = config_resource(&resource).unwrap();
+        let mut update = MetadataUpdate::new(cluster().committed);
+        for key in ["ssl.keystore.password", "max.connections.per.ip.overrides"] {
+            update.push(record(&target, key, Some(&"stored".to_owned())));
+        }
+        let mut set = |key: &str, value: &str| {
+            let change =
+                ConfigChange { name: key.into(), operation: SET, value: Some(value.into()) };
+            let resources = vec![(resource.clone(), vec![change])];
+            let request = IncrementalAlterConfigs { resources, validate_only: false };
+            text(handle_incremental(&options, &mut update, &request)).concat()
+        };
+        assert_eq!(set("log.retention.ms", "5"), "ok");
+        assert!(set("max.connections.per.ip.overrides", "new").contains("address:count"));
+    }
+}
