@@ -10,11 +10,11 @@
 pub(crate) mod background;
 pub(crate) mod broker_lifecycle;
 mod compaction;
+mod dynamic_config;
 pub(crate) mod feature_levels;
 pub(crate) mod flush_watch;
 pub(crate) mod identity;
 pub(crate) mod incarnations;
-mod log_level;
 pub(crate) mod measurements;
 pub(crate) mod meta_properties;
 pub(crate) mod metadata_log;

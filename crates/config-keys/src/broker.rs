@@ -1,8 +1,8 @@
 //! Broker keys: those of Kafka's `server.properties` in KRaft mode, and keys that Kafka does not have.
 //!
 //! Names, types, bounds and scopes are those of Kafka 4.4, so that files written for Kafka are valid and
-//! tools find the keys that they expect in DescribeConfigs. A key whose doc starts with "Accepted for
-//! compatibility" is validated and has no effect.
+//! tools find the keys that they expect in DescribeConfigs. Bounds are wider where a release has accepted more.
+//! A key whose doc starts with "Accepted for compatibility" is validated, has no effect and causes a warning.
 
 mod cluster;
 mod coordinators;

@@ -36,7 +36,7 @@ topic_table! {
     "delete.retention.ms": Long = Some("86400000"), AtLeast(0), ["log.cleaner.delete.retention.ms" SAME],
         "The retention time of tombstones in a compacted topic.";
     "errors.deadletterqueue.group.enable": Bool = Some("false"), Any, [],
-        "Whether share groups can write records to this topic that they could not process.";
+        "Accepted for compatibility: share groups are not supported.";
     "file.delete.delay.ms": Long = Some("60000"), AtLeast(0), ["log.segment.delete.delay.ms" SAME],
         "The delay before the file of a deleted segment is removed.";
     "flush.messages": Long = Some("9223372036854775807"), AtLeast(1), ["log.flush.interval.messages" SAME],
@@ -50,9 +50,9 @@ topic_table! {
     "leader.replication.throttled.replicas": List = Some(""), ThrottledReplicas, [],
         "The leaders whose replication is throttled, as partition:broker, or * for all.";
     "local.retention.bytes": Long = Some("-2"), AtLeast(-2), ["log.local.retention.bytes" SAME],
-        "The local retention size of records that are in the remote tier; -2 uses retention.bytes.";
+        "Accepted for compatibility: the remote tier is not supported.";
     "local.retention.ms": Long = Some("-2"), AtLeast(-2), ["log.local.retention.ms" SAME],
-        "The local retention time of records that are in the remote tier; -2 uses retention.ms.";
+        "Accepted for compatibility: the remote tier is not supported.";
     "max.compaction.lag.ms": Long = Some("9223372036854775807"), AtLeast(1), ["log.cleaner.max.compaction.lag.ms" SAME],
         "The maximum age of a record before it must be compacted.";
     "max.decompressed.message.bytes": Int = Some("2147483639"), Between(1.0, 2147483639.0), ["max.decompressed.message.bytes" SAME],
@@ -72,17 +72,17 @@ topic_table! {
     "min.insync.replicas": Int = Some("1"), AtLeast(1), ["min.insync.replicas" SAME],
         "The minimum number of in-sync replicas for a produce request with acks=all.";
     "preallocate": Bool = Some("false"), Any, ["log.preallocate" SAME],
-        "Whether the full size of a new segment file is preallocated.";
+        "Accepted for compatibility: segment files are not preallocated.";
     "remote.copy.lag.bytes": Long = Some("-1"), AtLeast(-1), ["log.remote.copy.lag.bytes" SAME],
-        "The number of newer bytes after which a segment is copied to the remote tier; -1 uses local.retention.bytes.";
+        "Accepted for compatibility: the remote tier is not supported.";
     "remote.copy.lag.ms": Long = Some("0"), AtLeast(-1), ["log.remote.copy.lag.ms" SAME],
-        "The minimum age of a segment before it is copied to the remote tier; -1 uses local.retention.ms.";
+        "Accepted for compatibility: the remote tier is not supported.";
     "remote.log.copy.disable": Bool = Some("false"), Any, [],
-        "Stop copying segments to the remote tier; existing remote segments remain readable.";
+        "Accepted for compatibility: the remote tier is not supported.";
     "remote.log.delete.on.disable": Bool = Some("false"), Any, [],
-        "Delete the remote segments of the topic when the remote tier is disabled for it.";
+        "Accepted for compatibility: the remote tier is not supported.";
     "remote.storage.enable": Bool = Some("false"), Any, [],
-        "Whether segments of the topic are copied to the remote tier.";
+        "Whether segments of the topic are copied to the remote tier, which is not supported: true is rejected.";
     "retention.bytes": Long = Some("-1"), Any, ["log.retention.bytes" SAME],
         "The size above which the oldest segments of a partition are deleted; -1 means unlimited.";
     "retention.ms": Long = Some("604800000"), AtLeast(-1), ["log.retention.ms" SAME, "log.retention.minutes" MINUTES, "log.retention.hours" HOURS],

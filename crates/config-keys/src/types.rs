@@ -139,6 +139,12 @@ pub struct ConfigKey {
 }
 
 impl ConfigKey {
+    /// Whether the key has an effect. Otherwise it is only validated, and [`Self::doc`] gives the reason.
+    #[must_use]
+    pub fn has_effect(&self) -> bool {
+        !self.doc.starts_with("Accepted for compatibility: ")
+    }
+
     /// Whether the values are secrets, which are never shown.
     #[must_use]
     pub fn is_sensitive(&self) -> bool {

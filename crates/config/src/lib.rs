@@ -9,8 +9,7 @@
 //! **Invariants**
 //! - A [`NodeConfig`] exists only if all keys are known, all values are valid and the rules between keys
 //!   hold. Otherwise all errors are reported together, each with its origin.
-//! - No setting is silently ignored: a key has an effect, is documented as accepted for compatibility,
-//!   causes a notice, or is rejected.
+//! - No setting is silently ignored: a key has an effect, causes a warning, or is rejected.
 //!
 //! **Not here:** names, types and defaults of the keys (`chronik-config-keys`), dynamic configuration
 //! (`chronik-metadata`), and the options of the other crates (`chronik-server` creates them from a
@@ -34,7 +33,7 @@ pub use node::{
     AdminListener, AdminUsers, Authorizer, ClientAuth, Cluster, ConsoleMode, Exposure, Groups,
     HostPort, IdentityProvider, Journal, LeaderRebalance, Listener, LogFormat, Memory, Network,
     NodeAuthentication, NodeConfig, OidcClient, Quorum, Roles, Sasl, Store, Tls, TlsVersions,
-    Voter, parse,
+    Voter, parse, warning_of_unused_keys,
 };
 pub use show::{Row, rows};
 pub use sources::{ConfigFile, Machine, Sources, UnreadableConfig};

@@ -15,7 +15,7 @@ mod values;
 
 use std::{collections::BTreeMap, num::NonZeroUsize, path::PathBuf, sync::Arc, time::Duration};
 
-use chronik_config_keys::ConfigMap;
+use chronik_config_keys::{ConfigMap, broker_key};
 use chronik_security::{jaas, quota::Windows};
 use chronik_types::{BrokerId, Secret};
 
@@ -29,7 +29,7 @@ pub use self::sasl::{IdentityProvider, Sasl};
 pub use self::tls::{ClientAuth, Store, Tls, TlsVersions};
 pub use chronik_types::HostPort;
 
-use self::values::Values;
+use self::{cluster::SESSION_TIMEOUT, values::Values};
 use crate::{BootstrapUser, ConfigError, Origin, Sources, bootstrap_users, sources};
 
 /// A valid node configuration. Fields are named after Kafka's keys.
@@ -93,7 +93,7 @@ pub struct NodeConfig {
     pub static_configs: ConfigMap,
     /// Settings that give other hosts access.
     pub exposures: Vec<Exposure>,
-    /// Notices for the operator, such as settings without effect.
+    /// Warnings for the operator, such as settings without effect.
     pub notices: Vec<String>,
     /// Values derived from several keys, as text; for printing.
     pub(crate) derived: BTreeMap<&'static str, String>,
@@ -250,12 +250,19 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     let quorum = quorum::parse(&mut values);
     let own_voter = quorum.voters.iter().find(|voter| voter.id == node_id);
     let own_voter = own_voter.map(|voter| voter.address.clone());
-    let jaas = jaas_sections(sources, &mut errors);
+    let jaas = jaas_sections(sources);
+    let sections = jaas.as_deref().unwrap_or_default();
     let mut listeners =
-        listeners::resolve(&mut values, roles, own_voter.as_ref(), &sources.machine, &jaas);
+        listeners::resolve(&mut values, roles, own_voter.as_ref(), &sources.machine, sections);
+    match jaas {
+        Ok(_) => {}
+        Err(error) if listeners.all.iter().any(|one| one.sasl.is_some()) => errors.push(error),
+        Err(error) => {
+            values.notices.push(format!("ignored, because no listener uses SASL: {error}"))
+        }
+    }
     let quorum = quorum::resolve(&mut values, node_id, roles, quorum, &listeners);
     quorum::reject_unsupported_features(&mut values);
-    listener_security::reject_java_classes(&mut values);
     let only_voter = quorum.voters.iter().all(|voter| voter.id == node_id);
     let only_voter = only_voter && !quorum.voters.is_empty();
     listener_security::check_super_users(&mut values);
@@ -269,6 +276,13 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     let authorizer = listener_security::authorizer(&mut values);
     let oidc_client = console::oidc_client(&mut values, &listeners.all);
     let admin_listener = admin_listener::resolve(&mut values, &listeners.all);
+    let is_secured = authorizer.is_some()
+        || listeners.all.iter().any(|listener| listener.security_protocol() != 0)
+        || admin_listener.as_ref().is_some_and(|admin| admin.tls.is_some());
+    if is_secured {
+        listener_security::reject_java_classes(&mut values);
+    }
+    values.notices.extend(warning_of_unused_keys(values.set_keys()));
     let exposures = exposures::find(
         &listeners.all,
         authorizer.as_ref(),
@@ -308,7 +322,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
             _ => LogFormat::Text,
         },
         log_level: values.text("log.level"),
-        static_configs: settings.iter().map(|(k, v)| (k.clone(), v.value.clone())).collect(),
+        static_configs: static_configs(&settings, &values),
         notices: std::mem::take(&mut values.notices),
         derived: std::mem::take(&mut values.derived),
         settings: BTreeMap::new(),
@@ -317,13 +331,31 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     if errors.is_empty() { Ok(NodeConfig { settings, ..config }) } else { Err(errors) }
 }
 
+/// The warning about those of these broker keys that have no effect; `None` if all have one.
+pub fn warning_of_unused_keys<'k>(keys: impl Iterator<Item = &'k str>) -> Option<String> {
+    let unused = keys.filter(|name| broker_key(name).is_some_and(|key| !key.has_effect()));
+    let names = unused.collect::<Vec<_>>().join(", ");
+    (!names.is_empty()).then(|| {
+        format!("accepted, but without effect: {names}; docs/configuration.md gives the reasons")
+    })
+}
+
+/// The keys that are set, and a derived session timeout, which the controller reads from this layer.
+fn static_configs(settings: &BTreeMap<String, sources::Setting>, values: &Values<'_>) -> ConfigMap {
+    let set = settings.iter().map(|(key, setting)| (key.as_str(), &setting.value));
+    let derived = values.derived.get(SESSION_TIMEOUT).map(|value| (SESSION_TIMEOUT, value));
+    set.chain(derived).map(|(key, value)| (key.to_owned(), value.clone())).collect()
+}
+
 /// The sections of the JAAS file.
-fn jaas_sections(sources: &Sources, errors: &mut Vec<ConfigError>) -> Vec<jaas::Section> {
-    let Some(file) = &sources.jaas_file else { return Vec::new() };
-    jaas::parse_file(&file.text).unwrap_or_else(|error| {
+fn jaas_sections(sources: &Sources) -> Result<Vec<jaas::Section>, ConfigError> {
+    let file = match &sources.jaas_file {
+        None => return Ok(Vec::new()),
+        Some(file) => file.as_ref().map_err(Clone::clone)?,
+    };
+    jaas::parse_file(&file.text).map_err(|error| {
         let origin = Origin::File { path: file.path.clone(), line: 1 };
-        errors.push(ConfigError::Syntax { origin, reason: error.to_string() });
-        Vec::new()
+        ConfigError::Syntax { origin, reason: error.to_string() }
     })
 }
 

@@ -85,8 +85,8 @@ pub struct Sources {
     pub environment: Vec<(String, String)>,
     /// `--override`, each `key=value`.
     pub overrides: Vec<String>,
-    /// The JAAS file that `KAFKA_OPTS` names.
-    pub jaas_file: Option<ConfigFile>,
+    /// The JAAS file that `KAFKA_OPTS` names. An error matters only to a node with SASL.
+    pub jaas_file: Option<Result<ConfigFile, ConfigError>>,
     /// Reads the files that placeholders name. Without it, such placeholders are errors.
     pub read_file: Option<ReadFile>,
     /// `--data-dir`, which is `log.dirs`.
@@ -103,8 +103,12 @@ impl Sources {
     pub fn from_environment(disk: &dyn Disk) -> Result<Self, UnreadableConfig> {
         let mut environment = env_vars();
         credential_files::resolve(&mut environment, disk)?;
-        let jaas_file = environment::jaas_path(&environment);
-        let jaas_file = jaas_file.map(|path| ConfigFile::read(disk, path)).transpose()?;
+        let jaas_file = environment::jaas_path(&environment).map(|path| {
+            ConfigFile::read(disk, path).map_err(|error| ConfigError::Syntax {
+                origin: Origin::Environment { variable: "KAFKA_OPTS".to_owned() },
+                reason: error.to_string(),
+            })
+        });
         Ok(Self { environment, jaas_file, ..Self::default() })
     }
 }

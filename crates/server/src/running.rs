@@ -87,8 +87,17 @@ impl Running {
         started.register_metrics(Box::new(counters));
         if let Some(level) = level {
             let configured = config.log_level.clone();
-            tokio::spawn(started.watch_log_level(move |dynamic| {
-                if let Err(error) = level.set(dynamic.unwrap_or(&configured)) {
+            tokio::spawn(started.watch_dynamic_config(move |old, new| {
+                let changed = new.keys().filter(|key| old.get(*key) != new.get(*key));
+                if let Some(warning) =
+                    chronik_config::warning_of_unused_keys(changed.map(String::as_str))
+                {
+                    tracing::warn!("dynamic configuration: {warning}");
+                }
+                let dynamic = new.get("log.level");
+                if dynamic != old.get("log.level")
+                    && let Err(error) = level.set(dynamic.unwrap_or(&configured))
+                {
                     tracing::warn!(%error, "log.level is invalid; the previous level stays active");
                 }
             }));

@@ -41,7 +41,7 @@ pub(crate) fn run(args: &NodeArgs) -> Exit {
         }
     };
     for notice in &config.notices {
-        tracing::info!("{notice}");
+        tracing::warn!("{notice}");
     }
     if !config.exposures.is_empty() {
         let exposures: Vec<_> = config.exposures.iter().map(|found| found.text.as_str()).collect();

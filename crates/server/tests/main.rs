@@ -12,6 +12,7 @@
 mod client;
 mod cluster;
 mod command_line;
+mod compatibility;
 mod console;
 mod dev;
 mod diagnosis;

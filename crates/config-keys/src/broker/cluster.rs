@@ -21,13 +21,13 @@ broker_table! { CLUSTER;
     "controller.quorum.election.timeout.ms": Int = Some("1000"), AtLeast(0), ReadOnly,
         "The time without a leader after which a voter of the metadata quorum starts an election.";
     "controller.quorum.election.backoff.max.ms": Int = Some("1000"), AtLeast(0), ReadOnly,
-        "The maximum random delay before a voter retries a lost election.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "controller.quorum.fetch.timeout.ms": Int = Some("2000"), AtLeast(0), ReadOnly,
-        "The time without contact to a majority after which the leader of the metadata quorum steps down.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "controller.quorum.request.timeout.ms": Int = Some("2000"), AtLeast(0), ReadOnly,
-        "The timeout of requests between members of the metadata quorum.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "controller.quorum.retry.backoff.ms": Int = Some("20"), AtLeast(0), ReadOnly,
-        "The delay before a failed request between members of the metadata quorum is retried.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "controller.quorum.append.linger.ms": Int = Some("25"), AtLeast(0), ReadOnly,
         "Accepted for compatibility: metadata records are batched while the disk is busy, without an added delay.";
     "controller.quorum.auto.join.enable": Bool = Some("false"), Any, ReadOnly,
@@ -37,7 +37,7 @@ broker_table! { CLUSTER;
     "controller.quorum.fetch.snapshot.max.bytes": Int = Some("1048576"), AtLeast(1), ReadOnly,
         "Accepted for compatibility: messages between members of the metadata quorum have a fixed limit.";
     "controller.socket.timeout.ms": Int = Some("30000"), Any, ReadOnly,
-        "The timeout of requests to the controller.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "controller.quota.window.num": Int = Some("11"), AtLeast(1), ReadOnly,
         "The number of windows of the controller mutation quota.";
     "controller.quota.window.size.seconds": Int = Some("1"), AtLeast(1), ReadOnly,
@@ -45,9 +45,9 @@ broker_table! { CLUSTER;
     "broker.heartbeat.interval.ms": Int = Some("500"), Any, ReadOnly,
         "The interval between two heartbeats of a broker to the controller.";
     "broker.session.timeout.ms": Int = Some("3000"), Any, ReadOnly,
-        "The time without a heartbeat after which the controller fences a broker.";
+        "The time without a heartbeat after which the controller fences a broker. If broker.heartbeat.interval.ms is above 2000, the default is 9000.";
     "initial.broker.registration.timeout.ms": Int = Some("60000"), Any, ReadOnly,
-        "The time after which a starting broker stops if it cannot register.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "controlled.shutdown.enable": Bool = Some("true"), Any, ReadOnly,
         "Move leaderships to other brokers before this broker stops.";
     "auto.leader.rebalance.enable": Bool = Some("true"), Any, ReadOnly,
@@ -101,7 +101,7 @@ broker_table! { CLUSTER;
     "kafka.metrics.reporters": List = Some(""), Any, ReadOnly,
         "Accepted for compatibility: metrics are served by the admin listener.";
     "telemetry.max.bytes": Int = Some("1048576"), AtLeast(1), ReadOnly,
-        "The maximum size of the metrics that a client can push in one request.";
+        "Accepted for compatibility: clients cannot push metrics.";
     "request.timeout.ms": Int = Some("30000"), Any, ReadOnly,
-        "The timeout of requests to other nodes.";
+        "Accepted for compatibility: the broker does not use this setting.";
 }

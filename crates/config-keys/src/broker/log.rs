@@ -71,7 +71,7 @@ broker_table! { LOG;
     "log.segment.delete.delay.ms": Long = Some("60000"), AtLeast(0), ClusterWide,
         "The delay before the file of a deleted segment is removed.";
     "log.preallocate": Bool = Some("false"), Any, ClusterWide,
-        "Whether the full size of a new segment file is preallocated.";
+        "Accepted for compatibility: segment files are not preallocated.";
     "log.message.timestamp.type": String = Some("CreateTime"), OneOf(&["CreateTime", "LogAppendTime"]), ClusterWide,
         "The timestamp of records: the time of creation or the time of the append.";
     "log.message.timestamp.before.max.ms": Long = Some("9223372036854775807"), AtLeast(0), ClusterWide,
@@ -79,7 +79,7 @@ broker_table! { LOG;
     "log.message.timestamp.after.max.ms": Long = Some("3600000"), AtLeast(0), ClusterWide,
         "The maximum time by which the timestamp of a record can be after the time of the broker.";
     "log.dir.failure.timeout.ms": Long = Some("30000"), AtLeast(1), ReadOnly,
-        "The time after which the broker stops if it cannot report a failed data directory to the controller.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "num.recovery.threads.per.data.dir": Int = Some("2"), AtLeast(1), ClusterWide,
         "Accepted for compatibility: recovery uses all cores.";
     "message.max.bytes": Int = Some("1048588"), AtLeast(0), ClusterWide,

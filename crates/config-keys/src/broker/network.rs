@@ -19,15 +19,15 @@ broker_table! { NETWORK;
     "socket.request.max.bytes": Int = Some("104857600"), AtLeast(1), ReadOnly,
         "The maximum size of a request.";
     "socket.listen.backlog.size": Int = Some("50"), AtLeast(1), ReadOnly,
-        "The maximum number of connections that wait to be accepted.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "socket.receive.buffer.bytes": Int = Some("102400"), Any, ReadOnly,
-        "The receive buffer of a client connection; -1 uses the default of the operating system.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "socket.send.buffer.bytes": Int = Some("102400"), Any, ReadOnly,
-        "The send buffer of a client connection; -1 uses the default of the operating system.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "socket.connection.setup.timeout.ms": Long = Some("10000"), Any, ReadOnly,
-        "The initial timeout for connecting to another node.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "socket.connection.setup.timeout.max.ms": Long = Some("30000"), Any, ReadOnly,
-        "The maximum timeout for connecting to another node, after repeated failures.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "connections.max.idle.ms": Long = Some("600000"), Any, ReadOnly,
         "The time without a request after which a connection is closed.";
     "max.connections": Int = Some("2147483647"), AtLeast(0), ClusterWide,
@@ -45,7 +45,7 @@ broker_table! { NETWORK;
     "num.io.threads": Int = Some("8"), AtLeast(1), ClusterWide,
         "Accepted for compatibility: requests share one pool of threads.";
     "queued.max.requests": Int = Some("500"), AtLeast(1), ReadOnly,
-        "The maximum number of queued requests.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "queued.max.request.bytes": Long = Some("-1"), Any, ReadOnly,
         "The maximum size of all queued requests; -1 uses memory.request.bytes.";
     "fetch.max.bytes": Int = Some("57671680"), AtLeast(1024), ReadOnly,
@@ -53,7 +53,7 @@ broker_table! { NETWORK;
     "max.incremental.fetch.session.cache.slots": Int = Some("1000"), AtLeast(0), ReadOnly,
         "The maximum number of fetch sessions.";
     "max.request.partition.size.limit": Int = Some("2000"), AtLeast(1), ReadOnly,
-        "The maximum number of partitions in a DescribeTopicPartitions response.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "fetch.purgatory.purge.interval.requests": Int = Some("1000"), Any, ReadOnly,
         "Accepted for compatibility: completed requests are removed immediately.";
     "producer.purgatory.purge.interval.requests": Int = Some("1000"), Any, ReadOnly,

@@ -58,6 +58,8 @@ broker_table! { OWN;
         "Whether the journal bypasses the page cache (O_DIRECT), which is faster. Without effect if the filesystem does not support it.";
     "journal.free.bytes.floor": Long = Some("268435456"), AtLeast(0), ReadOnly,
         "The free disk space below which produce requests are rejected.";
+    "record.validation": String = Some("full"), OneOf(&["full", "header"]), ClusterWide,
+        "Accepted for compatibility: every record of a produced batch is checked.";
     "write.caching": Bool = Some("false"), Any, ClusterWide,
         "The default of the topic configuration write.caching: acknowledge records before they are on disk. A crash of the machine can then lose acknowledged records.";
     "memory.request.bytes": Long = None, AtLeast(1048576), ReadOnly,
@@ -72,30 +74,4 @@ broker_table! { OWN;
         "Write logins, denied requests and administrative changes to the topic __chronik_audit.";
     "log.open.files.max": Int = Some("4096"), AtLeast(16), ReadOnly,
         "The maximum number of open segment files.";
-}
-
-#[cfg(test)]
-mod tests {
-    use super::OWN;
-
-    /// The source files that read these keys.
-    const READERS: [&str; 9] = [
-        include_str!("../../../config/src/node/admin_listener.rs"),
-        include_str!("../../../config/src/node.rs"),
-        include_str!("../../../config/src/node/cluster.rs"),
-        include_str!("../../../config/src/node/console.rs"),
-        include_str!("../../../config/src/node/listener_security.rs"),
-        include_str!("../../../config/src/node/listeners.rs"),
-        include_str!("../../../config/src/node/node_authentication.rs"),
-        include_str!("../topic_config.rs"),
-        include_str!("../../../controller/src/options.rs"),
-    ];
-
-    #[test]
-    fn every_key_has_an_effect() {
-        for key in OWN {
-            let name = format!("\"{}\"", key.name);
-            assert!(READERS.iter().any(|source| source.contains(&name)), "no code reads {name}");
-        }
-    }
 }

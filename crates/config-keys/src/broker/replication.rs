@@ -7,39 +7,39 @@ broker_table! { REPLICATION;
     "replica.lag.time.max.ms": Long = Some("30000"), Any, ReadOnly,
         "The time after which a follower that is not caught up is removed from the in-sync set.";
     "replica.socket.timeout.ms": Int = Some("30000"), Any, ReadOnly,
-        "The timeout of replication requests.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "replica.socket.receive.buffer.bytes": Int = Some("65536"), Any, ReadOnly,
-        "The receive buffer of a replication connection.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "replica.fetch.max.bytes": Int = Some("1048576"), AtLeast(0), ReadOnly,
-        "The maximum number of bytes that a follower receives at once for a partition.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "replica.fetch.response.max.bytes": Int = Some("10485760"), AtLeast(0), ReadOnly,
-        "The maximum number of bytes that a follower receives at once.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "replica.fetch.wait.max.ms": Int = Some("500"), Any, ReadOnly,
         "Accepted for compatibility: leaders send batches as soon as they are appended.";
     "replica.fetch.min.bytes": Int = Some("1"), Any, ReadOnly,
         "Accepted for compatibility: leaders send batches as soon as they are appended.";
     "replica.fetch.backoff.ms": Int = Some("1000"), AtLeast(0), ReadOnly,
-        "The delay before a failed replication stream is reopened.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "replica.high.watermark.checkpoint.interval.ms": Long = Some("5000"), Any, ReadOnly,
-        "The interval between two checkpoints of the high watermarks.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "replica.selector.class": String = None, Any, ReadOnly,
         "The class that selects the replica from which a consumer fetches.";
-    "num.replica.fetchers": Int = Some("1"), AtLeast(1), ClusterWide,
+    "num.replica.fetchers": Int = Some("1"), Any, ClusterWide,
         "Accepted for compatibility: one stream for each pair of brokers carries all partitions.";
     "num.replica.alter.log.dirs.threads": Int = None, Any, ReadOnly,
-        "The number of replicas that move between data directories in parallel.";
+        "Accepted for compatibility: replicas do not move between data directories.";
     "replication.quota.window.num": Int = Some("11"), AtLeast(1), ReadOnly,
         "The number of windows of a replication quota.";
     "replication.quota.window.size.seconds": Int = Some("1"), AtLeast(1), ReadOnly,
         "The length of one window of a replication quota.";
     "alter.log.dirs.replication.quota.window.num": Int = Some("11"), AtLeast(1), ReadOnly,
-        "The number of windows of the quota for moves between data directories.";
+        "Accepted for compatibility: replicas do not move between data directories.";
     "alter.log.dirs.replication.quota.window.size.seconds": Int = Some("1"), AtLeast(1), ReadOnly,
-        "The length of one window of the quota for moves between data directories.";
+        "Accepted for compatibility: replicas do not move between data directories.";
     "leader.replication.throttled.rate": Long = Some("9223372036854775807"), AtLeast(0), ClusterWide,
         "The maximum rate at which throttled leaders of a broker send to followers, in bytes per second.";
     "follower.replication.throttled.rate": Long = Some("9223372036854775807"), AtLeast(0), ClusterWide,
         "The maximum rate at which throttled followers of a broker receive, in bytes per second.";
     "replica.alter.log.dirs.io.max.bytes.per.second": Long = Some("9223372036854775807"), AtLeast(0), ClusterWide,
-        "The maximum rate of moves between data directories, in bytes per second.";
+        "Accepted for compatibility: replicas do not move between data directories.";
 }

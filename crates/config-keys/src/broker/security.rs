@@ -13,21 +13,21 @@ broker_table! { SECURITY;
     "connections.max.reauth.ms": Long = Some("0"), Any, ReadOnly,
         "The time after which a client must authenticate again; 0 disables it.";
     "delegation.token.secret.key": Password = None, Any, ReadOnly,
-        "The secret key of delegation tokens. Without it, delegation tokens are disabled.";
+        "The secret key of delegation tokens, which are not supported: a value causes a warning.";
     "delegation.token.max.lifetime.ms": Long = Some("604800000"), AtLeast(1), ReadOnly,
-        "The maximum lifetime of a delegation token, including renewals.";
+        "Accepted for compatibility: delegation tokens are not supported.";
     "delegation.token.expiry.time.ms": Long = Some("86400000"), AtLeast(1), ReadOnly,
-        "The time after which a delegation token expires without renewal.";
+        "Accepted for compatibility: delegation tokens are not supported.";
     "delegation.token.expiry.check.interval.ms": Long = Some("3600000"), AtLeast(1), ReadOnly,
-        "The interval between two checks for expired delegation tokens.";
+        "Accepted for compatibility: delegation tokens are not supported.";
     "sasl.enabled.mechanisms": List = Some(""), Any, PerBroker,
         "The enabled SASL mechanisms.";
     "sasl.jaas.config": Password = None, Any, PerBroker,
         "The credentials of a listener and mechanism, in JAAS format.";
     "sasl.mechanism.inter.broker.protocol": String = Some("GSSAPI"), Any, PerBroker,
-        "The SASL mechanism between brokers.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.mechanism.controller.protocol": String = Some("GSSAPI"), Any, ReadOnly,
-        "The SASL mechanism between controllers.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.server.max.receive.size": Int = Some("524288"), Any, ReadOnly,
         "The maximum size of a SASL message.";
     "sasl.server.callback.handler.class": Class = None, Any, ReadOnly,
@@ -39,21 +39,21 @@ broker_table! { SECURITY;
     "sasl.login.class": Class = None, Any, ReadOnly,
         "Accepted for compatibility: Java classes cannot be loaded.";
     "sasl.login.connect.timeout.ms": Int = None, Any, ReadOnly,
-        "The timeout for connecting to an identity provider.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.login.read.timeout.ms": Int = None, Any, ReadOnly,
-        "The timeout for the response of an identity provider.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.login.refresh.buffer.seconds": Short = Some("300"), Any, PerBroker,
-        "The minimum time between the refresh and the expiry of a credential.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.login.refresh.min.period.seconds": Short = Some("60"), Any, PerBroker,
-        "The minimum time between two refreshes of a credential.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.login.refresh.window.factor": Double = Some("0.8"), Any, PerBroker,
-        "The fraction of the lifetime of a credential after which it is refreshed.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.login.refresh.window.jitter": Double = Some("0.05"), Any, PerBroker,
-        "The random fraction of the lifetime that is added to the time of a refresh.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.login.retry.backoff.ms": Long = Some("100"), Any, ReadOnly,
-        "The initial delay before a failed login is retried.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.login.retry.backoff.max.ms": Long = Some("10000"), Any, ReadOnly,
-        "The maximum delay before a failed login is retried.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.kerberos.kinit.cmd": String = Some("/usr/bin/kinit"), Any, PerBroker,
         "Accepted for compatibility: Kerberos is not supported.";
     "sasl.kerberos.min.time.before.relogin": Long = Some("60000"), Any, PerBroker,
@@ -67,31 +67,31 @@ broker_table! { SECURITY;
     "sasl.kerberos.ticket.renew.window.factor": Double = Some("0.8"), Any, PerBroker,
         "Accepted for compatibility: Kerberos is not supported.";
     "sasl.oauthbearer.assertion.algorithm": String = Some("RS256"), OneOfIgnoringCase(&["ES256", "RS256"]), ReadOnly,
-        "The algorithm that signs a client assertion.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.assertion.claim.aud": String = None, Any, ReadOnly,
-        "The audience of a client assertion.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.assertion.claim.exp.seconds": Int = Some("300"), Between(0.0, 86400.0), ReadOnly,
-        "The validity of a client assertion.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.assertion.claim.iss": String = None, Any, ReadOnly,
-        "The issuer of a client assertion.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.assertion.claim.jti.include": Bool = Some("false"), Any, ReadOnly,
-        "Whether a client assertion has a unique ID.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.assertion.claim.nbf.seconds": Int = Some("60"), Between(0.0, 3600.0), ReadOnly,
-        "The time by which the start of the validity of a client assertion is set back.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.assertion.claim.sub": String = None, Any, ReadOnly,
-        "The subject of a client assertion.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.assertion.file": String = None, Any, ReadOnly,
-        "A file with a complete client assertion.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.assertion.private.key.file": String = None, Any, ReadOnly,
-        "The key file that signs client assertions.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.assertion.private.key.passphrase": Password = None, Any, ReadOnly,
-        "The passphrase of the key that signs client assertions.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.assertion.template.file": String = None, Any, ReadOnly,
-        "A file with additional claims for client assertions.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.client.credentials.client.id": String = None, Any, ReadOnly,
-        "The client ID for the client credentials grant.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.client.credentials.client.secret": Password = None, Any, ReadOnly,
-        "The client secret for the client credentials grant.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.clock.skew.seconds": Int = Some("30"), Any, ReadOnly,
         "The maximum difference between the clocks of this node and of an identity provider.";
     "sasl.oauthbearer.expected.audience": List = None, Any, ReadOnly,
@@ -111,17 +111,17 @@ broker_table! { SECURITY;
     "sasl.oauthbearer.jwt.validator.class": Class = None, Any, ReadOnly,
         "Accepted for compatibility: Java classes cannot be loaded.";
     "sasl.oauthbearer.scope": String = None, Any, ReadOnly,
-        "The scope of requested tokens.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.scope.claim.name": String = Some("scope"), Any, ReadOnly,
-        "The name of the claim with the scope.";
+        "Accepted for compatibility: the scopes of tokens are not used.";
     "sasl.oauthbearer.sub.claim.name": String = Some("sub"), Any, ReadOnly,
         "The name of the claim with the subject.";
     "sasl.oauthbearer.token.endpoint.url": String = None, Any, ReadOnly,
-        "The URL of the token endpoint.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "ssl.allow.dn.changes": Bool = Some("false"), Any, ReadOnly,
-        "Whether a new key store can have a different subject.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "ssl.allow.san.changes": Bool = Some("false"), Any, ReadOnly,
-        "Whether a new key store can have different subject alternative names.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "ssl.cipher.suites": List = Some(""), Any, PerBroker,
         "The enabled cipher suites; empty uses the default of the TLS library.";
     "ssl.client.auth": String = Some("none"), OneOf(&["required", "requested", "none"]), PerBroker,
@@ -129,7 +129,7 @@ broker_table! { SECURITY;
     "ssl.enabled.protocols": List = Some("TLSv1.2,TLSv1.3"), Any, PerBroker,
         "The enabled TLS versions.";
     "ssl.endpoint.identification.algorithm": String = Some("https"), Any, PerBroker,
-        "The algorithm that checks the host name in the certificate of a server; empty disables the check.";
+        "Accepted for compatibility: the broker does not use this setting.";
     "ssl.engine.factory.class": Class = None, Any, PerBroker,
         "Accepted for compatibility: Java classes cannot be loaded.";
     "ssl.key.password": Password = None, Any, PerBroker,
@@ -145,7 +145,7 @@ broker_table! { SECURITY;
     "ssl.keystore.password": Password = None, Any, PerBroker,
         "The password of the key store file.";
     "ssl.keystore.type": String = Some("JKS"), Any, PerBroker,
-        "The format of the key store.";
+        "Accepted for compatibility: the first bytes of a store determine its format.";
     "ssl.principal.mapping.rules": String = Some("DEFAULT"), Any, ReadOnly,
         "The rules that map the subject of a client certificate to a user name.";
     "ssl.protocol": String = Some("TLSv1.3"), Any, PerBroker,
@@ -163,5 +163,5 @@ broker_table! { SECURITY;
     "ssl.truststore.password": Password = None, Any, PerBroker,
         "The password of the trust store file.";
     "ssl.truststore.type": String = Some("JKS"), Any, PerBroker,
-        "The format of the trust store.";
+        "Accepted for compatibility: the first bytes of a store determine its format.";
 }

@@ -76,6 +76,12 @@ pub struct LeaderRebalance {
 /// With a shorter timeout, the next election would start before the current one ends.
 const ELECTION_TIMEOUT_MIN: Duration = Duration::from_millis(50);
 
+pub(super) const SESSION_TIMEOUT: &str = "broker.session.timeout.ms";
+/// Kafka's default of `broker.heartbeat.interval.ms`. The default session timeout is too short for a longer one.
+const KAFKA_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
+/// Kafka's default of `broker.session.timeout.ms`.
+const KAFKA_SESSION_TIMEOUT: Duration = Duration::from_secs(9);
+
 pub(super) fn resolve(
     values: &mut Values<'_>,
     roles: Roles,
@@ -90,7 +96,7 @@ pub(super) fn resolve(
         leader_ack_max_lag: values.millis("metadata.leader.ack.max.lag.ms"),
         snapshot_every: values.count("metadata.log.max.entries.between.snapshots"),
         heartbeat_interval: values.millis("broker.heartbeat.interval.ms"),
-        session_timeout: values.millis("broker.session.timeout.ms"),
+        session_timeout: session_timeout(values),
         replica_lag_time_max: values.millis("replica.lag.time.max.ms"),
         controlled_shutdown: values.flag("controlled.shutdown.enable"),
         leader_rebalance: leader_rebalance(values),
@@ -98,6 +104,22 @@ pub(super) fn resolve(
     };
     check_time_limits(values, &cluster);
     cluster
+}
+
+/// A configuration with a long heartbeat interval and no session timeout relies on Kafka's default.
+fn session_timeout(values: &mut Values<'_>) -> Duration {
+    let heartbeat = values.millis("broker.heartbeat.interval.ms");
+    if values.is_set(SESSION_TIMEOUT) || heartbeat <= KAFKA_HEARTBEAT_INTERVAL {
+        return values.millis(SESSION_TIMEOUT);
+    }
+    let millis = KAFKA_SESSION_TIMEOUT.as_millis();
+    values.derived.insert(SESSION_TIMEOUT, millis.to_string());
+    values.notices.push(format!(
+        "broker.heartbeat.interval.ms={} is too long for the default session timeout, so this node uses \
+         {SESSION_TIMEOUT}={millis}; set that on all nodes, because the value of the active controller applies",
+        heartbeat.as_millis()
+    ));
+    KAFKA_SESSION_TIMEOUT
 }
 
 fn leader_rebalance(values: &Values<'_>) -> Option<LeaderRebalance> {
@@ -139,7 +161,7 @@ fn check_time_limits(values: &mut Values<'_>, cluster: &Cluster) {
              broker.heartbeat.interval.ms={}, preferably four times as much",
             heartbeat.as_millis()
         );
-        values.reject("broker.session.timeout.ms", reason);
+        values.reject(SESSION_TIMEOUT, reason);
     }
     if cluster.election_timeout < ELECTION_TIMEOUT_MIN {
         let reason = format!("set at least {}", ELECTION_TIMEOUT_MIN.as_millis());

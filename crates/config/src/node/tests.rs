@@ -1,6 +1,7 @@
 //! Complete configurations and their errors.
 
 mod cluster;
+mod compatibility;
 mod console;
 mod exposures;
 mod migration;
@@ -140,7 +141,8 @@ fn the_sample_file_of_kafka_is_valid() {
     let alone = Voter { id: BrokerId(1), address: controller.advertised() };
     assert_eq!(config.cluster.quorum.voters, [alone]);
     assert_eq!(config.cluster.inter_broker_listener.as_deref(), Some("PLAINTEXT"));
-    assert_eq!(config.notices, [] as [String; 0]);
+    let [notice] = &config.notices[..] else { panic!("{:?}", config.notices) };
+    assert!(notice.contains("without effect: num.io.threads, num.network.threads"), "{notice}");
 }
 
 #[test]
@@ -150,8 +152,6 @@ fn unsupported_features_are_rejected() {
             "listeners=SASL_PLAINTEXT://localhost:9092\nsasl.enabled.mechanisms=GSSAPI",
             "GSSAPI (Kerberos) is not supported; use SCRAM-SHA-512",
         ),
-        ("principal.builder.class=x.Y", "the Java class x.Y cannot be loaded"),
-        ("listener.name.plaintext.ssl.engine.factory.class=x.Y", "the Java class x.Y cannot"),
         ("listeners=OUTSIDE://localhost:9092", "add OUTSIDE:PLAINTEXT"),
         ("authorizer.class.name=x.Y", "the Java class x.Y cannot be loaded"),
         ("remote.log.storage.system.enable=true", "the remote tier is not supported yet"),

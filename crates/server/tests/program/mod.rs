@@ -32,7 +32,7 @@ impl Drop for Directory {
 }
 
 /// Settings of a broker that checks rights, but allows everything.
-const SETTINGS: [&str; 2] = [
+pub const SETTINGS: [&str; 2] = [
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users=User:ANONYMOUS",
 ];
@@ -124,7 +124,7 @@ impl Drop for Node {
 
 /// Three nodes, each in a process of its own.
 pub struct Cluster {
-    directory: Directory,
+    pub directory: Directory,
     /// The ports for clients and for other nodes.
     pub ports: Vec<(u16, u16)>,
     pub nodes: [Option<Child>; 3],
@@ -132,6 +132,11 @@ pub struct Cluster {
 
 impl Cluster {
     pub fn start(name: &str, settings: &[&str]) -> Self {
+        Self::start_each(name, [settings; 3])
+    }
+
+    /// Starts each node with its own settings.
+    pub fn start_each(name: &str, settings: [&[&str]; 3]) -> Self {
         // The ports are reserved until all are known.
         let reserved: Vec<_> = (0..6).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
         let port = |listener: &TcpListener| listener.local_addr().unwrap().port();
@@ -139,7 +144,7 @@ impl Cluster {
         drop(reserved);
         let mut cluster =
             Self { directory: Directory::new(name), ports, nodes: [None, None, None] };
-        for id in 1..=3 {
+        for (id, settings) in (1..).zip(settings) {
             cluster.start_node(id, settings);
         }
         cluster.run("cluster health --wait 40s");
@@ -191,28 +196,39 @@ impl Cluster {
         }
     }
 
-    pub fn try_run(&self, command: &str) -> Result<String, String> {
+    /// The program with these arguments, for this cluster and in its directory.
+    pub fn command(&self, arguments: &str) -> Command {
         let addresses: Vec<_> =
             self.ports.iter().map(|(port, _)| format!("127.0.0.1:{port}")).collect();
-        let output = Command::new(env!("CARGO_BIN_EXE_chronik"))
+        let mut command = Command::new(env!("CARGO_BIN_EXE_chronik"));
+        command
+            .current_dir(&self.directory.0)
             .env_clear()
             .env("HOME", &self.directory.0)
             .env("CHRONIK_BOOTSTRAP", addresses.join(","))
-            .args(command.split(' '))
-            .output()
-            .unwrap();
+            .args(arguments.split(' '));
+        command
+    }
+
+    pub fn try_run(&self, command: &str) -> Result<String, String> {
+        let output = self.command(command).output().unwrap();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
     }
 
     /// Runs a command, which must succeed within the time limit.
     pub fn run(&self, command: &str) -> String {
+        self.run_until(command, "")
+    }
+
+    /// Repeats a command until it succeeds with a result that contains a text.
+    pub fn run_until(&self, command: &str, text: &str) -> String {
         let started = Instant::now();
         loop {
             match self.try_run(command) {
-                Ok(output) => return output,
-                Err(error) if started.elapsed() > TIMEOUT => panic!("{command}: {error}"),
-                Err(_) => sleep(Duration::from_millis(100)),
+                Ok(output) if output.contains(text) => return output,
+                Ok(last) | Err(last) if started.elapsed() > TIMEOUT => panic!("{command}: {last}"),
+                _ => sleep(Duration::from_millis(100)),
             }
         }
     }

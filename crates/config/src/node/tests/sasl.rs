@@ -31,10 +31,10 @@ fn mechanisms_and_users_belong_to_a_listener() {
 fn users_can_be_in_a_jaas_file() {
     let text = format!("{LISTENER}sasl.enabled.mechanisms=PLAIN");
     let jaas = |section: &str| Sources {
-        jaas_file: Some(ConfigFile {
+        jaas_file: Some(Ok(ConfigFile {
             path: "jaas.conf".into(),
             text: format!("{section} {{ {PLAIN} user_a=b; }};"),
-        }),
+        })),
         ..sources(&text, &[], &[])
     };
     for section in ["KafkaServer", "sasl_plaintext.KafkaServer"] {

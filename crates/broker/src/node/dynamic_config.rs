@@ -1,7 +1,8 @@
-//! Dynamic changes of `log.level`.
+//! Changes of the dynamic configuration of this node.
 
 use std::time::Duration;
 
+use chronik_config_keys::ConfigMap;
 use chronik_metadata::ConfigResource;
 
 use crate::Node;
@@ -10,25 +11,25 @@ use crate::Node;
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Node {
-    /// Calls `apply` with each new `log.level` that is set for this node or for the cluster, and with `None` when it is
-    /// removed. The future ends with the node.
-    pub fn watch_log_level<F: Fn(Option<&str>) + Send>(
+    /// Calls `apply` with the previous and the new values whenever those change that are set for the cluster or, with
+    /// precedence, for this node. The future ends with the node.
+    pub fn watch_dynamic_config<F: Fn(&ConfigMap, &ConfigMap) + Send>(
         &self,
         apply: F,
     ) -> impl Future<Output = ()> + Send + use<F> {
         let mut committed = self.broker.committed.clone();
         let resources =
-            [ConfigResource::Broker(self.broker.options.node_id), ConfigResource::DefaultBroker];
+            [ConfigResource::DefaultBroker, ConfigResource::Broker(self.broker.options.node_id)];
         async move {
-            let mut applied = None;
+            let mut applied = ConfigMap::new();
             loop {
-                let level = {
+                let values: ConfigMap = {
                     let image = &committed.borrow_and_update().image;
-                    resources.iter().find_map(|one| image.configs(one).get("log.level").cloned())
+                    resources.iter().flat_map(|one| ConfigMap::clone(&image.configs(one))).collect()
                 };
-                if level != applied {
-                    apply(level.as_deref());
-                    applied = level;
+                if values != applied {
+                    apply(&applied, &values);
+                    applied = values;
                 }
                 tokio::time::sleep(CHECK_INTERVAL).await;
                 if committed.changed().await.is_err() {
