@@ -52,16 +52,16 @@ pub struct DevArgs {
     keep: Option<PathBuf>,
 }
 
-/// A node in the output.
-#[derive(Debug, Serialize)]
-struct Shown {
+/// A node in the output of `dev`.
+#[derive(Debug, Default, Serialize)]
+pub struct DevNode {
     node: u16,
     running: bool,
     address: String,
     admin: String,
 }
 
-const COLUMNS: [Column<Shown>; 4] = [
+const COLUMNS: [Column<DevNode>; 4] = [
     Column { title: "NODE", align: Align::Left, cell: |row| row.node.to_string().into() },
     Column {
         title: "STATE",
@@ -182,7 +182,7 @@ async fn plan(count: u16, directory: &Path) -> Result<Vec<Plan>> {
 }
 
 fn show(output: &Output, nodes: &mut BTreeMap<u16, Node>) -> Result<()> {
-    let row = |node: &mut Node| Shown {
+    let row = |node: &mut Node| DevNode {
         node: node.plan.id,
         running: node.is_running(),
         address: node.plan.address().to_string(),

@@ -59,6 +59,7 @@ use clap::{CommandFactory, FromArgMatches, error::ErrorKind};
 pub use args::{Cli, Command, ConsoleArgs, Global, JournalCommand, NodeArgs};
 pub use browser::open_browser;
 pub use columns::{Align, Cell, Column};
+pub use dev::DevNode;
 pub use exit::Exit;
 pub use failure::Failure;
 pub use output::{Format, Output};

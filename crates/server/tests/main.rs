@@ -18,6 +18,7 @@ mod dev;
 mod diagnosis;
 mod failures;
 mod identity_provider;
+mod interfaces;
 mod membership;
 mod node_authentication;
 mod program;

@@ -1,0 +1,93 @@
+//! Interfaces on which configurations, scripts and dashboards rely: `interfaces.txt` lists them, and no entry may
+//! disappear. The entries and the references of keys and metrics come from the definitions and from a running cluster.
+
+mod commands;
+mod json;
+mod keys;
+mod metrics;
+mod routes;
+
+use std::{
+    collections::BTreeSet,
+    io::{Read, Write},
+    net::{TcpListener, TcpStream},
+    path::{Path, PathBuf},
+};
+
+use crate::program::{Cluster, SETTINGS};
+
+/// The command that writes the generated files.
+const UPDATE: &str = "UPDATE=1 cargo test --workspace --test program interfaces::";
+const LIST: &str = "crates/server/tests/interfaces.txt";
+
+/// Lines of the list.
+type Entries = BTreeSet<String>;
+
+fn in_repository(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
+}
+
+fn is_update() -> bool {
+    std::env::var_os("UPDATE").is_some()
+}
+
+/// Compares a generated file with its current text, or writes it.
+fn check_file(path: &str, current: &str) {
+    if is_update() {
+        return std::fs::write(in_repository(path), current).unwrap();
+    }
+    let stored = std::fs::read_to_string(in_repository(path)).unwrap_or_default();
+    let known: BTreeSet<_> = stored.lines().collect();
+    let new: Vec<_> = current.lines().filter(|line| !known.contains(line)).collect();
+    assert!(stored == current, "{path} is not current; run `{UPDATE}`\n{}", new.join("\n"));
+}
+
+/// One request to an admin listener. Returns the head and the body of the response.
+fn http(port: u16, request: &str) -> (String, String) {
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+    stream.write_all(format!("{request} HTTP/1.0\r\n\r\n").as_bytes()).unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    let (head, body) = response.split_once("\r\n\r\n").unwrap();
+    (head.to_owned(), body.to_owned())
+}
+
+/// A cluster with an authorizer, and the ports of its admin listeners.
+fn start_cluster() -> (Cluster, [u16; 3]) {
+    let reserved = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let ports = reserved.map(|listener| listener.local_addr().unwrap().port());
+    let admin = ports.map(|port| format!("admin.listener=127.0.0.1:{port}"));
+    let common = ["group.initial.rebalance.delay.ms=0", "default.replication.factor=3"];
+    let settings = admin.each_ref().map(|admin| [&[&**admin], &SETTINGS[..], &common].concat());
+    (Cluster::start_each("interfaces", settings.each_ref().map(Vec::as_slice)), ports)
+}
+
+#[test]
+fn no_interface_disappears_and_each_new_one_is_listed() {
+    let stored = std::fs::read_to_string(in_repository(LIST)).unwrap();
+    let listed: Entries =
+        stored.lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect();
+    let (mut cluster, admin_ports) = start_cluster();
+    let mut current = keys::entries(&listed);
+    current.extend(commands::entries(&cluster));
+    current.extend(routes::entries(admin_ports[0]));
+    current.extend(json::of_healthy_cluster(&cluster));
+    // Some metrics exist only on the active controller, and only after requests.
+    let metrics = metrics::read(&admin_ports);
+    current.extend(metrics.series.iter().cloned());
+    current.extend(json::after_failure(&mut cluster));
+
+    let gone: Vec<_> = listed.difference(&current).map(String::as_str).collect();
+    assert!(
+        gone.is_empty(),
+        "users rely on these entries of {LIST}; keep each beside its replacement:\n{}",
+        gone.join("\n")
+    );
+    let lines: String = current.iter().map(|entry| format!("{entry}\n")).collect();
+    let head = format!(
+        "# Interfaces that keep working in later releases. Remove only entries that no release has had.\n\
+         # `{UPDATE}` adds new ones.\n"
+    );
+    check_file(LIST, &(head + &lines));
+    check_file("docs/metrics.md", &metrics.reference());
+}

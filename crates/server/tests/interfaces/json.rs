@@ -1,0 +1,192 @@
+//! JSON fields of the commands, from their output in a cluster where no list is empty.
+
+use std::process::{Child, Stdio};
+
+use chronik_admin::{
+    history::{History, MinuteSummary},
+    measurements::ApiLatency,
+};
+use serde_json::{Value, json};
+
+use super::{Entries, commands};
+use crate::program::Cluster;
+
+/// Arguments of a command, and a text in its output when the cluster has the state that shows the fields.
+type Sample = (&'static str, &'static str);
+
+const FILES: [(&str, &str); 3] = [
+    ("password", "secret"),
+    (
+        "record.json",
+        r#"{"key": {"base64": "/w=="}, "value": {"base64": "/w=="}, "headers": [{"key": {"base64": "/w=="}, "value": {"base64": "/w=="}}]}"#,
+    ),
+    (
+        "topics.yaml",
+        "topics: [{name: orders, partitions: 2, config: {retention.ms: 1}}, {name: new}]",
+    ),
+];
+
+const PREPARATION: [&str; 7] = [
+    "topic create orders -c retention.ms=86400000",
+    "produce orders --json --file record.json",
+    "consume orders -g reports -n 1 --from start",
+    "user create ann --password-file password",
+    "acl grant ann read topic:orders",
+    "quota set user/ann producer_byte_rate=1MB",
+    "profile set other -b other.example",
+];
+
+const HEALTHY: &[Sample] = &[
+    ("acl explain ann read topic:orders", "\"entry\": {"),
+    ("acl list", "ann"),
+    ("bench produce orders --rate 100 --for 300ms --warm-up 0s", "p50"),
+    ("cluster health", ""),
+    ("cluster status", ""),
+    ("cluster versions", "supported"),
+    ("cluster voters", ""),
+    ("config", ""),
+    ("config diff topic/orders broker/1", "left"),
+    ("config get topic/orders retention.ms", ""),
+    ("config show", ""),
+    ("config show topic/orders", ""),
+    ("consume orders --all", "base64"),
+    ("doctor", ""),
+    ("group describe billing", "client_id"),
+    ("group describe billing", "\"partition\""),
+    ("group list", "billing"),
+    ("group seek reports --to start --dry-run", "orders"),
+    ("partition list orders", ""),
+    ("profile list", "other"),
+    ("quota list", "ann"),
+    ("topic apply topics.yaml --dry-run", ""),
+    ("topic create payments --dry-run", ""),
+    ("topic describe orders", "reports"),
+    ("topic list", "orders"),
+    ("user list", "ann"),
+];
+
+const AFTER_FAILURE: &[Sample] = &[
+    ("cluster status", "\"isr\""),
+    ("events", "severity"),
+    ("why partition orders-0 --for 0s", "evidence"),
+    ("why partition orders-0 --for 0s --since 1h", "severity"),
+];
+
+/// Commands whose subcommands have the same fields.
+const WITH_COMMON_FIELDS: [&str; 2] = ["bench", "why"];
+
+/// Commands that are not run: they print no JSON, except `dev`.
+const NOT_RUN: &str = "\
+    acl grant, acl revoke, cluster drain, cluster finish-upgrade, cluster remove, \
+    cluster voters add, cluster voters remove, completion, config set, config unset, console, \
+    dev, group delete, group forget, journal inspect, journal skip, manual, partition elect, \
+    partition move, produce, profile delete, profile import, profile set, profile use, \
+    quota set, quota unset, start, top, topic alter, topic delete, topic trim, user create, \
+    user delete, user password, version";
+
+/// Objects whose keys are data.
+const MAPS: [&str; 2] = [".summaries", ".phases"];
+
+/// A process that ends with the test.
+struct Background(Child);
+
+impl Drop for Background {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+pub fn of_healthy_cluster(cluster: &Cluster) -> Entries {
+    for (name, text) in FILES {
+        std::fs::write(cluster.directory.0.join(name), text).unwrap();
+    }
+    for command in PREPARATION {
+        cluster.run(command);
+    }
+    let mut member = cluster.command("consume orders -g billing --from start");
+    let _member = Background(member.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+    let mut entries = run(cluster, HEALTHY);
+    for command in without_sample() {
+        let output = cluster.try_run(&format!("{command} -f json")).unwrap_or_else(|error| {
+            panic!("`{command}` fails without arguments; add it to a list in {}: {error}", file!())
+        });
+        add_output(&command, &output, &mut entries);
+    }
+    // `dev` would take the default ports, and the first summary of a cluster exists only after minutes.
+    add_fields("json dev ", &json!([chronik_cli::DevNode::default()]), &mut entries);
+    add_fields("json why ", &json!({"history": history()}), &mut entries);
+    entries
+}
+
+pub fn after_failure(cluster: &mut Cluster) -> Entries {
+    cluster.kill(3);
+    run(cluster, AFTER_FAILURE)
+}
+
+fn run(cluster: &Cluster, samples: &[Sample]) -> Entries {
+    let mut entries = Entries::new();
+    for (arguments, text) in samples {
+        let output = cluster.run_until(&format!("{arguments} -f json"), text);
+        add_output(&command_of(arguments), &output, &mut entries);
+    }
+    entries
+}
+
+/// The words of the command at the beginning of these arguments.
+fn command_of(arguments: &str) -> String {
+    let line = format!("chronik {arguments} ");
+    let mut commands = commands::all().into_iter().map(|(words, _)| words);
+    let longest = commands.rfind(|words| line.starts_with(&format!("{words} "))).unwrap();
+    let common =
+        WITH_COMMON_FIELDS.into_iter().find(|name| line.starts_with(&format!("chronik {name} ")));
+    common.unwrap_or(longest.trim_start_matches("chronik ")).to_owned()
+}
+
+/// The commands that are in no list of this module.
+fn without_sample() -> Vec<String> {
+    let samples = HEALTHY.iter().chain(AFTER_FAILURE).map(|(arguments, _)| *arguments);
+    let known: Vec<_> = samples.chain(NOT_RUN.split(", ")).map(command_of).collect();
+    let leaves = commands::all().into_iter().filter(|(_, command)| !command.has_subcommands());
+    let names = leaves.map(|(words, _)| command_of(words.trim_start_matches("chronik ")));
+    names.filter(|name| !known.contains(name)).collect()
+}
+
+fn add_output(command: &str, output: &str, entries: &mut Entries) {
+    for value in serde_json::Deserializer::from_str(output).into_iter() {
+        let value = value.unwrap_or_else(|_| {
+            panic!("`{command}` prints no JSON; add it to NOT_RUN in {}: {output}", file!())
+        });
+        add_fields(&format!("json {command} "), &value, entries);
+    }
+}
+
+/// Adds the path of each field, such as `.nodes[].id`.
+fn add_fields(path: &str, value: &Value, entries: &mut Entries) {
+    for item in value.as_array().into_iter().flatten() {
+        add_fields(&format!("{path}[]"), item, entries);
+    }
+    let is_map = MAPS.iter().any(|name| path.ends_with(name));
+    for (name, field) in value.as_object().into_iter().flatten() {
+        let path = format!("{path}.{}", if is_map { "*" } else { name });
+        add_fields(&path, field, entries);
+        entries.insert(path);
+    }
+}
+
+fn history() -> History {
+    let phases = [("read".to_owned(), 0.0)].into();
+    let summary = MinuteSummary {
+        time_ms: 0,
+        node: 1,
+        produced_bytes: 0,
+        consumed_bytes: 0,
+        replicated_bytes: 0,
+        sync_ms: None,
+        sync_p99_ms: None,
+        apis: vec![ApiLatency { api: String::new(), requests: 0, phases }],
+    };
+    let mut history = History::default();
+    history.summaries.insert(1, [summary].into());
+    history
+}

@@ -1,0 +1,190 @@
+//! Configuration keys and their values.
+
+use std::{fmt::Write as _, path::Path};
+
+use chronik_config_keys::{
+    Check, ConfigKey, ConfigType, DynamicScope, broker_keys, group_keys, topic_keys,
+};
+
+use super::{Entries, UPDATE, check_file, in_repository};
+
+/// The keys with the places where they can be set, and the limits of their values. A listed value counts as long
+/// as it is valid, so that a range can grow.
+pub fn entries(listed: &Entries) -> Entries {
+    let keys = broker_keys().map(|key| ("node", key));
+    let keys = keys.chain(topic_keys().map(|key| ("topic", key)));
+    let mut entries = Entries::new();
+    for (kind, key) in keys.chain(group_keys().map(|key| ("group", key))) {
+        let places: &[&str] = match (kind, key.scope) {
+            ("node", DynamicScope::PerBroker) => &[kind, "broker"],
+            ("node", DynamicScope::ClusterWide) => &[kind, "broker", "cluster"],
+            _ => &[kind],
+        };
+        entries.extend(places.iter().map(|place| format!("key {place} {}", key.name)));
+        let prefix = format!("value {kind} {}=", key.name);
+        let earlier = listed.iter().filter_map(|entry| entry.strip_prefix(&prefix));
+        let values = limits(key).into_iter().chain(earlier.map(str::to_owned));
+        let valid = values.filter(|value| key.parse(value).is_ok());
+        entries.extend(valid.map(|value| format!("{prefix}{value}")));
+    }
+    entries
+}
+
+/// The smallest and the largest number, or all words.
+fn limits(key: &ConfigKey) -> Vec<String> {
+    let (min, max) = match (key.check, key.config_type) {
+        (Check::OneOf(words) | Check::OneOfIgnoringCase(words) | Check::EachOf(words), _) => {
+            return words.iter().map(ToString::to_string).collect();
+        }
+        (Check::Between(min, max), _) => return vec![min.to_string(), max.to_string()],
+        (Check::GzipLevel, _) => (-1, 9),
+        (_, ConfigType::Short) => (i16::MIN.into(), i16::MAX.into()),
+        (_, ConfigType::Int) => (i32::MIN.into(), i32::MAX.into()),
+        (_, ConfigType::Long | ConfigType::Double) => (i64::MIN, i64::MAX),
+        _ => return Vec::new(),
+    };
+    let min = if let Check::AtLeast(min) = key.check { min } else { min };
+    vec![min.to_string(), max.to_string()]
+}
+
+fn type_of(key: &ConfigKey) -> String {
+    let name = key.config_type.name().to_lowercase();
+    let code = |words: &[&str]| format!("`{}`", words.join("`, `"));
+    match key.check {
+        Check::AtLeast(min) => format!("{name}, at least {min}"),
+        Check::Between(min, max) => format!("{name}, {min} to {max}"),
+        Check::GzipLevel => format!("{name}, 1 to 9, or -1"),
+        Check::OneOf(words) | Check::OneOfIgnoringCase(words) => format!("one of {}", code(words)),
+        Check::EachOf(words) => format!("list of {}", code(words)),
+        Check::Any | Check::NonEmpty | Check::ThrottledReplicas | Check::AddressCounts => name,
+    }
+}
+
+/// A table of keys in alphabetical order. `column` creates the cell below `title`.
+fn table<'k>(
+    keys: impl Iterator<Item = &'k ConfigKey>,
+    title: &str,
+    column: fn(&ConfigKey) -> String,
+) -> String {
+    let mut keys: Vec<_> = keys.collect();
+    keys.sort_by_key(|key| key.name);
+    let last = if keys.iter().any(|key| key.has_effect()) { "meaning" } else { "reason" };
+    let mut text = format!("| key | type | default | {title} | {last} |\n|---|---|---|---|---|\n");
+    for key in keys {
+        let default = match key.default {
+            None => "none".to_owned(),
+            Some("") => "empty".to_owned(),
+            Some(value) => format!("`{value}`"),
+        };
+        let doc = key.doc.trim_start_matches("Accepted for compatibility: ");
+        let doc = doc.replace('*', "\\*").replace("__", "\\_\\_").replace('<', "\\<");
+        let (name, kind, cell) = (key.name, type_of(key), column(key));
+        writeln!(text, "| `{name}` | {kind} | {default} | {cell} | {doc} |").unwrap();
+    }
+    text
+}
+
+#[test]
+fn the_reference_of_keys_is_current() {
+    let node = |has_effect| {
+        let keys = broker_keys().filter(|key| key.has_effect() == has_effect);
+        table(keys, "at runtime", |key| {
+            // The controller rejects these changes; see `config_rules.rs`.
+            let prefixes = ["ssl.", "sasl.", "principal."];
+            let is_security =
+                key.is_sensitive() || prefixes.iter().any(|p| key.name.starts_with(p));
+            let scope = match key.scope {
+                DynamicScope::PerBroker if !is_security => "broker",
+                DynamicScope::ClusterWide if !is_security => "broker, cluster",
+                _ => "no",
+            };
+            scope.to_owned()
+        })
+    };
+    let topic = |has_effect| {
+        let keys = topic_keys().filter(|key| key.has_effect() == has_effect);
+        table(keys, "node keys", |key| {
+            let names: Vec<_> = key.synonyms.iter().map(|one| format!("`{}`", one.name)).collect();
+            names.join(", ")
+        })
+    };
+    let reference = format!(
+        "\
+# Configuration keys
+
+<!-- Generated from crates/config-keys by `{UPDATE}`; do not edit. -->
+
+A node reads `--config FILE`, then `KAFKA_*` variables (`KAFKA_LOG_DIRS` is `log.dirs`), then `--override KEY=VALUE`; the
+later source has precedence. `chronik config` prints each effective value with its source. See also [tuning](tuning.md),
+[clusters](cluster.md), [security](security.md) and [metrics](metrics.md).
+
+## Node keys
+
+\"At runtime\" says whether a key can be changed without a restart: for one broker with
+`chronik config set broker/1 KEY=VALUE`, or for all with `chronik config set cluster KEY=VALUE`.
+
+{}
+## Topic keys
+
+All topic keys can be changed at runtime: `chronik config set topic/NAME KEY=VALUE`. If a topic does not set a key, the first
+of its node keys that is set applies.
+
+{}
+## Node keys without effect
+
+These keys are validated, so that files written for Kafka or for an earlier release stay valid. A node logs a warning when one
+of them is set.
+
+{}
+## Topic keys without effect
+
+These keys are validated and stored.
+
+{}",
+        node(true),
+        topic(true),
+        node(false),
+        topic(false)
+    );
+    check_file("docs/configuration.md", &reference);
+}
+
+/// The code in a directory, without tests and comments.
+fn code_in(directory: &Path) -> String {
+    let mut code = String::new();
+    for path in std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()) {
+        if path.file_stem().unwrap() == "tests" {
+            continue;
+        } else if path.is_dir() {
+            code += &code_in(&path);
+        } else {
+            let text = std::fs::read_to_string(path).unwrap();
+            let lines = text.lines().take_while(|line| *line != "mod tests {");
+            code.extend(lines.filter(|line| !line.trim_start().starts_with("//")));
+        }
+    }
+    code
+}
+
+#[test]
+fn a_node_key_claims_an_effect_only_if_code_reads_it() {
+    let readers = ["config", "controller", "broker"];
+    let code = readers.map(|name| code_in(&in_repository(&format!("crates/{name}/src")))).concat();
+    let is_read = |key: &ConfigKey| {
+        let is_default_of =
+            |topic: &&ConfigKey| topic.synonyms.iter().any(|one| one.name == key.name);
+        // The keys of quota windows are read by their common prefix.
+        let name =
+            key.name.find("window.").map_or(key.name, |at| &key.name[..at + "window.".len()]);
+        topic_keys().filter(is_default_of).any(ConfigKey::has_effect)
+            || [key.name, name].iter().any(|name| code.contains(&format!("\"{name}\"")))
+    };
+    // The names of Java classes are also read to reject them.
+    let keys = broker_keys().filter(|key| key.config_type != ConfigType::Class);
+    let wrong: Vec<_> =
+        keys.filter(|key| key.has_effect() != is_read(key)).map(|key| key.name).collect();
+    assert!(
+        wrong.is_empty(),
+        "exactly the unread keys are \"Accepted for compatibility\": {wrong:?}"
+    );
+}
