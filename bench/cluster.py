@@ -3,7 +3,7 @@
 
     bench/cluster.py [--rounds 5] [--quick] [--only PART]… [--entries N] [--dir DIR]
 
-Builds the release binaries, starts three nodes on free ports of this machine with their data in DIR (default: a temporary
+Builds the `dist` binaries, starts three nodes on free ports of this machine with their data in DIR (default: a temporary
 directory), and stops all processes at the end. Each figure is the median of the rounds, with minimum and maximum. Every topic has three
 replicas. Topic creation is measured with both values of `metadata.acks`.
 

@@ -15,7 +15,7 @@ sys.path.insert(0, str(rig.ROOT / "tests/clients"))
 from runner.broker import Broker, ChronikNode, KafkaNode  # noqa: E402
 from runner.common import CACHE, KAFKA_SH, await_state  # noqa: E402
 
-CHRONIK = pathlib.Path(os.environ.setdefault("CHRONIK_BIN", str(rig.ROOT / "target/release/chronik")))
+CHRONIK = pathlib.Path(os.environ.setdefault("CHRONIK_BIN", str(rig.SERVER)))
 # The heap of Kafka's start script.
 os.environ.setdefault("KAFKA_HEAP_OPTS", "-Xms1g -Xmx1g")
 # The test runner has shorter intervals; these are the defaults of both brokers.

@@ -13,15 +13,15 @@ import time
 import urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-SERVER = ROOT / "target/release/chronik"
-BENCH = ROOT / "target/release/chronik-bench"
+SERVER = ROOT / "target/dist/chronik"
+BENCH = ROOT / "target/dist/chronik-bench"
 TICKS = os.sysconf("SC_CLK_TCK")
 STALL_US = 10_000
 STARTED = []
 
 
 def build():
-    command = ["cargo", "build", "--quiet", "--release", "--bin", "chronik", "--bin", "chronik-bench"]
+    command = ["cargo", "build", "--quiet", "--profile", "dist", "--bin", "chronik", "--bin", "chronik-bench"]
     subprocess.run([*command, "-p", "chronik-server", "-p", "chronik-bench"], cwd=ROOT, check=True)
 
 

@@ -7,7 +7,7 @@
     tls             throughput of `chronik bench` with and without TLS, compared with Apache Kafka
     reconnects      one of three nodes is killed, and its 10,000 clients with TLS and SCRAM log in at the others
 
-Builds the release binaries and fetches Apache Kafka from Maven Central. Run it on an idle machine.
+Builds the `dist` binaries and fetches Apache Kafka from Maven Central. Run it on an idle machine.
 """
 
 import argparse

@@ -3,7 +3,7 @@
 
     bench/single-node.py [--rounds 5] [--quick] [--dir DIR]
 
-Builds the release binaries, starts a broker on free ports with its data in DIR (default: a temporary directory), and stops
+Builds the `dist` binaries, starts a broker on free ports with its data in DIR (default: a temporary directory), and stops
 all processes at the end. Each figure is the median of the rounds, with minimum and maximum. Run it on an idle
 machine; the output contains the load average. `bench/compare` also measures Apache Kafka.
 """

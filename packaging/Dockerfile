@@ -4,13 +4,13 @@
 FROM rust:1-slim-bookworm AS build
 WORKDIR /source
 COPY . .
-RUN cargo build --release --bin chronik && strip target/release/chronik
+RUN cargo build --profile dist --bin chronik && strip target/dist/chronik
 
 FROM debian:bookworm-slim
 # HTTPS requests to an identity provider need the certificates of the public authorities.
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/*
 RUN useradd --uid 1000 --create-home --home-dir /var/lib/chronik chronik
-COPY --from=build /source/target/release/chronik /usr/bin/chronik
+COPY --from=build /source/target/dist/chronik /usr/bin/chronik
 USER chronik
 WORKDIR /var/lib/chronik
 VOLUME /var/lib/chronik
