@@ -7,8 +7,10 @@ mod commands;
 mod deps;
 mod docs;
 mod files;
+mod runner;
 mod sim;
 mod sources;
+mod stage;
 mod vocabulary;
 
 use std::path::PathBuf;
@@ -16,9 +18,8 @@ use std::process::ExitCode;
 
 const USAGE: &str = "usage: cargo xtask <command>
 
-  ci       every check and test; `ci STAGE...` runs some: checks tests build sim differential clients
-           cluster cluster-clients chaos
-  soak     long campaigns: fuzzing, an hour of the simulator, its mutations, the full chaos suite
+  ci       every check and test; `ci STAGE...` runs some (tests/README.md lists them)
+  soak     long campaigns and repetitions; `soak STAGE...` runs some
   check    formatting, lints, tidy: what must hold before a commit (changes nothing)
   tidy     dependency edges, file sizes, vocabulary, paths that documents name
   sim      clusters in the deterministic simulator (`sim --help`)
@@ -29,15 +30,17 @@ fn main() -> ExitCode {
     let command = std::env::args().nth(1).unwrap_or_default();
     let arguments: Vec<String> = std::env::args().skip(2).collect();
     let result = match command.as_str() {
-        "tidy" => tidy(&root),
-        "check" => tidy(&root).and_then(|()| commands::check(&root)),
+        "tidy" => tidy(&root).map(|()| true),
+        "check" => tidy(&root).and_then(|()| commands::check(&root)).map(|()| true),
         "ci" => ci::ci(&root, &arguments),
         "soak" => ci::soak(&root, &arguments),
-        "sim" => sim::run(&root, &arguments),
+        "sim" => sim::run(&root, &arguments).map(|()| true),
         _ => Err(USAGE.to_owned()),
     };
     match result {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(true) => ExitCode::SUCCESS,
+        // The report of the stages remains the last output.
+        Ok(false) => ExitCode::FAILURE,
         Err(message) => {
             eprintln!("{message}");
             ExitCode::FAILURE

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 const USAGE: &str = "usage: cargo xtask sim [what] [options]
 
   without `what`:  the seeds of crates/sim/seeds.txt, each twice; then the same 400 seeds each time
+  --quick          the same with the first 40 of the 400 seeds
   --seed N         one seed; with --trace print all events, with --debug also debug events
   --seeds A..B     a range of seeds
   --mutations      run each mutation with a range of seeds (default 1..41) and count how often it is detected
@@ -28,6 +29,8 @@ const USAGE: &str = "usage: cargo xtask sim [what] [options]
 const RUSTFLAGS: &str = "--cfg chronik_sim --cfg tokio_unstable";
 /// Seeds of every run.
 const REGULAR: Range<u64> = 1..401;
+/// The part of them that runs for every change.
+const QUICK: Range<u64> = 1..41;
 /// Exit codes of the simulator: violation found; too few events to be meaningful.
 const FOUND: i32 = 10;
 const TOO_LITTLE: i32 = 11;
@@ -36,6 +39,7 @@ const TOO_LITTLE: i32 = 11;
 struct Options {
     seed: Option<u64>,
     seeds: Option<Range<u64>>,
+    quick: bool,
     mutations: bool,
     detect: Option<String>,
     minutes: Option<u64>,
@@ -57,6 +61,7 @@ fn options(words: &[String]) -> Result<Options, String> {
                 let (from, to) = text.split_once("..").ok_or("--seeds needs A..B")?;
                 options.seeds = Some(number(from.to_owned())?..number(to.to_owned())?);
             }
+            "--quick" => options.quick = true,
             "--mutations" => options.mutations = true,
             "--detect" => options.detect = Some(value()?),
             "--minutes" => options.minutes = Some(number(value()?)?),
@@ -118,8 +123,9 @@ pub fn run(root: &Path, words: &[String]) -> Result<(), String> {
     let fixed: Vec<Run> = fixed.lines().filter_map(Run::parse).collect();
     println!("{} fixed seeds, each twice", fixed.len());
     runner.sweep(fixed, true)?;
-    println!("seeds {} to {}", REGULAR.start, REGULAR.end - 1);
-    runner.sweep(REGULAR.map(Run::of).collect(), false)?;
+    let seeds = if options.quick { QUICK } else { REGULAR };
+    println!("seeds {} to {}", seeds.start, seeds.end - 1);
+    runner.sweep(seeds.map(Run::of).collect(), false)?;
     let Some(minutes) = options.minutes else { return Ok(()) };
     // Short seeds are easier to copy.
     let first = RandomState::new().hash_one(std::process::id()) >> 32;
