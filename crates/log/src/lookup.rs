@@ -86,7 +86,7 @@ impl Log {
             |header: &BatchHeader| header.max_timestamp >= target && header.base_offset < end;
         if let Some(view) = self.segment_view_if_flushed(start)? {
             for viewed in view.segments() {
-                if view.max_timestamp(viewed)? < target {
+                if self.max_timestamp(&view, viewed)? < target {
                     continue;
                 }
                 let mut from = view.offset_before_time(viewed, target)?.max(start);
@@ -123,7 +123,8 @@ impl Log {
                 let best_timestamp = best.as_ref().map_or(-1, |(timestamp, _)| *timestamp);
                 // If a segment extends beyond `end`, its maximum timestamp can belong to a record
                 // above `end`.
-                let bound = if viewed.end <= end { view.max_timestamp(viewed)? } else { i64::MAX };
+                let bound =
+                    if viewed.end <= end { self.max_timestamp(&view, viewed)? } else { i64::MAX };
                 let mut from = start.max(viewed.segment.base);
                 let mut above = best_timestamp;
                 if bound <= best_timestamp {
@@ -174,7 +175,9 @@ impl Log {
         if !flushed {
             return Ok(None);
         }
-        self.segment_view(from).map(Some)
+        let view = self.segment_view(from)?;
+        view.check_start(from)?;
+        Ok(Some(view))
     }
 
     fn check_unchanged(

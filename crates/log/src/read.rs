@@ -140,6 +140,8 @@ pub(crate) fn retry_changed<T>(
             Err(ReadError::Changed) if attempts < ATTEMPTS => {
                 attempts += usize::from(generation() == before);
             }
+            // The files have changed during the read.
+            Err(ReadError::Disk(_)) if generation() != before => {}
             done => return done,
         }
     }
@@ -208,6 +210,7 @@ impl Log {
         limit: &ReadLimit,
     ) -> Result<FetchedBatches, ReadError> {
         let view = self.segment_view(from)?;
+        view.check_start(from)?;
         for segment in view.segments() {
             let fetched = match view.read(segment, from, limit) {
                 Ok(fetched) => fetched,

@@ -3,6 +3,8 @@
 //!
 //! **Invariants**
 //! - Only complete segments below the high watermark are removed.
+//! - A segment expires only by a timestamp that a checksum covers, because all replicas follow the log
+//!   start offset of the leader. A corrupt segment is removed together with the next one.
 //! - The new log start offset is durable before a segment is unlinked.
 //! - The log end offset is preserved in `FLUSHED`, even if all segments are removed.
 
@@ -51,7 +53,7 @@ pub enum RetentionError {
 struct RetentionUnit {
     end: Offset,
     bytes: u64,
-    /// -1 if no record has a timestamp.
+    /// -1 if no record has a timestamp, or if it is unknown.
     max_timestamp: i64,
 }
 
@@ -134,13 +136,19 @@ impl Log {
         if has_segments {
             let view = self.segment_view(start)?;
             for viewed in view.segments() {
-                let max_timestamp = view.max_timestamp(viewed)?;
+                let max_timestamp = match self.max_timestamp(&view, viewed) {
+                    Err(ReadError::Changed) => return Ok(false),
+                    Err(ReadError::Disk(DiskError::Corrupt(error))) => {
+                        tracing::error!(%error, "the age of a segment is unknown; retention keeps it");
+                        -1
+                    }
+                    known => known?,
+                };
                 units.push(RetentionUnit {
                     end: viewed.end,
                     bytes: viewed.segment.bytes,
                     max_timestamp,
                 });
-                self.cache_max_timestamp(viewed.segment.base, max_timestamp);
             }
             if view.has_changed() {
                 return Ok(false);
@@ -173,13 +181,6 @@ impl Log {
                 Ok(true)
             }
             _ => Ok(false),
-        }
-    }
-
-    fn cache_max_timestamp(&self, base: Offset, max_timestamp: i64) {
-        let mut state = self.lock();
-        if let Some(written) = &mut state.written {
-            written.segments.cache_max_timestamp(base, max_timestamp);
         }
     }
 

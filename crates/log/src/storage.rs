@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_env::{DiskLock, Env};
+use chronik_env::{DiskLock, Env, LogLimit};
 use chronik_journal::{
     FlushRecord, Journal, JournalRecord, JournalWriter, LogId, Lsn, RecoveredLog, Reservation,
     ReserveError, WriteClass,
@@ -144,6 +144,8 @@ pub(crate) struct SharedStorage {
     pub(crate) maintenance: RwLock<()>,
     pub(crate) counters: FlushCounters,
     pub(crate) compactions: CompactionSchedule,
+    /// Limits the warnings about damaged indexes, which each read would repeat.
+    pub(crate) damage_log: LogLimit,
     flush_stall: Mutex<FlushStall>,
     current_file: AtomicU64,
     flush_needed: Notify,
@@ -639,6 +641,7 @@ impl PreparedStorage {
             maintenance: RwLock::default(),
             counters: FlushCounters::default(),
             compactions: CompactionSchedule::default(),
+            damage_log: LogLimit::default(),
             flush_stall: Mutex::default(),
             current_file: AtomicU64::new(0),
             flush_needed: Notify::new(),

@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "clippy does not recognize the helpers as test code")]
 
 use std::io::IoSlice;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::task::{Context, Waker};
 use std::time::Duration;
@@ -14,8 +14,8 @@ use chronik_env::{
 };
 use chronik_journal::{JournalWriter, StepOutcome, WriteClass};
 use chronik_log::{
-    AppendOrigin, JournalCompletions, Log, LogConfig, LogListener, LogRead, Options, ReadLimit,
-    Storage,
+    AppendOrigin, CompactionOptions, FetchedBatches, JournalCompletions, Log, LogConfig,
+    LogListener, LogRead, Options, ReadLimit, Storage,
 };
 use chronik_protocol::batch::{BatchBuilder, TimestampType};
 use chronik_protocol::validate::{BatchRules, TopicCompression, ValidBatch, validate_batch};
@@ -78,7 +78,8 @@ impl TestStorage {
 
     fn append_to(&mut self, log: &Arc<Log>) {
         let mut permit = self.storage.try_admit(WriteClass::Client, 4096).unwrap();
-        log.append_as_leader(&mut permit, batch(), LeaderEpoch(0), AppendOrigin::Client).unwrap();
+        let batch = batch(time_of(log.end()));
+        log.append_as_leader(&mut permit, batch, LeaderEpoch(0), AppendOrigin::Client).unwrap();
         self.sync_journal();
     }
 
@@ -109,12 +110,27 @@ impl TestStorage {
 
     /// Returns the offset after the records that were read.
     fn read(&self, from: Offset) -> Result<Offset, String> {
+        self.fetch(from).map(|fetched| fetched.next_offset)
+    }
+
+    /// Returns the offset of the first record that was read.
+    fn first_read(&self, from: Offset) -> Result<Offset, String> {
+        self.fetch(from).map(|fetched| fetched.first_offset)
+    }
+
+    /// The log start offset after a retention for which the records before `kept` have expired.
+    fn start_after_retention(&self, kept: i64) -> Offset {
+        let retention_ms = NOW.0 - time_of(Offset(kept)).0;
+        self.log.set_config(Arc::new(LogConfig { retention_ms, ..log_config() }));
+        self.storage.retention_round();
+        self.log.start()
+    }
+
+    fn fetch(&self, from: Offset) -> Result<FetchedBatches, String> {
         let limit = ReadLimit { max_bytes: 1 << 16, end: self.log.end(), at_least_one: true };
         match self.log.read(from, limit).map_err(|error| error.to_string())? {
-            LogRead::Memory(fetched) => Ok(fetched.next_offset),
-            LogRead::Segment(job) => {
-                job.run().map(|fetched| fetched.next_offset).map_err(|error| error.to_string())
-            }
+            LogRead::Memory(fetched) => Ok(fetched),
+            LogRead::Segment(job) => job.run().map_err(|error| error.to_string()),
         }
     }
 }
@@ -148,21 +164,29 @@ fn open_log(storage: &Storage, partition: TopicPartition) -> Arc<Log> {
     open_log_as(WriteClass::Client, storage, partition)
 }
 
-fn open_log_as(class: WriteClass, storage: &Storage, partition: TopicPartition) -> Arc<Log> {
-    let config = LogConfig {
+fn log_config() -> LogConfig {
+    LogConfig {
         segment_bytes: 1_200,
         index_interval_bytes: 200,
         segment_index_bytes: 400,
         ..LogConfig::default()
-    };
-    let listener = Arc::new(NoListener);
-    let topic = if partition == other_topic() { "u" } else { "t" };
-    storage.open_log(partition, topic, Arc::new(config), class, listener).unwrap()
+    }
 }
 
-fn batch() -> ValidBatch {
+fn open_log_as(class: WriteClass, storage: &Storage, partition: TopicPartition) -> Arc<Log> {
+    let listener = Arc::new(NoListener);
+    let topic = if partition == other_topic() { "u" } else { "t" };
+    storage.open_log(partition, topic, Arc::new(log_config()), class, listener).unwrap()
+}
+
+/// The timestamp of a record. The records before offset 1,000 are in the past.
+fn time_of(offset: Offset) -> Timestamp {
+    Timestamp(NOW.0 - 1_000 + offset.0)
+}
+
+fn batch(time: Timestamp) -> ValidBatch {
     let mut builder = BatchBuilder::new();
-    builder.append(NOW, Some(b"k"), Some(&[b'v'; 100]), &[]).unwrap();
+    builder.append(time, Some(b"k"), Some(&[b'v'; 100]), &[]).unwrap();
     let rules = BatchRules {
         now: NOW,
         timestamp_type: TimestampType::CreateTime,
@@ -180,41 +204,131 @@ fn batch() -> ValidBatch {
     validate_batch(builder.build().unwrap(), &rules).unwrap()
 }
 
-/// A log with several segments, where the first index entry or batch is overwritten.
-fn with_corruption(extension: &str, position: u64, with: &[u8]) -> TestStorage {
+/// Records of the log in [`with_segments`], and of each of its segments.
+const RECORDS: i64 = 24;
+const SEGMENT_RECORDS: i64 = 7;
+
+/// A stopped storage with a log of several segments.
+fn with_segments() -> SimDisk {
     let disk = SimDisk::new(1);
     let mut test = TestStorage::open(disk.clone());
-    for _ in 0..24 {
+    for _ in 0..RECORDS {
         test.append();
     }
     test.log.advance_high_watermark(test.log.end());
     test.storage.flush_all().unwrap();
     test.sync_journal();
     disk.crash(CrashKind::Process);
+    disk
+}
 
-    let entries = disk.read_dir(Path::new("/data/a")).unwrap();
-    let dir = &entries.iter().find(|entry| entry.is_dir).unwrap().name;
-    let path = Path::new("/data/a").join(dir).join(format!("{:020}.{extension}", 0));
-    let file = disk.open(&path, OpenMode::READ_WRITE).unwrap();
+fn segment_file(base: i64, extension: &str) -> PathBuf {
+    format!("/data/a/t-0/{base:020}.{extension}").into()
+}
+
+/// A log with several segments, where the first index entry or batch is overwritten.
+fn with_corruption(extension: &str, position: u64, with: &[u8]) -> TestStorage {
+    let disk = with_segments();
+    let file = disk.open(&segment_file(0, extension), OpenMode::READ_WRITE).unwrap();
     file.write_all_at(&[IoSlice::new(with)], position).unwrap();
     file.sync_data().unwrap();
     TestStorage::open(disk)
 }
 
+/// Calls `check` with the log after each kind of damage to one file of its first segment.
+fn with_each_damage(extension: &str, check: impl Fn(TestStorage, &str)) {
+    let path = segment_file(0, extension);
+    let bytes = with_segments().read(&path, 1 << 20).unwrap().len() as u64;
+    assert!(bytes > 0);
+    for at in 0..bytes {
+        for bit in [0x01, 0x20, 0x80] {
+            let disk = with_segments();
+            disk.flip_bits(&path, at, bit).unwrap();
+            check(TestStorage::open(disk), &format!("{extension}: bit {bit} of byte {at}"));
+        }
+        let disk = with_segments();
+        disk.open(&path, OpenMode::READ_WRITE).unwrap().set_len(at).unwrap();
+        check(TestStorage::open(disk), &format!("{extension}: only {at} bytes"));
+    }
+}
+
+fn without_segment(base: i64) -> TestStorage {
+    let disk = with_segments();
+    disk.remove_file(&segment_file(base, "log")).unwrap();
+    TestStorage::open(disk)
+}
+
 #[test]
-fn index_entry_behind_the_segment_is_reported_with_the_index_file() {
-    // Offset 0 at the largest possible position.
-    let entry = [0i32.to_be_bytes(), i32::MAX.to_be_bytes()].concat();
-    let test = with_corruption("index", 0, &entry);
-    let error = test.read(Offset(0)).unwrap_err();
-    assert!(error.contains(".index"), "{error}");
-    assert!(test.read(Offset(20)).is_ok());
+fn a_damaged_index_changes_no_result_and_deletes_no_record() {
+    for extension in ["index", "timeindex"] {
+        with_each_damage(extension, |test, damage| {
+            for offset in (0..SEGMENT_RECORDS).map(Offset) {
+                assert_eq!(test.first_read(offset), Ok(offset), "{damage}");
+                let found = test.log.offset_for_timestamp(time_of(offset), test.log.end()).run();
+                assert_eq!(found.unwrap().map(|found| found.offset), Some(offset), "{damage}");
+            }
+            // The last record of the segment is just young enough.
+            assert_eq!(test.start_after_retention(SEGMENT_RECORDS - 1), Offset(0), "{damage}");
+            let start = test.start_after_retention(SEGMENT_RECORDS);
+            assert_eq!(start, Offset(SEGMENT_RECORDS), "{damage}");
+        });
+    }
+}
+
+#[test]
+fn a_read_never_skips_the_records_of_a_missing_segment() {
+    for base in [0, SEGMENT_RECORDS] {
+        let test = without_segment(base);
+        for offset in 0..RECORDS {
+            let read = test.first_read(Offset(offset));
+            if (base..base + SEGMENT_RECORDS).contains(&offset) {
+                assert!(read.unwrap_err().contains("missing"), "offset {offset}");
+            } else {
+                assert_eq!(read, Ok(Offset(offset)));
+            }
+        }
+        let lookup = test.log.offset_for_timestamp(time_of(Offset(base + 1)), test.log.end());
+        assert!(lookup.run().is_err());
+    }
+}
+
+/// Other replicas have the missing records, and would follow the log start offset.
+#[test]
+fn retention_passes_a_missing_segment_only_when_a_later_one_has_expired() {
+    let test = without_segment(SEGMENT_RECORDS);
+    assert_eq!(test.start_after_retention(SEGMENT_RECORDS + 1), Offset(0));
+    assert_eq!(test.start_after_retention(3 * SEGMENT_RECORDS), Offset(3 * SEGMENT_RECORDS));
+}
+
+#[test]
+fn a_batch_with_a_higher_base_offset_is_not_read() {
+    let length = batch(NOW).batch.len() as u64;
+    for offset in 0..SEGMENT_RECORDS {
+        let test = with_corruption("log", offset as u64 * length, &(offset + 1).to_be_bytes());
+        assert!(test.read(Offset(offset)).is_err(), "offset {offset}");
+        if offset > 0 {
+            assert_eq!(test.read(Offset(0)), Ok(Offset(offset)));
+        }
+    }
+}
+
+#[test]
+fn compaction_does_not_cover_a_missing_segment() {
+    let test = without_segment(SEGMENT_RECORDS);
+    test.log.set_config(Arc::new(LogConfig { cleanup_compact: true, ..log_config() }));
+    let options = CompactionOptions {
+        key_map_bytes: 1 << 16,
+        load_factor: 0.9,
+        io_bytes: 1 << 16,
+        decompressed_batch_bytes_max: 1 << 20,
+    };
+    assert!(test.storage.start_compaction(&options).is_none());
 }
 
 #[test]
 fn batch_with_decreasing_offset_is_not_read() {
     // The base offset of the second batch, which no checksum covers.
-    let length = batch().batch.len() as u64;
+    let length = batch(NOW).batch.len() as u64;
     let test = with_corruption("log", length, &0i64.to_be_bytes());
     assert_eq!(test.read(Offset(0)), Ok(Offset(1)));
     let error = test.read(Offset(1)).unwrap_err();
@@ -359,7 +473,7 @@ fn full_journal_of_idle_logs() -> SimDisk {
                 disk.crash(CrashKind::Process);
                 return disk;
             };
-            log.append_as_leader(&mut permit, batch(), LeaderEpoch(0), AppendOrigin::Client)
+            log.append_as_leader(&mut permit, batch(NOW), LeaderEpoch(0), AppendOrigin::Client)
                 .unwrap();
             test.sync_journal();
         }

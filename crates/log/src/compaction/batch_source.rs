@@ -42,7 +42,13 @@ impl BatchSource {
                     let path = path_of(dir, segment.base, "log");
                     let disk = &*log.shared.env.disk;
                     (self.aborted, self.has_aborted) = (AbortedRange::default(), false);
-                    let reader = SegmentReader::open(disk, &path, segment.bytes, options.io_bytes)?;
+                    let reader = SegmentReader::open(
+                        disk,
+                        &path,
+                        segment.bytes,
+                        segment.base..segment.end,
+                        options.io_bytes,
+                    )?;
                     none.insert((segment, reader))
                 }
             };

@@ -70,7 +70,7 @@ impl Log {
                 base: viewed.segment.base,
                 end: viewed.end,
                 bytes: viewed.segment.bytes,
-                max_timestamp: view.max_timestamp(viewed)?,
+                max_timestamp: self.max_timestamp(&view, viewed)?,
             });
         }
         let compacted_end = self.position().compacted_end;

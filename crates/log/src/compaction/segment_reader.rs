@@ -1,14 +1,17 @@
 //! Reader of the batches of a segment for compaction. It bypasses the page cache, so that it does not
 //! evict the data of consumers.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use chronik_env::{DIRECT_ALIGNMENT, Disk, DiskFile, OpenMode};
 use chronik_protocol::batch::{BatchHeader, HEADER_BYTES, verify_crc};
+use chronik_types::Offset;
 
 use crate::error::DiskError;
+use crate::segment::scan::{check_continues, check_end};
 
 /// See the module.
 pub(crate) struct SegmentReader {
@@ -17,6 +20,8 @@ pub(crate) struct SegmentReader {
     /// The end of the valid batches.
     end: u64,
     position: u64,
+    /// The offsets that are not read yet. A rewrite would hide a gap behind a placeholder.
+    offsets: Range<Offset>,
     /// Minimum size of a read.
     read_bytes: usize,
     /// The data from `position` on.
@@ -24,11 +29,12 @@ pub(crate) struct SegmentReader {
 }
 
 impl SegmentReader {
-    /// Opens a segment file with `bytes` of batches.
+    /// Opens a segment file with `bytes` of batches that cover `offsets`.
     pub(crate) fn open(
         disk: &dyn Disk,
         path: &Path,
         bytes: u64,
+        offsets: Range<Offset>,
         read_bytes: usize,
     ) -> Result<Self, DiskError> {
         let file = match disk.open(path, OpenMode::READ_DIRECT) {
@@ -44,6 +50,7 @@ impl SegmentReader {
             file,
             end: bytes,
             position: 0,
+            offsets,
             read_bytes,
             window: Bytes::new(),
         })
@@ -51,8 +58,9 @@ impl SegmentReader {
 
     /// The next batch; `None` at the end of the segment.
     pub(crate) fn next(&mut self) -> Result<Option<(BatchHeader, Bytes)>, DiskError> {
+        let passed = Some(self.offsets.start);
         if self.position >= self.end {
-            return Ok(None);
+            return check_end(&self.path, self.end, passed, self.offsets.end).map(|()| None);
         }
         self.fill(HEADER_BYTES)?;
         let corrupt = |why| DiskError::corrupt(&self.path, self.position, why);
@@ -62,6 +70,7 @@ impl SegmentReader {
         if self.position + bytes as u64 > self.end {
             return Err(corrupt("the batch extends beyond the end of the segment"));
         }
+        check_continues(&self.path, self.position, passed, &header)?;
         self.fill(bytes)?;
         if self.window.len() < bytes {
             return Err(DiskError::corrupt(&self.path, self.position, "the file is too short"));
@@ -72,6 +81,7 @@ impl SegmentReader {
             DiskError::corrupt(&self.path, self.position, "the checksum of the batch is wrong")
         })?;
         self.position += bytes as u64;
+        self.offsets.start = header.next_offset();
         Ok(Some((header, batch)))
     }
 

@@ -98,11 +98,17 @@ impl ActiveSegment {
         let (entries, last) = index_entries::below(files, dir, segment, end)?;
         active.index_entries = entries;
         let scan_from = last.map_or(0, |entry| u64::try_from(entry.position).unwrap_or(0));
-        active.load_time_index(files, dir, relative_end)?;
+        let is_whole = active.load_time_index(files, dir, relative_end)?;
         let path = path_of(dir, segment.base, "txnindex");
         let aborted = txn_index::decode(&read_index(files, &path)?, segment.base, end);
         active.txn_entries = aborted.map_err(DiskError::newer(&path))?.len() as u64;
-        active.scan_tail(files, dir, scan_from, end)?;
+        // A dropped entry can be that of the maximum timestamp, on which retention depends.
+        let from = match is_whole {
+            true => scan_from,
+            false => active.position_before(files, dir, active.offset_of_max.since(active.base))?,
+        };
+        active.scan_tail(files, dir, from, end)?;
+        active.bytes_since_entry = active.bytes - scan_from;
         Ok(active)
     }
 
@@ -217,13 +223,13 @@ impl ActiveSegment {
 
     /// Loads the valid time index entries. The last one can come from an aborted flush that
     /// completed the segment, so it must match a batch. It is also written again with the first
-    /// write, because it can be in the page cache only.
+    /// write, because it can be in the page cache only. Returns whether all entries are valid.
     fn load_time_index(
         &mut self,
         files: &OpenFiles,
         dir: &Path,
         relative_end: i64,
-    ) -> Result<(), DiskError> {
+    ) -> Result<bool, DiskError> {
         let bytes = read_index(files, &path_of(dir, self.base, "timeindex"))?;
         let mut entries = time_index::valid_prefix(&bytes, relative_end);
         while let Some(last) = entries.last() {
@@ -236,7 +242,7 @@ impl ActiveSegment {
         }
         self.time_entries = entries.len() as u64;
         self.last_time = entries.last().copied();
-        Ok(())
+        Ok(entries.len() * time_index::ENTRY_BYTES == bytes.len())
     }
 
     fn matches_batch(
@@ -271,11 +277,13 @@ impl ActiveSegment {
         }
         let path = path_of(dir, self.base, "index");
         let file = files.read(&path)?;
-        offset_index::lookup(&*file, self.index_entries, |entry| i64::from(entry.offset) <= target)
-            .map_err(DiskError::io(&path))
+        let is_before = |entry: offset_index::Entry| i64::from(entry.offset) <= target;
+        let entry = offset_index::lookup(&*file, self.index_entries, is_before);
+        let entry = entry.map_err(DiskError::io(&path))?;
+        Ok(entry.map_or(0, |entry| u64::try_from(entry.position).unwrap_or(0)))
     }
 
-    /// Reads the batches after the last index entry and checks that they end at `end`.
+    /// Reads the batches from position `from` on and checks that they end at `end`.
     fn scan_tail(
         &mut self,
         files: &OpenFiles,
@@ -301,7 +309,6 @@ impl ActiveSegment {
             }
             next = header.next_offset();
         }
-        self.bytes_since_entry = self.bytes - from;
         if self.bytes > 0 && next != end {
             return Err(DiskError::corrupt(
                 &path,

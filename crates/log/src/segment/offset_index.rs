@@ -55,27 +55,27 @@ pub(crate) fn valid_prefix(bytes: &[u8], segment_bytes: u64, end: i64) -> (u64, 
     (count, last)
 }
 
-/// The position of the last of the first `entries` that `is_before` a target; 0 if there is none.
+/// The last of the first `entries` that `is_before` a target.
 pub(crate) fn lookup(
     file: &dyn DiskFile,
     entries: u64,
     is_before: impl Fn(Entry) -> bool,
-) -> std::io::Result<u64> {
+) -> std::io::Result<Option<Entry>> {
     let (mut low, mut high) = (0, entries);
-    let mut position = 0;
+    let mut found = None;
     while low < high {
         let middle = low + (high - low) / 2;
         let mut bytes = [0; ENTRY_BYTES];
         file.read_exact_at(&mut bytes, middle * ENTRY_BYTES as u64)?;
         let entry = Entry::decode(&bytes);
         if is_before(entry) {
-            position = u64::try_from(entry.position).unwrap_or(0);
+            found = Some(entry);
             low = middle + 1;
         } else {
             high = middle;
         }
     }
-    Ok(position)
+    Ok(found)
 }
 
 #[cfg(test)]

@@ -1,10 +1,14 @@
 //! Scan of a segment file: reads the headers of its batches.
+//!
+//! **Invariant:** each batch starts where the previous one ends. No checksum covers the base offset, so
+//! this is its only check.
 
+use std::cmp::Ordering;
 use std::path::Path;
 use std::sync::Arc;
 
 use chronik_env::DiskFile;
-use chronik_protocol::batch::{BatchHeader, HEADER_BYTES};
+use chronik_protocol::batch::{BatchHeader, HEADER_BYTES, verify_crc};
 use chronik_types::Offset;
 
 use crate::error::DiskError;
@@ -55,16 +59,28 @@ impl<'a> SegmentScan<'a> {
                 "the batch extends beyond the end of the segment",
             ));
         }
-        if self.passed.is_some_and(|passed| header.base_offset < passed) {
-            return Err(DiskError::corrupt(
-                self.path,
-                at,
-                "the base offset is lower than the previous offset",
-            ));
-        }
+        check_continues(self.path, at, self.passed, &header)?;
         self.passed = Some(header.next_offset());
         self.position = next;
         Ok(Some((at, header)))
+    }
+
+    /// The header that [`SegmentScan::next`] returns next.
+    pub(crate) fn peek(&mut self) -> Result<Option<BatchHeader>, DiskError> {
+        let before = (self.position, self.passed);
+        let header = self.next()?.map(|(_, header)| header);
+        (self.position, self.passed) = before;
+        Ok(header)
+    }
+
+    /// Requires the next batch to start at `offset`.
+    pub(crate) fn starting_at(self, offset: Offset) -> Self {
+        Self { passed: Some(offset), ..self }
+    }
+
+    /// Checks, after the last batch, that the segment ends at `end`.
+    pub(crate) fn check_end(&self, end: Offset) -> Result<(), DiskError> {
+        check_end(self.path, self.end, self.passed, end)
     }
 
     /// Reads the complete batch that [`SegmentScan::next`] has returned.
@@ -72,6 +88,12 @@ impl<'a> SegmentScan<'a> {
         let mut bytes = vec![0; header.batch_bytes as usize];
         self.file.read_exact_at(&mut bytes, at).map_err(DiskError::io(self.path))?;
         Ok(bytes)
+    }
+
+    /// Checks the checksum of the batch that [`SegmentScan::next`] has returned.
+    pub(crate) fn verify(&self, at: u64, header: &BatchHeader) -> Result<(), DiskError> {
+        verify_crc(&self.batch(at, header)?)
+            .map_err(|_| DiskError::corrupt(self.path, at, "the checksum of the batch is wrong"))
     }
 
     fn has_header(&self) -> bool {
@@ -88,4 +110,33 @@ impl<'a> SegmentScan<'a> {
         self.buffer_at = self.position;
         Ok(())
     }
+}
+
+/// Checks that the batch at position `at` starts at the end offset of the previous one, if that is known.
+pub(crate) fn check_continues(
+    path: &Path,
+    at: u64,
+    passed: Option<Offset>,
+    header: &BatchHeader,
+) -> Result<(), DiskError> {
+    let why = match passed.map(|passed| header.base_offset.cmp(&passed)) {
+        Some(Ordering::Less) => "the base offset is lower than the previous offset",
+        Some(Ordering::Greater) => "the base offset is higher than the next offset",
+        Some(Ordering::Equal) | None => return Ok(()),
+    };
+    Err(DiskError::corrupt(path, at, why))
+}
+
+/// Checks that the last batch of a file with `bytes` ends at `end`, where the next segment starts.
+pub(crate) fn check_end(
+    path: &Path,
+    bytes: u64,
+    passed: Option<Offset>,
+    end: Offset,
+) -> Result<(), DiskError> {
+    if passed == Some(end) {
+        return Ok(());
+    }
+    let why = "records are missing: the file is cut short, or the next segment file is missing";
+    Err(DiskError::corrupt(path, bytes, why))
 }

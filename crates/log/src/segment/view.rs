@@ -1,12 +1,17 @@
 //! View of a log's segments for readers: created under the lock and read without it.
 //!
-//! **Invariants**: a result is valid only if the generation of the log is unchanged, because a
-//! flush can overwrite the files after a truncation.
+//! **Invariants**
+//! - A result is valid only if the generation of the log is unchanged, because a flush can overwrite
+//!   the files after a truncation.
+//! - Indexes have no checksums, so an entry is used only if it matches the batch that it names.
+//!   Otherwise the search starts earlier in the segment.
+//! - No offset is skipped: a gap between batches or segments is corruption.
 
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use chronik_env::DiskFile;
 use chronik_protocol::batch::{BatchHeader, batches, verify_crc};
 use chronik_types::Offset;
 
@@ -105,6 +110,24 @@ impl Log {
         }
     }
 
+    /// The maximum timestamp of a segment in `view`; -1 if no record has a timestamp. The first call
+    /// for a segment of an earlier run reads its last batches.
+    pub(crate) fn max_timestamp(
+        &self,
+        view: &SegmentView,
+        viewed: &ViewedSegment,
+    ) -> Result<i64, ReadError> {
+        if let Some(known) = viewed.segment.max_timestamp {
+            return Ok(known);
+        }
+        let read = view.read_max_timestamp(viewed);
+        let mut state = self.lock();
+        let written = state.written.as_mut().filter(|_| !view.has_changed());
+        let (written, max_timestamp) = (written.ok_or(ReadError::Changed)?, read?);
+        written.segments.cache_max_timestamp(viewed.segment.base, max_timestamp);
+        Ok(max_timestamp)
+    }
+
     /// Loads the state of the last segment from its files, unless the log changes meanwhile.
     pub(crate) fn load_active(
         &self,
@@ -159,14 +182,13 @@ impl SegmentView {
     ) -> Result<Option<FetchedBatches>, DiskError> {
         let path = path_of(&self.dir, viewed.segment.base, "log");
         let file = self.shared.files.read(&path)?;
-        let start = self.position_before(viewed, from)?;
-        let mut scan = SegmentScan::new(&file, &path, start, viewed.segment.bytes);
+        let mut scan = self.scan_before(&file, &path, viewed, from)?;
         let mut fetched = FetchedBatches::empty(from);
         let (at, first) = loop {
             match scan.next()? {
                 Some((at, header)) if header.last_offset() >= from => break (at, header),
                 Some(_) => {}
-                None => return Ok(None),
+                None => return scan.check_end(viewed.end).map(|()| None),
             }
         };
         let first_bytes = first.batch_bytes as usize;
@@ -203,7 +225,8 @@ impl SegmentView {
         if end < viewed.segment.bytes && first_bytes as u64 > self.index_interval_bytes {
             let is_before_end =
                 |entry: Entry| u64::try_from(entry.position).is_ok_and(|at| at <= end);
-            let indexed = self.indexed_position(viewed, is_before_end)?;
+            let entry = self.index_entry(viewed, is_before_end)?;
+            let indexed = entry.map_or(0, |entry| u64::try_from(entry.position).unwrap_or(0));
             // A batch that starts later than this has its own entry.
             if indexed >= at {
                 end = end.min(indexed.saturating_add(self.index_interval_bytes));
@@ -221,33 +244,41 @@ impl SegmentView {
     ) -> Result<Option<(BatchHeader, Vec<u8>)>, DiskError> {
         let path = path_of(&self.dir, viewed.segment.base, "log");
         let file = self.shared.files.read(&path)?;
-        let start = self.position_before(viewed, from)?;
-        let mut scan = SegmentScan::new(&file, &path, start, viewed.segment.bytes);
+        let mut scan = self.scan_before(&file, &path, viewed, from)?;
         while let Some((at, header)) = scan.next()? {
             if header.last_offset() >= from && matches(&header) {
                 return Ok(Some((header, scan.batch(at, &header)?)));
             }
         }
-        Ok(None)
+        scan.check_end(viewed.end).map(|()| None)
     }
 
-    /// The maximum timestamp of a segment; -1 if no record has a timestamp.
-    pub(crate) fn max_timestamp(&self, viewed: &ViewedSegment) -> Result<i64, DiskError> {
-        if let Some(known) = viewed.segment.max_timestamp {
-            return Ok(known);
+    /// Checks that the first segment contains `from`.
+    pub(crate) fn check_start(&self, from: Offset) -> Result<(), DiskError> {
+        match self.segments.first().filter(|first| first.segment.base > from) {
+            Some(first) => {
+                let path = path_of(&self.dir, first.segment.base, "log");
+                Err(DiskError::corrupt(&path, 0, "the segment file before this one is missing"))
+            }
+            None => Ok(()),
         }
-        let path = path_of(&self.dir, viewed.segment.base, "timeindex");
-        let file = match self.shared.files.read(&path) {
-            Ok(file) => file,
-            Err(error) if error.is_not_found() => return Ok(-1),
-            Err(error) => return Err(error),
-        };
-        let len = file.len().map_err(DiskError::io(&path))?;
-        let Some(last) = (len / time_index::ENTRY_BYTES as u64).checked_sub(1) else {
-            return Ok(-1);
-        };
-        let entry = time_index::read(&*file, last).map_err(DiskError::io(&path))?;
-        Ok(entry.timestamp)
+    }
+
+    /// The maximum timestamp of a segment, from batches with correct checksums: the one that the last
+    /// time index entry names, and all later ones.
+    fn read_max_timestamp(&self, viewed: &ViewedSegment) -> Result<i64, DiskError> {
+        let from = self.offset_before_time(viewed, i64::MAX)?;
+        let path = path_of(&self.dir, viewed.segment.base, "log");
+        let file = self.shared.files.read(&path)?;
+        let mut scan = self.scan_before(&file, &path, viewed, from)?;
+        let mut max = -1;
+        while let Some((at, header)) = scan.next()? {
+            if header.last_offset() >= from {
+                scan.verify(at, &header)?;
+                max = max.max(header.max_record_timestamp());
+            }
+        }
+        scan.check_end(viewed.end).map(|()| max)
     }
 
     /// An offset at or before all records of the segment with a timestamp of at least `target`.
@@ -267,8 +298,16 @@ impl SegmentView {
         let in_file = len / time_index::ENTRY_BYTES as u64;
         let entries = viewed.entries.map_or(in_file, |(_, entries)| entries.min(in_file));
         let entry = time_index::lookup(&*file, entries, target).map_err(DiskError::io(&path))?;
-        let relative = entry.map_or(0, |entry| i64::from(entry.offset));
-        Ok(Offset(base.0.saturating_add(relative)))
+        let Some(entry) = entry else { return Ok(base) };
+        let offset = Offset(base.0.saturating_add(entry.offset.into()));
+        let is_named = |header: &BatchHeader| {
+            header.last_offset() == offset && header.max_timestamp == entry.timestamp
+        };
+        if self.find(viewed, offset, |_| true)?.is_some_and(|(header, _)| is_named(&header)) {
+            return Ok(offset);
+        }
+        self.log_damaged_index(&path);
+        Ok(base)
     }
 
     /// Aborted transactions whose marker is in the segment.
@@ -281,37 +320,58 @@ impl SegmentView {
         txn_index::decode(&bytes, viewed.segment.base, viewed.end).map_err(DiskError::newer(&path))
     }
 
-    /// A position at or before the batch that contains `from`.
-    fn position_before(&self, viewed: &ViewedSegment, from: Offset) -> Result<u64, DiskError> {
-        let target = from.since(viewed.segment.base);
-        self.indexed_position(viewed, |entry| i64::from(entry.offset) <= target)
+    /// A scan of the segment's `file` that starts at or before the batch that contains `from`.
+    fn scan_before<'a>(
+        &self,
+        file: &'a Arc<dyn DiskFile>,
+        path: &'a Path,
+        viewed: &ViewedSegment,
+        from: Offset,
+    ) -> Result<SegmentScan<'a>, DiskError> {
+        let Segment { base, bytes, .. } = viewed.segment;
+        let mut target = from.since(base);
+        while let Some(entry) =
+            self.index_entry(viewed, |entry| i64::from(entry.offset) <= target)?
+        {
+            let offset = i64::from(entry.offset);
+            if let Some(at) = u64::try_from(entry.position).ok().filter(|at| *at < bytes) {
+                let mut scan = SegmentScan::new(file, path, at, bytes);
+                match scan.peek() {
+                    Ok(Some(first)) if first.last_offset().since(base) == offset => {
+                        return Ok(scan);
+                    }
+                    Ok(_) | Err(DiskError::Corrupt(_)) => {}
+                    Err(error) => return Err(error),
+                }
+            }
+            self.log_damaged_index(&path_of(&self.dir, base, "index"));
+            target = offset - 1;
+        }
+        Ok(SegmentScan::new(file, path, 0, bytes).starting_at(base))
     }
 
     /// See [`offset_index::lookup`].
-    fn indexed_position(
+    fn index_entry(
         &self,
         viewed: &ViewedSegment,
         is_before: impl Fn(Entry) -> bool,
-    ) -> Result<u64, DiskError> {
+    ) -> Result<Option<Entry>, DiskError> {
         let path = path_of(&self.dir, viewed.segment.base, "index");
         let file = match self.shared.files.read(&path) {
             Ok(file) => file,
-            Err(error) if error.is_not_found() => return Ok(0),
+            Err(error) if error.is_not_found() => return Ok(None),
             Err(error) => return Err(error),
         };
         let len = file.len().map_err(DiskError::io(&path))?;
         let in_file = len / offset_index::ENTRY_BYTES as u64;
         let entries = viewed.entries.map_or(in_file, |(entries, _)| entries.min(in_file));
-        let position =
-            offset_index::lookup(&*file, entries, is_before).map_err(DiskError::io(&path))?;
-        if position > viewed.segment.bytes {
-            return Err(DiskError::corrupt(
-                &path,
-                0,
-                "an index entry points behind the end of the segment",
-            ));
+        offset_index::lookup(&*file, entries, is_before).map_err(DiskError::io(&path))
+    }
+
+    fn log_damaged_index(&self, path: &Path) {
+        if !self.has_changed() && self.shared.damage_log.allows(&*self.shared.env.clock) {
+            tracing::warn!(?path, "an index entry does not match its batch; reading without it");
         }
-        Ok(position)
     }
 }
 
@@ -322,7 +382,7 @@ fn valid_prefix(bytes: &[u8], end: Offset) -> (usize, Option<Offset>) {
     for batch in batches(bytes) {
         let Ok((header, slice)) = batch else { break };
         // The checksum does not cover the offsets.
-        if header.last_offset() >= end || next.is_some_and(|next| header.base_offset < next) {
+        if header.last_offset() >= end || next.is_some_and(|next| header.base_offset != next) {
             break;
         }
         // Batches before a corrupt one are returned; a read that starts at the corrupt batch fails.
