@@ -270,6 +270,25 @@ async fn restarted_replica_rejoins_the_in_sync_sets_of_idle_partitions() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn replica_is_refilled_from_a_log_start_offset_inside_a_batch() {
+    let mut cluster = Cluster::start(3, LONG_LAG).await;
+    let tp = first(cluster.create_topic("t", 1, &[1, 2, 3]));
+    cluster.power_cut(2).await;
+    cluster.fence(2);
+    let leader = cluster.broker(1).partitions.by_id(tp).unwrap();
+    append_to(cluster.broker(1), &leader, batch("deleted", 5)).unwrap();
+    let end = append_to(cluster.broker(1), &leader, batch("partly deleted", 5)).unwrap();
+    replicated(cluster.broker(1), tp, end).await;
+    leader.log.set_start(Offset(7)).unwrap();
+    leader.update_leader(|leader| leader.on_log_start_moved(Offset(7)));
+    cluster.start_node(2).await;
+    isr_becomes(&cluster, tp, &[1, 2, 3]).await;
+    logs_agree(&cluster, tp, &[1, 2], end).await;
+    assert_eq!(cluster.broker(2).storage.log(tp).unwrap().start(), Offset(7));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unfenced_replica_rejoins_the_in_sync_sets_of_idle_partitions() {
     let cluster = Cluster::start(3, LONG_LAG).await;
     let topic_id = cluster.create_topic("idle", 30, &[1, 2, 3]);

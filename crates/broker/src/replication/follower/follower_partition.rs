@@ -167,6 +167,21 @@ impl OpenReplica {
         self.follower.on_durable(log_position(&self.partition.log))
     }
 
+    /// Resets an empty log that starts inside the first batch of `data`, to the start of that batch. The
+    /// subscription continues.
+    ///
+    /// # Errors
+    /// See [`Partition::truncate`].
+    pub async fn start_at_batch(&mut self, data: &PartitionData) -> Result<(), TruncateError> {
+        let LogPosition { start, end, purged, .. } = log_position(&self.partition.log);
+        if start == end && data.base_offset < start {
+            self.truncate(Truncation::Reset { start: data.base_offset, purged }).await?;
+            let log = log_position(&self.partition.log);
+            let _already_sent = self.follower.subscribe(data.subscription, log);
+        }
+        Ok(())
+    }
+
     /// Truncates the log in a blocking task.
     ///
     /// # Errors

@@ -222,7 +222,8 @@ fn add_records(
     fetched: FetchedBatches,
     message: &mut DataBuilder,
 ) {
-    if fetched.first_offset != pending.from {
+    // DeleteRecords can move the log start offset into a batch. A follower that starts there needs the whole batch.
+    if fetched.first_offset != pending.from && pending.from != partition.log.start() {
         tracing::error!(
             tp = %pending.tp, follower = %session.follower, from = %pending.from,
             found = %fetched.first_offset,

@@ -32,6 +32,7 @@ impl Link {
         match received {
             Received::Data { data, body, permit } => {
                 let bytes = body.len() as u64;
+                self.start_at_first_batches(&data).await;
                 self.append_all(data, body, permit, out)?;
                 if let Some(granted) = stream.window.on_consumed(bytes) {
                     let sender = match kind {
@@ -45,6 +46,21 @@ impl Link {
             Received::Control(message) => self.process_control(message, out).await,
             Received::Closed => Err(SessionEnd::Closed),
             Received::Malformed(error) => Err(error.into()),
+        }
+    }
+
+    /// Resets each empty log whose first batch starts below the log start offset. The log start offset
+    /// of the leader applies again after the append.
+    async fn start_at_first_batches(&mut self, data: &DataHeader) {
+        for part in data.parts.iter().filter(|part| part.base_offset < part.log_start) {
+            let partition = self.partitions.get_mut(&part.tp);
+            let partition = partition.filter(|known| known.subscription == Some(part.subscription));
+            if let Some(replica) = partition.and_then(|known| known.replica.as_mut())
+                && let Err(error) = replica.start_at_batch(part).await
+            {
+                // The append then rejects the records, and the follower subscribes again.
+                tracing::warn!(tp = %part.tp, %error, "log could not be reset");
+            }
         }
     }
 
