@@ -1,7 +1,7 @@
 # Container image: `docker build -f packaging/Dockerfile -t chronik .`, then `docker run -p 9092:9092 chronik`.
 # The KAFKA_* variables of Apache Kafka's image configure it; data is in /var/lib/chronik.
 
-FROM rust:1-slim-bookworm AS build
+FROM rust:1.95.0-slim-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN cargo build --profile dist --bin chronik && strip target/dist/chronik
