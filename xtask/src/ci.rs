@@ -15,9 +15,10 @@ const PROGRAMS: &[(&str, &str)] = &[
 ];
 
 /// The steps after the build, one after the other. The lanes of a step run in parallel.
+/// `tests` and `chaos` have steps of their own, because they use several cores and have short deadlines.
 const STEPS: &[&[Lane]] = &[
     &[&[TESTS]],
-    &[&[CLIENTS, CLUSTER, SECURE, CONSOLE], &[DIFFERENTIAL, AUTHORIZATION, TRANSACTIONS]],
+    &[&[CLIENTS], &[DIFFERENTIAL, AUTHORIZATION, CLUSTER, SECURE, TRANSACTIONS, CONSOLE]],
     &[&[CHAOS]],
 ];
 
@@ -81,7 +82,7 @@ const fn suite(
     command: &'static str,
     tools: &'static [&'static str],
 ) -> Stage<'static> {
-    Stage::new(name, 20, command).needs(tools).isolated()
+    Stage::new(name, 30, command).needs(tools).isolated()
 }
 
 /// Runs the stages of every change, or the named stages. The suites use the debug build.

@@ -7,8 +7,15 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// Prefix that runs a command in a new network namespace, which has only the loopback interface.
-const ISOLATE: [&str; 6] =
-    ["unshare", "--net", "sh", "-c", "ip link set lo up && exec \"$@\"", "sh"];
+/// Without a second address, glibc resolves no IPv4 address for librdkafka (`AI_ADDRCONFIG`).
+const ISOLATE: [&str; 6] = [
+    "unshare",
+    "--net",
+    "sh",
+    "-c",
+    "ip link set lo up && ip address add 127.0.0.2/8 dev lo && exec \"$@\"",
+    "sh",
+];
 
 /// A check, a build or a suite.
 #[derive(Clone, Copy)]
