@@ -18,7 +18,7 @@ const PROGRAMS: &[(&str, &str)] = &[
 /// `tests` and `chaos` have steps of their own, because they use several cores and have short deadlines.
 const STEPS: &[&[Lane]] = &[
     &[&[TESTS]],
-    &[&[CLIENTS], &[DIFFERENTIAL, AUTHORIZATION, CLUSTER, SECURE, TRANSACTIONS, CONSOLE]],
+    &[&[CLIENTS, RELEASES], &[DIFFERENTIAL, AUTHORIZATION, CLUSTER, SECURE, TRANSACTIONS, CONSOLE]],
     &[&[CHAOS]],
 ];
 
@@ -45,6 +45,7 @@ const CLUSTER: Stage = suite("cluster", "tests/cluster/check.sh", &["programs", 
 const SECURE: Stage = suite("secure", "tests/cluster/secure.sh", &["programs"]);
 const TRANSACTIONS: Stage =
     suite("transactions", "tests/transactions/run --test bank --test streams", &["clients"]);
+const RELEASES: Stage = suite("releases", "tests/upgrade/run --fixtures", &["programs", "clients"]);
 const CONSOLE: Stage = suite("console", "tests/console/run", &["console"]);
 const CHAOS: Stage = suite("chaos", "tests/chaos/run", &["programs", "clients"]);
 
