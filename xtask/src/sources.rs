@@ -17,6 +17,10 @@ const OUTSIDE: &[&str] = &[
 /// Path prefixes where they are allowed.
 const ALLOWED: &[&str] = &["crates/env/", "crates/sim/", "xtask/", "bench/", "tests/"];
 
+/// The handlers of the broker, and the only file outside their folder that imports them.
+const HANDLERS: &str = "crates/broker/src/api";
+const ROUTER: &str = "crates/broker/src/request/router.rs";
+
 /// Marks of unfinished code.
 const UNFINISHED: &[&str] = &["todo!(", "unimplemented!(", "dbg!(", "FIXME", " XXX", " HACK"];
 
@@ -46,12 +50,29 @@ pub fn faults(root: &Path) -> Vec<String> {
                     at()
                 ));
             }
+            if imports_handler(&path, line) && !comment && !in_tests {
+                faults.push(format!(
+                    "{}: only the router imports handlers; move the shared code",
+                    at()
+                ));
+            }
             if line.contains("#[ignore") {
                 faults.push(format!("{}: tests must not be ignored", at()));
             }
         }
     }
     faults
+}
+
+/// Whether `line` of the file at `path` uses a handler of the broker although it must not.
+fn imports_handler(path: &str, line: &str) -> bool {
+    let is_below =
+        path.starts_with("crates/broker/") && !path.starts_with(HANDLERS) && path != ROUTER;
+    let words = line.split(|c: char| !c.is_alphanumeric() && !"_:".contains(c));
+    is_below
+        && words
+            .map(|word| word.trim_start_matches("crate::").trim_start_matches("super::"))
+            .any(|word| word.starts_with("api::") || word == "api" && line.contains("use crate::"))
 }
 
 /// Whether the file contains only test code.
@@ -87,5 +108,22 @@ fn walk(root: &Path, folder: &Path, found: &mut Vec<(String, String)>) {
             let relative: PathBuf = path.strip_prefix(root).map(PathBuf::from).unwrap_or(path);
             found.push((relative.to_string_lossy().into_owned(), text));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_router_and_handlers_import_handlers() {
+        let lower = "crates/broker/src/partition.rs";
+        for line in ["use crate::api;", "use crate::{Broker, api::acls};", "super::api::acls::f()"]
+        {
+            assert!(imports_handler(lower, line), "{line}");
+            assert!(!imports_handler(ROUTER, line));
+            assert!(!imports_handler("crates/broker/src/api/quotas.rs", line));
+        }
+        assert!(!imports_handler(lower, "use chronik_protocol::api::ApiKey;"));
     }
 }

@@ -18,7 +18,7 @@ mod cluster;
 mod configs;
 mod groups;
 mod quotas;
-mod topics;
+pub(crate) mod topics;
 mod transactions;
 
 use std::sync::LazyLock;
@@ -29,7 +29,7 @@ use chronik_security::acl::{Action, CLUSTER, Operation, ResourceType};
 use chronik_types::{ErrorCode, TopicId};
 use parking_lot::Mutex;
 
-use crate::audit::Kind;
+use crate::monitoring::audit::Kind;
 use crate::mutations;
 use crate::request::context::RequestContext;
 

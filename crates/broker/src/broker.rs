@@ -4,39 +4,34 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_env::{Clock, Env, LogLimit};
+use chronik_env::{Clock, Env};
 use chronik_journal::WriteClass;
-use chronik_log::{AdmitError, AppendPermit, FetchedBatches, ReadError, SegmentRead, Storage};
+use chronik_log::{AdmitError, AppendPermit, Storage};
 use chronik_metadata::MetadataImage;
 use chronik_raft::{CommittedImage, MetadataNode};
 use chronik_security::quota::Quota;
 use chronik_types::{BrokerId, Monotonic, Uuid};
 use parking_lot::Mutex;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 
-use crate::api::authentication::scram_sessions::ScramSessions;
-use crate::api::authentication::token_keys::ProviderKeys;
-use crate::api::producers::init_producer_id::ProducerIds;
-use crate::api::records::fetch::memory::FetchMemory;
-use crate::api::records::fetch::read_ahead::ReadAhead;
-use crate::api::records::fetch_sessions::FetchSessions;
-use crate::api::topics::lost_brokers::LostBrokers;
-use crate::audit::AuditLog;
+use crate::authentication::scram_sessions::ScramSessions;
+use crate::authentication::token_keys::ProviderKeys;
 use crate::controller::ControllerHandle;
 use crate::coordinator::{GroupCoordinator, MarkerSender, RunningClock, TransactionCoordinator};
-use crate::event_log::EventLog;
-use crate::metrics::Metrics;
+use crate::fetch_sessions::FetchSessions;
+use crate::lost_brokers::LostBrokers;
+use crate::monitoring::Monitoring;
+use crate::monitoring::metrics::Metrics;
 use crate::mutations;
 use crate::node::options::Options;
 use crate::partition::table::Partitions;
 use crate::partition::topic_settings::SettingsSource;
+use crate::producer_ids::ProducerIds;
+use crate::reader::LogReader;
 use crate::replication::Replication;
 use crate::replication::quota::ReplicationQuotas;
 use crate::request::context::RequestContext;
 use crate::request::quotas::ClientQuotas;
-
-/// Maximum number of concurrent segment reads. More reads would only queue at the disk and hold buffers.
-const SEGMENT_READS_MAX: usize = 16;
 
 /// The shared components of a node. All are set at construction.
 pub(crate) struct Broker {
@@ -56,19 +51,13 @@ pub(crate) struct Broker {
     pub fetch_sessions: Mutex<FetchSessions>,
     pub producer_ids: ProducerIds,
     pub lost_brokers: LostBrokers,
-    pub metrics: Metrics,
     pub scram_sessions: ScramSessions,
     pub quotas: ClientQuotas,
     pub replication_quotas: ReplicationQuotas,
     /// The keys of identity providers, by the name of the listener.
     pub token_keys: BTreeMap<String, Arc<ProviderKeys>>,
-    pub audit_log: AuditLog,
-    pub event_log: EventLog,
-    /// Limits log lines that clients can cause.
-    pub client_log: LogLimit,
-    segment_reads: Semaphore,
-    pub fetch_memory: FetchMemory,
-    pub read_ahead: ReadAhead,
+    pub monitoring: Monitoring,
+    pub reader: LogReader,
 }
 
 /// The components that start before the [`Broker`] is created.
@@ -123,16 +112,12 @@ impl Broker {
             fetch_sessions: Mutex::new(FetchSessions::new(options.fetch_session_slots)),
             producer_ids: ProducerIds::default(),
             lost_brokers: LostBrokers::new(options.node_id),
-            segment_reads: Semaphore::new(SEGMENT_READS_MAX),
-            fetch_memory: FetchMemory::default(),
-            read_ahead: ReadAhead::default(),
+            reader: LogReader::default(),
             scram_sessions: ScramSessions::default(),
             quotas,
             replication_quotas,
             token_keys,
-            audit_log: AuditLog::default(),
-            event_log: EventLog::default(),
-            client_log: LogLimit::default(),
+            monitoring: Monitoring::new(metrics),
             cluster_id,
             env,
             options,
@@ -140,7 +125,6 @@ impl Broker {
             metadata,
             committed,
             controller,
-            metrics,
         }
     }
 
@@ -215,19 +199,5 @@ impl Broker {
         let committed = self.committed.borrow();
         let topic = committed.image.topic_named(topic);
         topic.is_some_and(|topic| topic.partitions.get(partition).is_some())
-    }
-
-    /// Runs a segment read on the blocking pool.
-    pub async fn run_read(&self, job: SegmentRead) -> Result<FetchedBatches, ReadError> {
-        self.run_blocking_read(move || job.run()).await
-    }
-
-    /// Runs a function that reads segments on the blocking pool.
-    pub async fn run_blocking_read<T: Send + 'static>(
-        &self,
-        read: impl FnOnce() -> T + Send + 'static,
-    ) -> T {
-        let _permit = self.segment_reads.acquire().await;
-        chronik_env::blocking(read).await
     }
 }

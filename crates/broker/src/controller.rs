@@ -22,6 +22,7 @@
 //! **Not here:** decisions (`chronik-controller`) and the replication of entries (`chronik-raft`).
 
 pub(crate) mod active;
+pub(crate) mod auto_create;
 pub(crate) mod client;
 mod crash_detector;
 pub(crate) mod forwarding;
@@ -47,7 +48,7 @@ pub(crate) use client::{ControllerError, ControllerHandle, RETRY_BACKOFF, code_o
 use crate::controller::active::{ActiveController, Deactivation};
 use crate::controller::crash_detector::CrashDetector;
 use crate::controller::forwarding::{AuthorizedRequest, ForwardOutcome};
-use crate::metrics::ClusterMetrics;
+use crate::monitoring::metrics::ClusterMetrics;
 use crate::mutations;
 use crate::node::options::Options;
 

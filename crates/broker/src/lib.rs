@@ -17,29 +17,31 @@
 //! `chronik-coordinator`, `chronik-replication`).
 
 mod api;
-mod audit;
+mod authentication;
 mod authorization;
 mod broker;
 mod control;
 mod controller;
 mod coordinator;
-mod event_log;
+mod fetch_sessions;
 #[doc(hidden)]
 pub mod fuzzing;
-mod internal_log;
-mod metrics;
+mod lost_brokers;
+mod monitoring;
 mod mutations;
 mod node;
 mod partition;
+mod producer_ids;
+mod reader;
 mod replication;
 mod request;
 #[cfg(test)]
 mod testing;
 mod transaction;
 
-pub use metrics::clients::{ClientName, ClientReport, Usage};
-pub use metrics::disk_times::DiskTimes;
-pub use metrics::recent_requests::{ApiLatency, Latency, SlowRequest};
+pub use monitoring::metrics::clients::{ClientName, ClientReport, Usage};
+pub use monitoring::metrics::disk_times::DiskTimes;
+pub use monitoring::metrics::recent_requests::{ApiLatency, Latency, SlowRequest};
 pub use node::Node;
 pub use node::broker_lifecycle::RegistrationError;
 pub use node::identity::{Identity, IdentityError};

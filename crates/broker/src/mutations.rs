@@ -33,7 +33,9 @@ chronik_types::define_mutations! {
 mod tests {
     use chronik_types::mutations::is_detected_by;
 
-    use crate::{api, authorization, controller, coordinator, request, transaction};
+    use crate::{
+        api, authentication, authorization, controller, coordinator, request, transaction,
+    };
 
     #[test]
     fn mutations_of_access_control_are_detected() {
@@ -60,7 +62,7 @@ mod tests {
             ),
             (
                 "refresh_for_each_token",
-                api::authentication::token_keys::tests::tokens_with_unknown_keys_cause_one_request_in_ten_seconds,
+                authentication::token_keys::tests::tokens_with_unknown_keys_cause_one_request_in_ten_seconds,
             ),
             (
                 "act_for_other_brokers",

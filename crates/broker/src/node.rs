@@ -32,8 +32,9 @@ use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
+use crate::Broker;
+use crate::monitoring::{event_log, metrics};
 use crate::node::broker_lifecycle::Lifecycle;
-use crate::{Broker, event_log, metrics};
 
 /// Time limit for the transfer of leaderships before a shutdown. Acknowledged data is on disk in any case.
 const RETIREMENT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -147,6 +147,26 @@ impl Partition {
         LeaderEpoch(self.epoch.load(Ordering::Acquire))
     }
 
+    /// Compares the client's leader epoch with the current one (KIP-320).
+    pub fn check_epoch(&self, epoch: LeaderEpoch) -> Result<(), ErrorCode> {
+        let current = self.leader_epoch();
+        if epoch == LeaderEpoch::NONE || epoch == current {
+            Ok(())
+        } else if epoch < current {
+            Err(ErrorCode::FencedLeaderEpoch)
+        } else {
+            Err(ErrorCode::UnknownLeaderEpoch)
+        }
+    }
+
+    /// Rejects a request that only the leader can handle.
+    pub fn check_leader(&self) -> Result<(), ErrorCode> {
+        match self.is_leader() {
+            true => Ok(()),
+            false => Err(ErrorCode::NotLeaderOrFollower),
+        }
+    }
+
     /// Whether `role` belongs to this term. If not, it requires a new term.
     pub fn covers(&self, role: Role) -> bool {
         match role {

@@ -50,7 +50,7 @@ pub(crate) use waits::{eventually, eventually_or};
 use crate::broker::{Broker, BrokerParts};
 use crate::controller::forwarding::{AuthorizedRequest, ForwardOutcome};
 use crate::controller::handled_by;
-use crate::metrics::Metrics;
+use crate::monitoring::metrics::Metrics;
 use crate::node::background;
 use crate::node::options::Options;
 use crate::partition::Partition;

@@ -4,5 +4,3 @@ pub(crate) mod login_frames;
 pub(crate) mod sasl_authenticate;
 pub(crate) mod sasl_handshake;
 pub(crate) mod scram_credentials;
-pub(crate) mod scram_sessions;
-pub(crate) mod token_keys;

@@ -2,7 +2,6 @@
 
 pub(crate) mod delete_records;
 pub(crate) mod fetch;
-pub(crate) mod fetch_sessions;
 pub(crate) mod isolation;
 pub(crate) mod leader_hint;
 pub(crate) mod list_offsets;

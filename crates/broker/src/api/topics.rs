@@ -5,7 +5,6 @@ pub(crate) mod create_topics;
 pub(crate) mod delete_topics;
 pub(crate) mod describe_topic_partitions;
 pub(crate) mod elect_leaders;
-pub(crate) mod lost_brokers;
 pub(crate) mod metadata;
 pub(crate) mod partition_reassignments;
 pub(crate) mod topic_view;

@@ -9,7 +9,6 @@ use chronik_types::{ErrorCode, TopicId, Uuid};
 use super::{
     Authorize, Restricted, TOPIC_DENIED, cluster::restrict_cluster_operations, unrestricted,
 };
-use crate::api::topics::describe_topic_partitions::is_cursor_invalid;
 use crate::request::context::RequestContext;
 
 // Authorize each partition when they use it.
@@ -405,4 +404,11 @@ impl RequestContext {
         self.audit_denial();
         Err(ErrorCode::TopicAuthorizationFailed)
     }
+}
+
+/// Whether the cursor points outside the requested topics.
+pub(crate) fn is_cursor_invalid(request: &DescribeTopicPartitionsRequest<'_>) -> bool {
+    let Some(cursor) = &request.cursor else { return false };
+    let named = request.topics.iter().any(|topic| topic.name == cursor.topic_name);
+    cursor.partition_index < 0 || (!request.topics.is_empty() && !named)
 }

@@ -15,9 +15,9 @@ use chronik_types::{BrokerId, TopicPartition};
 use tokio::sync::watch;
 
 use crate::Broker;
-use crate::audit;
 use crate::coordinator::MarkerSender;
-use crate::event_log;
+use crate::monitoring::audit;
+use crate::monitoring::event_log;
 use crate::node::broker_lifecycle::Lifecycle;
 use crate::node::compaction::compact;
 use crate::node::flush_watch::watch_flush;

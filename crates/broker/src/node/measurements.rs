@@ -12,8 +12,8 @@ use crate::control::kind::{
     CLIENTS, DESCRIBE_CLIENTS, DESCRIBE_LATENCY, DESCRIBE_TRAFFIC, LATENCY, TRAFFIC,
 };
 use crate::control::{self, Content};
-use crate::metrics::clients::ClientReport;
-use crate::metrics::recent_requests::Latency;
+use crate::monitoring::metrics::clients::ClientReport;
+use crate::monitoring::metrics::recent_requests::Latency;
 use crate::{Broker, Node};
 
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -53,21 +53,26 @@ fn own_traffic(broker: &Broker) -> TrafficReport {
     TrafficReport {
         node: broker.options.node_id.0,
         seconds: now.0.as_secs_f64(),
-        produced_bytes: broker.metrics.produced_bytes.get(),
-        fetched_bytes: broker.metrics.fetched_bytes.get(),
-        produce_micros: broker.metrics.phases.recent.produce_micros(now),
+        produced_bytes: broker.monitoring.metrics.produced_bytes.get(),
+        fetched_bytes: broker.monitoring.metrics.fetched_bytes.get(),
+        produce_micros: broker.monitoring.metrics.phases.recent.produce_micros(now),
     }
 }
 
 fn own_latency(broker: &Broker) -> Latency {
     let now = broker.env.clock.monotonic();
-    let mut latency = broker.metrics.phases.recent.summary(now, broker.options.node_id.0);
-    latency.disks.push(broker.metrics.disk_times.lock().clone());
+    let mut latency =
+        broker.monitoring.metrics.phases.recent.summary(now, broker.options.node_id.0);
+    latency.disks.push(broker.monitoring.metrics.disk_times.lock().clone());
     latency
 }
 
 fn own_clients(broker: &Broker) -> Vec<ClientReport> {
-    broker.metrics.clients.reports(broker.options.node_id.0, broker.env.clock.monotonic())
+    broker
+        .monitoring
+        .metrics
+        .clients
+        .reports(broker.options.node_id.0, broker.env.clock.monotonic())
 }
 
 impl Node {

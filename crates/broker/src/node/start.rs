@@ -29,7 +29,7 @@ use tokio::sync::watch;
 
 use crate::broker::{Broker, BrokerParts};
 use crate::controller;
-use crate::metrics::{self, Metrics};
+use crate::monitoring::metrics::{self, Metrics};
 use crate::node::Node;
 use crate::node::background;
 use crate::node::broker_lifecycle::{Lifecycle, RegistrationError};

@@ -30,15 +30,15 @@ use chronik_security::Principal;
 use chronik_security::quota::Quota;
 use tokio::sync::watch;
 
-use crate::api::cluster::relayed_requests;
-use crate::audit::Kind;
 use crate::control::{self, kind};
+use crate::monitoring::audit::Kind;
+use crate::monitoring::internal_log;
 use crate::node::measurements;
 use crate::node::options::Options;
 use crate::request::processing_time::measured;
 use crate::request::router;
 use crate::transaction::markers;
-use crate::{Broker, internal_log, replication};
+use crate::{Broker, replication};
 
 /// The stage of the node start.
 enum StartStage {
@@ -141,7 +141,7 @@ impl Inner {
         let version = request.version;
         match request.kind {
             kind::FORWARD => Some(broker.controller.handle_forwarded(from.node_id, &request).await),
-            kind::RELAY => Some(relayed_requests::handle(&broker, &request).await),
+            kind::RELAY => Some(router::route_relayed(&broker, &request).await),
             kind::DESCRIBE_LATENCY => Some(measurements::describe_latency(&broker, version)),
             kind::DESCRIBE_CLIENTS => Some(measurements::describe_clients(&broker, version)),
             kind::DESCRIBE_TRAFFIC => Some(measurements::describe_traffic(&broker, version)),

@@ -9,10 +9,10 @@ use chronik_protocol::api::ApiKey;
 use chronik_types::Monotonic;
 
 use crate::Broker;
-use crate::audit;
 use crate::authorization::LastDenial;
 use crate::controller::forwarding::AuthorizedRequest;
 use crate::controller::{ControllerError, RETRY_BACKOFF};
+use crate::monitoring::audit;
 use crate::request::phase_timer::PhaseTimer;
 
 /// The context of one request. A clone allocates nothing, so that a deferred response can keep one.

@@ -15,8 +15,8 @@ use chronik_protocol::codec::Chunks;
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
 
-use crate::metrics::phases::{Phase, PhaseMetrics, PhaseTimes};
-use crate::metrics::recent_requests::MeasuredRequest;
+use crate::monitoring::metrics::phases::{Phase, PhaseMetrics, PhaseTimes};
+use crate::monitoring::metrics::recent_requests::MeasuredRequest;
 use crate::request::context::RequestContext;
 
 /// Longer client IDs are shortened to this number of characters.
@@ -41,7 +41,7 @@ struct TimerState {
 impl PhaseTimer {
     /// A timer for the request in `frame`, if it is selected.
     pub fn start(ctx: &RequestContext, frame: &RequestFrame) -> Option<Arc<Self>> {
-        let metrics = &ctx.broker.metrics.phases;
+        let metrics = &ctx.broker.monitoring.metrics.phases;
         metrics.selects_next().then(|| {
             let shorten = |id: &Arc<str>| match id.len() <= CLIENT_ID_MAX {
                 true => Arc::clone(id),

@@ -64,7 +64,7 @@ impl RequestContext {
         if excess.is_zero() {
             return excess;
         }
-        self.broker.metrics.throttled(quota.key());
+        self.broker.monitoring.metrics.throttled(quota.key());
         match quota {
             Quota::ConsumerByteRate => rate.record(windows, -amount, now),
             // Requests do not become faster by a longer wait.
@@ -103,7 +103,7 @@ impl RequestContext {
     ) -> (Result<Response, ControllerError>, i32) {
         match self.send_change(request, deadline).await {
             Ok(Response::Throttled { response, throttle_time_ms }) => {
-                self.broker.metrics.throttled(Quota::ControllerMutationRate.key());
+                self.broker.monitoring.metrics.throttled(Quota::ControllerMutationRate.key());
                 (Ok(*response), throttle_time_ms)
             }
             response => (response, 0),

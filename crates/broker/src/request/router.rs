@@ -21,6 +21,8 @@ use crate::request::context::RequestContext;
 use crate::request::handler::{HandlerOutput, accept, authorize, close, respond};
 use crate::request::phase_timer::PhaseTimer;
 
+pub(crate) use crate::api::cluster::relayed_requests::handle as route_relayed;
+
 /// Defines `dispatch`, which calls the handler of the request's API.
 macro_rules! handlers {
     ($($api:ident => $group:ident::$module:ident $(::$handler:ident)?;)+) => {

@@ -16,7 +16,7 @@ use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
 
 use crate::Broker;
-use crate::metrics::ApiLabel;
+use crate::monitoring::metrics::ApiLabel;
 use crate::testing::{Cluster, append_to, batch, eventually, send, send_frame};
 
 async fn cluster() -> Cluster {
@@ -55,14 +55,14 @@ async fn each_request_is_counted() {
         send(broker, 12, &MetadataRequest::default()).await.expect("a response");
     }
     let label = ApiLabel { api: ApiKey::Metadata.name() };
-    assert_eq!(broker.metrics.requests.get_or_create(&label).get(), 2);
+    assert_eq!(broker.monitoring.metrics.requests.get_or_create(&label).get(), 2);
     cluster.stop().await;
 }
 
 /// The phases of the measured requests.
 fn phases(broker: &Broker) -> Vec<String> {
     let mut registry = Registry::default();
-    registry.register("phases", "", broker.metrics.phases.seconds.clone());
+    registry.register("phases", "", broker.monitoring.metrics.phases.seconds.clone());
     let mut text = String::new();
     encode(&mut text, &registry).unwrap();
     let counts = text.lines().filter_map(|line| line.strip_prefix("phases_count"));

@@ -15,7 +15,7 @@ use super::TestCoordinator;
 use crate::broker::Broker;
 use crate::control::kind::{ADD_PARTITIONS, ADDED_PARTITIONS, APPEND, WRITE_MARKERS};
 use crate::control::{decode_request, encode};
-use crate::internal_log;
+use crate::monitoring::internal_log;
 use crate::replication;
 use crate::transaction::markers;
 use crate::transaction::messages::AddPartitions;

@@ -24,7 +24,6 @@ use chronik_types::{BrokerId, ErrorCode, Monotonic, ProducerEpoch, Timestamp, To
 use futures_util::future::join_all;
 
 use crate::Broker;
-use crate::api::records::fetch::check_epoch;
 use crate::control::{self, kind};
 use crate::mutations;
 use crate::partition::latch::Latch;
@@ -67,7 +66,7 @@ async fn write_one(
 ) -> Result<(), ErrorCode> {
     let tp = TopicPartition { topic_id: marker.topic_id, partition: marker.partition };
     let partition = broker.partitions.by_id(tp).map_err(|error| error.code)?;
-    check_epoch(&partition, marker.leader_epoch)?;
+    partition.check_epoch(marker.leader_epoch)?;
     let batch = marker.batch(broker.env.clock.wall())?;
     let end = if *partition.topic == *CONSUMER_OFFSETS {
         // The loaded groups must receive the marker in the order of the log.

@@ -30,7 +30,7 @@ use chronik_types::{
 };
 
 use crate::Broker;
-use crate::metrics::transactions::late_transactions;
+use crate::monitoring::metrics::transactions::late_transactions;
 use crate::testing::{Cluster, append, eventually, replicated, send};
 use crate::transaction::markers;
 use crate::transaction::messages::{AddPartitions, TransactionMarker};

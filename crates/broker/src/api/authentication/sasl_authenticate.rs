@@ -19,8 +19,8 @@ use chronik_security::sasl::{
 use chronik_types::{ErrorCode, Monotonic};
 
 use crate::Broker;
-use crate::api::authentication::token_keys::ProviderKeys;
-use crate::audit::Kind;
+use crate::authentication::token_keys::ProviderKeys;
+use crate::monitoring::audit::Kind;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 
@@ -129,7 +129,7 @@ async fn authenticate(
             connection.set_principal(session.principal.clone());
         }
         Ok(_) => {}
-        Err(error) if broker.client_log.allows(&*broker.env.clock) => {
+        Err(error) if broker.monitoring.client_log.allows(&*broker.env.clock) => {
             tracing::warn!(peer = %connection.peer, %error, "login failed");
         }
         Err(_) => {}

@@ -10,8 +10,8 @@ use chronik_raft::{Member, MembershipError};
 use chronik_types::{BrokerId, DirectoryId, ErrorCode, Uuid};
 
 use crate::Broker;
-use crate::audit::Kind;
 use crate::controller::quorum_relay::QuorumResponse;
+use crate::monitoring::audit::Kind;
 use crate::request::context::RequestContext;
 
 /// Time limit of RemoveRaftVoter, which has no timeout field: the default `request.timeout.ms` of Kafka's

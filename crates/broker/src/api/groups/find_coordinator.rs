@@ -6,7 +6,7 @@ use chronik_protocol::messages::{Coordinator, FindCoordinatorRequest, FindCoordi
 use chronik_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use chronik_types::{BrokerId, ErrorCode};
 
-use crate::api::topics::create_topics;
+use crate::controller::auto_create;
 use crate::request::context::RequestContext;
 
 /// Kafka's key types.
@@ -64,7 +64,7 @@ async fn find<'r>(ctx: &RequestContext, key_type: i8, key: Cow<'r, str>) -> Coor
         }
     };
     let Some(partition) = partition else {
-        create_topics::create_internal_topic(broker, topic).await;
+        auto_create::create_internal_topic(broker, topic).await;
         return error(key, ErrorCode::CoordinatorNotAvailable, None);
     };
     let leader = {

@@ -41,7 +41,7 @@ async fn describe(
         return Err(RequestError::with_message(ErrorCode::UnknownTopicOrPartition, message));
     }
     let partition = broker.partitions.by_name(topic, index)?;
-    let producers = broker.run_blocking_read(move || partition.log.producers()).await;
+    let producers = broker.reader.run(move || partition.log.producers()).await;
     producers.map_err(|error| read_error_code(&error.into()).into())
 }
 

@@ -1,19 +1,11 @@
-//! InitProducerId: IDs for idempotent and transactional producers, from blocks that the controller allocates.
-//!
-//! **Invariants**
-//! - An ID is assigned only once: the controller commits the allocation of a block before the broker uses
-//!   it, and a restarted broker requests a new block.
+//! InitProducerId: IDs for idempotent and transactional producers.
 
 use std::future::Future;
-use std::ops::Range;
-use std::time::Duration;
 
 use chronik_coordinator::transaction::{InitProducerId, ProducerIdentity, Rejection};
 use chronik_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 use chronik_types::{ErrorCode, ProducerEpoch, ProducerId};
-use tokio::sync::Mutex;
 
-use crate::Broker;
 use crate::api::transactions::{client_code, completed};
 use crate::coordinator::PendingResponse;
 use crate::request::context::RequestContext;
@@ -21,25 +13,6 @@ use crate::request::handler::Deferred;
 
 /// From this version on, clients know PRODUCER_FENCED.
 const FENCED_FROM: i16 = 4;
-/// Time limit for the allocation of a block.
-const BLOCK_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The remaining IDs of the block that the controller allocated to this broker.
-#[derive(Default)]
-pub(crate) struct ProducerIds {
-    block: Mutex<Range<i64>>,
-}
-
-impl ProducerIds {
-    pub async fn next(&self, broker: &Broker) -> Result<ProducerId, ErrorCode> {
-        let mut block = self.block.lock().await;
-        if block.is_empty() {
-            let deadline = broker.env.clock.monotonic().after(BLOCK_TIMEOUT);
-            *block = broker.controller.allocate_producer_ids(&broker.options, deadline).await?;
-        }
-        block.next().map(ProducerId).ok_or(ErrorCode::CoordinatorNotAvailable)
-    }
-}
 
 /// Handles InitProducerId.
 pub(crate) async fn handle(

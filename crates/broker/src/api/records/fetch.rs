@@ -6,8 +6,6 @@
 //!
 //! **Not here:** the partitions of an incremental request (`fetch_sessions.rs`).
 
-pub(crate) mod memory;
-pub(crate) mod read_ahead;
 mod response;
 
 use std::borrow::Cow;
@@ -16,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_log::{AbortedTransaction, LogRead, ReadLimit};
+use chronik_log::{AbortedTransaction, ReadLimit};
 use chronik_protocol::messages::{FetchRequest, FetchResponse};
 use chronik_security::acl::Operation;
 use chronik_security::quota::Quota;
@@ -24,14 +22,15 @@ use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicId, TopicPart
 use futures_util::future::join_all;
 
 use crate::Broker;
-use crate::api::records::fetch_sessions::{FetchPartition, SessionRequest, TopicKey};
 use crate::api::records::isolation::IsolationLevel;
 use crate::api::records::preferred_read_replica;
-use crate::metrics::phases::Phase;
+use crate::fetch_sessions::{FetchPartition, SessionRequest, TopicKey};
+use crate::monitoring::metrics::phases::Phase;
 use crate::mutations;
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
 use crate::partition::offset_waiters::AckCondition;
+use crate::reader::Source;
 use crate::request::context::RequestContext;
 use crate::request::error::read_error_code;
 use crate::request::handler::Deferred;
@@ -364,9 +363,9 @@ fn find(
         TopicKey::Name(name) => broker.partitions.replica_by_name(name, requested.partition),
     };
     let partition = found.map_err(|error| error.code)?;
-    check_epoch(&partition, requested.current_leader_epoch)?;
+    partition.check_epoch(requested.current_leader_epoch)?;
     if params.leader_only {
-        check_leader(&partition)?;
+        partition.check_leader()?;
     }
     if params.claims_replica { Err(ErrorCode::NotLeaderOrFollower) } else { Ok(partition) }
 }
@@ -408,14 +407,9 @@ async fn read_into(
     let limit = ReadLimit { end: readable_end, ..limit };
     let mut at = from;
     let fetched = loop {
-        let fetched = match partition.log.read(at, limit).map_err(|e| read_error_code(&e))? {
-            LogRead::Memory(fetched) => fetched,
-            LogRead::Segment(read) => {
-                result.is_from_segment = true;
-                let fetched = broker.fetch_memory.read(broker, read).await;
-                fetched.map_err(|e| read_error_code(&e))?
-            }
-        };
+        let read = broker.reader.read_for_client(&partition.log, at, limit).await;
+        let (fetched, source) = read.map_err(|e| read_error_code(&e))?;
+        result.is_from_segment |= source == Source::Segment;
         // Several clients stop at a response without records. Compaction leaves empty batches, which are
         // returned only if no record follows.
         let is_last = fetched.chunks.is_empty() || fetched.next_offset >= limit.end;
@@ -426,10 +420,10 @@ async fn read_into(
     };
     let end = fetched.next_offset;
     if result.is_from_segment && fetched.bytes > 0 {
-        broker.read_ahead.start(broker, &partition.log, end, limit);
+        broker.reader.read_ahead(&partition.log, end, limit);
     }
     result.aborted = isolation.aborted_transactions(broker, &partition.log, from, end).await?;
-    broker.metrics.fetched_bytes.inc_by(fetched.bytes as u64);
+    broker.monitoring.metrics.fetched_bytes.inc_by(fetched.bytes as u64);
     result.bytes = fetched.bytes;
     result.is_partial = end < readable_end;
     result.chunks = fetched.chunks;
@@ -442,26 +436,6 @@ fn beyond_end(partition: &Partition) -> ErrorCode {
     match partition.is_leader() {
         true => ErrorCode::OffsetOutOfRange,
         false => ErrorCode::NotLeaderOrFollower,
-    }
-}
-
-/// Compares the client's leader epoch with the current one (KIP-320).
-pub(crate) fn check_epoch(partition: &Partition, epoch: LeaderEpoch) -> Result<(), ErrorCode> {
-    let current = partition.leader_epoch();
-    if epoch == LeaderEpoch::NONE || epoch == current {
-        Ok(())
-    } else if epoch < current {
-        Err(ErrorCode::FencedLeaderEpoch)
-    } else {
-        Err(ErrorCode::UnknownLeaderEpoch)
-    }
-}
-
-/// Rejects a request that only the leader can handle.
-pub(crate) fn check_leader(partition: &Partition) -> Result<(), ErrorCode> {
-    match partition.is_leader() {
-        true => Ok(()),
-        false => Err(ErrorCode::NotLeaderOrFollower),
     }
 }
 

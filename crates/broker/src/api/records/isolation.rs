@@ -44,7 +44,7 @@ impl IsolationLevel {
                 return Ok((end, offsets));
             }
             let log = Arc::clone(log);
-            let loaded = broker.run_blocking_read(move || log.last_stable_offset()).await;
+            let loaded = broker.reader.run(move || log.last_stable_offset()).await;
             loaded.map_err(|error| read_error_code(&error.into()))?;
         }
     }
@@ -64,7 +64,7 @@ impl IsolationLevel {
             return Ok(aborted);
         }
         let log = Arc::clone(log);
-        let read = broker.run_blocking_read(move || log.aborted_transactions(from, end)).await;
+        let read = broker.reader.run(move || log.aborted_transactions(from, end)).await;
         read.map_err(|error| read_error_code(&error))
     }
 }

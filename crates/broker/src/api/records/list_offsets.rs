@@ -11,7 +11,6 @@ use chronik_protocol::messages::{
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 
 use crate::Broker;
-use crate::api::records::fetch::{check_epoch, check_leader};
 use crate::api::records::isolation::IsolationLevel;
 use crate::request::context::RequestContext;
 use crate::request::error::read_error_code;
@@ -89,8 +88,8 @@ async fn find(
     }
     let found = broker.partitions.replica_by_name(topic, part.partition_index);
     let partition = found.map_err(|error| error.code)?;
-    check_epoch(&partition, client_epoch)?;
-    check_leader(&partition)?;
+    partition.check_epoch(client_epoch)?;
+    partition.check_leader()?;
     // A new leader must not report a lower end offset than its predecessor (KIP-207).
     let current = match partition.is_high_watermark_current() {
         true => Ok(()),
@@ -127,7 +126,7 @@ async fn lookup(
     lookup: TimestampLookup,
     current: Result<(), ErrorCode>,
 ) -> Result<Found, ErrorCode> {
-    let found = broker.run_blocking_read(move || lookup.run()).await;
+    let found = broker.reader.run(move || lookup.run()).await;
     match found.map_err(|e| read_error_code(&e))? {
         Some(record) => Ok((record.offset, record.timestamp, record.epoch)),
         None => current.map(|()| NOT_FOUND),

@@ -7,7 +7,6 @@ use chronik_protocol::messages::{
 use chronik_types::{ErrorCode, LeaderEpoch, Offset};
 
 use crate::Broker;
-use crate::api::records::fetch::{check_epoch, check_leader};
 use crate::request::context::RequestContext;
 
 /// Handles OffsetForLeaderEpoch.
@@ -51,7 +50,7 @@ fn epoch_end(
 ) -> Result<(LeaderEpoch, Offset), ErrorCode> {
     let found = broker.partitions.replica_by_name(topic, part.partition);
     let partition = found.map_err(|error| error.code)?;
-    check_epoch(&partition, LeaderEpoch(part.current_leader_epoch))?;
-    check_leader(&partition)?;
+    partition.check_epoch(LeaderEpoch(part.current_leader_epoch))?;
+    partition.check_leader()?;
     Ok(partition.log.end_offset_for_epoch(LeaderEpoch(part.leader_epoch)))
 }

@@ -32,8 +32,8 @@ use chronik_security::quota::Quota;
 use chronik_types::{Acks, ErrorCode, Monotonic, TopicId, TopicPartition};
 
 use crate::Broker;
-use crate::audit::Kind;
-use crate::metrics::phases::Phase;
+use crate::monitoring::audit::Kind;
+use crate::monitoring::metrics::phases::Phase;
 use crate::mutations;
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
@@ -249,8 +249,8 @@ async fn append(
     ctx.phase_ended(Phase::Queue);
     let mut permit = permit.map_err(RequestError::from)?;
     let appended = append_valid(acks, partition, valid, &mut permit)?;
-    ctx.broker.metrics.produced_bytes.inc_by(bytes as u64);
-    ctx.broker.metrics.traffic.produced(bytes as u64);
+    ctx.broker.monitoring.metrics.produced_bytes.inc_by(bytes as u64);
+    ctx.broker.monitoring.metrics.traffic.produced(bytes as u64);
     Ok(appended)
 }
 

@@ -12,6 +12,7 @@ use chronik_types::{BrokerId, ErrorCode};
 
 use crate::api::topics::metadata::TOPIC_OPERATIONS;
 use crate::api::topics::topic_view::TopicView;
+use crate::authorization::topics::is_cursor_invalid;
 use crate::request::context::RequestContext;
 
 /// Maximum number of partitions in a response (`max.request.partition.size.limit`).
@@ -61,13 +62,6 @@ pub(crate) async fn handle(
         }
     }
     DescribeTopicPartitionsResponse { topics, next_cursor, ..Default::default() }
-}
-
-/// Whether the cursor points outside the requested topics.
-pub(crate) fn is_cursor_invalid(request: &DescribeTopicPartitionsRequest<'_>) -> bool {
-    let Some(cursor) = &request.cursor else { return false };
-    let named = request.topics.iter().any(|topic| topic.name == cursor.topic_name);
-    cursor.partition_index < 0 || (!request.topics.is_empty() && !named)
 }
 
 /// The response has no top-level error code, so each topic has the error.

@@ -13,8 +13,8 @@ use chronik_protocol::messages::{
 use chronik_types::{BrokerId, ErrorCode, TopicId, Uuid};
 
 use crate::Broker;
-use crate::api::topics::create_topics;
 use crate::api::topics::topic_view::TopicView;
+use crate::controller::auto_create;
 use crate::request::context::RequestContext;
 
 /// The first version that lists replicas on brokers that are not active. Older versions omit them.
@@ -160,7 +160,7 @@ async fn named<'r>(
     }
     if create && !missing.is_empty() {
         // As in Kafka, this response still reports an unknown topic. The client retries.
-        create_topics::auto_create(ctx, missing).await;
+        auto_create::auto_create(ctx, missing).await;
     }
     topics
 }

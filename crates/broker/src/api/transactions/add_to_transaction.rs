@@ -14,9 +14,9 @@ use chronik_protocol::messages::{
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{ErrorCode, PartitionId, ProducerEpoch, ProducerId, TransactionProtocol};
 
-use crate::api::topics::create_topics;
 use crate::api::transactions::{Submitted, client_code, completed};
-use crate::audit::Kind;
+use crate::controller::auto_create;
+use crate::monitoring::audit::Kind;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 
@@ -169,7 +169,7 @@ async fn submit_offsets(
         return Err(ErrorCode::InvalidRequest);
     }
     if broker.groups.partition_of(broker, &request.group_id).is_none() {
-        create_topics::create_internal_topic(broker, CONSUMER_OFFSETS).await;
+        auto_create::create_internal_topic(broker, CONSUMER_OFFSETS).await;
     }
     let partition = broker.groups.partition_of(broker, &request.group_id);
     let partition = partition.ok_or(ErrorCode::CoordinatorLoadInProgress)?;

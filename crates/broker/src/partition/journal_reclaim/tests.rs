@@ -15,7 +15,7 @@ use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
 
 use super::*;
-use crate::metrics::register_collectors;
+use crate::monitoring::metrics::register_collectors;
 use crate::testing::{Cluster, append, batch, content, eventually, replicated};
 
 /// Longer than any test, so that no replica leaves the in-sync set.

@@ -130,7 +130,7 @@ fn deliver(
     }
     let partitions = proposals.len();
     tracing::info!(partitions, shrunk, expanded, refused, "in-sync sets changed");
-    broker.metrics.cluster.isr_changed(shrunk, expanded);
+    broker.monitoring.metrics.cluster.isr_changed(shrunk, expanded);
 }
 
 fn view(state: &PartitionState) -> IsrView<'_> {

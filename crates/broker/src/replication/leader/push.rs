@@ -18,6 +18,7 @@ use chronik_types::{ErrorCode, Offset};
 
 use crate::Broker;
 use crate::partition::Partition;
+use crate::reader::Source;
 use crate::replication::codec::to_follower;
 use crate::replication::leader::follower_session::FollowerSession;
 
@@ -121,15 +122,14 @@ pub(crate) async fn catch_up_data(
             continue;
         }
         let limit = limit(&partition, credit.min(MESSAGE_BYTES), true);
-        let read = match partition.log.read(pending.from, limit) {
-            Ok(LogRead::Memory(_)) => {
+        let read = match broker.reader.read(&partition.log, pending.from, limit).await {
+            Ok((_, Source::Memory)) => {
                 partition.read_leader(|leader| {
                     leader.switch_stream(session, &pending, StreamKind::Live)
                 });
                 continue;
             }
-            Ok(LogRead::Segment(job)) => broker.run_read(job).await,
-            Err(error) => Err(error),
+            read => read.map(|(fetched, _)| fetched),
         };
         match read {
             Ok(fetched) if fetched.chunks.is_empty() => session.requeue(&pending),
@@ -193,7 +193,7 @@ fn must_wait(
     if wait.is_zero() || is_in_sync() == Some(true) {
         return false;
     }
-    broker.metrics.throttled(quota.key);
+    broker.monitoring.metrics.throttled(quota.key);
     session.pause(&broker.env.clock, pending.tp, pending.subscription, now.after(wait));
     true
 }

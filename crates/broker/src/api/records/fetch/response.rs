@@ -13,9 +13,9 @@ use chronik_types::{BrokerId, ErrorCode, Offset};
 
 use crate::NodeEndpoint;
 use crate::api::records::fetch::{BY_TOPIC_ID, FetchParams, FetchedPartition};
-use crate::api::records::fetch_sessions::{PartitionResult, SessionKind, TopicKey};
 use crate::api::records::isolation::IsolationLevel;
 use crate::api::records::leader_hint::{LeaderHints, TopicRef};
+use crate::fetch_sessions::{PartitionResult, SessionKind, TopicKey};
 use crate::request::context::RequestContext;
 use crate::request::quotas::millis;
 
@@ -184,7 +184,7 @@ fn count_partitions(ctx: &RequestContext, fetched: &[FetchedPartition]) {
         usage.errors += errors;
         usage.segment_bytes += segment_bytes as u64;
     });
-    let traffic = &ctx.broker.metrics.traffic;
+    let traffic = &ctx.broker.monitoring.metrics.traffic;
     for part in fetched {
         let Some(partition) = &part.partition else { continue };
         traffic.consumed(ctx.client_id.as_deref(), &partition.topic, part.bytes as u64);

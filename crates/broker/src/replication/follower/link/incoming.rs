@@ -121,7 +121,7 @@ impl Link {
         let bytes = batches.len() as u64;
         match replica.partition.append_replicated(permit, batches) {
             Ok(()) => {
-                broker.metrics.traffic.replicated(&replica.partition.topic, bytes);
+                broker.monitoring.metrics.traffic.replicated(&replica.partition.topic, bytes);
                 out.to_pause.extend(pause(broker, &replica.partition, part.subscription, bytes));
                 let position = log_position(&replica.partition.log);
                 let update = replica.follower.on_appended(part, position);
@@ -278,6 +278,6 @@ fn pause(
     if is_in_sync {
         return None;
     }
-    broker.metrics.throttled(quota.key);
+    broker.monitoring.metrics.throttled(quota.key);
     Some(PartitionPause { tp, subscription, millis })
 }

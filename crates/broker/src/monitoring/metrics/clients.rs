@@ -178,7 +178,7 @@ impl RequestContext {
                 host: self.connection.peer.ip().to_canonical().to_string(),
                 software: software.map(|one| short(&format!("{} {}", one.name, one.version))),
             };
-            Box::new(self.broker.metrics.clients.connect(name, self.received))
+            Box::new(self.broker.monitoring.metrics.clients.connect(name, self.received))
         });
         attachment.downcast_ref()
     }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use chronik_journal::JournalStats;
 
 use crate::Broker;
-use crate::event_log::Severity;
-use crate::metrics::disk_times::DiskTimes;
+use crate::monitoring::event_log::Severity;
+use crate::monitoring::metrics::disk_times::DiskTimes;
 
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -32,7 +32,7 @@ impl DiskWatch {
         let writes = journal.write_times.since(&before.write_times);
         let syncs = journal.sync_times.since(&before.sync_times);
         let times = DiskTimes::new(broker.options.node_id.0, &writes, &syncs);
-        *broker.metrics.disk_times.lock() = times;
+        *broker.monitoring.metrics.disk_times.lock() = times;
         let millis = (journal.slow_sync_micros - before.slow_sync_micros) / 1_000;
         match journal.slow_syncs - before.slow_syncs {
             0 => {}

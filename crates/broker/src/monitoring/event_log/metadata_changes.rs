@@ -11,8 +11,8 @@ use chronik_metadata::{
 use chronik_types::BrokerId;
 use chronik_types::internal_topics::HISTORY;
 
-use crate::event_log::authors::Subject;
-use crate::event_log::{Event, Severity};
+use crate::monitoring::event_log::authors::Subject;
+use crate::monitoring::event_log::{Event, Severity};
 
 /// The maximum number of topics that an event names, and of events for the same kind of change of topics.
 const TOPICS_MAX: usize = 20;

@@ -5,8 +5,8 @@ use chronik_types::{BrokerEpoch, CONSOLE_CLIENT_ID, TopicPartition};
 use serde_json::json;
 
 use super::*;
-use crate::metrics::phases::Phase;
-use crate::metrics::recent_requests::MeasuredRequest;
+use crate::monitoring::metrics::phases::Phase;
+use crate::monitoring::metrics::recent_requests::MeasuredRequest;
 use crate::testing::{Cluster, content, eventually};
 
 const LAG_TIME_MAX: Duration = Duration::from_secs(30);
@@ -139,9 +139,9 @@ async fn only_minutes_with_traffic_of_applications_have_a_summary() {
             topic: None,
             phases,
         };
-        broker.metrics.phases.add(broker.env.clock.monotonic(), request);
+        broker.monitoring.metrics.phases.add(broker.env.clock.monotonic(), request);
     };
-    let (traffic, mut summarizer) = (&broker.metrics.traffic, Summarizer::default());
+    let (traffic, mut summarizer) = (&broker.monitoring.metrics.traffic, Summarizer::default());
     traffic.consumed(Some(CONSOLE_CLIENT_ID), "orders", 5);
     traffic.consumed(None, HISTORY, 5);
     traffic.replicated(HISTORY, 5);

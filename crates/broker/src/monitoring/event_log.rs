@@ -35,10 +35,11 @@ use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::MissedTickBehavior;
 
-use crate::event_log::authors::Authors;
-use crate::event_log::disk::DiskWatch;
-use crate::event_log::summary::{Summarizer, Summary};
-use crate::{Broker, internal_log};
+use crate::Broker;
+use crate::monitoring::event_log::authors::Authors;
+use crate::monitoring::event_log::disk::DiskWatch;
+use crate::monitoring::event_log::summary::{Summarizer, Summary};
+use crate::monitoring::internal_log;
 
 /// The time in which new events are collected before they are written together. Changes in this time are summed.
 const LINGER: Duration = Duration::from_millis(500);
@@ -170,7 +171,7 @@ impl Broker {
     /// Adds an event about this node.
     pub(crate) fn add_node_event(&self, severity: Severity, text: String) {
         let about = vec![format!("node/{}", self.options.node_id)];
-        self.event_log.add(self.env.clock.wall(), Event { about, severity, text });
+        self.monitoring.event_log.add(self.env.clock.wall(), Event { about, severity, text });
     }
 
     /// Adds the start of this node.
@@ -194,7 +195,7 @@ impl Broker {
         let severity = if rebalance.is_failure() { Severity::Warn } else { Severity::Info };
         let about = vec![format!("group/{}", rebalance.group)];
         let event = Event { about, severity, text: rebalance.to_string() };
-        self.event_log.add(self.env.clock.wall(), event);
+        self.monitoring.event_log.add(self.env.clock.wall(), event);
     }
 }
 
@@ -207,7 +208,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     disk_check.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
-            () = broker.event_log.added.notified() => {}
+            () = broker.monitoring.event_log.added.notified() => {}
             changed = committed.changed() => if changed.is_err() { return },
             _ = disk_check.tick() => disk.check(&broker),
         }
@@ -217,7 +218,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             tracing::debug!(%error, "events not written; trying again");
             // Otherwise the topic needs more brokers. It is created after the next change or check.
             if has_topic(&broker) {
-                broker.event_log.added.notify_one();
+                broker.monitoring.event_log.added.notify_one();
             }
         }
     }
@@ -229,7 +230,7 @@ pub(crate) async fn summarize(broker: Arc<Broker>) {
     loop {
         tokio::time::sleep(summary::INTERVAL).await;
         if let Some(summary) = summarizer.take(&broker) {
-            broker.event_log.add_entry(broker.env.clock.wall(), Entry::Summary(summary));
+            broker.monitoring.event_log.add_entry(broker.env.clock.wall(), Entry::Summary(summary));
         }
     }
 }
@@ -249,11 +250,11 @@ pub(crate) async fn write_failure(broker: &Arc<Broker>, reason: &str) {
 
 /// Writes the waiting events. After an error they wait again.
 async fn write(broker: &Arc<Broker>) -> Result<(), ErrorCode> {
-    if !broker.event_log.is_due(has_topic(broker)) {
+    if !broker.monitoring.event_log.is_due(has_topic(broker)) {
         return Ok(());
     }
     let node = broker.options.node_id;
-    let mut events = broker.event_log.waiting.lock().take(broker.env.clock.wall(), node);
+    let mut events = broker.monitoring.event_log.waiting.lock().take(broker.env.clock.wall(), node);
     let lines = events
         .iter()
         .map(|(at, entry)| (*at, entry.key(node), Line { time_ms: at.0, node: node.0, entry }));
@@ -262,7 +263,7 @@ async fn write(broker: &Arc<Broker>) -> Result<(), ErrorCode> {
         Err(error) => Err(error),
     };
     if written.is_err() {
-        let mut waiting = broker.event_log.waiting.lock();
+        let mut waiting = broker.monitoring.event_log.waiting.lock();
         events.append(&mut waiting.events);
         waiting.events = events;
         waiting.limit();
@@ -305,7 +306,7 @@ impl ClusterWatch {
                 before.controller
             );
             let about = vec![format!("node/{controller}"), format!("node/{}", before.controller)];
-            broker.event_log.add(at, Event { about, severity: Severity::Info, text });
+            broker.monitoring.event_log.add(at, Event { about, severity: Severity::Info, text });
         }
         let lag_time_max = broker.options.cluster.replica_lag_time_max;
         let events = metadata_changes::events(&before.image, &image, lag_time_max);
@@ -316,7 +317,7 @@ impl ClusterWatch {
             if let Some(names) = authors.as_ref().and_then(|authors| authors.names(&subjects)) {
                 event.text = format!("{} Requested by {names}.", event.text);
             }
-            broker.event_log.add(at, event);
+            broker.monitoring.event_log.add(at, event);
         }
     }
 }

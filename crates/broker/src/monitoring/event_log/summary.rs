@@ -7,8 +7,8 @@ use chronik_journal::Durations;
 use serde::Serialize;
 
 use crate::Broker;
-use crate::metrics::phases::PhaseTimes;
-use crate::metrics::traffic::Traffic;
+use crate::monitoring::metrics::phases::PhaseTimes;
+use crate::monitoring::metrics::traffic::Traffic;
 
 pub(super) const INTERVAL: Duration = Duration::from_secs(60);
 /// The APIs whose time applications notice.
@@ -53,8 +53,8 @@ impl Summarizer {
     pub fn take(&mut self, broker: &Broker) -> Option<Summary> {
         let before = std::mem::replace(&mut self.syncs, broker.storage.stats().journal.sync_times);
         let syncs = self.syncs.since(&before);
-        let traffic = broker.metrics.traffic.take();
-        let mut totals = broker.metrics.phases.recent.take_totals();
+        let traffic = broker.monitoring.metrics.traffic.take();
+        let mut totals = broker.monitoring.metrics.phases.recent.take_totals();
         // A node at which all producers fail has no traffic, but is not idle.
         if traffic == Traffic::default() && !totals.contains_key("Produce") {
             return None;

@@ -29,17 +29,17 @@ use prometheus_client::registry::Registry;
 
 use crate::Broker;
 
-pub(crate) use crate::metrics::cluster::ClusterMetrics;
+pub(crate) use crate::monitoring::metrics::cluster::ClusterMetrics;
 
-use crate::metrics::clients::Clients;
-use crate::metrics::disk_times::DiskTimes;
-use crate::metrics::image::ImageMetrics;
-use crate::metrics::phases::PhaseMetrics;
-use crate::metrics::quorum::QuorumMetrics;
-use crate::metrics::replication::ReplicationMetrics;
-use crate::metrics::storage::StorageMetrics;
-use crate::metrics::traffic::TrafficCounters;
-use crate::metrics::transactions::TransactionMetrics;
+use crate::monitoring::metrics::clients::Clients;
+use crate::monitoring::metrics::disk_times::DiskTimes;
+use crate::monitoring::metrics::image::ImageMetrics;
+use crate::monitoring::metrics::phases::PhaseMetrics;
+use crate::monitoring::metrics::quorum::QuorumMetrics;
+use crate::monitoring::metrics::replication::ReplicationMetrics;
+use crate::monitoring::metrics::storage::StorageMetrics;
+use crate::monitoring::metrics::traffic::TrafficCounters;
+use crate::monitoring::metrics::transactions::TransactionMetrics;
 
 /// The prefix of metric names.
 const PREFIX: &str = "chronik";
@@ -149,7 +149,7 @@ pub(crate) fn register_collectors(root: &mut Registry, broker: &Arc<Broker>) {
     let of_clients = Quota::ALL.into_iter().filter(|quota| *quota != Quota::ConnectionCreationRate);
     let of_replicas = [&broker.replication_quotas.leader, &broker.replication_quotas.follower];
     for quota in of_clients.map(Quota::key).chain(of_replicas.map(|quota| quota.key)) {
-        broker.metrics.throttled.get_or_create(&QuotaLabel { quota }).inc_by(0);
+        broker.monitoring.metrics.throttled.get_or_create(&QuotaLabel { quota }).inc_by(0);
     }
     let exposures: Family<KindLabel, Gauge> = Family::default();
     for kind in &broker.options.exposures {

@@ -10,7 +10,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
-use crate::metrics::recent_requests::{MeasuredRequest, RecentRequests};
+use crate::monitoring::metrics::recent_requests::{MeasuredRequest, RecentRequests};
 
 /// The share of requests that are measured is one in this number.
 const REQUESTS_PER_SAMPLE: u32 = 64;

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::timeout;
 
-use crate::Broker;
+use crate::reader::SegmentReads;
 
 /// The memory for all clients.
 const BYTES_MAX: usize = 64 << 20;
@@ -50,7 +50,13 @@ impl ReadAhead {
     }
 
     /// Starts to read the records at `from`, if they are in a segment.
-    pub fn start(&self, broker: &Arc<Broker>, log: &Arc<Log>, from: Offset, limit: ReadLimit) {
+    pub(super) fn start(
+        &self,
+        segments: &SegmentReads,
+        log: &Arc<Log>,
+        from: Offset,
+        limit: ReadLimit,
+    ) {
         let limit = ReadLimit { at_least_one: false, ..limit };
         let Ok(LogRead::Segment(read)) = log.read(from, limit) else { return };
         let Ok(bytes) = u32::try_from(limit.max_bytes.max(RESERVED_BYTES_MIN)) else { return };
@@ -62,11 +68,10 @@ impl ReadAhead {
         }
         let (request, requested) = oneshot::channel();
         reads.push(StartedRead { key: read.key(), request });
-        let (broker, keep_time) = (Arc::clone(broker), self.keep_time);
+        let (segments, keep_time) = (segments.clone(), self.keep_time);
         tokio::spawn(async move {
             let _reserved = reserved;
-            let fetched = broker.run_read(read).await;
-            drop(broker);
+            let fetched = segments.read(read).await;
             // Otherwise the request reads by itself, and reports an error or returns a batch beyond the limit.
             if let Ok(fetched) = fetched
                 && !fetched.chunks.is_empty()

@@ -10,8 +10,6 @@ use bytes::Bytes;
 use chronik_log::{FetchedBatches, ReadError, SegmentRead};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::Broker;
-
 /// The memory for all clients.
 const BYTES_MAX: usize = 128 << 20;
 /// The size of a read without a reservation.
@@ -30,17 +28,14 @@ impl FetchMemory {
     /// Runs a read, which can be shortened.
     pub async fn read(
         &self,
-        broker: &Broker,
         mut read: SegmentRead,
+        run: impl AsyncFnOnce(SegmentRead) -> Result<FetchedBatches, ReadError>,
     ) -> Result<FetchedBatches, ReadError> {
         let reserved = self.reserve(read.max_bytes());
         if reserved.is_none() {
             read.limit_to(SHORT_READ_BYTES);
         }
-        let mut fetched = match broker.read_ahead.take(&read).await {
-            Some(fetched) => fetched,
-            None => broker.run_read(read).await?,
-        };
+        let mut fetched = run(read).await?;
         if let Some(reserved) = reserved {
             charge(&mut fetched, reserved);
         }

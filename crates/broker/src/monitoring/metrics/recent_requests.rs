@@ -9,8 +9,8 @@ use chronik_protocol::api::ApiKey;
 use chronik_types::{Monotonic, Timestamp};
 use parking_lot::Mutex;
 
-use crate::metrics::disk_times::DiskTimes;
-use crate::metrics::phases::{Phase, PhaseTimes};
+use crate::monitoring::metrics::disk_times::DiskTimes;
+use crate::monitoring::metrics::phases::{Phase, PhaseTimes};
 
 const MINUTE: Duration = Duration::from_secs(60);
 const MINUTES: usize = 10;

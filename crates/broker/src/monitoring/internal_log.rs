@@ -19,8 +19,8 @@ use chronik_types::{ErrorCode, Timestamp};
 use serde::Serialize;
 
 use crate::Broker;
-use crate::api::topics::create_topics;
 use crate::control::{self, kind};
+use crate::controller::auto_create;
 use crate::partition::Partition;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -55,7 +55,7 @@ pub(crate) async fn append(
 ) -> Result<(), ErrorCode> {
     let image = || broker.committed.borrow().image.clone();
     if image().topic_named(topic).is_none() {
-        create_topics::create_internal_topic(broker, topic).await;
+        auto_create::create_internal_topic(broker, topic).await;
     }
     let image = image();
     let state = image.topic_named(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;

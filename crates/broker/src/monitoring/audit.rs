@@ -25,7 +25,7 @@ use serde::Serialize;
 use tokio::sync::Notify;
 
 use crate::Broker;
-use crate::internal_log;
+use crate::monitoring::internal_log;
 use crate::request::context::RequestContext;
 
 /// The time in which equal events are counted.
@@ -144,8 +144,8 @@ impl Broker {
             address: Some(address.to_canonical()),
             action: text(action),
         };
-        self.audit_log.state.lock().add(self.env.clock.wall(), event);
-        self.audit_log.added.notify_one();
+        self.monitoring.audit_log.state.lock().add(self.env.clock.wall(), event);
+        self.monitoring.audit_log.added.notify_one();
     }
 }
 
@@ -158,7 +158,7 @@ impl RequestContext {
 
 /// Writes the events until the node stops.
 pub(crate) async fn run(broker: Arc<Broker>) {
-    let log = &broker.audit_log;
+    let log = &broker.monitoring.audit_log;
     let mut period = tokio::time::interval(PERIOD);
     loop {
         tokio::select! {

@@ -1,0 +1,4 @@
+//! The state of logins that outlasts a request.
+
+pub(crate) mod scram_sessions;
+pub(crate) mod token_keys;
