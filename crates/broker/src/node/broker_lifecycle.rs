@@ -16,6 +16,8 @@
 //! `chronik-controller`).
 
 mod retirement;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -98,7 +100,7 @@ impl Lifecycle {
     /// When the controller rejects the registration permanently, or the node stops.
     pub async fn join(&self) -> Result<(), RegistrationError> {
         let mut progress = WaitLog::new(&self.env, "waiting for the registration of this broker");
-        let epoch = self.register(&mut progress).await?;
+        let mut epoch = self.register(&mut progress).await?;
         self.caught_up(&mut progress).await?;
         loop {
             match self.heartbeat(false).await {
@@ -112,6 +114,7 @@ impl Lifecycle {
                     continue;
                 }
                 Ok(_) => progress.log("this broker is still fenced"),
+                Err(HeartbeatError::Stale) => epoch = self.register(&mut progress).await?,
                 Err(error) => progress.log(&error.to_string()),
             }
             tokio::time::sleep(RETRY_BACKOFF).await;
