@@ -314,3 +314,6 @@ pub trait DiskFile: Send + Sync {
 /// Alignment of the buffer address, position and length of a direct read, and of the position and
 /// length of a direct write.
 pub const DIRECT_ALIGNMENT: usize = 4096;
+
+/// The longest name of a file or directory on the usual filesystems.
+pub const NAME_BYTES_MAX: usize = 255;

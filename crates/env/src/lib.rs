@@ -34,7 +34,9 @@ use std::sync::Arc;
 
 pub use blocking::{background, blocking};
 pub use clock::{Clock, ManualClock, RealClock, SimClock};
-pub use disk::{DIRECT_ALIGNMENT, DirEntry, Disk, DiskFile, DiskLock, FileAccess, OpenMode};
+pub use disk::{
+    DIRECT_ALIGNMENT, DirEntry, Disk, DiskFile, DiskLock, FileAccess, NAME_BYTES_MAX, OpenMode,
+};
 pub use io_wake::wake_through_io;
 pub use log_limit::LogLimit;
 pub use process_env::{arguments, env_var, env_vars, program};

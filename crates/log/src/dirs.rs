@@ -9,7 +9,7 @@ use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use chronik_env::{DiskLock, Env};
+use chronik_env::{DiskLock, Env, NAME_BYTES_MAX};
 use chronik_types::{PartitionId, TopicPartition};
 use parking_lot::Mutex;
 
@@ -174,7 +174,11 @@ impl LogDirs {
     ) -> Result<PathBuf, DiskError> {
         let name = dir.file_name().unwrap_or_default().to_string_lossy();
         // The random part allows several directories of one name to wait for their deletion.
-        let to = dir.with_file_name(format!("{name}.{:016x}{suffix}", env.rng.u64()));
+        let ending = format!(".{:016x}{suffix}", env.rng.u64());
+        // As in Kafka, a long topic name is cut, and the partition stays.
+        let (topic, partition) = name.rsplit_once('-').unwrap_or((&name, ""));
+        let topic_bytes = NAME_BYTES_MAX.saturating_sub(1 + partition.len() + ending.len());
+        let to = dir.with_file_name(format!("{topic:.topic_bytes$}-{partition}{ending}"));
         env.disk.rename(dir, &to).map_err(DiskError::io(dir))?;
         self.forget(dir);
         Ok(to)

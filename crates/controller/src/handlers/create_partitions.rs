@@ -90,6 +90,13 @@ fn add_partitions(
             topic.name, topic.count
         ));
     }
+    // The directory of a partition is named TOPIC-PARTITION, and a file name has at most 255 bytes.
+    if format!("{}-{}", topic.name, topic.count - 1).len() > 255 {
+        return reject(format!(
+            "The name of this topic is too long for {} partitions; use fewer, or a shorter name.",
+            topic.count
+        ));
+    }
     let additional = topic.count - current_count_i32;
     let adds = usize::try_from(additional).unwrap_or(usize::MAX);
     if let Some(assignments) = &topic.assignments

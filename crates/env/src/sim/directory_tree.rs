@@ -84,6 +84,9 @@ impl DirectoryTree {
     fn parent_and_name(&self, path: &Path) -> io::Result<(u64, String)> {
         let name = path.file_name().and_then(|name| name.to_str());
         let name = name.ok_or(io::ErrorKind::InvalidInput)?;
+        if name.len() > crate::NAME_BYTES_MAX {
+            return Err(io::ErrorKind::InvalidFilename.into());
+        }
         let directory = self.lookup(path.parent().unwrap_or(Path::new("")))?;
         self.directory(directory)?;
         Ok((directory, name.to_owned()))

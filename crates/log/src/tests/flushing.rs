@@ -178,6 +178,26 @@ fn metadata_does_not_wait_behind_internal_topics() {
 }
 
 #[test]
+fn topic_with_the_longest_name_is_deleted_and_created_again() {
+    use chronik_env::Disk as _;
+    let mut test = TestStorage::open(SimDisk::new(1));
+    let name = "n".repeat(249);
+    for id in [8, 9] {
+        let id = TopicPartition { topic_id: TopicId(Uuid([id; 16])), partition: 99_999 };
+        let (config, listener) = (Arc::default(), Arc::clone(&test.listener));
+        test.log = test.storage.open_log(id, &name, config, WriteClass::Client, listener).unwrap();
+        test.append(1);
+        test.sync_journal();
+        test.storage.flush_all().unwrap();
+        test.storage.delete_log(id).unwrap();
+        test.sync_journal();
+        test.storage.flush_round();
+    }
+    let entries = test.disk.read_dir("/data/a".as_ref()).unwrap();
+    assert!(!entries.iter().any(|entry| entry.name.starts_with('n')), "{entries:?}");
+}
+
+#[test]
 fn recreated_log_is_not_removed_with_the_deleted_one() {
     const EIO: i32 = 5;
     let mut test = TestStorage::open(SimDisk::new(1));

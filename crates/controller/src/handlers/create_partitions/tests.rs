@@ -78,3 +78,13 @@ fn the_partition_count_of_internal_topics_cannot_be_changed() {
         assert_eq!(cluster.committed.topic_named(name).unwrap().partitions.len(), 2);
     }
 }
+
+#[test]
+fn the_directory_name_of_each_partition_fits_a_filesystem() {
+    let mut cluster = Cluster::of(1);
+    let name = "n".repeat(249);
+    cluster.create(topic(1, &name, 2, 1)).unwrap();
+    let more = CreatePartitionsTopic { name, count: 100_001, assignments: None };
+    let results = grow(&mut cluster, vec![more]);
+    assert!(results[0].1.contains("too long for 100001 partitions"), "{}", results[0].1);
+}
