@@ -16,6 +16,9 @@ pub const RECORD_VERSION: &str = "chronik.metadata.version";
 pub(crate) const AUTHORS_LEVEL: i16 = 1;
 /// The level of [`RECORD_VERSION`] from which journal files have format version 2.
 pub const JOURNAL_2_LEVEL: i16 = 2;
+/// The level of [`RECORD_VERSION`] from which all nodes repair logs, report problems and move replicas between
+/// directories, and can read the files and metadata of these features.
+pub const OPERATIONS_LEVEL: i16 = 3;
 
 /// A feature that this version supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,8 +42,8 @@ pub const FEATURES: &[SupportedFeature] = &[
     SupportedFeature {
         name: RECORD_VERSION,
         min: 0,
-        max: JOURNAL_2_LEVEL,
-        initial: JOURNAL_2_LEVEL,
+        max: OPERATIONS_LEVEL,
+        initial: OPERATIONS_LEVEL,
     },
 ];
 
