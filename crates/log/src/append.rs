@@ -100,7 +100,7 @@ impl Log {
         let appended = AppendInfo {
             base_offset: base,
             last_offset: last,
-            log_start: state.start,
+            log_start: state.offsets.start(),
             log_append_time: append_time(&header, header.max_timestamp),
             duplicate: false,
         };
@@ -127,7 +127,7 @@ impl Log {
         if state.closed {
             return Err(AppendError::Closed);
         }
-        let mut next = state.end;
+        let mut next = state.offsets.end();
         let mut epoch = state.epochs.latest().unwrap_or(LeaderEpoch::NONE);
         let mut prepared = Vec::new();
         let mut batch_iter = batches(&bytes);
@@ -156,7 +156,7 @@ impl Log {
         let appended = AppendInfo {
             base_offset: first.header.base_offset,
             last_offset: last.header.last_offset(),
-            log_start: state.start,
+            log_start: state.offsets.start(),
             log_append_time: append_time(&last.header, last.header.max_timestamp),
             duplicate: false,
         };
@@ -200,7 +200,7 @@ impl Log {
             permit.take(needed).ok_or(AppendError::PermitTooSmall { left, needed })?;
         memory.resize(prepared.iter().map(|(prepared, _)| prepared.charge).sum());
         let withholds = self.withholds_append(state, needed);
-        let base = state.end;
+        let base = state.offsets.end();
         let written = match &mut state.written {
             Some(written) => {
                 written.memory.merge(memory);
@@ -210,14 +210,14 @@ impl Log {
                 let id = self.shared.journal.new_log(self.partition);
                 // Registered before the submission, so that the completion finds the log.
                 self.shared.register(id, self);
-                none.insert(Box::new(WrittenLog::new(id, memory, state.start)))
+                none.insert(Box::new(WrittenLog::new(id, memory, state.offsets.start())))
             }
         };
         let now = self.shared.env.clock.wall().0;
         for (prepared, marker) in prepared {
             let header = prepared.header;
             state.epochs.assign(header.leader_epoch, header.base_offset);
-            state.end = header.next_offset();
+            state.offsets.advance_end(header.next_offset());
             written.tail.push(TailBatch::new(&header, prepared.bytes, prepared.charge));
             if header.is_idempotent() {
                 written.apply_to_producers(&header, marker, now);
@@ -228,16 +228,16 @@ impl Log {
             producers.evict_idle(self.shared.options.producers_per_log_max);
         }
         if withholds {
-            self.withhold(written, base, state.end, reservation);
+            self.withhold(written, base, state.offsets.end(), reservation);
         } else {
-            self.shared.journal_append(reservation, self.class, written, base, state.end);
+            self.shared.journal_append(reservation, self.class, written, base, state.offsets.end());
         }
         Ok(())
     }
 
     fn finish_append(&self, state: parking_lot::MutexGuard<'_, LogState>) {
         let is_acknowledged = state.acknowledges_unsynced(self.shared.options.unsynced_bytes_max);
-        let end = state.end;
+        let end = state.offsets.end();
         drop(state);
         if is_acknowledged {
             self.notify_durable(end);
@@ -266,7 +266,7 @@ impl LogState {
         let duplicate = |base_offset, last_offset, timestamp| AppendInfo {
             base_offset,
             last_offset,
-            log_start: self.start,
+            log_start: self.offsets.start(),
             log_append_time: append_time(header, timestamp),
             duplicate: true,
         };
@@ -315,8 +315,8 @@ impl LogState {
         self.config.write_caching
             && self.written.as_ref().is_some_and(|written| {
                 written.producers.loaded().is_some_and(|p| p.first_open_transaction().is_none())
-                    && written.transactions.markers_are_durable(self.durable)
-                    && written.tail.bytes(self.durable, self.end) <= bytes_max
+                    && written.transactions.markers_are_durable(self.offsets.durable())
+                    && written.tail.bytes(self.offsets.durable(), self.offsets.end()) <= bytes_max
             })
     }
 }
@@ -347,7 +347,7 @@ fn next_offsets(state: &LogState, header: &BatchHeader) -> Result<(Offset, Offse
     if header.last_offset_delta < 0 {
         return Err(AppendError::Malformed);
     }
-    let base = state.end;
+    let base = state.offsets.end();
     // The next offset must exist too: it becomes the log end offset.
     match base.checked_add(i64::from(header.last_offset_delta)) {
         Some(last) if last.0 < i64::MAX => Ok((base, last)),

@@ -148,7 +148,8 @@ impl Storage {
         let (id, recovered) =
             registry.unopened.remove(&partition).ok_or(LogError::NotFound(partition))?;
         let mut state = new_state(Arc::default());
-        let mut written = WrittenLog::new(id, shared.admission.charge_recovered(0), state.start);
+        let mut written =
+            WrittenLog::new(id, shared.admission.charge_recovered(0), state.offsets.start());
         // A log that was never flushed has no valid directory.
         if recovered.flushed.is_some() {
             written.segments.dir = shared.dirs.find_partition(&shared.env, partition);

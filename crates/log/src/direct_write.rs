@@ -226,14 +226,15 @@ impl Log {
     /// is cheaper.
     fn prefers_direct_writes(&self, state: &LogState, bytes: usize) -> bool {
         let Some(written) = &state.written else { return false };
-        let waiting = written.tail.bytes(state.durable, state.end).saturating_add(bytes);
+        let waiting =
+            written.tail.bytes(state.offsets.durable(), state.offsets.end()).saturating_add(bytes);
         self.class == WriteClass::Client
             && waiting >= written.withheld.bytes_min(self.shared.options.direct_write_bytes)
     }
 
     fn unflushed_part_is_small(&self, state: &LogState) -> bool {
         let unflushed =
-            |written: &WrittenLog| written.tail.bytes(written.segments.end(), state.end);
+            |written: &WrittenLog| written.tail.bytes(written.segments.end(), state.offsets.end());
         state.written.as_deref().map_or(0, unflushed)
             <= self.shared.options.direct_write_bytes.saturating_mul(UNFLUSHED_WRITES_MAX)
     }
@@ -247,7 +248,7 @@ impl Log {
         // A log can withhold appends only when most of it is in segments.
         let needs_flush =
             self.prefers_direct_writes(state, 0) && !self.unflushed_part_is_small(state);
-        let end = state.end;
+        let end = state.offsets.end();
         let Some(written) = &mut state.written else { return };
         let Some(first) = written.withheld.appends.front() else {
             if needs_flush {

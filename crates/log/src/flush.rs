@@ -316,8 +316,8 @@ impl SharedStorage {
     pub(crate) fn copy_forward(&self, log: &Arc<Log>, bytes_max: usize) -> Option<usize> {
         let mut state = log.lock();
         let flushed_end = state.flushed_end();
-        let LogState { end, start, high_watermark, epochs, written, closed, .. } = &mut *state;
-        let (end, start) = (*end, *start);
+        let LogState { offsets, epochs, written, closed, .. } = &mut *state;
+        let (end, start) = (offsets.end(), offsets.start());
         let written = written.as_mut()?;
         let bytes = written.tail.bytes(flushed_end, end);
         // Files from before a reset, or from an aborted flush, would become valid with the new
@@ -338,7 +338,7 @@ impl SharedStorage {
             end: flushed_end,
             epochs: epochs.up_to(flushed_end),
             active_segment: written.segments.active_segment(),
-            high_watermark: (*high_watermark).min(flushed_end),
+            high_watermark: offsets.high_watermark().min(flushed_end),
             purged: written.compaction.purged,
             compacted_end: written.compaction.compacted_end,
         })];
@@ -371,24 +371,14 @@ impl Log {
         let state = self.lock();
         let flushed_end = state.flushed_end();
         let written = state.written.as_ref();
-        written.map_or(0, |written| written.tail.bytes(flushed_end, state.end))
+        written.map_or(0, |written| written.tail.bytes(flushed_end, state.offsets.end()))
     }
 
     /// Prepares the flush of a log. `None` if there is nothing to flush, or if a truncation or a copy
     /// within the journal is not durable yet.
     fn plan_flush(self: &Arc<Self>, extent: FlushExtent) -> Option<FlushPlan> {
         let mut state = self.lock();
-        let LogState {
-            start,
-            end: log_end,
-            durable,
-            high_watermark,
-            epochs,
-            written,
-            config,
-            closed,
-            ..
-        } = &mut *state;
+        let LogState { offsets, epochs, written, config, closed, .. } = &mut *state;
         let written = written.as_mut()?;
         let closes_segment = written.compaction.closes_segment;
         let is_direct = extent == FlushExtent::Withheld
@@ -405,7 +395,7 @@ impl Log {
         }
         written.oldest_after_plan = None;
         let from = written.segments.end();
-        let end = if is_direct { *log_end } else { (*durable).max(from) };
+        let end = if is_direct { offsets.end() } else { offsets.durable().max(from) };
         if mutations::forget_aborted_before_flush() {
             written.newest_aborted().drop_below(end);
         }
@@ -425,8 +415,10 @@ impl Log {
         // Records below a durable log start offset need no segment, unless the producer state at
         // the end depends on them.
         let known_at_end = written.segments.producers_known_at(end);
-        let skipped =
-            end <= *start && written.start_is_durable() && producers.is_none() && known_at_end;
+        let skipped = end <= offsets.start()
+            && written.start_is_durable()
+            && producers.is_none()
+            && known_at_end;
         if skipped {
             batches.clear();
         }
@@ -450,11 +442,11 @@ impl Log {
             withheld: is_direct.then_some(written.withheld.journaled),
             flush_record: FlushRecord {
                 lsn: written.durable_lsn,
-                start: (*start).min(end),
+                start: offsets.start().min(end),
                 end,
                 epochs: epochs.up_to(end),
                 active_segment: None,
-                high_watermark: (*high_watermark).min(end),
+                high_watermark: offsets.high_watermark().min(end),
                 purged: written.compaction.purged,
                 compacted_end: written.compaction.compacted_end,
             },
@@ -475,7 +467,7 @@ impl Log {
     /// was truncated during the flush.
     fn commit_flush(self: &Arc<Self>, plan: &mut FlushPlan, done: FlushedFiles) -> bool {
         let mut state = self.lock();
-        let LogState { start, high_watermark, written, closed, .. } = &mut *state;
+        let LogState { offsets, written, closed, .. } = &mut *state;
         let Some(written) = written.as_mut() else { return false };
         let is_changed = written.generation.load(Ordering::Acquire) != plan.generation
             || plan.withheld.is_some_and(|journaled| journaled != written.withheld.journaled);
@@ -527,10 +519,10 @@ impl Log {
             written.flushed_after_snapshot = 0;
         }
         written.segments.add_snapshots(done.snapshots.iter().map(|snapshot| snapshot.at));
-        written.segments.prune_snapshots(*high_watermark);
+        written.segments.prune_snapshots(offsets.high_watermark());
         written.newest_aborted().forget_flushed(plan.end);
         written.memory.release(charge);
-        written.tail.drop_below((*start).min(plan.end));
+        written.tail.drop_below(offsets.start().min(plan.end));
         if let Some(oldest) = written.oldest_unflushed.take() {
             self.shared.dirty.remove(oldest, written.id);
         }

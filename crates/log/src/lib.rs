@@ -42,6 +42,7 @@ mod log;
 mod log_size;
 mod lookup;
 mod mutations;
+mod offsets;
 mod open_files;
 mod producer_snapshot;
 mod producer_state;

@@ -1,10 +1,6 @@
 //! Partition log: a sequence of batches that is durable through the journal and readable from
 //! memory or from segments.
 //!
-//! ```text
-//!   start ≤ flushed end ≤ end     start ≤ durable ≤ end     start ≤ high watermark ≤ end
-//! ```
-//!
 //! **Invariants**
 //! - One mutex serializes all changes to a log: append, truncation, start and completion of a
 //!   flush. It is never held while a file is read or written.
@@ -12,8 +8,8 @@
 //!   are submitted under this mutex.
 //! - A log that was never written has no journal ID, no file and no [`WrittenLog`].
 //!
-//! **Not here:** appends (`append`), reads (`read`, `lookup`), truncation (`truncate`), writing of
-//! segments (`flush`), leadership (`broker`).
+//! **Not here:** the order of the offsets (`offsets`), appends (`append`), reads (`read`, `lookup`),
+//! truncation (`truncate`), writing of segments (`flush`), leadership (`broker`).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -29,6 +25,7 @@ use crate::direct_write::WithheldAppends;
 use crate::error::{AppendError, DiskError};
 use crate::leader_epochs::LeaderEpochs;
 use crate::mutations;
+use crate::offsets::Offsets;
 use crate::producer_state::ProducerState;
 use crate::producers::{ProducerSummary, Producers};
 use crate::segment::Segments;
@@ -108,10 +105,7 @@ pub struct Log {
 /// The state of a log that its mutex protects.
 pub(crate) struct LogState {
     pub(crate) config: Arc<LogConfig>,
-    pub(crate) start: Offset,
-    pub(crate) end: Offset,
-    pub(crate) durable: Offset,
-    pub(crate) high_watermark: Offset,
+    pub(crate) offsets: Offsets,
     pub(crate) epochs: LeaderEpochs,
     pub(crate) verifications: Verifications,
     /// Deleted or closed: every operation fails.
@@ -219,29 +213,29 @@ impl LogState {
     /// The last stable offset; `None` while the producer state is on disk, because any transaction
     /// can be open.
     fn last_stable(&self) -> Option<Offset> {
-        let Some(written) = &self.written else { return Some(self.high_watermark) };
+        let Some(written) = &self.written else { return Some(self.offsets.high_watermark()) };
         let first_open = match written.producers.loaded() {
             Some(producers) => producers.first_open_transaction(),
             None if mutations::stable_without_producers() => None,
             None => return None,
         };
-        let stable = written.transactions.last_stable(first_open, self.high_watermark);
-        Some(stable.max(self.start))
+        let stable = written.transactions.last_stable(first_open, self.offsets.high_watermark());
+        Some(stable.max(self.offsets.start()))
     }
 
     fn offsets(&self) -> LogOffsets {
         LogOffsets {
-            start: self.start,
-            end: self.end,
-            durable: self.durable,
-            high_watermark: self.high_watermark,
+            start: self.offsets.start(),
+            end: self.offsets.end(),
+            durable: self.offsets.durable(),
+            high_watermark: self.offsets.high_watermark(),
             last_stable: self.last_stable(),
         }
     }
 
     /// The offset after the last record in segments.
     pub(crate) fn flushed_end(&self) -> Offset {
-        self.written.as_ref().map_or(self.start, |written| written.segments.end())
+        self.written.as_ref().map_or(self.offsets.start(), |written| written.segments.end())
     }
 }
 
@@ -286,25 +280,25 @@ impl Log {
     /// The log start offset.
     #[must_use]
     pub fn start(&self) -> Offset {
-        self.lock().start
+        self.lock().offsets.start()
     }
 
     /// The log end offset: the offset of the next record.
     #[must_use]
     pub fn end(&self) -> Offset {
-        self.lock().end
+        self.lock().offsets.end()
     }
 
     /// The durable end offset: everything below it is synced to the local disk.
     #[must_use]
     pub fn durable_end(&self) -> Offset {
-        self.lock().durable
+        self.lock().offsets.durable()
     }
 
     /// The high watermark that [`Log::advance_high_watermark`] has set.
     #[must_use]
     pub fn high_watermark(&self) -> Offset {
-        self.lock().high_watermark
+        self.lock().offsets.high_watermark()
     }
 
     /// The last stable offset: the high watermark, or the start of the oldest transaction without a
@@ -315,7 +309,7 @@ impl Log {
     pub fn last_stable_offset(&self) -> Result<Offset, DiskError> {
         let state = self.lock_with_producers()?;
         // Always known here, because the producer state is in memory.
-        Ok(state.last_stable().unwrap_or(state.start))
+        Ok(state.last_stable().unwrap_or(state.offsets.start()))
     }
 
     /// The latest leader epoch of the log, with or without a record; [`LeaderEpoch::NONE`] if there
@@ -332,9 +326,9 @@ impl Log {
         let written = state.written.as_ref();
         let unsynced = written.is_some_and(|written| written.reset_pending);
         LogPosition {
-            start: state.start,
-            end: state.end,
-            durable: if unsynced { Offset::UNKNOWN } else { state.durable },
+            start: state.offsets.start(),
+            end: state.offsets.end(),
+            durable: if unsynced { Offset::UNKNOWN } else { state.offsets.durable() },
             last_epoch: state.epochs.latest().unwrap_or(LeaderEpoch::NONE),
             purged: written.map_or(Purged::default(), |written| written.compaction.purged),
             compacted_end: written.map_or(Offset::ZERO, |written| written.compaction.compacted_end),
@@ -351,8 +345,8 @@ impl Log {
     /// offsets. It never decreases.
     pub fn advance_high_watermark(&self, to: Offset) -> LogOffsets {
         let mut state = self.lock();
-        state.high_watermark = state.high_watermark.max(to.min(state.end));
-        let high_watermark = state.high_watermark;
+        state.offsets.advance_high_watermark(to);
+        let high_watermark = state.offsets.high_watermark();
         if let Some(written) = &mut state.written {
             written.transactions.forget_replicated(high_watermark);
         }
@@ -373,7 +367,7 @@ impl Log {
         if let Some(current) = state.epochs.latest().filter(|current| epoch < *current) {
             return Err(AppendError::StaleEpoch { current, found: epoch });
         }
-        let end = state.end;
+        let end = state.offsets.end();
         if !state.epochs.assign(epoch, end) {
             return Ok(());
         }
@@ -393,7 +387,7 @@ impl Log {
     #[must_use]
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> (LeaderEpoch, Offset) {
         let state = self.lock();
-        state.epochs.end_offset_for(epoch, state.end)
+        state.epochs.end_offset_for(epoch, state.offsets.end())
     }
 
     /// The idempotent and transactional producers of this log. Reads the producer state if it is on
@@ -421,7 +415,7 @@ impl Log {
     pub fn size_bytes(&self) -> u64 {
         let state = self.lock();
         let Some(written) = &state.written else { return 0 };
-        let unflushed = written.tail.bytes(written.segments.end(), state.end);
+        let unflushed = written.tail.bytes(written.segments.end(), state.offsets.end());
         written.segments.bytes().saturating_add(unflushed as u64)
     }
 
@@ -456,8 +450,8 @@ impl Log {
         state: &mut LogState,
         completed: &DurableRecord,
     ) -> Option<Offset> {
-        let LogState { end, closed, written, .. } = state;
-        let (end, closed) = (*end, *closed);
+        let LogState { offsets, closed, written, .. } = state;
+        let (end, closed) = (offsets.end(), *closed);
         let written = written.as_mut()?;
         let written_directly = written.withheld.durable_with(completed.ticket);
         written.durable_lsn = written.durable_lsn.max(completed.lsn);
@@ -488,10 +482,12 @@ impl Log {
             std::cmp::Ordering::Greater => completed.end.or(written_directly)?.min(end),
         };
         let completes_reset = std::mem::take(&mut written.reset_pending);
-        if durable < state.durable || (durable == state.durable && !completes_reset) {
+        if durable < state.offsets.durable()
+            || (durable == state.offsets.durable() && !completes_reset)
+        {
             return None;
         }
-        state.durable = durable;
+        state.offsets.advance_durable(durable);
         Some(durable)
     }
 

@@ -204,7 +204,8 @@ impl Log {
         if from < written.segments.end() && written.tail.first().is_none_or(|first| first > from) {
             return Err(ReadError::Changed);
         }
-        let reachable = written.tail.range(from, state.end).take_while(|batch| batch.base < end);
+        let reachable =
+            written.tail.range(from, state.offsets.end()).take_while(|batch| batch.base < end);
         Ok(reachable.filter(|batch| matches(batch)).map(|batch| batch.bytes.clone()).collect())
     }
 }

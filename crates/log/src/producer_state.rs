@@ -91,7 +91,7 @@ impl Log {
             }
             let source = match &state.written {
                 Some(written) if written.producers.loaded().is_none() => {
-                    let low = state.high_watermark;
+                    let low = state.offsets.high_watermark();
                     written.segments.producer_loader(&self.shared, written.segments.end(), low)
                 }
                 _ => return Ok(state),
@@ -103,8 +103,8 @@ impl Log {
             if self.generation_and_flushed_end(&state) != before {
                 continue;
             }
-            let LogState { written: Some(written), end, .. } = &mut *state else { continue };
-            written.set_producers(flushed?, *end, self.shared.env.clock.wall().0);
+            let LogState { written: Some(written), offsets, .. } = &mut *state else { continue };
+            written.set_producers(flushed?, offsets.end(), self.shared.env.clock.wall().0);
             return Ok(state);
         }
     }

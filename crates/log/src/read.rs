@@ -186,12 +186,16 @@ impl Log {
         if state.closed {
             return Err(ReadError::Closed);
         }
-        if from < state.start || from > state.end {
-            return Err(ReadError::OutOfRange { offset: from, start: state.start, end: state.end });
+        if from < state.offsets.start() || from > state.offsets.end() {
+            return Err(ReadError::OutOfRange {
+                offset: from,
+                start: state.offsets.start(),
+                end: state.offsets.end(),
+            });
         }
         let empty = LogRead::Memory(FetchedBatches::empty(from));
         let Some(written) = &state.written else { return Ok(empty) };
-        if from >= limit.end || from == state.end {
+        if from >= limit.end || from == state.offsets.end() {
             return Ok(empty);
         }
         if written.tail.first().is_some_and(|first| first <= from) {
@@ -226,7 +230,7 @@ impl Log {
         }
         let state = self.lock();
         let written = state.written.as_ref().ok_or(ReadError::Changed)?;
-        if written.tail.first() != Some(view.end()) && state.end != view.end() {
+        if written.tail.first() != Some(view.end()) && state.offsets.end() != view.end() {
             return Err(ReadError::Changed);
         }
         Ok(written.tail.read(from, limit))

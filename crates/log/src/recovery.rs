@@ -34,6 +34,7 @@ use crate::deletion::Deletion;
 use crate::dirs::{LogDirs, dir_name};
 use crate::error::{DiskError, LogError};
 use crate::log::{LogState, WrittenLog};
+use crate::offsets::Offsets;
 use crate::producer_snapshot;
 use crate::replay::{ReplayedLog, replay};
 use crate::segment::{
@@ -100,10 +101,7 @@ pub(crate) fn recover(
     written.rebuild_producers(replayed.end, shared.env.clock.wall().0);
     Ok(LogState {
         config,
-        start: replayed.start,
-        end: replayed.end,
-        durable: replayed.end,
-        high_watermark: replayed.high_watermark,
+        offsets: Offsets::recovered(replayed.start, replayed.end, replayed.high_watermark),
         epochs: replayed.epochs,
         verifications: Verifications::default(),
         closed: false,

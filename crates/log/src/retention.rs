@@ -117,13 +117,13 @@ impl Log {
         let (config, start, has_segments) = {
             let mut state = self.lock();
             let expiration = state.config.producer_id_expiration_ms;
-            let (config, start) = (Arc::clone(&state.config), state.start);
+            let (config, start) = (Arc::clone(&state.config), state.offsets.start());
             let Some(written) = state.written.as_mut() else { return Ok(false) };
             if let Some(producers) = written.producers.loaded_mut() {
                 producers.expire(now, expiration);
             }
             let flushed = !written.segments.list().is_empty() && written.segments.end() > start;
-            if state.closed || state.start == state.end {
+            if state.closed || state.offsets.start() == state.offsets.end() {
                 return Ok(false);
             }
             (config, start, flushed)
@@ -155,10 +155,10 @@ impl Log {
             }
         }
         let mut state = self.lock();
-        if state.closed || state.start != start {
+        if state.closed || state.offsets.start() != start {
             return Ok(false);
         }
-        let (durable, high_watermark) = (state.durable, state.high_watermark);
+        let (durable, high_watermark) = (state.offsets.durable(), state.offsets.high_watermark());
         if let Some(written) = &state.written {
             let from = units.last().map_or(written.segments.end(), |unit| unit.end);
             if from != written.segments.end() {
@@ -174,7 +174,7 @@ impl Log {
             }
         }
         match new_start(&units, &config, now, high_watermark) {
-            Some(to) if to > state.start => {
+            Some(to) if to > state.offsets.start() => {
                 self.advance_start(&mut state, to)?;
                 drop(state);
                 self.listener.on_start_moved(to);
@@ -189,7 +189,7 @@ impl Log {
         self.write_snapshot_before_removal()?;
         let (dir, stale, removed) = {
             let mut state = self.lock();
-            let start = state.start;
+            let start = state.offsets.start();
             let Some(written) = &mut state.written else { return Ok(0) };
             if !written.may_remove() {
                 return Ok(0);
@@ -222,7 +222,7 @@ impl Log {
         let (at, source, dir, generation) = {
             let state = self.lock();
             let Some(written) = &state.written else { return Ok(()) };
-            let (count, first_kept) = written.segments.below(state.start);
+            let (count, first_kept) = written.segments.below(state.offsets.start());
             let known = written.segments.producers_known_at(first_kept);
             if count == 0 || known || !written.may_remove() {
                 return Ok(());

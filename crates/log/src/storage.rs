@@ -43,6 +43,7 @@ use crate::error::{AdmitError, DiskError, LogError, OpenError, StorageStopped};
 use crate::flush_stall::FlushStall;
 use crate::leader_epochs::LeaderEpochs;
 use crate::log::{Log, LogListener, LogState, WrittenLog};
+use crate::offsets::Offsets;
 use crate::open_files::OpenFiles;
 use crate::recovery;
 use crate::verification::Verifications;
@@ -585,10 +586,7 @@ impl Storage {
 pub(crate) fn new_state(config: Arc<LogConfig>) -> LogState {
     LogState {
         config,
-        start: Offset::ZERO,
-        end: Offset::ZERO,
-        durable: Offset::ZERO,
-        high_watermark: Offset::ZERO,
+        offsets: Offsets::empty(Offset::ZERO),
         epochs: LeaderEpochs::default(),
         verifications: Verifications::default(),
         closed: false,

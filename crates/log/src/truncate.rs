@@ -19,6 +19,7 @@ use chronik_types::{LeaderEpoch, Offset, Purged};
 use crate::compaction::state::CompactionState;
 use crate::error::{DiskError, StorageStopped, TruncateError};
 use crate::log::{Log, LogState, WrittenLog};
+use crate::offsets::Offsets;
 use crate::open_files::OpenFiles;
 use crate::producer_snapshot::LoadedProducers;
 use crate::producer_state::ProducerState;
@@ -116,10 +117,7 @@ impl Log {
             CompactionState { purged, compacted_end: start, ..CompactionState::default() };
         written.producers = ProducerState::default();
         written.transactions = Transactions::new(start);
-        state.start = start;
-        state.end = start;
-        state.durable = start;
-        state.high_watermark = start;
+        state.offsets = Offsets::empty(start);
         state.epochs.truncate_from_end(Offset(i64::MIN));
         state.epochs.assign(epoch, start);
         drop(state);
@@ -136,14 +134,14 @@ impl Log {
     pub fn set_start(self: &Arc<Self>, start: Offset) -> Result<(), TruncateError> {
         let mut state = self.lock();
         self.check_open(&state)?;
-        if start <= state.start {
+        if start <= state.offsets.start() {
             return Ok(());
         }
-        if start > state.end {
+        if start > state.offsets.end() {
             return Err(TruncateError::OutOfRange {
                 offset: start,
-                start: state.start,
-                end: state.end,
+                start: state.offsets.start(),
+                end: state.offsets.end(),
             });
         }
         self.advance_start(&mut state, start)
@@ -163,8 +161,7 @@ impl Log {
         written.start_ticket = ticket;
         let flushed_end = written.segments.end();
         written.tail.drop_below(start.min(flushed_end));
-        state.start = start;
-        state.high_watermark = state.high_watermark.max(start);
+        state.offsets.advance_start(start);
         state.epochs.truncate_from_start(start);
         Ok(())
     }
@@ -175,7 +172,7 @@ impl Log {
         state: &mut LogState,
         end: Offset,
     ) -> Result<(), TruncateError> {
-        if end != state.end || !state.epochs.starts_at(end) {
+        if end != state.offsets.end() || !state.epochs.starts_at(end) {
             return Ok(());
         }
         if state.written.is_some() {
@@ -197,19 +194,19 @@ impl Log {
 
     fn needs_truncation(&self, state: &LogState, end: Offset) -> Result<bool, TruncateError> {
         self.check_open(state)?;
-        if end < state.start {
+        if end < state.offsets.start() {
             return Err(TruncateError::OutOfRange {
                 offset: end,
-                start: state.start,
-                end: state.end,
+                start: state.offsets.start(),
+                end: state.offsets.end(),
             });
         }
-        Ok(end < state.end)
+        Ok(end < state.offsets.end())
     }
 
     /// The state of a written log, created before its first journal record.
     fn ensure_written<'s>(self: &Arc<Self>, state: &'s mut LogState) -> &'s mut WrittenLog {
-        let start = state.start;
+        let start = state.offsets.start();
         state.written.get_or_insert_with(|| {
             let id = self.shared.journal.new_log(self.partition);
             self.shared.register(id, self);
@@ -224,7 +221,7 @@ impl Log {
         end: Offset,
         flushed: Option<BatchBoundary>,
     ) -> Result<(), TruncateError> {
-        let old_end = state.end;
+        let old_end = state.offsets.end();
         let now = self.shared.env.clock.wall().0;
         let written = self.ensure_written(state);
         let record = JournalRecord::TruncateTo { end };
@@ -244,11 +241,7 @@ impl Log {
         }
         written.compaction.compacted_end = written.compaction.compacted_end.min(end);
         written.rebuild_producers(end, now);
-        state.end = end;
-        // The start can be inside the removed batch if it is above the high watermark.
-        state.start = state.start.min(end);
-        state.durable = state.durable.min(end);
-        state.high_watermark = state.high_watermark.min(end);
+        state.offsets.truncate(end);
         state.epochs.truncate_from_end(end);
         Ok(())
     }

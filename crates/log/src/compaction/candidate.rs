@@ -55,7 +55,7 @@ impl Log {
             if state.closed || !state.config.cleanup_compact || !has_segments {
                 return Ok(None);
             }
-            (Arc::clone(&state.config), state.start)
+            (Arc::clone(&state.config), state.offsets.start())
         };
         let stable_end = self.last_stable_offset()?;
         let (view, is_stable) = self.segment_view_with(start, |written| written.is_stable())?;

@@ -76,11 +76,11 @@ impl Log {
     /// first, because the flush closes a segment.
     fn begin_compaction_check(&self) -> bool {
         let mut state = self.lock();
-        let LogState { config, durable, written: Some(written), .. } = &mut *state else {
+        let LogState { config, offsets, written: Some(written), .. } = &mut *state else {
             return false;
         };
         written.compaction.is_scheduled = false;
-        let open = written.open_part(*durable);
+        let open = written.open_part(offsets.durable());
         if config.is_coordinator_log {
             let (clean, dirty) = written.closed_bytes();
             written.compaction.closes_segment = must_close_segment(clean, dirty, open.bytes);

@@ -64,8 +64,8 @@ impl Log {
             if state.closed {
                 return Err(ReadError::Closed);
             }
-            if from < state.start || from > state.end {
-                let (start, end) = (state.start, state.end);
+            if from < state.offsets.start() || from > state.offsets.end() {
+                let (start, end) = (state.offsets.start(), state.offsets.end());
                 return Err(ReadError::OutOfRange { offset: from, start, end });
             }
             let index_interval_bytes = state.config.index_interval_bytes;
