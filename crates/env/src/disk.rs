@@ -90,6 +90,28 @@ pub trait Disk: Send + Sync {
     /// filesystem does not support direct I/O, or another error of the operating system.
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>>;
 
+    /// Opens a file so that aligned reads come from the device. Some filesystems refuse direct I/O at the
+    /// open, and others at each read; then this drops the clean cached pages of the file instead.
+    ///
+    /// # Errors
+    ///
+    /// The error of the operating system.
+    fn open_uncached(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        #[repr(align(4096))]
+        struct Block([u8; DIRECT_ALIGNMENT]);
+
+        let direct = self
+            .open(path, OpenMode::READ_DIRECT)
+            .and_then(|file| file.read_at(&mut Block([0; DIRECT_ALIGNMENT]).0, 0).map(|_| file));
+        match direct {
+            Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
+                let file = self.open(path, OpenMode::READ)?;
+                file.drop_cache().map(|()| file)
+            }
+            other => other,
+        }
+    }
+
     /// Creates a directory and its missing parents. Existing directories are not an error.
     ///
     /// # Errors

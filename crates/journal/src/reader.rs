@@ -35,20 +35,12 @@ pub struct ReadGroup {
     pub bytes: Bytes,
 }
 
-/// Opens a file so that reads come from the device. Where the filesystem does not support direct
-/// reads, this drops the clean cached pages of the file first.
+/// Opens a file so that reads come from the device.
 pub fn open_uncached(disk: &dyn Disk, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
     if crate::mutations::trust_the_page_cache() {
         return disk.open(path, OpenMode::READ);
     }
-    match disk.open(path, OpenMode::READ_DIRECT) {
-        Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
-            let file = disk.open(path, OpenMode::READ)?;
-            file.drop_cache()?;
-            Ok(file)
-        }
-        other => other,
-    }
+    disk.open_uncached(path)
 }
 
 /// Reads `bytes` (whole blocks) into an aligned buffer, after a copy of `carried`.

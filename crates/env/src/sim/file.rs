@@ -39,7 +39,7 @@ impl SimFile {
     /// Checks the alignment of a direct call.
     fn check_aligned(&self, values: &[u64]) -> io::Result<()> {
         let aligned = |value: &u64| value.is_multiple_of(DIRECT_ALIGNMENT as u64);
-        if !self.direct || values.iter().all(aligned) {
+        if !self.direct || values.iter().all(aligned) && !self.state.lock().refuses_direct_io {
             Ok(())
         } else {
             Err(io::ErrorKind::InvalidInput.into())

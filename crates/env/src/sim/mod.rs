@@ -59,6 +59,7 @@ pub(crate) struct DiskState {
     /// Number of crashes; a file opened in an earlier generation is invalid.
     generation: u64,
     capacity: u64,
+    refuses_direct_io: bool,
     locks: Vec<u64>,
     latency: DiskLatency,
     /// Ends the waits for calls that were made when the disk was slower.
@@ -124,12 +125,18 @@ impl SimDisk {
             tree: DirectoryTree::new(),
             generation: 0,
             capacity: u64::MAX,
+            refuses_direct_io: false,
             locks: Vec::new(),
             latency: DiskLatency::default(),
             faster: Arc::default(),
             power: Power::On,
         };
         Self { state: Arc::new(Mutex::new(state)) }
+    }
+
+    /// Lets files be opened for direct I/O and refuses each read and write, as a device with larger blocks does.
+    pub fn refuse_direct_io(&self) {
+        self.state.lock().refuses_direct_io = true;
     }
 
     /// Invalidates all open files and locks; a power cut also loses a random part of the unsynced

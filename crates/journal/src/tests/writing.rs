@@ -140,6 +140,16 @@ fn refused_direct_write_is_repeated_through_page_cache_before_sync() {
 }
 
 #[test]
+fn records_are_recovered_from_a_disk_that_refuses_each_direct_call() {
+    let mut test = TestJournal::new(1);
+    test.disk.refuse_direct_io();
+    let log = test.new_log();
+    test.submit(log, vec![append(0, batch(0, 9_000))]);
+    test.step();
+    assert_eq!(recovered_records(&mut test, log), 1);
+}
+
+#[test]
 fn clients_are_refused_while_disk_is_low_and_notified_afterwards() {
     let mut test = TestJournal::new(1);
     test.options.free_bytes_floor = 1 << 20;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use chronik_env::{DIRECT_ALIGNMENT, Disk, DiskFile, OpenMode};
+use chronik_env::{DIRECT_ALIGNMENT, Disk, DiskFile};
 use chronik_protocol::batch::{BatchHeader, HEADER_BYTES, verify_crc};
 use chronik_types::Offset;
 
@@ -37,14 +37,7 @@ impl SegmentReader {
         offsets: Range<Offset>,
         read_bytes: usize,
     ) -> Result<Self, DiskError> {
-        let file = match disk.open(path, OpenMode::READ_DIRECT) {
-            // The filesystem does not support direct reads.
-            Err(error) if error.kind() == std::io::ErrorKind::InvalidInput => {
-                disk.open(path, OpenMode::READ)
-            }
-            opened => opened,
-        };
-        let file = file.map_err(DiskError::io(path))?;
+        let file = disk.open_uncached(path).map_err(DiskError::io(path))?;
         Ok(Self {
             path: path.to_owned(),
             file,
