@@ -155,9 +155,20 @@ impl Log {
         let mut older = Vec::new();
         let mut is_complete = true;
         for viewed in view.segments() {
-            let aborted = match view.aborted(viewed) {
+            if viewed.segment.base >= markers.end {
+                break;
+            }
+            let read = || match self.can_end_lookup_at(view, viewed, end)? {
+                true => Ok(None),
+                false => self.aborted_in_segment(view, viewed, markers.start).map(Some),
+            };
+            let aborted = match read() {
                 Err(_) if view.has_changed() => return Ok(None),
                 aborted => aborted?,
+            };
+            let Some(aborted) = aborted else {
+                is_complete = false;
+                break;
             };
             older.extend(aborted.into_iter().filter(|t| markers.contains(&t.last_offset)));
             let is_beyond = |t: &AbortedTransaction| t.last_stable_offset >= end;

@@ -37,11 +37,15 @@ pub(crate) fn read_partition_metadata(env: &Env, dir: &Path) -> Option<TopicId> 
     parse_partition_metadata(std::str::from_utf8(&bytes).ok()?)
 }
 
-/// Fails if `partition.metadata` has a higher version. A missing or invalid file is accepted.
-pub(crate) fn check_format(env: &Env, dir: &Path) -> Result<(), DiskError> {
+/// Fails if `partition.metadata` has a higher version. A missing or invalid file is accepted, and so is
+/// one that differs from the file of `topic` only in the version: no checksum covers it.
+pub(crate) fn check_format(env: &Env, dir: &Path, topic: TopicId) -> Result<(), DiskError> {
     let path = dir.join(PARTITION_METADATA);
     let bytes = env.disk.read(&path, BYTES_MAX).unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);
+    if text.lines().skip(1).eq(partition_metadata(topic).lines().skip(1)) {
+        return Ok(());
+    }
     let version = text.lines().next().and_then(|line| line.strip_prefix("version:"));
     let version = version.and_then(|number| number.trim().parse().ok()).unwrap_or(0);
     NewerFormat::check("the partition metadata", version, 0).map_err(DiskError::newer(&path))
@@ -54,6 +58,16 @@ pub(crate) fn leader_epochs(epochs: &[(LeaderEpoch, Offset)]) -> String {
         let _ = writeln!(text, "{epoch} {start}");
     }
     text
+}
+
+/// Whether `bytes` have the form of [`leader_epochs`].
+pub(crate) fn is_leader_epochs(bytes: &[u8]) -> bool {
+    let entry = |line: &str| {
+        let (epoch, start) = line.split_once(' ')?;
+        Some((LeaderEpoch(epoch.parse().ok()?), Offset(start.parse().ok()?)))
+    };
+    let epochs: Vec<_> = String::from_utf8_lossy(bytes).lines().filter_map(entry).collect();
+    leader_epochs(&epochs).as_bytes() == bytes
 }
 
 #[cfg(test)]

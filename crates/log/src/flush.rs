@@ -71,7 +71,7 @@ pub(crate) struct FlushPlan {
     pub(crate) active_unloaded: bool,
     pub(crate) stale: BTreeSet<String>,
     /// Set if a producer snapshot must be written, because the log has or had a producer.
-    pub(crate) producers: Option<crate::producer_snapshot::ProducerLoader>,
+    pub(crate) producers: Option<crate::producer_loader::ProducerLoader>,
     pub(crate) newest_snapshot: Option<Offset>,
     /// Whether this flush must sync the directory of the log, because a crash can have left it
     /// unsynced.
@@ -507,7 +507,12 @@ impl Log {
             written.segments.truncated_unsynced = false;
         }
         let charge = written.tail.charge(plan.from, plan.end);
-        written.segments.flushed(plan.end, &done.segments, done.active.map(Box::new));
+        written.segments.flushed(
+            plan.end,
+            &done.segments,
+            done.active.map(Box::new),
+            &done.aborted,
+        );
         if plan.skipped {
             written.segments.drop_below(plan.end);
         }

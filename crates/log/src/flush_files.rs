@@ -41,6 +41,8 @@ pub(crate) struct FlushedFiles {
     /// The base offsets of new segments.
     created: Vec<Offset>,
     pub(crate) active: Option<ActiveSegment>,
+    /// The new entries of the transaction indexes.
+    pub(crate) aborted: Vec<AbortedTransaction>,
     /// New producer snapshots.
     pub(crate) snapshots: Vec<ProducerSnapshot>,
     /// The log has no producers any more, so older snapshots are obsolete.
@@ -290,7 +292,7 @@ impl<'s> FlushFiles<'s> {
         entry: time_index::Entry,
     ) -> Result<(), DiskError> {
         let Some(at) = end.checked_sub(time_index::ENTRY_BYTES as u64) else { return Ok(()) };
-        let opened = self.shared.env.disk.open(path, OpenMode::READ_WRITE);
+        let opened = self.shared.env.disk.open(path, OpenMode::CREATE);
         let file = opened.map_err(DiskError::io(path))?;
         file.write_all_at(&[IoSlice::new(&entry.encode())], at).map_err(DiskError::io(path))?;
         self.files.push((path.to_owned(), file));
@@ -498,6 +500,7 @@ fn layout(
         let tracker = layout.tracker.as_deref_mut();
         if let Some(transaction) = tracker.and_then(|tracker| tracker.apply(&header, batch)) {
             segment.add_aborted(write, &transaction);
+            layout.written.aborted.push(transaction);
         }
     }
     if plan.closes_segment

@@ -30,6 +30,20 @@ impl LeaderEpochs {
         self.entries.last().map(|(epoch, _)| *epoch)
     }
 
+    /// The epochs of the offsets from `from` to `end`.
+    pub(crate) fn between(&self, from: Offset, end: Offset) -> Self {
+        let first = self.entries.partition_point(|(_, at)| *at <= from).saturating_sub(1);
+        let entries = self.entries.iter().skip(first).take_while(|(_, at)| *at < end);
+        Self { entries: entries.copied().collect() }
+    }
+
+    /// Whether the record at `offset` belongs to another epoch than `epoch`.
+    pub(crate) fn contradicts(&self, epoch: LeaderEpoch, offset: Offset) -> bool {
+        let started = self.entries.partition_point(|(_, at)| *at <= offset);
+        let entry = started.checked_sub(1).and_then(|index| self.entries.get(index));
+        entry.is_some_and(|(expected, _)| *expected != epoch)
+    }
+
     /// Starts `epoch` at `start`. Returns `false` without a change if the epoch is not newer than
     /// the latest one.
     pub(crate) fn assign(&mut self, epoch: LeaderEpoch, start: Offset) -> bool {

@@ -54,4 +54,8 @@ chronik_types::define_mutations! {
     swap_without_decision;
     /// Compaction covers the active segment.
     compact_active_segment;
+    /// Retention takes the maximum timestamp of a segment from its time index, without a check.
+    retention_trusts_index;
+    /// A read continues in the next segment if records are missing before it.
+    ignore_segment_gaps;
 }

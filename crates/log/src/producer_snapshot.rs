@@ -12,18 +12,14 @@
 //! - `<offset>.snapshot` is in Kafka's format, for Kafka's tools. The broker never reads it.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use chronik_env::{DirEntry, Env};
 use chronik_types::{NewerFormat, Offset, ProducerEpoch};
 
-use crate::append::parse_marker;
 use crate::error::DiskError;
 use crate::mutations;
-use crate::producers::{BATCHES_KEPT, BatchMetadata, EndedTransaction, ProducerEntry, Producers};
-use crate::segment::scan::SegmentScan;
-use crate::segment::{Segment, Segments, index_entries, parse_file_name, path_of};
-use crate::storage::SharedStorage;
+use crate::producers::{BATCHES_KEPT, BatchMetadata, ProducerEntry, Producers};
+use crate::segment::{parse_file_name, path_of};
 
 const VERSION: i16 = 1;
 /// Limit for reading a snapshot.
@@ -99,14 +95,20 @@ pub(crate) fn check_format(env: &Env, dir: &Path, listing: &[DirEntry]) -> Resul
     check_version(&bytes).map_err(DiskError::newer(&path))
 }
 
-/// Fails if a `.producers` file has a higher version and a valid checksum.
+/// Fails if a `.producers` file has a higher version and a valid checksum, unless the rest has the format
+/// of this version: the checksum does not cover the version.
 fn check_version(bytes: &[u8]) -> Result<(), NewerFormat> {
     let Some((&[high, low, ref crc @ ..], body)) = bytes.split_first_chunk::<6>() else {
         return Ok(());
     };
     let version = u32::try_from(i16::from_be_bytes([high, low])).unwrap_or(0);
     match NewerFormat::check("the producer snapshot", version, VERSION as u32) {
-        Err(newer) if *crc == crc_fast::crc32_iscsi(body).to_be_bytes() => Err(newer),
+        Err(newer)
+            if *crc == crc_fast::crc32_iscsi(body).to_be_bytes()
+                && decode(&framed(body)).is_err() =>
+        {
+            Err(newer)
+        }
         _ => Ok(()),
     }
 }
@@ -186,130 +188,18 @@ impl FieldReader<'_> {
     }
 }
 
-/// The files from which the producer state at an offset can be loaded: snapshots and segments.
-pub(crate) struct ProducerLoader {
-    shared: Arc<SharedStorage>,
-    dir: Option<Arc<Path>>,
-    /// Usable snapshots, newest first.
-    snapshots: Vec<Offset>,
-    segments: Vec<Segment>,
-    /// Start offset if there is no snapshot.
-    base: Option<Offset>,
-    at: Offset,
-}
-
-/// The producer state at an offset.
-#[derive(Default)]
-pub(crate) struct LoadedProducers {
-    pub(crate) producers: Producers,
-    /// Transactions that ended in the batches that were read.
-    pub(crate) ended: Vec<EndedTransaction>,
-}
-
-impl Segments {
-    /// Prepares loading the producer state at `at`, which is at most the flushed end offset. Uses a
-    /// snapshot at or below `low`, so that all transactions that ended after `low` are found.
-    pub(crate) fn producer_loader(
-        &self,
-        shared: &Arc<SharedStorage>,
-        at: Offset,
-        low: Offset,
-    ) -> ProducerLoader {
-        let below = self.snapshots.partition_point(|snapshot| *snapshot <= at.min(low));
-        let usable = self.snapshots.get(..below).unwrap_or_default();
-        // If there is no snapshot, no flushed batch has a producer. If all snapshots are above
-        // `at`, the segments contain the complete state.
-        let has_snapshots = !self.snapshots.is_empty();
-        ProducerLoader {
-            shared: Arc::clone(shared),
-            dir: self.dir.clone(),
-            snapshots: usable.iter().rev().copied().collect(),
-            segments: if has_snapshots { self.list().to_vec() } else { Vec::new() },
-            base: self.list().first().map(|segment| segment.base),
-            at,
-        }
-    }
-}
-
-impl ProducerLoader {
-    /// Loads the state. Blocks; reads nothing if the log never had a producer.
-    pub(crate) fn load(&self) -> Result<LoadedProducers, DiskError> {
-        let mut loaded = LoadedProducers::default();
-        let Some(dir) = &self.dir else { return Ok(loaded) };
-        let snapshot = self.newest(dir)?;
-        let from = snapshot.as_ref().map(|(at, _)| *at).or(self.base);
-        loaded.producers = snapshot.map(|(_, producers)| producers).unwrap_or_default();
-        let Some(from) = from else { return Ok(loaded) };
-        let ends = self.segments.iter().skip(1).map(|next| next.base).chain([self.at]);
-        for (segment, end) in self.segments.iter().zip(ends) {
-            if segment.base < self.at && from < end {
-                self.apply_segment(dir, segment, from, &mut loaded)?;
-            }
-        }
-        Ok(loaded)
-    }
-
-    /// The newest readable snapshot. A snapshot of an aborted flush can be incomplete; an older one
-    /// leads to the same state.
-    fn newest(&self, dir: &Path) -> Result<Option<(Offset, Producers)>, DiskError> {
-        let mut corrupt = None;
-        for at in &self.snapshots {
-            let path = path_of(dir, *at, "producers");
-            let bytes = match self.shared.env.disk.read(&path, BYTES_MAX) {
-                Ok(bytes) => bytes,
-                // A `.noproducers` file exists instead.
-                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-                    return Ok(Some((*at, Producers::default())));
-                }
-                Err(error) => return Err(DiskError::io(&path)(error)),
-            };
-            check_version(&bytes).map_err(DiskError::newer(&path))?;
-            match decode(&bytes) {
-                Ok(producers) => return Ok(Some((*at, producers))),
-                Err(why) => {
-                    tracing::warn!(?path, why, "failed to read a producer snapshot");
-                    corrupt.get_or_insert(DiskError::corrupt(&path, 0, why));
-                }
-            }
-        }
-        corrupt.map_or(Ok(None), Err)
-    }
-
-    fn apply_segment(
-        &self,
-        dir: &Path,
-        segment: &Segment,
-        from: Offset,
-        loaded: &mut LoadedProducers,
-    ) -> Result<(), DiskError> {
-        let path = path_of(dir, segment.base, "log");
-        let file = self.shared.files.read(&path)?;
-        let start = self.position_before(dir, segment, from)?;
-        let now = self.shared.env.clock.wall().0;
-        let mut scan = SegmentScan::new(&file, &path, start, segment.bytes);
-        while let Some((at, header)) = scan.next()? {
-            if header.base_offset >= self.at {
-                break;
-            }
-            if header.base_offset >= from && header.is_idempotent() {
-                let control = header.attributes.is_control();
-                let batch = if control { scan.batch(at, &header)? } else { Vec::new() };
-                let ended = loaded.producers.apply(&header, parse_marker(&header, &batch), now);
-                loaded.ended.extend(ended);
-            }
-        }
-        Ok(())
-    }
-
-    fn position_before(
-        &self,
-        dir: &Path,
-        segment: &Segment,
-        from: Offset,
-    ) -> Result<u64, DiskError> {
-        let (_, last) = index_entries::below(&self.shared.files, dir, segment, from)?;
-        Ok(last.map_or(0, |entry| u64::try_from(entry.position).unwrap_or(0)))
-    }
+/// Reads the snapshot at `at`; `None` if it is damaged or missing.
+pub(crate) fn read(env: &Env, dir: &Path, at: Offset) -> Result<Option<Producers>, DiskError> {
+    let read = |path: &Path| match env.disk.read(path, BYTES_MAX) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+        read => read.map(Some).map_err(DiskError::io(path)),
+    };
+    let path = path_of(dir, at, "producers");
+    let Some(bytes) = read(&path)? else {
+        return Ok(read(&path_of(dir, at, "noproducers"))?.map(|_| Producers::default()));
+    };
+    check_version(&bytes).map_err(DiskError::newer(&path))?;
+    Ok(decode(&bytes).ok())
 }
 
 #[cfg(test)]

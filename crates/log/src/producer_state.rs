@@ -9,7 +9,7 @@ use chronik_types::Offset;
 use crate::append::parse_marker;
 use crate::error::DiskError;
 use crate::log::{Log, LogState, WrittenLog};
-use crate::producer_snapshot::LoadedProducers;
+use crate::producer_loader::LoadedProducers;
 use crate::producers::Producers;
 use crate::transactions::Transactions;
 use parking_lot::MutexGuard;
@@ -99,6 +99,7 @@ impl Log {
             let before = self.generation_and_flushed_end(&state);
             drop(state);
             let flushed = source.load();
+            self.rebuild_suspected();
             state = self.lock();
             if self.generation_and_flushed_end(&state) != before {
                 continue;

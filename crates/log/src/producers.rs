@@ -202,6 +202,11 @@ impl Producers {
         self.by_id.get(&id.0).map_or(-1, |producer| producer.coordinator_epoch)
     }
 
+    /// Whether this producer has an open transaction, in any epoch.
+    pub(crate) fn is_in_transaction(&self, id: ProducerId) -> bool {
+        self.by_id.get(&id.0).is_some_and(|producer| producer.transaction_start.is_some())
+    }
+
     /// Whether the state contains this producer.
     pub(crate) fn contains(&self, id: ProducerId) -> bool {
         self.by_id.contains_key(&id.0)

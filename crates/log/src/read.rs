@@ -58,6 +58,13 @@ impl FetchedBatches {
         headers.into_iter().any(|(header, _)| header.record_count > 0)
     }
 
+    /// Whether there is a batch of a transaction, or a marker.
+    #[must_use]
+    pub fn has_transactions(&self) -> bool {
+        let mut headers = self.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
+        headers.any(|(header, _)| header.attributes.is_transactional())
+    }
+
     pub(crate) fn fits(&self, bytes: usize, limit: &ReadLimit) -> bool {
         self.bytes.saturating_add(bytes) <= limit.max_bytes
             || (limit.at_least_one && self.chunks.is_empty())
@@ -136,7 +143,9 @@ pub(crate) fn retry_changed<T>(
     let mut attempts = 0;
     loop {
         let before = generation();
-        match read() {
+        let result = read();
+        log.rebuild_suspected();
+        match result {
             Err(ReadError::Changed) if attempts < ATTEMPTS => {
                 attempts += usize::from(generation() == before);
             }

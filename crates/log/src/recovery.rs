@@ -31,6 +31,7 @@ use crate::compaction::state::CompactionState;
 use crate::compaction::swap;
 use crate::config::LogConfig;
 use crate::deletion::Deletion;
+use crate::derived::checkpoints;
 use crate::dirs::{LogDirs, dir_name};
 use crate::error::{DiskError, LogError};
 use crate::log::{LogState, WrittenLog};
@@ -127,7 +128,7 @@ fn find_segments(
         }
         return Ok(Segments::empty(replayed.flushed_end));
     };
-    checkpoint::check_format(env, &dir)?;
+    checkpoint::check_format(env, &dir, partition.topic_id)?;
     if flushed.active_segment.is_none()
         && checkpoint::read_partition_metadata(env, &dir) != Some(partition.topic_id)
     {
@@ -139,8 +140,12 @@ fn find_segments(
         shared.dirs.set_uncommitted(&name);
         return Ok(Segments::empty(replayed.flushed_end));
     }
-    let listing = swap::recover(env, &dir)?;
+    let mut listing = swap::recover(env, &dir)?;
     producer_snapshot::check_format(env, &dir, &listing)?;
+    if needed && flushed.active_segment.is_some() {
+        let end = replayed.flushed_end;
+        checkpoints::restore(shared, &dir, partition.topic_id, end, &flushed.epochs, &mut listing);
+    }
     let mut files = LogFiles::new(&listing, flushed, replayed);
     if let Some((base, bytes)) = flushed.active_segment {
         let untruncated = needed && replayed.flushed_end == flushed.end;
@@ -243,7 +248,8 @@ impl LogFiles {
                 }
                 let bytes = entry.len;
                 files.list.push(Segment { base: offset, bytes, max_timestamp: None });
-            } else if suffix != "snapshot" && PRODUCER_SUFFIXES.contains(&suffix) {
+            } else if PRODUCER_SUFFIXES.contains(&suffix) {
+                // A `.snapshot` file alone shows that the `.producers` file is missing.
                 files.snapshots.push(offset);
             }
         }

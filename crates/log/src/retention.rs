@@ -57,6 +57,11 @@ struct RetentionUnit {
     max_timestamp: i64,
 }
 
+fn is_expired(max_timestamp: i64, config: &LogConfig, now: i64) -> bool {
+    let age = now.saturating_sub(max_timestamp);
+    config.retention_ms >= 0 && max_timestamp >= 0 && age > config.retention_ms
+}
+
 /// Computes the new log start offset.
 fn new_start(
     units: &[RetentionUnit],
@@ -71,9 +76,7 @@ fn new_start(
     };
     let mut start = None;
     for unit in units.iter().take_while(|unit| unit.end <= high_watermark) {
-        let age = now.saturating_sub(unit.max_timestamp);
-        let expired =
-            config.retention_ms >= 0 && unit.max_timestamp >= 0 && age > config.retention_ms;
+        let expired = is_expired(unit.max_timestamp, config, now);
         let exceeds_size = excess >= unit.bytes && unit.bytes > 0;
         if expired || exceeds_size {
             start = Some(unit.end);
@@ -99,7 +102,9 @@ impl Storage {
             }
             // First those of the last round: a start offset that advances now is not durable yet.
             shared.remove_below_start(&log, &mut report);
-            match log.apply_retention() {
+            let moved = log.apply_retention();
+            log.rebuild_suspected();
+            match moved {
                 Ok(true) => report.moved_logs += 1,
                 Ok(false) => continue,
                 Err(error) => report.errors.push(error),
@@ -136,19 +141,24 @@ impl Log {
         if has_segments {
             let view = self.segment_view(start)?;
             for viewed in view.segments() {
-                let max_timestamp = match self.max_timestamp(&view, viewed) {
+                let mut max_timestamp = self.max_timestamp(&view, viewed);
+                // After a start, the timestamp of the last segment comes from unchecked headers.
+                if !viewed.is_closed()
+                    && max_timestamp.as_ref().is_ok_and(|max| is_expired(*max, &config, now))
+                {
+                    max_timestamp = view.read_max_timestamp(viewed).map_err(ReadError::from);
+                }
+                let (max_timestamp, bytes) = match max_timestamp {
+                    Err(_) if view.has_changed() => return Ok(false),
                     Err(ReadError::Changed) => return Ok(false),
                     Err(ReadError::Disk(DiskError::Corrupt(error))) => {
                         tracing::error!(%error, "the age of a segment is unknown; retention keeps it");
-                        -1
+                        // Its length can be wrong too, and must not displace other segments.
+                        (-1, 0)
                     }
-                    known => known?,
+                    known => (known?, viewed.segment.bytes),
                 };
-                units.push(RetentionUnit {
-                    end: viewed.end,
-                    bytes: viewed.segment.bytes,
-                    max_timestamp,
-                });
+                units.push(RetentionUnit { end: viewed.end, bytes, max_timestamp });
             }
             if view.has_changed() {
                 return Ok(false);

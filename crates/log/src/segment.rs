@@ -26,13 +26,16 @@ pub(crate) mod time_index;
 pub(crate) mod txn_index;
 pub(crate) mod view;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use chronik_types::Offset;
 
 use crate::segment::active::ActiveSegment;
+use crate::segment::txn_index::AbortedChecksum;
+use crate::transactions::AbortedTransaction;
 
 /// Suffixes of the files of a segment.
 pub(crate) const SEGMENT_SUFFIXES: [&str; 4] = ["log", "index", "timeindex", "txnindex"];
@@ -76,6 +79,8 @@ pub(crate) struct Segments {
     end: Offset,
     /// The write state of the last segment; loaded on first use.
     pub(crate) active: Option<Box<ActiveSegment>>,
+    /// The checksums of the transaction indexes, by base offset, as far as they are known.
+    aborted: BTreeMap<Offset, AbortedChecksum>,
     /// Offsets of the producer snapshots, in order.
     pub(crate) snapshots: Vec<Offset>,
     /// Snapshots that recovery found: they can be incomplete or unsynced.
@@ -99,6 +104,7 @@ impl Segments {
             list: Vec::new(),
             end,
             active: None,
+            aborted: BTreeMap::new(),
             snapshots: Vec::new(),
             unsynced: BTreeSet::new(),
             stale: BTreeSet::new(),
@@ -120,6 +126,7 @@ impl Segments {
             list,
             end,
             active: None,
+            aborted: BTreeMap::new(),
             unsynced: snapshots.iter().copied().collect(),
             snapshots,
             stale,
@@ -156,14 +163,57 @@ impl Segments {
         self.list.get(after.saturating_sub(1)..).unwrap_or_default()
     }
 
+    /// The segment at `base`, its end offset, and whether it is closed.
+    pub(crate) fn find(&self, base: Offset) -> Option<(Segment, Offset, bool)> {
+        let index = self.list.binary_search_by_key(&base, |segment| segment.base).ok()?;
+        Some((*self.list.get(index)?, self.end_of(index), index + 1 < self.list.len()))
+    }
+
+    /// Records that an index of the segment at `base` was replaced.
+    pub(crate) fn reload_active(&mut self, base: Offset) {
+        self.active.take_if(|active| active.base == base);
+    }
+
+    /// The checksum of the transaction index of the segment at `base`.
+    pub(crate) fn aborted_checksum(&self, base: Offset) -> AbortedChecksum {
+        let end = || self.find(base).map_or(self.end, |(_, end, _)| end);
+        self.aborted.get(&base).copied().unwrap_or_else(|| AbortedChecksum::of(end(), &[]))
+    }
+
+    /// Sets the checksum of the transaction index of the segment at `base`.
+    pub(crate) fn set_aborted(&mut self, base: Offset, aborted: &[AbortedTransaction]) {
+        self.aborted.insert(base, AbortedChecksum::of(base, aborted));
+    }
+
+    /// Extends the checksums of the transaction indexes by all transactions that end in `markers`.
+    pub(crate) fn learn_aborted(
+        &mut self,
+        markers: &Range<Offset>,
+        aborted: &[AbortedTransaction],
+    ) {
+        let overlapping = self.from(markers.start).iter().map(|segment| segment.base);
+        for base in overlapping.take_while(|base| *base < markers.end).collect::<Vec<_>>() {
+            let mut checksum = self.aborted_checksum(base);
+            if checksum.from <= markers.end {
+                checksum.add(aborted, markers.start.max(base)..checksum.from);
+                self.aborted.insert(base, checksum);
+            }
+        }
+    }
+
     /// Records a flush up to `end`: the new length of the last segment and new segments.
     pub(crate) fn flushed(
         &mut self,
         end: Offset,
         written: &[Segment],
         active: Option<Box<ActiveSegment>>,
+        aborted: &[AbortedTransaction],
     ) {
-        for segment in written {
+        let ends = written.iter().skip(1).map(|next| next.base).chain([end]);
+        for (segment, end) in written.iter().zip(ends) {
+            let from = segment.base.max(self.end);
+            let checksum = self.aborted.entry(segment.base);
+            checksum.or_insert_with(|| AbortedChecksum::of(from, &[])).add(aborted, from..end);
             match self.list.last_mut() {
                 Some(last) if last.base == segment.base => *last = *segment,
                 _ => self.list.push(*segment),
@@ -177,6 +227,7 @@ impl Segments {
     pub(crate) fn replace(&mut self, segment: Segment, end: Offset) -> Vec<Offset> {
         let from = self.list.partition_point(|old| old.base < segment.base);
         let to = self.list.partition_point(|old| old.base < end);
+        self.aborted.retain(|base, _| !(segment.base..end).contains(base));
         self.list.splice(from..to, [segment]).map(|old| old.base).collect()
     }
 
@@ -192,6 +243,7 @@ impl Segments {
             && last.base == base
         {
             *last = Segment { base, bytes: position, max_timestamp: None };
+            self.aborted.remove(&base);
         }
         while self.snapshots.last().is_some_and(|at| *at > end) {
             if let Some(at) = self.snapshots.pop() {
@@ -228,6 +280,7 @@ impl Segments {
         let (count, _) = self.below(start);
         let removed: Vec<Segment> = self.list.drain(..count).collect();
         for segment in &removed {
+            self.aborted.remove(&segment.base);
             self.retired.extend(SEGMENT_SUFFIXES.map(|suffix| file_name(segment.base, suffix)));
         }
         if self.list.is_empty() {
@@ -322,6 +375,7 @@ impl Segments {
     }
 
     fn discard_segment(&mut self, base: Offset) {
+        self.aborted.remove(&base);
         self.stale.extend(SEGMENT_SUFFIXES.map(|suffix| file_name(base, suffix)));
     }
 }

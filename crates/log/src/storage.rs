@@ -36,6 +36,7 @@ use crate::compaction::schedule::CompactionSchedule;
 use crate::completions::{self, JournalCompletions};
 use crate::config::{LogConfig, Options};
 use crate::deletion::Deletion;
+use crate::derived::Rebuilds;
 use crate::direct_write::{DirectWriteQueue, WithheldAppends};
 use crate::dirs::LogDirs;
 use crate::dirty_logs::DirtyLogs;
@@ -93,6 +94,8 @@ pub struct StorageStats {
     pub compaction_backlog_bytes: u64,
     /// Logs that cannot be compacted because of their content.
     pub uncompactable_logs: usize,
+    /// Damaged or missing indexes, snapshots and checkpoints that were rebuilt.
+    pub rebuilt_files: u64,
 }
 
 /// Flush and compaction counters of [`StorageStats`].
@@ -145,6 +148,7 @@ pub(crate) struct SharedStorage {
     pub(crate) maintenance: RwLock<()>,
     pub(crate) counters: FlushCounters,
     pub(crate) compactions: CompactionSchedule,
+    pub(crate) rebuilds: Rebuilds,
     /// Limits the warnings about damaged indexes, which each read would repeat.
     pub(crate) damage_log: LogLimit,
     flush_stall: Mutex<FlushStall>,
@@ -555,6 +559,7 @@ impl Storage {
             compaction_backlog_logs: backlog_logs,
             compaction_backlog_bytes: backlog_bytes,
             uncompactable_logs,
+            rebuilt_files: shared.rebuilds.rebuilt_files(),
         }
     }
 
@@ -639,6 +644,7 @@ impl PreparedStorage {
             maintenance: RwLock::default(),
             counters: FlushCounters::default(),
             compactions: CompactionSchedule::default(),
+            rebuilds: Rebuilds::default(),
             damage_log: LogLimit::default(),
             flush_stall: Mutex::default(),
             current_file: AtomicU64::new(0),

@@ -1,3 +1,4 @@
+mod derived_files;
 mod flushing;
 mod golden;
 mod model;

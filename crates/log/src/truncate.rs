@@ -21,7 +21,7 @@ use crate::error::{DiskError, StorageStopped, TruncateError};
 use crate::log::{Log, LogState, WrittenLog};
 use crate::offsets::Offsets;
 use crate::open_files::OpenFiles;
-use crate::producer_snapshot::LoadedProducers;
+use crate::producer_loader::LoadedProducers;
 use crate::producer_state::ProducerState;
 use crate::segment::scan::SegmentScan;
 use crate::segment::{Segment, index_entries, path_of};

@@ -82,7 +82,7 @@ impl ActiveSegment {
     }
 
     /// Loads the state of the last segment, which has `bytes` valid bytes and ends at `end`. Reads
-    /// the indexes and the batches after the last index entry.
+    /// the indexes and the batches from the last time index entry on.
     ///
     /// # Errors
     /// If data is missing, or if the last batch does not end at `end`.
@@ -98,15 +98,12 @@ impl ActiveSegment {
         let (entries, last) = index_entries::below(files, dir, segment, end)?;
         active.index_entries = entries;
         let scan_from = last.map_or(0, |entry| u64::try_from(entry.position).unwrap_or(0));
-        let is_whole = active.load_time_index(files, dir, relative_end)?;
+        active.load_time_index(files, dir, relative_end)?;
         let path = path_of(dir, segment.base, "txnindex");
         let aborted = txn_index::decode(&read_index(files, &path)?, segment.base, end);
-        active.txn_entries = aborted.map_err(DiskError::newer(&path))?.len() as u64;
-        // A dropped entry can be that of the maximum timestamp, on which retention depends.
-        let from = match is_whole {
-            true => scan_from,
-            false => active.position_before(files, dir, active.offset_of_max.since(active.base))?,
-        };
+        active.txn_entries = aborted.len() as u64;
+        // The time index can lack its last entries, and with them the maximum timestamp.
+        let from = active.position_before(files, dir, active.offset_of_max)?.min(scan_from);
         active.scan_tail(files, dir, from, end)?;
         active.bytes_since_entry = active.bytes - scan_from;
         Ok(active)
@@ -164,6 +161,17 @@ impl ActiveSegment {
         batch: &Bytes,
         config: &LogConfig,
     ) {
+        self.add_header(write, header, config);
+        write.log.push(batch.clone());
+    }
+
+    /// Adds the index entries of a batch to the write.
+    pub(crate) fn add_header(
+        &mut self,
+        write: &mut SegmentWrite,
+        header: &BatchHeader,
+        config: &LogConfig,
+    ) {
         self.track_timestamp(header);
         // A compacted segment can be larger than a position in the index.
         if self.bytes_since_entry > config.index_interval_bytes
@@ -175,9 +183,8 @@ impl ActiveSegment {
             self.bytes_since_entry = 0;
             self.add_time(write);
         }
-        write.log.push(batch.clone());
-        self.bytes += batch.len() as u64;
-        self.bytes_since_entry += batch.len() as u64;
+        self.bytes += u64::from(header.batch_bytes);
+        self.bytes_since_entry += u64::from(header.batch_bytes);
     }
 
     /// Adds an aborted transaction whose marker is the last batch of the write.
@@ -200,12 +207,17 @@ impl ActiveSegment {
         Segment { base: self.base, bytes: self.bytes, max_timestamp }
     }
 
+    /// The time index entry for the batches so far.
+    pub(crate) fn time_entry(&self) -> time_index::Entry {
+        let offset = relative(self.offset_of_max, self.base);
+        time_index::Entry { timestamp: self.max_timestamp, offset }
+    }
+
     fn add_time(&mut self, write: &mut SegmentWrite) {
         if self.max_timestamp <= self.last_time.map_or(-1, |last| last.timestamp) {
             return;
         }
-        let offset = relative(self.offset_of_max, self.base);
-        let entry = time_index::Entry { timestamp: self.max_timestamp, offset };
+        let entry = self.time_entry();
         write.time.extend_from_slice(&entry.encode());
         self.last_time = Some(entry);
         self.time_entries += 1;
@@ -223,13 +235,13 @@ impl ActiveSegment {
 
     /// Loads the valid time index entries. The last one can come from an aborted flush that
     /// completed the segment, so it must match a batch. It is also written again with the first
-    /// write, because it can be in the page cache only. Returns whether all entries are valid.
+    /// write, because it can be in the page cache only.
     fn load_time_index(
         &mut self,
         files: &OpenFiles,
         dir: &Path,
         relative_end: i64,
-    ) -> Result<bool, DiskError> {
+    ) -> Result<(), DiskError> {
         let bytes = read_index(files, &path_of(dir, self.base, "timeindex"))?;
         let mut entries = time_index::valid_prefix(&bytes, relative_end);
         while let Some(last) = entries.last() {
@@ -242,7 +254,7 @@ impl ActiveSegment {
         }
         self.time_entries = entries.len() as u64;
         self.last_time = entries.last().copied();
-        Ok(entries.len() * time_index::ENTRY_BYTES == bytes.len())
+        Ok(())
     }
 
     fn matches_batch(
@@ -252,7 +264,7 @@ impl ActiveSegment {
         entry: &time_index::Entry,
     ) -> Result<bool, DiskError> {
         let target = i64::from(entry.offset);
-        let from = self.position_before(files, dir, target)?;
+        let from = self.position_before(files, dir, Offset(self.base.0.saturating_add(target)))?;
         let path = path_of(dir, self.base, "log");
         let file = files.read(&path)?;
         let mut scan = SegmentScan::new(&file, &path, from, self.bytes);
@@ -265,21 +277,14 @@ impl ActiveSegment {
         Ok(false)
     }
 
-    /// A position at or before the batch that contains `target` (relative).
-    pub(crate) fn position_before(
+    /// A position at or before the batch that contains `target`.
+    fn position_before(
         &self,
         files: &OpenFiles,
         dir: &Path,
-        target: i64,
+        target: Offset,
     ) -> Result<u64, DiskError> {
-        if self.index_entries == 0 {
-            return Ok(0);
-        }
-        let path = path_of(dir, self.base, "index");
-        let file = files.read(&path)?;
-        let is_before = |entry: offset_index::Entry| i64::from(entry.offset) <= target;
-        let entry = offset_index::lookup(&*file, self.index_entries, is_before);
-        let entry = entry.map_err(DiskError::io(&path))?;
+        let (_, entry) = index_entries::below(files, dir, &self.segment(), target.next())?;
         Ok(entry.map_or(0, |entry| u64::try_from(entry.position).unwrap_or(0)))
     }
 

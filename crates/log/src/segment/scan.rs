@@ -12,6 +12,7 @@ use chronik_protocol::batch::{BatchHeader, HEADER_BYTES, verify_crc};
 use chronik_types::Offset;
 
 use crate::error::DiskError;
+use crate::mutations;
 
 /// Bytes per read: about the distance between two index entries.
 const READ_BYTES: u64 = 16 << 10;
@@ -71,6 +72,11 @@ impl<'a> SegmentScan<'a> {
         let header = self.next()?.map(|(_, header)| header);
         (self.position, self.passed) = before;
         Ok(header)
+    }
+
+    /// The position of the next batch.
+    pub(crate) fn position(&self) -> u64 {
+        self.position
     }
 
     /// Requires the next batch to start at `offset`.
@@ -134,7 +140,7 @@ pub(crate) fn check_end(
     passed: Option<Offset>,
     end: Offset,
 ) -> Result<(), DiskError> {
-    if passed == Some(end) {
+    if passed == Some(end) || mutations::ignore_segment_gaps() {
         return Ok(());
     }
     let why = "records are missing: the file is cut short, or the next segment file is missing";

@@ -3,7 +3,10 @@
 //! Entries of 34 bytes, big-endian: version 0 (i16), producer ID, first offset, last offset, last
 //! stable offset (i64 each). Ordered by last offset.
 
-use chronik_types::{NewerFormat, Offset, ProducerId};
+use std::ops::Range;
+
+use chronik_types::{Offset, ProducerId};
+use siphasher::sip::SipHasher13;
 
 use crate::transactions::AbortedTransaction;
 
@@ -28,12 +31,39 @@ pub(crate) fn encode(transaction: &AbortedTransaction) -> [u8; ENTRY_BYTES] {
     bytes
 }
 
-/// The entries whose marker is in `[base, end)`. Later entries come from an aborted flush.
-pub(crate) fn decode(
-    bytes: &[u8],
-    base: Offset,
-    end: Offset,
-) -> Result<Vec<AbortedTransaction>, NewerFormat> {
+pub(crate) fn encode_all(transactions: &[AbortedTransaction]) -> Vec<u8> {
+    transactions.iter().flat_map(encode).collect()
+}
+
+/// The checksum of the entries of one segment with a marker at or above `from`. It is a sum, so that
+/// entries can be added at both ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct AbortedChecksum {
+    pub(crate) from: Offset,
+    sum: u64,
+}
+
+impl AbortedChecksum {
+    pub(crate) fn of(from: Offset, transactions: &[AbortedTransaction]) -> Self {
+        let mut checksum = Self { from, sum: 0 };
+        checksum.add(transactions, from..Offset(i64::MAX));
+        checksum
+    }
+
+    /// Adds those of `transactions`, which are in order, that end in `markers`.
+    pub(crate) fn add(&mut self, transactions: &[AbortedTransaction], markers: Range<Offset>) {
+        let first = transactions.partition_point(|entry| entry.last_offset < markers.start);
+        let entries = transactions.iter().skip(first);
+        for entry in entries.take_while(|entry| entry.last_offset < markers.end) {
+            self.sum = self.sum.wrapping_add(SipHasher13::new().hash(&encode(entry)));
+        }
+        self.from = self.from.min(markers.start);
+    }
+}
+
+/// The entries whose marker is in `[base, end)`, up to the first invalid one. Later entries come from
+/// an aborted flush.
+pub(crate) fn decode(bytes: &[u8], base: Offset, end: Offset) -> Vec<AbortedTransaction> {
     let mut transactions: Vec<AbortedTransaction> = Vec::new();
     for chunk in bytes.chunks_exact(ENTRY_BYTES) {
         let Some((version, fields)) = chunk.split_first_chunk::<2>() else { break };
@@ -50,14 +80,12 @@ pub(crate) fn decode(
         // A transaction has a record before its marker. Zeros from a lost write do not fulfil this.
         let begins_before = transaction.first_offset < last;
         let is_within = (base..end).contains(&last);
-        let Ok(version) = u32::try_from(i16::from_be_bytes(*version)) else { break };
-        if !ascends || !begins_before || !is_within {
+        if i16::from_be_bytes(*version) != VERSION || !ascends || !begins_before || !is_within {
             break;
         }
-        NewerFormat::check("the transaction index", version, VERSION as u32)?;
         transactions.push(transaction);
     }
-    Ok(transactions)
+    transactions
 }
 
 #[cfg(test)]
@@ -66,6 +94,6 @@ mod tests {
 
     #[test]
     fn zeros_are_not_decoded_as_a_transaction() {
-        assert_eq!(decode(&[0; 3 * ENTRY_BYTES], Offset(0), Offset(9)), Ok(vec![]));
+        assert_eq!(decode(&[0; 3 * ENTRY_BYTES], Offset(0), Offset(9)), []);
     }
 }

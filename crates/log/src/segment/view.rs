@@ -4,8 +4,9 @@
 //! - A result is valid only if the generation of the log is unchanged, because a flush can overwrite
 //!   the files after a truncation.
 //! - Indexes have no checksums, so an entry is used only if it matches the batch that it names.
-//!   Otherwise the search starts earlier in the segment.
-//! - No offset is skipped: a gap between batches or segments is corruption.
+//!   Otherwise the search starts earlier in the segment, and the index is rebuilt (`derived`).
+//! - No offset is skipped: a gap between batches or segments is corruption. So is a leader epoch
+//!   that differs from the epochs of the log. No checksum covers either.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,15 +16,17 @@ use chronik_env::DiskFile;
 use chronik_protocol::batch::{BatchHeader, batches, verify_crc};
 use chronik_types::Offset;
 
+use crate::derived::Suspect;
 use crate::error::{DiskError, ReadError};
+use crate::leader_epochs::LeaderEpochs;
 use crate::log::{Log, WrittenLog};
+use crate::mutations;
 use crate::read::{FetchedBatches, ReadLimit, split_placeholder};
-use crate::segment::active::{ActiveSegment, read_index};
+use crate::segment::active::ActiveSegment;
 use crate::segment::offset_index::Entry;
 use crate::segment::scan::SegmentScan;
-use crate::segment::{Segment, offset_index, path_of, time_index, txn_index};
+use crate::segment::{Segment, offset_index, path_of, time_index};
 use crate::storage::SharedStorage;
-use crate::transactions::AbortedTransaction;
 
 /// A segment in a view.
 #[derive(Clone, Copy, Debug)]
@@ -35,12 +38,20 @@ pub(crate) struct ViewedSegment {
     entries: Option<(u64, u64)>,
 }
 
+impl ViewedSegment {
+    /// Whether a later segment exists.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.entries.is_none()
+    }
+}
+
 /// The segments of a log at one moment.
 pub(crate) struct SegmentView {
     shared: Arc<SharedStorage>,
     dir: Arc<Path>,
     segments: Vec<ViewedSegment>,
     end: Offset,
+    epochs: LeaderEpochs,
     index_interval_bytes: u64,
     generation: Arc<AtomicU64>,
     view_generation: u64,
@@ -69,6 +80,7 @@ impl Log {
                 return Err(ReadError::OutOfRange { offset: from, start, end });
             }
             let index_interval_bytes = state.config.index_interval_bytes;
+            let epochs = state.epochs.between(from, state.flushed_end());
             let written = state.written.as_mut().ok_or(ReadError::Changed)?;
             let value = read(written);
             let segments = &written.segments;
@@ -102,6 +114,7 @@ impl Log {
                 dir,
                 segments,
                 end,
+                epochs,
                 index_interval_bytes,
                 generation,
                 view_generation,
@@ -184,20 +197,28 @@ impl SegmentView {
         let file = self.shared.files.read(&path)?;
         let mut scan = self.scan_before(&file, &path, viewed, from)?;
         let mut fetched = FetchedBatches::empty(from);
+        let next_entry = scan.position().saturating_add(self.index_interval_bytes);
+        let mut is_indexed = true;
         let (at, first) = loop {
             match scan.next()? {
                 Some((at, header)) if header.last_offset() >= from => break (at, header),
-                Some(_) => {}
+                Some((at, _)) => is_indexed = at <= next_entry,
                 None => return scan.check_end(viewed.end).map(|()| None),
             }
         };
+        if !is_indexed && i32::try_from(at).is_ok() {
+            self.suspect_indexes(viewed);
+        }
+        if self.epochs.contradicts(first.leader_epoch, first.last_offset()) {
+            return Err(DiskError::corrupt(&path, at, "the leader epoch of the batch is wrong"));
+        }
         let first_bytes = first.batch_bytes as usize;
         if first.last_offset() >= limit.end || !fetched.fits(first_bytes, limit) {
             return Ok(Some(fetched));
         }
         let len = self.read_length(viewed, at, first_bytes, limit.max_bytes)?;
         let mut bytes = file.read_bytes(len, at).map_err(DiskError::io(&path))?;
-        let (whole, next) = valid_prefix(&bytes, limit.end);
+        let (whole, next) = valid_prefix(&bytes, limit.end, &self.epochs);
         bytes.truncate(whole);
         // The first batch is complete and within the limit, so only corruption leaves no batch.
         let next = next
@@ -256,17 +277,21 @@ impl SegmentView {
     /// Checks that the first segment contains `from`.
     pub(crate) fn check_start(&self, from: Offset) -> Result<(), DiskError> {
         match self.segments.first().filter(|first| first.segment.base > from) {
-            Some(first) => {
+            Some(first) if !mutations::ignore_segment_gaps() => {
                 let path = path_of(&self.dir, first.segment.base, "log");
                 Err(DiskError::corrupt(&path, 0, "the segment file before this one is missing"))
             }
-            None => Ok(()),
+            _ => Ok(()),
         }
     }
 
     /// The maximum timestamp of a segment, from batches with correct checksums: the one that the last
     /// time index entry names, and all later ones.
-    fn read_max_timestamp(&self, viewed: &ViewedSegment) -> Result<i64, DiskError> {
+    pub(crate) fn read_max_timestamp(&self, viewed: &ViewedSegment) -> Result<i64, DiskError> {
+        let indexed = self.time_entry(viewed, i64::MAX)?.map_or(-1, |entry| entry.timestamp);
+        if mutations::retention_trusts_index() && viewed.is_closed() {
+            return Ok(indexed);
+        }
         let from = self.offset_before_time(viewed, i64::MAX)?;
         let path = path_of(&self.dir, viewed.segment.base, "log");
         let file = self.shared.files.read(&path)?;
@@ -278,7 +303,11 @@ impl SegmentView {
                 max = max.max(header.max_record_timestamp());
             }
         }
-        scan.check_end(viewed.end).map(|()| max)
+        scan.check_end(viewed.end)?;
+        if viewed.is_closed() && max != indexed {
+            self.suspect_indexes(viewed);
+        }
+        Ok(max)
     }
 
     /// An offset at or before all records of the segment with a timestamp of at least `target`.
@@ -288,36 +317,37 @@ impl SegmentView {
         target: i64,
     ) -> Result<Offset, DiskError> {
         let base = viewed.segment.base;
-        let path = path_of(&self.dir, base, "timeindex");
+        let Some(entry) = self.time_entry(viewed, target)? else { return Ok(base) };
+        let offset = Offset(base.0.saturating_add(entry.offset.into()));
+        let is_named = |header: &BatchHeader| {
+            header.last_offset() == offset && header.max_timestamp == entry.timestamp
+        };
+        let is_within = (base..viewed.end).contains(&offset);
+        if is_within
+            && self.find(viewed, offset, |_| true)?.is_some_and(|(header, _)| is_named(&header))
+        {
+            return Ok(offset);
+        }
+        self.suspect_indexes(viewed);
+        Ok(base)
+    }
+
+    /// See [`time_index::lookup`].
+    fn time_entry(
+        &self,
+        viewed: &ViewedSegment,
+        target: i64,
+    ) -> Result<Option<time_index::Entry>, DiskError> {
+        let path = path_of(&self.dir, viewed.segment.base, "timeindex");
         let file = match self.shared.files.read(&path) {
             Ok(file) => file,
-            Err(error) if error.is_not_found() => return Ok(base),
+            Err(error) if error.is_not_found() => return Ok(None),
             Err(error) => return Err(error),
         };
         let len = file.len().map_err(DiskError::io(&path))?;
         let in_file = len / time_index::ENTRY_BYTES as u64;
         let entries = viewed.entries.map_or(in_file, |(_, entries)| entries.min(in_file));
-        let entry = time_index::lookup(&*file, entries, target).map_err(DiskError::io(&path))?;
-        let Some(entry) = entry else { return Ok(base) };
-        let offset = Offset(base.0.saturating_add(entry.offset.into()));
-        let is_named = |header: &BatchHeader| {
-            header.last_offset() == offset && header.max_timestamp == entry.timestamp
-        };
-        if self.find(viewed, offset, |_| true)?.is_some_and(|(header, _)| is_named(&header)) {
-            return Ok(offset);
-        }
-        self.log_damaged_index(&path);
-        Ok(base)
-    }
-
-    /// Aborted transactions whose marker is in the segment.
-    pub(crate) fn aborted(
-        &self,
-        viewed: &ViewedSegment,
-    ) -> Result<Vec<AbortedTransaction>, DiskError> {
-        let path = path_of(&self.dir, viewed.segment.base, "txnindex");
-        let bytes = read_index(&self.shared.files, &path)?;
-        txn_index::decode(&bytes, viewed.segment.base, viewed.end).map_err(DiskError::newer(&path))
+        time_index::lookup(&*file, entries, target).map_err(DiskError::io(&path))
     }
 
     /// A scan of the segment's `file` that starts at or before the batch that contains `from`.
@@ -344,7 +374,7 @@ impl SegmentView {
                     Err(error) => return Err(error),
                 }
             }
-            self.log_damaged_index(&path_of(&self.dir, base, "index"));
+            self.suspect_indexes(viewed);
             target = offset - 1;
         }
         Ok(SegmentScan::new(file, path, 0, bytes).starting_at(base))
@@ -368,21 +398,22 @@ impl SegmentView {
         offset_index::lookup(&*file, entries, is_before).map_err(DiskError::io(&path))
     }
 
-    fn log_damaged_index(&self, path: &Path) {
-        if !self.has_changed() && self.shared.damage_log.allows(&*self.shared.env.clock) {
-            tracing::warn!(?path, "an index entry does not match its batch; reading without it");
-        }
+    fn suspect_indexes(&self, viewed: &ViewedSegment) {
+        self.shared.rebuilds.suspect(&self.dir, Suspect::Indexes(viewed.segment.base));
     }
 }
 
 /// The length of the complete, valid batches at the start of `bytes` that end below `end`, and the
 /// end offset of the last one.
-fn valid_prefix(bytes: &[u8], end: Offset) -> (usize, Option<Offset>) {
+fn valid_prefix(bytes: &[u8], end: Offset, epochs: &LeaderEpochs) -> (usize, Option<Offset>) {
     let (mut valid_bytes, mut next): (_, Option<Offset>) = (0, None);
     for batch in batches(bytes) {
         let Ok((header, slice)) = batch else { break };
-        // The checksum does not cover the offsets.
-        if header.last_offset() >= end || next.is_some_and(|next| header.base_offset != next) {
+        // The checksum does not cover the offsets and the epoch.
+        if header.last_offset() >= end
+            || next.is_some_and(|next| header.base_offset != next)
+            || epochs.contradicts(header.leader_epoch, header.last_offset())
+        {
             break;
         }
         // Batches before a corrupt one are returned; a read that starts at the corrupt batch fails.

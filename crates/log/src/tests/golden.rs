@@ -85,8 +85,8 @@ fn indexes() {
     };
     let bytes = txn_index::encode(&entry);
     check("log/txnindex-0", "entry", &bytes);
-    assert_eq!(txn_index::decode(&bytes, Offset(0), Offset(4)), Ok(vec![entry]));
-    assert_eq!(txn_index::decode(&bytes, Offset(0), Offset(3)), Ok(vec![]));
+    assert_eq!(txn_index::decode(&bytes, Offset(0), Offset(4)), [entry]);
+    assert_eq!(txn_index::decode(&bytes, Offset(0), Offset(3)), []);
 }
 
 #[test]

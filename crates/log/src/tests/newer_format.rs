@@ -8,10 +8,18 @@ use chronik_protocol::batch::BatchBuilder;
 use chronik_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 
 use super::flushing::TestStorage;
-use crate::segment::txn_index;
 
 const OLDER: &str = "00000000000000000001.producers";
 const NEWEST: &str = "00000000000000000002.producers";
+const METADATA: &str = "partition.metadata";
+
+/// Changes a `.producers` file to version 2, with a further field.
+fn newer_snapshot(bytes: &mut Vec<u8>) {
+    bytes[1] += 1;
+    bytes.push(0);
+    let crc = crc_fast::crc32_iscsi(&bytes[6..]);
+    bytes[2..6].copy_from_slice(&crc.to_be_bytes());
+}
 
 /// A disk with a log that has both producer snapshots, after `change` was applied to the file `name`.
 fn changed(name: &str, change: impl FnOnce(&mut Vec<u8>)) -> SimDisk {
@@ -51,8 +59,10 @@ fn assert_newer(error: impl ToString, name: &str) {
 
 #[test]
 fn log_with_a_newer_file_is_not_opened() {
-    for (name, at) in [(NEWEST, 1), ("partition.metadata", "version: ".len())] {
-        let disk = changed(name, |bytes| bytes[at] += 1);
+    let newer_metadata = |bytes: &mut Vec<u8>| *bytes = b"version: 1\nid: 7\n".to_vec();
+    for (name, disk) in
+        [(NEWEST, changed(NEWEST, newer_snapshot)), (METADATA, changed(METADATA, newer_metadata))]
+    {
         let before = files(&disk);
         assert_newer(TestStorage::try_open(disk.clone(), usize::MAX).err().unwrap(), name);
         assert_eq!(files(&disk), before);
@@ -61,21 +71,23 @@ fn log_with_a_newer_file_is_not_opened() {
 
 #[test]
 fn newer_producer_snapshot_is_not_skipped_for_an_older_one() {
-    let test = TestStorage::open(changed(OLDER, |bytes| bytes[1] += 1));
+    let test = TestStorage::open(changed(OLDER, newer_snapshot));
     test.log.truncate(Offset(1)).unwrap();
     assert_newer(test.log.lock_with_producers().err().unwrap(), OLDER);
+}
+
+#[test]
+fn higher_version_with_the_content_of_this_version_is_damage() {
+    for (name, at) in [(NEWEST, 1), (METADATA, "version: ".len())] {
+        let test = TestStorage::open(changed(name, |bytes| bytes[at] ^= 2));
+        assert_eq!(test.log.producers().unwrap()[0].last_sequence, 1);
+        test.log.check_derived_files(Offset(0)).unwrap();
+        assert_eq!(test.storage.stats().rebuilt_files, 1, "{name}");
+    }
 }
 
 #[test]
 fn higher_version_with_a_wrong_checksum_is_damage() {
     let test = TestStorage::open(changed(NEWEST, |bytes| bytes[..6].fill(1)));
     assert!(test.log.lock_with_producers().is_ok(), "the older snapshot is used");
-}
-
-#[test]
-fn newer_entry_does_not_end_the_transaction_index() {
-    let mut bytes = chronik_golden::read("log/txnindex-0", "entry");
-    bytes[1] += 1;
-    assert_newer(txn_index::decode(&bytes, Offset(0), Offset(4)).unwrap_err(), "index");
-    assert_eq!(txn_index::decode(&bytes, Offset(0), Offset(3)), Ok(vec![]), "of an aborted flush");
 }

@@ -422,7 +422,7 @@ async fn read_into(
     if result.is_from_segment && fetched.bytes > 0 {
         broker.reader.read_ahead(&partition.log, end, limit);
     }
-    result.aborted = isolation.aborted_transactions(broker, &partition.log, from, end).await?;
+    result.aborted = isolation.aborted_transactions(broker, &partition.log, from, &fetched).await?;
     broker.monitoring.metrics.fetched_bytes.inc_by(fetched.bytes as u64);
     result.bytes = fetched.bytes;
     result.is_partial = end < readable_end;

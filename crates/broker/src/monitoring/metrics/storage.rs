@@ -38,6 +38,12 @@ impl Collector for StorageMetrics {
             ("journal_files_recycled", "Journal files reused", None, journal.files_recycled),
             ("flushed_logs", "Logs flushed to segments", None, stats.flushed_logs),
             ("flushed", "Bytes flushed to segments", Some(Unit::Bytes), stats.flushed_bytes),
+            (
+                "rebuilt_files",
+                "Damaged or missing indexes, snapshots and checkpoints that were rebuilt",
+                None,
+                stats.rebuilt_files,
+            ),
             ("compacted_logs", "Completed compactions of a log", None, stats.compacted_logs),
             (
                 "compacted",

@@ -1,0 +1,76 @@
+//! Check and rebuild of `partition.metadata` and `leader-epoch-checkpoint`, from the journal.
+
+use std::path::Path;
+
+use chronik_env::DirEntry;
+use chronik_types::{LeaderEpoch, Offset, TopicId};
+
+use crate::checkpoint::{self, LEADER_EPOCHS, PARTITION_METADATA};
+use crate::error::{DiskError, ReadError};
+use crate::log::Log;
+use crate::segment::view::SegmentView;
+use crate::segment::{PRODUCER_SUFFIXES, file_name, parse_file_name};
+use crate::storage::SharedStorage;
+
+/// Rebuilds the checkpoints of a log with segments while it is opened, and adds new files to its
+/// `listing`. A log opens without them if they cannot be written.
+pub(crate) fn restore(
+    shared: &SharedStorage,
+    dir: &Path,
+    topic: TopicId,
+    end: Offset,
+    epochs: &[(LeaderEpoch, Offset)],
+    listing: &mut Vec<DirEntry>,
+) {
+    let mut restore = || {
+        if !listing.iter().any(|entry| entry.name == LEADER_EPOCHS) {
+            let mut files = listing.iter().filter_map(|entry| parse_file_name(&entry.name));
+            // Normally a log without snapshots has no producers. Here they can have been deleted
+            // with the checkpoint. An empty file stands for a snapshot that must be rebuilt.
+            if !files.any(|(_, suffix)| PRODUCER_SUFFIXES.contains(&suffix)) {
+                let name = file_name(end, "snapshot");
+                listing.push(DirEntry { name: name.clone(), is_dir: false, len: 0 });
+                shared.replace_derived(&dir.join(name), &[], false)?;
+            }
+            let text = checkpoint::leader_epochs(epochs);
+            shared.replace_derived(&dir.join(LEADER_EPOCHS), text.as_bytes(), true)?;
+        }
+        check_partition_metadata(shared, dir, topic)
+    };
+    if let Err(error) = restore() {
+        tracing::warn!(%error, "failed to rebuild a checkpoint; continuing without it");
+    }
+}
+
+fn check_partition_metadata(
+    shared: &SharedStorage,
+    dir: &Path,
+    topic: TopicId,
+) -> Result<usize, DiskError> {
+    let (path, text) = (dir.join(PARTITION_METADATA), checkpoint::partition_metadata(topic));
+    match shared.read_derived(&path) == text.as_bytes() {
+        true => Ok(0),
+        false => shared.replace_derived(&path, text.as_bytes(), true),
+    }
+}
+
+impl Log {
+    /// Returns the number of damaged files.
+    pub(super) fn check_checkpoints(&self, view: &SegmentView) -> Result<usize, ReadError> {
+        let (shared, dir) = (&self.shared, view.dir());
+        let _maintenance = self.lock_files(view)?;
+        let rebuilt = check_partition_metadata(shared, dir, self.partition.topic_id)?;
+        let text = {
+            let state = self.lock();
+            checkpoint::leader_epochs(&state.epochs.up_to(state.flushed_end()))
+        };
+        let path = dir.join(LEADER_EPOCHS);
+        let stored = shared.read_derived(&path);
+        if stored == text.as_bytes() {
+            return Ok(rebuilt);
+        }
+        // Only flushes write the file, so it can be outdated.
+        let is_damaged = !checkpoint::is_leader_epochs(&stored);
+        Ok(rebuilt + shared.replace_derived(&path, text.as_bytes(), is_damaged)?)
+    }
+}

@@ -1,0 +1,124 @@
+//! Check and rebuild of the offset index and the time index of a segment.
+
+use std::path::Path;
+
+use chronik_types::Offset;
+
+use crate::config::LogConfig;
+use crate::error::{DiskError, ReadError};
+use crate::log::Log;
+use crate::segment::active::{ActiveSegment, SegmentWrite};
+use crate::segment::scan::SegmentScan;
+use crate::segment::view::{SegmentView, ViewedSegment};
+use crate::segment::{offset_index, path_of, time_index};
+
+/// The indexes that a flush would write for the batches that were read, and a comparison with the
+/// stored ones. Intact indexes can differ: after a change of `index.interval.bytes`, or a truncation.
+struct DerivedIndexes<'a> {
+    config: &'a LogConfig,
+    /// Whether the checksums of the batches are checked.
+    verifies: bool,
+    segment: ActiveSegment,
+    write: SegmentWrite,
+    end: Offset,
+    has_transactions: bool,
+    /// The stored entries that no batch has matched yet.
+    unmatched: [&'a [u8]; 2],
+    /// The position in the last matched entry of the offset index, and that of the last batch.
+    positions: (u64, u64),
+}
+
+impl<'a> DerivedIndexes<'a> {
+    fn new(base: Offset, config: &'a LogConfig, stored: &'a [Vec<u8>; 2], verifies: bool) -> Self {
+        let mut segment = ActiveSegment::create(base);
+        let write = segment.begin_write(true);
+        let unmatched = stored.each_ref().map(Vec::as_slice);
+        let (end, has_transactions, positions) = (base, false, (0, 0));
+        Self { config, verifies, segment, write, end, has_transactions, unmatched, positions }
+    }
+
+    /// Reads the further batches of the segment, which has `bytes` and ends at `end`.
+    fn extend(&mut self, log: &Log, dir: &Path, bytes: u64, end: Offset) -> Result<(), DiskError> {
+        let base = self.segment.base;
+        let path = path_of(dir, base, "log");
+        let file = log.shared.files.read(&path)?;
+        let mut scan =
+            SegmentScan::new(&file, &path, self.segment.bytes, bytes).starting_at(self.end);
+        while let Some((at, header)) = scan.next()? {
+            if self.verifies {
+                scan.verify(at, &header)?;
+            }
+            self.segment.add_header(&mut self.write, &header, self.config);
+            self.has_transactions |= header.attributes.is_transactional();
+            let offset = i32::try_from(header.last_offset().since(base)).unwrap_or(-1);
+            let entry = offset_index::Entry { offset, position: i32::try_from(at).unwrap_or(-1) };
+            let [index, time] = &mut self.unmatched;
+            if let Some(rest) = index.strip_prefix(&entry.encode()) {
+                (*index, self.positions.0) = (rest, at);
+            }
+            *time = time.strip_prefix(&self.segment.time_entry().encode()).unwrap_or(time);
+            self.positions.1 = at;
+        }
+        self.end = end;
+        scan.check_end(end)
+    }
+
+    /// The content of both files.
+    fn finish(&mut self, is_closed: bool) -> [&[u8]; 2] {
+        if is_closed {
+            self.segment.finish(&mut self.write);
+        }
+        [&self.write.index, &self.write.time]
+    }
+
+    /// Whether each stored index has an entry that matches no batch, or ends too early.
+    fn damaged(&self, [_, stored_time]: &[Vec<u8>; 2]) -> [bool; 2] {
+        let (indexed, last) = self.positions;
+        let last_time = self.write.time.rchunks(time_index::ENTRY_BYTES).next().unwrap_or_default();
+        let [index, time] = self.unmatched;
+        [
+            !index.is_empty() || last - indexed > self.config.index_interval_bytes,
+            !time.is_empty() || !stored_time.ends_with(last_time),
+        ]
+    }
+}
+
+impl Log {
+    /// Returns the number of damaged files, and whether the segment has a transactional batch.
+    pub(super) fn check_indexes(
+        &self,
+        view: &SegmentView,
+        viewed: &ViewedSegment,
+    ) -> Result<(usize, bool), ReadError> {
+        let (shared, dir, base) = (&self.shared, view.dir(), viewed.segment.base);
+        let config = self.config();
+        let paths = ["index", "timeindex"].map(|suffix| path_of(dir, base, suffix));
+        let stored = paths.each_ref().map(|path| shared.read_derived(path));
+        let mut derived = DerivedIndexes::new(base, &config, &stored, false);
+        derived.extend(self, dir, viewed.segment.bytes, viewed.end)?;
+        if derived.finish(viewed.is_closed()) == stored {
+            // A reader can have a handle of a file that was replaced.
+            paths.iter().for_each(|path| shared.files.forget(path));
+            return Ok((0, derived.has_transactions));
+        }
+        let damaged = derived.damaged(&stored);
+        let mut derived = DerivedIndexes::new(base, &config, &stored, true);
+        derived.extend(self, dir, viewed.segment.bytes, viewed.end)?;
+
+        let _maintenance = self.lock_files(view)?;
+        let current = self.if_unchanged(view, |written| written.segments.find(base))?;
+        let (segment, end, is_closed) = current.ok_or(ReadError::Changed)?;
+        derived.extend(self, dir, segment.bytes, end)?;
+        let mut rebuilt = Ok(0);
+        for ((path, bytes), is_damaged) in paths.iter().zip(derived.finish(is_closed)).zip(damaged)
+        {
+            if shared.read_derived(path) != bytes {
+                rebuilt = rebuilt.and_then(|count| {
+                    shared.replace_derived(path, bytes, is_damaged).map(|new| count + new)
+                });
+            }
+        }
+        self.if_unchanged(view, |written| written.segments.reload_active(base))?;
+        Ok((rebuilt?, derived.has_transactions))
+    }
+}
