@@ -1,83 +1,152 @@
-# Prometheus alert rules: `rule_files: [alerts.yml]`. Each description says what to do.
+# Prometheus alert rules: `rule_files: [alerts.yml]`. Each description says what to do, and `chronik cluster health` names
+# the affected nodes and topics. docs/operations.md explains each alert.
 # The rules expect one scrape job for each cluster, with the admin listeners of all nodes as targets.
 groups:
   - name: chronik
     rules:
-      - alert: ChronikPartitionsOffline
-        expr: sum by (job) (chronik_offline_partitions) > 0
+      - alert: ChronikUnreachable
+        expr: count by (job) (last_over_time(chronik_problems{kind="node_down"}[1d])) unless count by (job) (chronik_problems)
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.job }}: {{ $value }} partitions have no leader"
+          summary: "{{ $labels.job }}: no node reports its health"
           description: >-
-            Clients can neither read nor write these partitions. `chronik partition list --under-replicated` shows them
-            and their replicas. Start the nodes that have the replicas.
+            All nodes are down or starting, or Prometheus cannot reach their admin listeners.
 
-      - alert: ChronikWritesRejected
-        expr: sum by (job) (chronik_under_min_isr_partitions) > 0
+      - alert: ChronikNodeDown
+        expr: max by (job) (chronik_problems{kind="node_down"}) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: a node does not respond"
+          description: >-
+            Start the node. If it runs, check its machine and the network.
+
+      - alert: ChronikNetworkPartition
+        expr: max by (job) (chronik_problems{kind="network_partition"}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.job }}: {{ $value }} partitions reject records with acks=all"
+          summary: "{{ $labels.job }}: running nodes do not reach each other"
           description: >-
-            Fewer replicas are in sync than min.insync.replicas requires. Start the missing nodes. If they run, search
-            their logs for errors of the disk or the network.
+            Check firewalls, routes and name resolution between the nodes, in both directions.
 
       - alert: ChronikNoActiveController
-        expr: sum by (job) (chronik_active_controller) == 0
+        expr: max by (job) (chronik_problems{kind="no_quorum"}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.job }} has no active controller"
+          summary: "{{ $labels.job }}: the metadata quorum has no leader"
           description: >-
             Topics cannot be changed and partitions get no new leaders. Start enough controllers for a majority, and
             check that they reach each other at the addresses in controller.quorum.voters.
 
-      - alert: ChronikFlushStalled
-        expr: chronik_flush_stalled_seconds > 30
+      - alert: ChronikPartitionsOffline
+        expr: max by (job) (chronik_problems{kind="partitions_offline"}) > 0
+        for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has not written segment files for {{ $value }} s"
+          summary: "{{ $labels.job }}: partitions have no leader"
           description: >-
-            When the journal is full, the node rejects all records. Check that its disk has free space and responds;
-            the log of the node contains the error.
+            Clients can neither read nor write these partitions. Start the nodes that have the replicas.
+
+      - alert: ChronikWritesRejected
+        expr: max by (job) (chronik_problems{kind="below_min_isr"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: partitions reject records with acks=all"
+          description: >-
+            Too few replicas are in sync. Bring back the missing replicas.
+
+      - alert: ChronikDiskFull
+        expr: max by (job) (chronik_problems{kind="disk_full"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: a disk is full"
+          description: >-
+            The node accepts no records. Follow the section "Full disks" of docs/operations.md.
+
+      - alert: ChronikFlushStalled
+        expr: max by (job) (chronik_problems{kind="disk_stalled"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: a disk does not complete writes"
+          description: >-
+            Check the disk and the kernel log of the machine. Stop the node if the disk does not recover.
+
+      - alert: ChronikCertificateExpired
+        expr: max by (job) (chronik_problems{kind="certificate_expired"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: a certificate has expired"
+          description: >-
+            New connections fail. Replace the key store; the node loads it without a restart.
 
       - alert: ChronikNodeNotActive
-        expr: max by (job) (chronik_brokers_registered) - max by (job) (chronik_brokers_active) > 0
+        expr: max by (job) (chronik_problems{kind="node_inactive"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }}: {{ $value }} nodes are not active"
+          summary: "{{ $labels.job }}: a running node is not active"
           description: >-
-            `chronik cluster status` shows which. Start the node, or remove it permanently with
-            `kafka-cluster.sh unregister --id`.
+            The log output of the node contains the reason.
 
       - alert: ChronikUnderReplicated
-        expr: sum by (job) (chronik_under_replicated_partitions) > 0
+        expr: max by (job) (chronik_problems{kind="under_replicated"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }}: {{ $value }} partitions have replicas that are not in sync"
+          summary: "{{ $labels.job }}: partitions have replicas that are not in sync"
           description: >-
             The loss of another node can make them unavailable. `chronik partition list --under-replicated` shows which
-            node lacks records. If it runs, search its log for errors of the disk or the network.
+            node lacks records.
+
+      - alert: ChronikDiskNearlyFull
+        expr: max by (job) (chronik_problems{kind="disk_nearly_full"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a disk has less than 10 % of its space left"
+          description: >-
+            Enlarge the disk, shorten the retention of large topics, or add a node.
 
       - alert: ChronikJournalBlocked
-        expr: chronik_journal_held_by_unopened_logs > 0
+        expr: max by (job) (chronik_problems{kind="journal_blocked"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: {{ $value }} damaged logs prevent the journal from shrinking"
+          summary: "{{ $labels.job }}: damaged logs prevent a journal from shrinking"
           description: >-
-            When the journal is full, the node rejects all records. The log of the node lists the partitions. Follow the
-            section "A full journal" of docs/cluster.md.
+            When the journal is full, the node rejects all records. Follow the section "A full journal" of docs/cluster.md.
 
       - alert: ChronikLateTransactions
-        expr: chronik_late_transactions > 0
+        expr: max by (job) (chronik_problems{kind="hanging_transaction"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: {{ $value }} transactions are open for too long"
+          summary: "{{ $labels.job }}: transactions are open for too long"
           description: >-
-            Consumers with isolation.level=read_committed wait for them. Find them with `kafka-transactions.sh
-            find-hanging` and end them with `kafka-transactions.sh abort`.
+            Consumers with isolation.level=read_committed wait for them. Find them with `chronik transaction list
+            --hanging` and end them with `chronik transaction abort`.
+
+      - alert: ChronikCertificateExpiring
+        expr: max by (job) (chronik_problems{kind="certificate_expiring"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a certificate expires soon"
+          description: >-
+            Replace the key store; the node loads it without a restart.
+
+      - alert: ChronikMixedVersions
+        expr: max by (job) (chronik_problems{kind="mixed_versions"}) > 0
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: the nodes run different versions"
+          description: >-
+            Upgrade the remaining nodes, then run `chronik cluster finish-upgrade`.

@@ -475,8 +475,17 @@ test("a killed node is reported", async () => {
   await page.goto("/");
   await page.getByText("Busiest topics").waitFor({ timeout: WAIT_MS });
   cluster.kill(3);
-  await page.getByText(/Node 3 is not active/).waitFor({ timeout: WAIT_MS });
+  const outage = page.getByRole("region", { name: "Outage" });
+  await outage.getByRole("heading", { name: "Node 3 does not respond." }).waitFor({ timeout: WAIT_MS });
+  await outage.getByText(/^Outage since \d\d:\d\d/).waitFor({ timeout: WAIT_MS });
+  await outage.getByRole("link", { name: "orders", exact: true }).first().waitFor({ timeout: WAIT_MS });
   await page.screenshot({ path: `${screenshots}killed-node.png` });
+  const wide = page.viewportSize();
+  await page.setViewportSize({ width: 360, height: 740 });
+  await page.screenshot({ path: `${screenshots}killed-node-phone.png` });
+  const box = await outage.boundingBox();
+  assert.ok(box && wide && box.x + box.width <= 360 && box.y < 370, "the outage is on the first screen of a phone");
+  await page.setViewportSize(wide);
   await page.getByRole("link", { name: "Nodes" }).click();
   await page.getByText("! Does not respond").waitFor({ timeout: WAIT_MS });
   for (const path of ["/", "/topics", "/topics/orders/messages", "/groups/billing", "/latency"]) {

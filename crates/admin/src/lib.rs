@@ -18,6 +18,7 @@ pub mod lag;
 pub mod measurements;
 pub mod membership;
 pub mod msgpack;
+pub mod problems;
 pub mod quorum;
 pub mod quotas;
 pub mod reassignments;

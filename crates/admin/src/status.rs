@@ -8,6 +8,7 @@ use chronik_types::HostPort;
 
 use crate::{
     Result,
+    problems::{self, Problem},
     quorum::{self, Lag, MetadataRole, Quorum},
 };
 
@@ -52,6 +53,8 @@ pub struct Node {
     pub controller: bool,
     /// Whether clients are directed to other nodes, because it does not respond; `None` for a node that is not a broker.
     pub fenced: Option<bool>,
+    /// Whether the other nodes get no response from it. Without a quorum, it is not fenced then.
+    pub is_down: bool,
     /// Role in the metadata quorum; `None` if it is not a member.
     pub metadata: Option<MetadataRole>,
     /// Metadata lag.
@@ -109,7 +112,9 @@ pub async fn read_nodes(client: &Client, metadata: &Metadata) -> Result<Status> 
         quorum => quorum?,
     };
     let cluster = cluster.decode()?;
-    Ok(Status::new(&Responses { cluster, metadata, quorum }))
+    let mut status = Status::new(&Responses { cluster, metadata, quorum });
+    status.correct(&problems::reported(client).await?.unwrap_or_default());
+    Ok(status)
 }
 
 impl Status {
@@ -144,6 +149,20 @@ impl Status {
         let has_duty = |node: &Node| node.broker || node.controller || node.replicas > 0;
         status.nodes = nodes.into_values().filter(has_duty).collect();
         status
+    }
+
+    /// Adds what the metadata cannot show after the loss of the quorum.
+    fn correct(&mut self, problems: &[Problem]) {
+        let down = problems::down_nodes(problems);
+        for node in &mut self.nodes {
+            node.is_down = down.contains(&node.id);
+        }
+        if problems.iter().any(|problem| problem.kind == problems::NO_QUORUM) {
+            self.leader = None;
+            for node in self.nodes.iter_mut().filter(|node| node.controller) {
+                node.metadata = Some(MetadataRole::Voter);
+            }
+        }
     }
 
     fn add_partitions(&mut self, nodes: &mut BTreeMap<i32, Node>, metadata: &Metadata) {
@@ -192,7 +211,7 @@ impl Node {
     /// Whether the node takes part in the cluster, as far as known.
     #[must_use]
     pub fn is_active(&self) -> bool {
-        self.fenced.map_or(self.controller, |is_fenced| !is_fenced)
+        !self.is_down && self.fenced.map_or(self.controller, |is_fenced| !is_fenced)
     }
 }
 

@@ -157,6 +157,11 @@ async fn reported_by(broker: &Connection) -> Result<Option<Vec<NodeVersion>>> {
     Ok(Some(nodes.collect::<Vec<_>>()).filter(|nodes| !nodes.is_empty()))
 }
 
+/// Whether the broker is a node of Chronik Stream.
+pub(crate) async fn is_chronik(broker: &Connection) -> Result<bool> {
+    Ok(features_of(broker).await?.1.contains_key(CHRONIK_FEATURE))
+}
+
 /// The finalized levels of the cluster, and the highest levels that the broker supports.
 async fn features_of(
     broker: &Connection,

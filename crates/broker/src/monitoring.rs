@@ -4,18 +4,21 @@ pub(crate) mod audit;
 pub(crate) mod event_log;
 pub(crate) mod internal_log;
 pub(crate) mod metrics;
+pub(crate) mod problems;
 
 use chronik_env::LogLimit;
 
 use crate::monitoring::audit::AuditLog;
 use crate::monitoring::event_log::EventLog;
 use crate::monitoring::metrics::Metrics;
+use crate::monitoring::problems::watch::ProblemWatch;
 
 /// See the module.
 pub(crate) struct Monitoring {
     pub metrics: Metrics,
     pub audit_log: AuditLog,
     pub event_log: EventLog,
+    pub problems: ProblemWatch,
     /// Limits log lines that clients can cause.
     pub client_log: LogLimit,
 }
@@ -26,6 +29,7 @@ impl Monitoring {
             metrics,
             audit_log: AuditLog::default(),
             event_log: EventLog::default(),
+            problems: ProblemWatch::default(),
             client_log: LogLimit::default(),
         }
     }

@@ -27,6 +27,8 @@ chronik_types::define_mutations! {
     refresh_for_each_token;
     /// A node can send requests of another broker to the controller.
     act_for_other_brokers;
+    /// A cluster is healthy if a node calls itself the leader of the metadata quorum, also without a lease.
+    healthy_without_lease;
 }
 
 #[cfg(test)]
@@ -89,6 +91,12 @@ mod tests {
             ),
         ];
         assert_detected(&detected_by);
+    }
+
+    #[test]
+    fn mutations_of_health_are_detected() {
+        let test = crate::monitoring::problems::tests::a_leader_without_a_lease_is_no_evidence;
+        assert_detected(&[("healthy_without_lease", test)]);
     }
 
     fn assert_detected(detected_by: &[(&'static str, fn())]) {

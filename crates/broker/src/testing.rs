@@ -460,6 +460,7 @@ fn options(id: i32, replica_lag_time_max: Duration, cached_bytes_max: usize) -> 
         sasl: BTreeMap::new(),
         authorizer: None,
         exposures: BTreeSet::new(),
+        certificates: chronik_net::Certificates::default(),
         failed_login_delay: Duration::ZERO,
         bootstrap_users: vec![],
         node_authentication: NodeAuthentication::None,

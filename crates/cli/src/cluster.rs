@@ -3,7 +3,7 @@
 mod drain;
 mod health;
 mod remove;
-mod show;
+pub(crate) mod show;
 pub(crate) mod upgrade;
 mod voters;
 
@@ -97,10 +97,11 @@ async fn find(client: &Client, id: i32) -> Result<Node> {
 /// The nodes of a cluster, as in `cluster status`, and its problems in one sentence.
 pub(crate) async fn overview(client: &Client) -> Result<(Vec<Node>, String)> {
     let status = read(client).await?;
-    let problems = health::problems(&status);
+    let mut problems = chronik_admin::problems::read(client).await?;
+    problems.retain(chronik_admin::problems::Problem::is_unhealthy);
     let sentence = match problems.is_empty() {
         true => "healthy".to_owned(),
-        false => problems.join("; "),
+        false => problems.into_iter().map(|problem| problem.text).collect::<Vec<_>>().join(" "),
     };
     Ok((status.nodes, sentence))
 }

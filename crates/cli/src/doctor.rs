@@ -1,10 +1,18 @@
 //! `chronik doctor`: checks each step from this machine to a record in the cluster.
 
+mod archive;
+mod bundle;
 mod network;
 mod safety;
 mod write;
 
-use chronik_admin::versions;
+use std::path::PathBuf;
+
+use chronik_admin::{
+    problems::{self, Problem, Severity},
+    versions,
+};
+use chronik_client::Client;
 use clap::Args;
 use serde::Serialize;
 
@@ -23,6 +31,10 @@ pub struct DoctorArgs {
     /// Also write and read a record, in a topic that is deleted afterwards
     #[arg(long)]
     write: bool,
+    /// Also write an archive for a bug report, without secrets or records [default: chronik-bundle-TIME.tar.gz]
+    #[arg(long, value_name = "FILE")]
+    #[allow(clippy::option_option, reason = "a flag with an optional value")]
+    bundle: Option<Option<PathBuf>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -84,21 +96,25 @@ impl Report<'_> {
 
 pub(crate) async fn run(context: &Context, args: &DoctorArgs) -> Result<()> {
     let mut report = Report { output: &context.output, findings: Vec::new() };
+    let path =
+        args.bundle.as_ref().map(|path| bundle::path(context, path.as_deref())).transpose()?;
     let is_reachable = network::check_bootstrap(context, &mut report).await?;
-    if is_reachable {
-        let client = context.client().await?;
-        network::check_brokers(context, &client, &mut report).await?;
-        safety::check(&client, &mut report).await?;
-        // Not all users may describe the versions. Kafka keeps some features disabled by default.
-        if let Ok(versions) = versions::read(&client).await
-            && versions.nodes.iter().any(|node| node.version.is_some())
-            && let Some((finding, help)) = upgrade::unfinished(&versions)
-        {
-            report.warning(format!("the {finding}"), help)?;
+    let client = if is_reachable { Some(context.client().await?) } else { None };
+    if let Some(client) = &client {
+        let problems = problems::read(client).await?;
+        report_problems(context, &problems, &mut report)?;
+        let down = problems::down_nodes(&problems);
+        match check_cluster(context, args, client, &down, &mut report).await {
+            Err(failure) if path.is_some() || problems.iter().any(Problem::is_unhealthy) => {
+                let finding = format!("the remaining checks failed: {}", failure.message);
+                report
+                    .failed(finding, "Run `chronik doctor` again when the problems have ended.")?;
+            }
+            outcome => outcome?,
         }
-        if args.write {
-            write::check(context, &client, &mut report).await?;
-        }
+    }
+    if let Some(path) = &path {
+        bundle::write(context, client.as_ref(), &report.findings, path).await?;
     }
     let (failed, warnings) = (report.count(Outcome::Failed), report.count(Outcome::Warning));
     if !context.output.is_for_people() {
@@ -113,4 +129,44 @@ pub(crate) async fn run(context: &Context, args: &DoctorArgs) -> Result<()> {
         _ if !is_reachable => Err(Failure::new(Exit::Unreachable, "")),
         _ => Err(Failure::new(Exit::ConditionNotMet, "")),
     }
+}
+
+fn report_problems(context: &Context, problems: &[Problem], report: &mut Report<'_>) -> Result<()> {
+    for problem in problems {
+        let result = match problem.severity {
+            Severity::Bad => Outcome::Failed,
+            Severity::Warn | Severity::Notice => Outcome::Warning,
+        };
+        let mut help = Vec::from_iter(crate::problems::topics(problem));
+        if problem.cause.is_none() {
+            help.extend(crate::problems::since(problem, context.now()));
+            help.push(problem.remedy.clone());
+        }
+        let help = Some(help.join(" ")).filter(|help| !help.is_empty());
+        report.add(result, problem.text.clone(), help)?;
+    }
+    Ok(())
+}
+
+/// Checks what the list of problems does not contain. The nodes `down` are known not to respond.
+async fn check_cluster(
+    context: &Context,
+    args: &DoctorArgs,
+    client: &Client,
+    down: &[i32],
+    report: &mut Report<'_>,
+) -> Result<()> {
+    network::check_brokers(context, client, down, report).await?;
+    safety::check(client, down, report).await?;
+    // Not all users may describe the versions. Kafka keeps some features disabled by default.
+    if let Ok(versions) = versions::read(client).await
+        && versions.nodes.iter().any(|node| node.version.is_some())
+        && let Some((finding, help)) = upgrade::unfinished(&versions)
+    {
+        report.warning(format!("the {finding}"), help)?;
+    }
+    if args.write {
+        write::check(context, client, report).await?;
+    }
+    Ok(())
 }

@@ -2,7 +2,10 @@
 
 use std::{io::IsTerminal, time::Duration};
 
-use chronik_admin::events::{self, Event, EventReader, EventSeverity};
+use chronik_admin::{
+    events::{self, Event, EventReader, EventSeverity},
+    problems,
+};
 use chronik_client::{Position, Range};
 use chronik_types::Timestamp;
 use clap::Args;
@@ -60,6 +63,11 @@ pub(crate) async fn run(context: &Context, args: &EventsArgs) -> Result<()> {
 
 async fn print_all(context: &Context, args: &EventsArgs) -> Result<()> {
     let client = context.client().await?;
+    // During an outage, the newest events cannot be written or read.
+    let current = problems::reported(&client).await?.unwrap_or_default();
+    for problem in current.iter().filter(|problem| problem.cause.is_none()) {
+        context.output.note(&format!("Now: {}", printable(problem.text.as_bytes())));
+    }
     let since = Position::Time(args.since.resolve(context.now()));
     let mut range = events::find(&client, since).await?;
     if args.follow && range.is_none() && std::io::stderr().is_terminal() {

@@ -35,6 +35,7 @@ mod manual;
 mod output;
 mod partition;
 mod position;
+mod problems;
 mod produce;
 mod profile;
 mod profile_command;

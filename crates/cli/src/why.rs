@@ -8,7 +8,11 @@ mod partition;
 
 use std::{fmt::Write as _, io::IsTerminal, time::Duration};
 
-use chronik_admin::{findings::Finding, history::History};
+use chronik_admin::{
+    findings::Finding,
+    history::History,
+    problems::{self, Problem},
+};
 use chronik_types::Timestamp;
 use clap::Subcommand;
 use serde::Serialize;
@@ -27,15 +31,39 @@ pub enum WhyCommand {
 }
 
 pub(crate) async fn run(context: &Context, command: &WhyCommand) -> Result<()> {
+    // They come first, because an outage can delay or prevent the diagnosis.
+    let problems = match command {
+        // This question needs only a console, and the broker can be out of reach.
+        WhyCommand::Latency(_) => read_problems(context).await.unwrap_or_default(),
+        WhyCommand::Group(_) | WhyCommand::Partition(_) => read_problems(context).await?,
+    };
+    if context.output.is_for_people() && !problems.is_empty() {
+        let list = crate::problems::text(&problems, context.now());
+        context.output.text(&format!("Problems of the cluster:\n{list}\n"))?;
+    }
     let diagnosis = match command {
         WhyCommand::Group(args) => group::diagnose(context, args).await?,
         WhyCommand::Partition(args) => partition::diagnose(context, args).await?,
         WhyCommand::Latency(args) => latency::diagnose(context, args).await?,
     };
-    context.output.object(&diagnosis, || diagnosis.text(context.now()))
+    let has_outage = problems.iter().any(Problem::is_unhealthy);
+    let answer = Answer { diagnosis, problems };
+    context.output.object(&answer, || answer.diagnosis.text(context.now(), has_outage))
 }
 
-/// The answer.
+async fn read_problems(context: &Context) -> Result<Vec<Problem>> {
+    Ok(problems::reported(&context.client().await?).await?.unwrap_or_default())
+}
+
+#[derive(Debug, Serialize)]
+struct Answer {
+    #[serde(flatten)]
+    diagnosis: Diagnosis,
+    /// The problems of the whole cluster.
+    problems: Vec<Problem>,
+}
+
+/// The reasons for the state of one object.
 #[derive(Debug, Serialize)]
 struct Diagnosis {
     /// The object, such as `group/billing`.
@@ -52,10 +80,11 @@ struct Diagnosis {
 }
 
 impl Diagnosis {
-    fn text(&self, now: Timestamp) -> String {
+    fn text(&self, now: Timestamp, has_outage: bool) -> String {
         let mut text = format!("{}\n", self.state);
         if self.findings.is_empty() {
-            let _ = writeln!(text, "\nNo cause found. Checked: {}.", self.checks.join(", "));
+            let other = if has_outage { "other " } else { "" };
+            let _ = writeln!(text, "\nNo {other}cause found. Checked: {}.", self.checks.join(", "));
         }
         let quiet = style::QUIET;
         for finding in &self.findings {

@@ -1,19 +1,28 @@
-//! Problems of a cluster, derived from its state and history.
+//! Problems on the overview: the list of the cluster, and hints from the history of the console.
+
+use std::time::Duration;
 
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use chronik_admin::{
     command_line::command,
-    units::{count, duration, plural},
+    problems::{self as list, Symptoms},
+    units::{count, duration},
 };
 
 use crate::{
+    failure::Result,
     history::{History, Key},
-    snapshot::{GroupState, Snapshot},
+    snapshot::{GroupState, Snapshot, Totals},
     table::Row,
+    view::View,
 };
 
+/// Time limit for the list. A node waits up to two seconds for the others, twice if a check is running.
+const TIMEOUT: Duration = Duration::from_secs(6);
+/// Limit of the topics that a problem names.
+const TOPICS_MAX: usize = 8;
 /// Limit of the groups that the overview names.
 const GROUPS_MAX: usize = 5;
 /// Groups that are less behind are not reported.
@@ -25,7 +34,7 @@ const FREE_MIN: f64 = 0.1;
 /// A disk that will be full earlier is reported.
 const FULL_SOON_MS: i64 = 24 * 60 * 60_000;
 
-/// A problem, with the page and the command that show more.
+/// A problem, with the page and the command that show more. Consequences follow their cause.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Problem {
@@ -33,6 +42,16 @@ pub(crate) struct Problem {
     text: String,
     page: Option<String>,
     command: Option<String>,
+    /// As in the metric `chronik_problems`; `null` for hints of the console.
+    kind: Option<String>,
+    /// Whether the cluster is not healthy because of it.
+    is_outage: bool,
+    is_consequence: bool,
+    since_ms: Option<i64>,
+    /// The first of the affected topics.
+    topics: Vec<String>,
+    topic_count: usize,
+    remedy: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
@@ -45,34 +64,97 @@ pub(crate) enum Severity {
 }
 
 impl Problem {
+    /// A hint, which follows from the history or the configuration of the console.
     fn new(severity: Severity, text: String, page: &str, command: &str) -> Self {
         let known = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-        Self { severity, text, page: known(page), command: known(command) }
+        Self {
+            severity,
+            text,
+            page: known(page),
+            command: known(command),
+            kind: None,
+            is_outage: false,
+            is_consequence: false,
+            since_ms: None,
+            topics: Vec::new(),
+            topic_count: 0,
+            remedy: None,
+        }
+    }
+
+    fn listed(problem: list::Problem) -> Self {
+        let topics: Vec<_> = problem.topics().take(TOPICS_MAX).map(str::to_owned).collect();
+        let page = match topics.as_slice() {
+            [] => "/nodes".to_owned(),
+            [name] => format!("/topics/{}", encode(name)),
+            _ => "/topics".to_owned(),
+        };
+        Self {
+            severity: match problem.severity {
+                list::Severity::Bad => Severity::Bad,
+                list::Severity::Warn | list::Severity::Notice => Severity::Warn,
+            },
+            is_outage: problem.is_unhealthy(),
+            is_consequence: problem.cause.is_some(),
+            text: problem.text,
+            page: Some(page),
+            command: problem.command,
+            kind: Some(problem.kind),
+            since_ms: problem.since_ms,
+            topics,
+            topic_count: problem.topic_count,
+            remedy: Some(problem.remedy),
+        }
     }
 }
 
-/// The problems, the most severe ones first.
+/// The list of the nodes, as the user of a view gets it.
+pub(crate) enum Reported {
+    List(Vec<list::Problem>),
+    /// The cluster has no such list for this user.
+    Unavailable,
+    /// The request failed for this reason.
+    Failed(String),
+}
+
+impl Reported {
+    /// Requests the list. Snapshots do not contain it, because a node that does not respond delays them.
+    pub async fn read(view: &View) -> Result<Self> {
+        Ok(match tokio::time::timeout(TIMEOUT, list::reported(view.client().await?)).await {
+            Ok(Ok(list)) => list.map_or(Self::Unavailable, Self::List),
+            Ok(Err(error)) => Self::Failed(error.to_string()),
+            Err(_) => Self::Failed("the cluster does not respond".to_owned()),
+        })
+    }
+
+    pub fn has_outage(&self) -> bool {
+        matches!(self, Self::List(list) if list.iter().any(list::Problem::is_unhealthy))
+    }
+}
+
+/// The problems of the cluster, then the hints of the console.
 pub(crate) fn problems(
+    reported: Reported,
     snapshot: &Snapshot,
     history: &History,
     warnings: &[String],
 ) -> Vec<Problem> {
-    let mut problems = Vec::new();
-    if !snapshot.has_controller {
-        let text =
-            "The metadata quorum has no leader. Topics and leaders cannot change.".to_owned();
-        problems.push(Problem::new(Severity::Bad, text, "/nodes", "chronik cluster status"));
-    }
-    for node in snapshot.nodes.iter().filter(|node| !node.is_active()) {
-        let text = format!("Node {} is not active.", node.id);
-        problems.push(Problem::new(Severity::Bad, text, "/nodes", "chronik cluster status"));
-    }
-    problems.extend(partitions(snapshot));
-    problems.extend(disks(snapshot, history));
+    let has_list = matches!(reported, Reported::List(_));
+    let mut problems: Vec<_> = match reported {
+        Reported::List(list) => list.into_iter().map(Problem::listed).collect(),
+        Reported::Unavailable => {
+            symptoms(snapshot).problems().into_iter().map(Problem::listed).collect()
+        }
+        Reported::Failed(reason) => {
+            let text = format!("The state of the cluster is unknown: {reason}.");
+            let problem = Problem::new(Severity::Bad, text, "", "chronik doctor");
+            vec![Problem { is_outage: true, ..problem }]
+        }
+    };
+    problems.extend(disks(snapshot, history, has_list));
     problems.extend(groups(snapshot, history));
     let warning = |text: &String| Problem::new(Severity::Warn, text.clone(), "", "");
     problems.extend(warnings.iter().map(warning));
-    problems.sort_by_key(|problem| problem.severity);
     problems
 }
 
@@ -90,34 +172,22 @@ fn encode(name: &str) -> String {
     text
 }
 
-fn partitions(snapshot: &Snapshot) -> Vec<Problem> {
-    let command = "chronik partition list --under-replicated";
-    let total = |number: fn(&crate::snapshot::Totals) -> usize| {
-        let topics = || snapshot.topics.busy().filter(|topic| number(&topic.totals) > 0);
-        let names: Vec<&str> = topics().map(|topic| &**topic.name()).collect();
-        let page = match names.as_slice() {
-            [name] => format!("/topics/{name}"),
-            _ => "/topics".to_owned(),
-        };
-        (topics().map(|topic| number(&topic.totals)).sum::<usize>(), page)
+fn symptoms(snapshot: &Snapshot) -> Symptoms<'_> {
+    let topics = |number: fn(&Totals) -> usize| {
+        let topics = snapshot.topics.busy().filter(|topic| number(&topic.totals) > 0);
+        topics.map(|topic| (&**topic.name(), number(&topic.totals))).collect()
     };
-    let mut problems = Vec::new();
-    let (offline, page) = total(|totals| totals.offline);
-    if offline > 0 {
-        let verb = if offline == 1 { "has" } else { "have" };
-        let text = format!("{} {verb} no leader and cannot be used.", plural(offline, "partition"));
-        problems.push(Problem::new(Severity::Bad, text, &page, command));
+    let inactive = snapshot.nodes.iter().filter(|node| !node.is_active());
+    Symptoms {
+        has_leader: snapshot.has_controller,
+        inactive: inactive.map(|node| node.id).collect(),
+        offline: topics(|totals| totals.offline),
+        under_replicated: topics(|totals| totals.under_replicated),
     }
-    let (under_replicated, page) = total(|totals| totals.under_replicated);
-    if under_replicated > 0 {
-        let verb = if under_replicated == 1 { "lacks" } else { "lack" };
-        let text = format!("{} {verb} an in-sync replica.", plural(under_replicated, "partition"));
-        problems.push(Problem::new(Severity::Warn, text, &page, command));
-    }
-    problems
 }
 
-fn disks(snapshot: &Snapshot, history: &History) -> Vec<Problem> {
+/// Forecasts, and the disks that are nearly full unless the list of the nodes contains them.
+fn disks(snapshot: &Snapshot, history: &History, has_list: bool) -> Vec<Problem> {
     let command = command(&["topic", "list", "--sort", "size"]);
     let problem = |severity, text| Problem::new(severity, text, "/nodes", &command);
     let mut problems = Vec::new();
@@ -127,7 +197,7 @@ fn disks(snapshot: &Snapshot, history: &History) -> Vec<Problem> {
         if total > 0 && (free as f64) < total as f64 * FREE_MIN {
             let percent = 100 - free.saturating_mul(100) / total;
             let text = format!("The disk of node {} is {percent} % full.", node.id);
-            problems.push(problem(Severity::Bad, text));
+            problems.extend((!has_list).then(|| problem(Severity::Bad, text)));
         } else if let Some(time) =
             history.zero_in_ms(&Key::Free(node.id)).filter(|time| *time < FULL_SOON_MS)
         {

@@ -21,6 +21,7 @@ import { Topics } from "./pages/topics.js";
 import { Dialogs } from "./parts/dialog.js";
 import { Header } from "./parts/header.js";
 import { Navigation } from "./parts/navigation.js";
+import { OutageLine } from "./parts/problems.js";
 import { Head } from "./parts/page.js";
 import { FailureMessage, Incomplete, Loading } from "./parts/states.js";
 import { withRange } from "./parts/time-range.js";
@@ -58,13 +59,14 @@ function Frame() {
     if (icon) icon.href = icon.href.replace(/favicon.*$/, problems > 0 ? "favicon-problem.svg" : "favicon.svg");
   }, [problems > 0]);
   const incomplete = ALWAYS_COMPLETE.includes(route.page) ? null : (overview.value?.incomplete ?? null);
+  const outage = route.page !== "overview" && use(OutageLine, { problems: overview.value?.problems ?? [] });
   return [
     use(Header, {}),
     el(
       "div",
       { class: "frame" },
       use(Navigation, { page: route.page, overview: overview.value }),
-      el("main", { ref: main, tabIndex: -1, key: page }, use(Incomplete, { text: incomplete }), pageOf(route, overview)),
+      el("main", { ref: main, tabIndex: -1, key: page }, outage, use(Incomplete, { text: incomplete }), pageOf(route, overview)),
     ),
     use(Dialogs, {}),
   ];

@@ -21,6 +21,8 @@ pub struct JournalStats {
     pub write_times: Durations,
     /// The time of each sync.
     pub sync_times: Durations,
+    /// The start of the write and sync that is in progress.
+    pub writing_since: Option<chronik_types::Monotonic>,
     /// Syncs that took at least a second.
     pub slow_syncs: u64,
     /// Microseconds spent in them.

@@ -184,6 +184,7 @@ impl JournalWriter {
         match pending.stage {
             GroupStage::Built => {
                 let begin = clock.monotonic();
+                self.shared.stats.lock().writing_since = Some(begin);
                 self.files.write(&pending.group)?;
                 pending.stage = GroupStage::Written;
                 pending.write_micros = micros(clock.monotonic().since(begin));
@@ -229,6 +230,7 @@ impl JournalWriter {
         self.retire_files();
         {
             let mut stats = self.shared.stats.lock();
+            stats.writing_since = None;
             stats.groups += 1;
             stats.syncs += 1;
             stats.records += records;

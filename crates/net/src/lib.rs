@@ -61,4 +61,4 @@ pub use service::{
     DeferredResponse, NodeConnection, NodeHandshake, RequestFrame, Service, ServiceResponse,
 };
 pub use stream::Stream;
-pub use tls::{TlsAcceptor, TlsError, TlsStream};
+pub use tls::{Certificates, TlsAcceptor, TlsError, TlsStream};

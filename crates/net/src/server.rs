@@ -238,6 +238,13 @@ impl Server {
         Some(Arc::new(move || tls.node_client().unwrap_or_else(|| Arc::clone(&first))))
     }
 
+    /// The certificates of the listeners.
+    #[must_use]
+    pub fn certificates(&self) -> tls::Certificates {
+        let named = |one: &Listener| Some((one.info.name.clone(), one.tls.clone()?));
+        tls::Certificates(self.listeners.iter().filter_map(named).collect())
+    }
+
     /// Serves connections until `shutdown` completes. Then it closes the listeners, waits up to
     /// [`Options::drain_timeout`] for the requests in flight, and closes all connections.
     pub async fn serve<S: Service + ?Sized>(

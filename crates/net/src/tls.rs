@@ -13,6 +13,7 @@
 //!   without verifying it again.
 
 mod acceptor;
+mod certificates;
 mod client_verifier;
 mod listener;
 mod node_client;
@@ -24,6 +25,7 @@ mod watch;
 pub(crate) mod tests;
 
 pub use acceptor::{TlsAcceptor, TlsStream};
+pub use certificates::Certificates;
 pub(crate) use listener::{TlsHandshakeError, TlsListener};
 pub use server_config::TlsError;
 pub(crate) use watch::watch;

@@ -100,6 +100,10 @@ kinds! {
         DESCRIBE_TRAFFIC = 0x020F,
         /// The response, `TrafficReport`.
         TRAFFIC = 0x0210,
+        /// A request for the health of a node, from protocol version 3 on.
+        DESCRIBE_HEALTH = 0x0220,
+        /// The response, `NodeReport`.
+        HEALTH = 0x0221,
     }
 
     /// Messages between the leader and the followers of a partition: `0x03xx`.

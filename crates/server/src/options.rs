@@ -129,6 +129,7 @@ pub(crate) fn broker(
         bootstrap_users: config.bootstrap_users.clone(),
         node_authentication: config.node_authentication.clone(),
         node_client: server.node_client(),
+        certificates: server.certificates(),
         connection_limits: server.limits(),
         controller_listeners: controllers.map(|(listener, _)| listener.name.clone()).collect(),
         node_listeners: listeners()

@@ -75,7 +75,7 @@ fn a_cluster_survives_the_loss_of_a_node() {
         (code, text) = health(&[]);
     }
     assert_eq!(code, Some(10), "{text}");
-    assert!(text.contains("node 1 is not active"), "{text}");
+    assert!(text.contains("Node 1 does not respond."), "{text}");
     writeln!(stdin, "start 1").unwrap();
     wait_for("Node 1 is running.");
     assert_eq!(health(&["--wait", "30s"]).0, Some(0));

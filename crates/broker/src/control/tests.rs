@@ -106,7 +106,8 @@ fn every_kind_has_a_sample() {
     let names: BTreeSet<_> = samples.iter().map(|sample| &sample.name).collect();
     assert_eq!(names.len(), samples.len());
     // These have no content, or their own protobuf messages.
-    let others = [kind::UNSUPPORTED, kind::RELAY, kind::RELAYED];
+    let others =
+        [kind::UNSUPPORTED, kind::RELAY, kind::RELAYED, kind::DESCRIBE_HEALTH, kind::HEALTH];
     for (name, kind) in kind::ALL.iter().filter(|(_, kind)| !others.contains(kind)) {
         assert!(samples.iter().any(|sample| sample.message.kind == *kind), "{name}");
     }

@@ -4,8 +4,9 @@
 pub(crate) mod clients;
 mod cluster;
 pub(crate) mod disk_times;
-mod image;
+pub(crate) mod image;
 pub(crate) mod phases;
+mod problems;
 mod quorum;
 pub(crate) mod recent_requests;
 mod replication;
@@ -168,6 +169,7 @@ pub(crate) fn register_collectors(root: &mut Registry, broker: &Arc<Broker>) {
     register(root, Box::new(StorageMetrics { storage: broker.storage.clone() }));
     register(root, Box::new(ReplicationMetrics(Arc::downgrade(broker))));
     register(root, Box::new(TransactionMetrics(Arc::downgrade(broker))));
+    register(root, Box::new(problems::ProblemMetrics(Arc::downgrade(broker))));
     root.register_collector(Box::new(QuorumMetrics(broker.metadata.clone())));
 }
 

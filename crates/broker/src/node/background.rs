@@ -18,6 +18,7 @@ use crate::Broker;
 use crate::coordinator::MarkerSender;
 use crate::monitoring::audit;
 use crate::monitoring::event_log;
+use crate::monitoring::problems;
 use crate::node::broker_lifecycle::Lifecycle;
 use crate::node::compaction::compact;
 use crate::node::flush_watch::watch_flush;
@@ -35,6 +36,7 @@ pub(crate) fn spawn(
     spawn_unregistered(broker, stop);
     tokio::spawn(until(stop.clone(), event_log::run(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), event_log::summarize(Arc::clone(broker))));
+    tokio::spawn(until(stop.clone(), problems::watch::run(Arc::clone(broker))));
     if broker.options.cluster.roles.broker {
         tokio::spawn(until(stop.clone(), Arc::clone(lifecycle).maintain_registration()));
     }

@@ -9,7 +9,7 @@ use chronik_config::{Authorizer, BootstrapUser, Cluster, NodeAuthentication, Sas
 use chronik_config_keys::ConfigMap;
 use chronik_coordinator::group::GroupCoordinatorConfig;
 use chronik_coordinator::transaction::TransactionCoordinatorConfig;
-use chronik_net::Limits;
+use chronik_net::{Certificates, Limits};
 use chronik_peer::TlsClient;
 use chronik_raft::ElectionTimeouts;
 use chronik_types::BrokerId;
@@ -55,6 +55,8 @@ pub struct Options {
     pub node_authentication: NodeAuthentication,
     /// The TLS configuration for connections to other nodes, if they authenticate with certificates.
     pub node_client: Option<TlsClient>,
+    /// The certificates of the listeners.
+    pub certificates: Certificates,
     /// The limits of client connections. The broker changes them with the dynamic configuration.
     pub connection_limits: Arc<Limits>,
     /// The names of the listeners that serve controller requests only.

@@ -33,6 +33,7 @@ use tokio::sync::watch;
 use crate::control::{self, kind};
 use crate::monitoring::audit::Kind;
 use crate::monitoring::internal_log;
+use crate::monitoring::problems;
 use crate::node::measurements;
 use crate::node::options::Options;
 use crate::request::processing_time::measured;
@@ -145,6 +146,7 @@ impl Inner {
             kind::DESCRIBE_LATENCY => Some(measurements::describe_latency(&broker, version)),
             kind::DESCRIBE_CLIENTS => Some(measurements::describe_clients(&broker, version)),
             kind::DESCRIBE_TRAFFIC => Some(measurements::describe_traffic(&broker, version)),
+            kind::DESCRIBE_HEALTH => Some(problems::watch::describe_health(&broker, version)),
             kind::ADD_PARTITIONS => {
                 let request = control::decode_request(kind::ADD_PARTITIONS, &request).ok()?;
                 let added = broker.transactions.add_partitions(&broker, request).await;

@@ -26,7 +26,7 @@ const NODES: [Column<Node>; 9] = [
         align: Align::Left,
         cell: |node| match state(node) {
             "active" => Cell::new("active", style::GOOD),
-            state @ ("fenced" | "unknown") => Cell::new(state, style::BAD),
+            state @ ("fenced" | "down" | "unknown") => Cell::new(state, style::BAD),
             state => state.into(),
         },
     },
@@ -111,8 +111,9 @@ fn roles(node: &Node) -> Vec<&'static str> {
 /// unknown.
 pub(crate) fn state(node: &Node) -> &'static str {
     match node.fenced {
-        Some(false) => "active",
         Some(true) => "fenced",
+        _ if node.is_down => "down",
+        Some(false) => "active",
         None if node.controller => "-",
         None => "unknown",
     }
@@ -126,7 +127,7 @@ fn role_name(role: MetadataRole) -> &'static str {
     }
 }
 
-pub(super) fn json(status: &Status) -> Value {
+pub(crate) fn json(status: &Status) -> Value {
     let nodes: Vec<Value> = status.nodes.iter().map(node_json).collect();
     let unhealthy: Vec<Value> = status.unhealthy.iter().map(unhealthy_json).collect();
     json!({
@@ -182,6 +183,7 @@ mod tests {
             broker: true,
             controller: true,
             fenced: Some(false),
+            is_down: false,
             metadata: Some(MetadataRole::Leader),
             lag: Some(Lag { entries: 0, millis: Some(0) }),
             address: HostPort::parse("localhost:9092"),

@@ -60,12 +60,14 @@ fn reason_help(reason: &ConnectFailure) -> &'static str {
 pub(super) async fn check_brokers(
     context: &Context,
     client: &Client,
+    down: &[i32],
     report: &mut Report<'_>,
 ) -> Result<()> {
     let metadata = client.metadata(Topics::None).await?;
     let id = metadata.cluster_id.as_deref().unwrap_or("-");
-    report.ok(format!("cluster {id} has {}", plural(metadata.brokers.len(), "active broker")))?;
-    for broker in &metadata.brokers {
+    let brokers = || metadata.brokers.iter().filter(|broker| !down.contains(&broker.id));
+    report.ok(format!("cluster {id} has {}", plural(brokers().count(), "active broker")))?;
+    for broker in brokers() {
         let (number, address) = (broker.id, &broker.address);
         let opened = Connection::open(address, context.connection_options()).await;
         let connection = match opened {

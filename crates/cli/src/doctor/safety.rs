@@ -12,23 +12,13 @@ use crate::{
 /// From this number of brokers on, records should survive the loss of one.
 const REDUNDANT_BROKERS: usize = 3;
 
-pub(super) async fn check(client: &Client, report: &mut Report<'_>) -> Result<()> {
+pub(super) async fn check(client: &Client, down: &[i32], report: &mut Report<'_>) -> Result<()> {
     let metadata = client.metadata(Topics::All).await?;
     let partitions = || metadata.topics.iter().flat_map(|topic| &topic.partitions);
-    let offline = partitions().filter(|partition| partition.leader.is_none()).count();
-    let lagging = partitions().filter(|partition| partition.is_under_replicated()).count();
-    let help = "`chronik partition list --under-replicated` shows them.";
-    match (offline, lagging) {
-        (0, 0) => report.ok(format!("{} in sync", plural(partitions().count(), "partition")))?,
-        (0, count) => {
-            report.warning(
-                format!("{} without all in-sync replicas", plural(count, "partition")),
-                help,
-            )?;
-        }
-        (count, _) => {
-            report.failed(format!("{} without a leader", plural(count, "partition")), help)?
-        }
+    // The others are in the list of problems.
+    let is_in_sync = |one: &Partition| one.leader.is_some() && !one.is_under_replicated();
+    if down.is_empty() && partitions().all(is_in_sync) {
+        report.ok(format!("{} in sync", plural(partitions().count(), "partition")))?;
     }
     let is_redundant = metadata.brokers.len() >= REDUNDANT_BROKERS;
     let has_one_copy = |topic: &&Topic| {
@@ -43,7 +33,9 @@ pub(super) async fn check(client: &Client, report: &mut Report<'_>) -> Result<()
         );
         report.warning(finding, "`chronik partition move TOPIC:0 --to 1,2,3` adds replicas.")?;
     }
-    let Some(broker) = metadata.brokers.first() else { return Ok(()) };
+    let Some(broker) = metadata.brokers.iter().find(|broker| !down.contains(&broker.id)) else {
+        return Ok(());
+    };
     let settings = settings::describe_one(client, &Target::Broker(broker.id)).await?;
     let risks = risks(&settings, is_redundant);
     if risks.is_empty() {

@@ -1,5 +1,7 @@
 //! Overview: problems of the cluster and its traffic.
 
+use std::{sync::Arc, time::Duration};
+
 use axum::{Extension, Json, extract::Query};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -9,10 +11,13 @@ use super::Caller;
 use crate::{
     failure::Result,
     history::{Figure, HistoryQuery, Key},
-    problems::{Problem, problems},
-    snapshot::sum,
+    problems::{Problem, Reported, problems},
+    snapshot::{Snapshot, sum},
     view::NextSnapshot,
 };
+
+/// During an outage, the problems wait this long for the first snapshot.
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state of the cluster.
 #[derive(Debug, Serialize, ToSchema)]
@@ -57,7 +62,16 @@ async fn describe(
     Query(query): Query<HistoryQuery>,
 ) -> Result<(Extension<NextSnapshot>, Json<Overview>)> {
     let next = view.next_snapshot();
-    let snapshot = view.snapshot().await?;
+    let reported = Reported::read(&view).await?;
+    let snapshot = if reported.has_outage() {
+        let known = tokio::time::timeout(SNAPSHOT_TIMEOUT, view.snapshot()).await;
+        known.ok().and_then(Result::ok).unwrap_or_else(|| {
+            let missing = vec!["The values are missing because of the outage.".to_owned()];
+            Arc::new(Snapshot { missing, ..Snapshot::default() })
+        })
+    } else {
+        view.snapshot().await?
+    };
     let history = view.history.lock();
     let records_out = history.last(&Key::AllRecordsOut);
     let size = sum(snapshot.disks.values().map(|disk| Some(disk.used as f64)));
@@ -67,7 +81,7 @@ async fn describe(
     let full_in = |node: &i32| history.zero_in_ms(&Key::Free(*node));
     let overview = Overview {
         incomplete: snapshot.incomplete(),
-        problems: problems(&snapshot, &history, view.warnings()),
+        problems: problems(reported, &snapshot, &history, view.warnings()),
         nodes: snapshot.nodes.len(),
         active_nodes: snapshot.nodes.iter().filter(|node| node.is_active()).count(),
         topics: snapshot.user_topics,

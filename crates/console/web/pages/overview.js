@@ -4,9 +4,9 @@ import { useOnce } from "../lib/data.js";
 import { el, use } from "../lib/element.js";
 import { path } from "../lib/route.js";
 import { bytes, byteRate, count, duration, latency, plural, rate, UNKNOWN } from "../lib/units.js";
-import { Command } from "../parts/command.js";
 import { FirstRecord } from "../parts/first-record.js";
 import { Head, section } from "../parts/page.js";
+import { Problems } from "../parts/problems.js";
 import { Sparkline } from "../parts/sparkline.js";
 import { whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
@@ -39,7 +39,7 @@ export function Overview({ data }) {
         el("p", { key: node, class: "quiet" }, `Traffic and latency exclude node ${node}: it does not respond, or has an older version.`),
       ),
       cluster.topics === 0
-        ? use(FirstRecord, { topic: null })
+        ? cluster.nodes > 0 && use(FirstRecord, { topic: null })
         : el("div", { class: "columns" }, use(BusyTopics, { data: topics }), use(LateGroups, { data: groups })),
     ]),
   ];
@@ -47,26 +47,12 @@ export function Overview({ data }) {
 
 /** @param {Cluster} cluster */
 function stateOf({ problems, nodes, active_nodes: active }) {
-  const found = problems.length === 0 ? "No problems." : `${plural(problems.length, "problem")}.`;
+  const causes = problems.filter((problem) => !problem.is_consequence).length;
+  const found = causes === 0 ? "No problems." : `${plural(causes, "problem")}.`;
   const all = nodes === 1 ? "The node is active." : `All ${nodes} nodes are active.`;
-  return `${found} ${active === nodes ? all : `${active} of ${plural(nodes, "node")} are active.`}`;
-}
-
-/** @param {{ problems: import("../api").Problem[] }} properties */
-function Problems({ problems }) {
-  return el(
-    "ul",
-    { class: "problems", "aria-label": "Problems" },
-    problems.map(({ severity, text, page, command }) =>
-      el(
-        "li",
-        { key: text },
-        el("span", { class: `mark ${severity}`, role: "img", "aria-label": severity === "bad" ? "Urgent" : "Warning" }, "!"),
-        el("div", null, el("p", null, text), command && use(Command, { text: command })),
-        page && el("a", { href: page }, "Show details"),
-      ),
-    ),
-  );
+  // The nodes are sampled less often than the problems, and "all active" must not contradict these.
+  if (active === nodes && problems.some((problem) => problem.is_outage)) return found;
+  return `${found} ${active === nodes ? all : `${active} of ${plural(nodes, "node")} ${active === 1 ? "is" : "are"} active.`}`;
 }
 
 /** Without measurements of the nodes, the traffic is shown in records. @param {Cluster} cluster */

@@ -14,7 +14,7 @@ export function Navigation({ page, overview }) {
   useEffect(() => {
     menuOpen.value = false;
   }, [place.value.path]);
-  const problems = overview?.problems.length ?? 0;
+  const problems = overview?.problems.filter((problem) => !problem.is_consequence).length ?? 0;
   /** @type {[page: string, title: string, href: string, number?: number | null][]} */
   const links = [
     ["overview", "Overview", "/", problems || undefined],

@@ -1,10 +1,11 @@
 //! TLS of one listener: handshakes with the active configuration, and its replacement when the stores change.
 
-use std::{collections::BTreeSet, io, sync::Arc};
+use std::{collections::BTreeSet, io, ops::Range, sync::Arc};
 
 use chronik_config::Tls;
 use chronik_env::{Disk, net::TcpStream};
 use chronik_security::{Principal, PrincipalMapping, certificate_name};
+use chronik_types::Timestamp;
 use parking_lot::Mutex;
 use rustls::{ClientConfig, InvalidMessage, ServerConfig, server::Acceptor};
 use tokio_rustls::{LazyConfigAcceptor, server::TlsStream};
@@ -120,6 +121,11 @@ impl TlsListener {
     /// The active configuration for handshakes.
     pub(super) fn config(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.state.lock().active.config)
+    }
+
+    /// The validity of the active certificate.
+    pub(crate) fn validity(&self) -> Option<Range<Timestamp>> {
+        self.state.lock().active.validity.clone()
     }
 
     /// The active configuration for connections to other nodes, if they authenticate with certificates.

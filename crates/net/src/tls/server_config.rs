@@ -3,12 +3,14 @@
 use std::{
     collections::{BTreeSet, HashSet},
     io,
+    ops::Range,
     sync::Arc,
 };
 
 use chronik_config::{ClientAuth, Store, Tls};
 use chronik_env::Disk;
 use chronik_security::key_store::{KeyEntry, StoreContents, StoreError, parse_store};
+use chronik_types::Timestamp;
 use rustls::{
     ClientConfig, ServerConfig, SignatureScheme, SupportedCipherSuite,
     crypto::{CryptoProvider, aws_lc_rs},
@@ -67,6 +69,8 @@ pub(super) struct LoadedTls {
     pub node_client: Option<Arc<ClientConfig>>,
     /// The certificates that are trusted to issue client certificates.
     pub trusted: HashSet<CertificateDer<'static>>,
+    /// The validity of the own certificate that expires first.
+    pub validity: Option<Range<Timestamp>>,
 }
 
 /// Reads the stores.
@@ -99,6 +103,8 @@ pub(super) fn build(
     if keys.is_empty() {
         return Err(in_key_store(TlsErrorKind::NoKey));
     }
+    let own = keys.iter().filter_map(|key| validity(key.cert.first()?));
+    let validity = own.min_by_key(|validity| validity.end);
     let keys = Arc::new(ListenerKeys(keys));
     let mut versions = Vec::new();
     versions.extend(settings.versions.tls13.then_some(&version::TLS13));
@@ -134,7 +140,14 @@ pub(super) fn build(
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
     }
-    Ok(LoadedTls { config: Arc::new(config), node_client, trusted })
+    Ok(LoadedTls { config: Arc::new(config), node_client, trusted, validity })
+}
+
+fn validity(certificate: &[u8]) -> Option<Range<Timestamp>> {
+    let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
+    let validity = certificate.validity();
+    let time = |seconds: i64| Timestamp(seconds.saturating_mul(1_000));
+    Some(time(validity.not_before.timestamp())..time(validity.not_after.timestamp()))
 }
 
 fn parse(store: &Store, settings: &Tls, bytes: &[u8]) -> Result<StoreContents, StoreError> {

@@ -15,6 +15,7 @@ messages! {
         endpoint_type: i8, 1+, default 1;
         include_fenced_brokers: bool, 2+;
         include_node_versions: bool, 0+ ignorable, tag 10000;
+        include_problems: bool, 0+ ignorable, tag 10001;
     }
 
     /// The cluster id, the controller and the nodes.
@@ -28,6 +29,22 @@ messages! {
         brokers: Vec<DescribeClusterBroker<'a>>;
         cluster_authorized_operations: i32, default -2147483648;
         node_versions: Vec<DescribeClusterNodeVersion<'a>>, 0+ ignorable, tag 10000;
+        has_problem_list: bool, 0+ ignorable, tag 10001;
+        problems: Vec<DescribeClusterProblem<'a>>, 0+ ignorable, tag 10002;
+    }
+
+    /// A problem of the cluster. A consequence follows its cause, whose ID it contains.
+    struct DescribeClusterProblem<'a> {
+        id: Cow<'a, str>;
+        kind: Cow<'a, str>;
+        severity: Cow<'a, str>;
+        text: Cow<'a, str>;
+        since_ms: i64;
+        objects: Vec<Cow<'a, str>>;
+        topic_count: i32;
+        remedy: Cow<'a, str>;
+        command: Option<Cow<'a, str>>;
+        cause: Option<Cow<'a, str>>;
     }
 
     /// The version of a broker or controller; null if the node does not respond.

@@ -83,7 +83,7 @@ pub fn cluster(s: &mut Session) -> Result<(), Failure> {
                     include_cluster_authorized_operations: operations,
                     endpoint_type: *kind,
                     include_fenced_brokers: version >= 2 && operations,
-                    include_node_versions: false,
+                    ..Default::default()
                 };
                 s.call(&format!("endpoints {kind} {operations} v{version}"), version, &request)?;
             }

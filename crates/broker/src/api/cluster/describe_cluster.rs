@@ -5,12 +5,13 @@ use std::borrow::Cow;
 use chronik_peer::FeatureLevels;
 use chronik_protocol::messages::{
     DescribeClusterBroker, DescribeClusterFeature, DescribeClusterNodeVersion,
-    DescribeClusterRequest, DescribeClusterResponse,
+    DescribeClusterProblem, DescribeClusterRequest, DescribeClusterResponse,
 };
 use chronik_types::ErrorCode;
 
 use crate::Broker;
 use crate::api::topics::metadata::{CLUSTER_OPERATIONS, controller};
+use crate::monitoring::problems::{self, Problem};
 use crate::node::releases::{self, NodeRelease};
 use crate::request::context::RequestContext;
 
@@ -32,6 +33,8 @@ pub(crate) async fn handle(
     }
     let node_versions =
         if request.include_node_versions { node_versions(broker).await } else { Vec::new() };
+    let problems =
+        if request.include_problems { problems::watch::current(broker).await } else { Vec::new() };
     let image = broker.committed.borrow().image.clone();
     let included = image.brokers().filter(|b| request.include_fenced_brokers || !b.fenced);
     let brokers = included
@@ -55,7 +58,24 @@ pub(crate) async fn handle(
         brokers,
         cluster_authorized_operations: if operations { CLUSTER_OPERATIONS } else { i32::MIN },
         node_versions,
+        has_problem_list: request.include_problems,
+        problems: problems.into_iter().map(problem).collect(),
         ..Default::default()
+    }
+}
+
+fn problem(problem: Problem) -> DescribeClusterProblem<'static> {
+    DescribeClusterProblem {
+        severity: problem.severity().name().into(),
+        id: problem.id.into(),
+        kind: problem.kind.into(),
+        text: problem.text.into(),
+        since_ms: problem.since_ms.unwrap_or(-1),
+        objects: problem.objects.into_iter().map(Cow::Owned).collect(),
+        topic_count: i32::try_from(problem.topic_count).unwrap_or(i32::MAX),
+        remedy: problem.remedy.into(),
+        command: problem.command.map(Cow::Owned),
+        cause: problem.cause.map(Cow::Owned),
     }
 }
 

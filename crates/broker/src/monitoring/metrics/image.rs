@@ -104,12 +104,12 @@ impl Counts {
 }
 
 /// `min.insync.replicas` of topics. Most topics use the default.
-struct MinIsr {
+pub(crate) struct MinIsr {
     default: usize,
 }
 
 impl MinIsr {
-    fn new(image: &MetadataImage, node: BrokerId, static_configs: &ConfigMap) -> Self {
+    pub fn new(image: &MetadataImage, node: BrokerId, static_configs: &ConfigMap) -> Self {
         let layers = Layers {
             topic: &ConfigMap::new(),
             dynamic_broker: &image.configs(&ConfigResource::Broker(node)),
@@ -120,7 +120,7 @@ impl MinIsr {
         Self { default: value.and_then(|text| text.trim().parse().ok()).unwrap_or(1) }
     }
 
-    fn of(&self, topic: &Topic) -> usize {
+    pub fn of(&self, topic: &Topic) -> usize {
         let own = topic.configs.get(MIN_ISR).and_then(|text| text.trim().parse().ok());
         own.unwrap_or(self.default)
     }

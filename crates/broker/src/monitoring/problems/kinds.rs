@@ -1,0 +1,72 @@
+//! Kinds of problems, with their severity and remedy. Each has a row in `docs/operations.md`.
+
+use super::Severity;
+
+/// A kind of problem.
+pub(crate) struct Kind {
+    /// The label of the metric; never changes.
+    pub name: &'static str,
+    pub severity: Severity,
+    pub remedy: &'static str,
+    pub command: Option<&'static str>,
+}
+
+macro_rules! kinds {
+    ($($constant:ident: $name:literal, $severity:ident, $remedy:literal $(, $command:literal)?;)*) => {
+        $(pub(crate) const $constant: Kind = Kind {
+            name: $name,
+            severity: Severity::$severity,
+            remedy: $remedy,
+            command: kinds!(@command $($command)?),
+        };)*
+
+        pub(crate) const ALL: &[Kind] = &[$($constant),*];
+    };
+    (@command) => { None };
+    (@command $command:literal) => { Some($command) };
+}
+
+kinds! {
+    NODE_DOWN: "node_down", Bad,
+        "Start the node. If it runs, check its machine and the network. If it is lost, replace it \
+         (docs/operations.md#replace-a-disk-or-a-node).",
+        "chronik cluster status";
+    NODE_INACTIVE: "node_inactive", Warn,
+        "Wait if the node is starting or stopping. Otherwise its log output contains the reason.",
+        "chronik cluster status";
+    NETWORK_PARTITION: "network_partition", Bad,
+        "Check firewalls, routes and name resolution between these nodes, in both directions.";
+    NO_QUORUM: "no_quorum", Bad,
+        "A majority of the voters must run and reach each other. If they are lost for good, see \
+         docs/operations.md#recover-from-a-lost-quorum.",
+        "chronik cluster voters";
+    PARTITIONS_OFFLINE: "partitions_offline", Bad,
+        "Start a node that has an in-sync replica of these partitions.",
+        "chronik partition list --under-replicated";
+    BELOW_MIN_ISR: "below_min_isr", Bad,
+        "Bring back the missing replicas. Writes continue when they have caught up.",
+        "chronik partition list --under-replicated";
+    UNDER_REPLICATED: "under_replicated", Warn,
+        "Replicas catch up by themselves when their node is active. Stop no other node until then.",
+        "chronik partition list --under-replicated";
+    DISK_FULL: "disk_full", Bad,
+        "Enlarge the disk, or delete or move records (docs/operations.md#full-disks).",
+        "chronik topic list --sort size";
+    DISK_NEARLY_FULL: "disk_nearly_full", Notice,
+        "Enlarge the disk, shorten the retention of large topics, or add a node.",
+        "chronik topic list --sort size";
+    DISK_STALLED: "disk_stalled", Bad,
+        "Check the disk and the kernel log of the machine. Stop the node if the disk does not recover, so that \
+         other replicas take over.";
+    JOURNAL_BLOCKED: "journal_blocked", Warn,
+        "The log output of the node names the partitions. See docs/cluster.md#a-full-journal.";
+    HANGING_TRANSACTION: "hanging_transaction", Warn,
+        "Abort the transaction (docs/operations.md#hanging-transactions).";
+    CERTIFICATE_EXPIRING: "certificate_expiring", Notice,
+        "Replace the key store. The node loads it within 10 seconds, without a restart.";
+    CERTIFICATE_EXPIRED: "certificate_expired", Bad,
+        "Replace the key store. The node loads it within 10 seconds, without a restart.";
+    MIXED_VERSIONS: "mixed_versions", Notice,
+        "Upgrade the remaining nodes, one after the other, then run `chronik cluster finish-upgrade`.",
+        "chronik cluster versions";
+}

@@ -1,0 +1,128 @@
+//! Faults of this node, which it reports to the others.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::path::Path;
+use std::time::Duration;
+
+use chronik_types::{BrokerId, Timestamp};
+
+use super::kinds::{
+    CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED,
+    HANGING_TRANSACTION, JOURNAL_BLOCKED,
+};
+use super::{Problem, by_count};
+use crate::Broker;
+
+/// A write and sync of the journal that takes longer counts as stalled.
+const WRITE_STALL: Duration = Duration::from_secs(5);
+/// The same for a needed flush, which takes seconds on a slow disk.
+const FLUSH_STALL: Duration = Duration::from_secs(30);
+const HOUR_MS: i64 = 60 * 60 * 1_000;
+/// A certificate is reported in the last fifth of its validity, but not earlier than this before its end.
+const EXPIRY_NOTICE_MS: i64 = 30 * 24 * HOUR_MS;
+
+/// The faults that are known without I/O and without a visit of the partitions. Called for each report.
+pub(super) fn known(broker: &Broker) -> Vec<Problem> {
+    let (node, now) = (broker.options.node_id, broker.env.clock.wall());
+    let mut faults = Vec::from_iter(stalled_disk(broker));
+    let certificates = broker.options.certificates.validities();
+    faults.extend(certificates.filter_map(|(name, valid)| certificate(node, name, &valid, now)));
+    faults
+}
+
+/// The other faults. Called every few seconds, on a thread that can block.
+pub(super) fn measured(broker: &Broker) -> Vec<Problem> {
+    let mut faults = Vec::from_iter(disk_space(broker));
+    faults.extend(blocked_journal(broker));
+    faults.extend(hanging_transactions(broker));
+    faults
+}
+
+fn stalled_disk(broker: &Broker) -> Option<Problem> {
+    let (node, clock) = (broker.options.node_id, &broker.env.clock);
+    let writing = broker.storage.stats().journal.writing_since;
+    let writing = writing.map(|begin| clock.monotonic().since(begin));
+    let flushing = Some(broker.storage.flush_stalled_for()).filter(|time| *time >= FLUSH_STALL);
+    let stalled = writing.filter(|time| *time >= WRITE_STALL).or(flushing)?;
+    let text = format!("The disk of node {node} does not complete writes.");
+    let since = clock.wall().0.saturating_sub(i64::try_from(stalled.as_millis()).unwrap_or(0));
+    Some(Problem::of_node(&DISK_STALLED, node, text).since(Timestamp(since)))
+}
+
+/// The problem of the directory with the least free space.
+fn disk_space(broker: &Broker) -> Option<Problem> {
+    let (options, disk) = (&broker.options, &broker.env.disk);
+    let problems = options.log_dirs.iter().chain(&options.journal_dir).filter_map(|directory| {
+        // If the filesystem does not report its free space, there is no limit.
+        let (free, total) = (disk.free_bytes(directory).ok()?, disk.total_bytes(directory).ok()?);
+        Some((free, space(options.node_id, directory, free, total, options.free_bytes_floor)?))
+    });
+    problems.min_by_key(|(free, _)| *free).map(|(_, problem)| problem)
+}
+
+pub(super) fn space(
+    node: BrokerId,
+    directory: &Path,
+    free: u64,
+    total: u64,
+    floor: u64,
+) -> Option<Problem> {
+    let disk = format!("The disk of node {node} ({})", directory.display());
+    if free < floor {
+        let text = format!("{disk} is full, so the node accepts no records.");
+        return Some(Problem::of_node(&DISK_FULL, node, text));
+    }
+    // The floor is not usable.
+    let text = format!("{disk} has less than 10 % of its space left.");
+    let is_low = free - floor < total.saturating_sub(floor) / 10;
+    is_low.then(|| Problem::of_node(&DISK_NEARLY_FULL, node, text))
+}
+
+fn blocked_journal(broker: &Broker) -> Option<Problem> {
+    let (node, count) = (broker.options.node_id, broker.storage.logs_blocking_journal().len());
+    let logs =
+        by_count(count, "log that cannot be opened keeps", "logs that cannot be opened keep");
+    let text = format!("{count} {logs} the journal of node {node} from shrinking.");
+    (count > 0).then(|| Problem::of_node(&JOURNAL_BLOCKED, node, text))
+}
+
+/// Open transactions that their coordinator should have aborted.
+fn hanging_transactions(broker: &Broker) -> Option<Problem> {
+    let timeout = i64::try_from(broker.options.transactions.timeout_max.as_millis()).ok()?;
+    let latest = Timestamp(broker.env.clock.wall().0.saturating_sub(timeout));
+    let mut partitions = broker.partitions.all_open();
+    partitions.retain(|one| one.is_leader() && one.log.transactions_idle_since(latest) > 0);
+    let image = broker.committed.borrow().image.clone();
+    let topics: BTreeSet<_> = partitions.iter().map(|partition| partition.tp.topic_id).collect();
+    let topics = topics.into_iter().filter_map(|id| Some(&*image.topic(id)?.name));
+    let (node, count) = (broker.options.node_id, partitions.len());
+    let text = format!(
+        "A hanging transaction stops read_committed consumers in {count} {} of node {node}.",
+        by_count(count, "partition", "partitions")
+    );
+    (count > 0).then(|| Problem::new(&HANGING_TRANSACTION, text).subject(node).topics(topics))
+}
+
+pub(super) fn certificate(
+    node: BrokerId,
+    listener: &str,
+    valid: &Range<Timestamp>,
+    now: Timestamp,
+) -> Option<Problem> {
+    let certificate = format!("The certificate of listener {listener} of node {node}");
+    let left = valid.end.millis_since(now);
+    if left < 0 {
+        let text = format!("{certificate} has expired, so new connections fail.");
+        let problem = Problem::of_node(&CERTIFICATE_EXPIRED, node, text);
+        return Some(problem.subject(listener).since(valid.end));
+    }
+    let time = match left / HOUR_MS {
+        ..2 => "less than 2 hours".to_owned(),
+        hours @ ..48 => format!("{hours} hours"),
+        hours => format!("{} days", hours / 24),
+    };
+    let text = format!("{certificate} expires in {time}.");
+    let is_soon = left < EXPIRY_NOTICE_MS.min(valid.end.millis_since(valid.start) / 5);
+    is_soon.then(|| Problem::of_node(&CERTIFICATE_EXPIRING, node, text).subject(listener))
+}

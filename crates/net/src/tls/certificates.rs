@@ -1,0 +1,18 @@
+//! Validity of the certificates that the listeners present.
+
+use std::{ops::Range, sync::Arc};
+
+use chronik_types::Timestamp;
+
+use super::TlsListener;
+
+/// The listeners with TLS, by name.
+#[derive(Clone, Default)]
+pub struct Certificates(pub(crate) Vec<(String, Arc<TlsListener>)>);
+
+impl Certificates {
+    /// The name of each listener, and the validity of the certificate that is active now.
+    pub fn validities(&self) -> impl Iterator<Item = (&str, Range<Timestamp>)> {
+        self.0.iter().filter_map(|(name, tls)| Some((name.as_str(), tls.validity()?)))
+    }
+}
