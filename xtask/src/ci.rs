@@ -19,7 +19,7 @@ const PROGRAMS: &[(&str, &str)] = &[
 const STEPS: &[&[Lane]] = &[
     &[&[TESTS]],
     &[&[CLIENTS, RELEASES], &[DIFFERENTIAL, AUTHORIZATION, CLUSTER, SECURE, TRANSACTIONS, CONSOLE]],
-    &[&[CHAOS]],
+    &[&[CHAOS, OUTAGES]],
 ];
 
 /// The stages beside all steps. `checks` locks the folder of the debug build, so it starts long after `tests`.
@@ -48,6 +48,8 @@ const TRANSACTIONS: Stage =
 const RELEASES: Stage = suite("releases", "tests/upgrade/run --fixtures", &["programs", "clients"]);
 const CONSOLE: Stage = suite("console", "tests/console/run", &["console"]);
 const CHAOS: Stage = suite("chaos", "tests/chaos/run", &["programs", "clients"]);
+const OUTAGES: Stage =
+    suite("outages", "tests/chaos/outages.py", &["programs", "clients", "promtool"]);
 
 const RELEASE: Stage = Stage::new("release", 60, "cargo build --release --bin chronik-server");
 
@@ -66,6 +68,8 @@ const SOAK: Lane = &[
     suite("cluster-clients", "tests/clients/run --target cluster", &["clients"]),
     Stage::new("upgrade", 60, "tests/upgrade/run").needs(&["clients"]),
     Stage::new("chaos-full", 180, "tests/chaos/run --full").needs(&["programs", "clients"]),
+    Stage::new("outages-full", 90, "tests/chaos/outages.py --full")
+        .needs(&["programs", "clients", "promtool"]),
     Stage::new("false-alarms", 90, "tests/chaos/false_alarms.py").needs(&["programs"]),
     Stage::new("transactions-long", 120, "tests/transactions/run --long").needs(&["clients"]),
     Stage::new("tls", 60, "tests/tls/run"),

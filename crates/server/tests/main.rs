@@ -17,6 +17,7 @@ mod console;
 mod dev;
 mod diagnosis;
 mod failures;
+mod health;
 mod identity_provider;
 mod interfaces;
 mod membership;

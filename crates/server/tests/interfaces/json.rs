@@ -69,6 +69,7 @@ const AFTER_FAILURE: &[Sample] = &[
     ("cluster status", "\"isr\""),
     ("events", "severity"),
     ("why partition orders-0 --for 0s", "evidence"),
+    ("why partition orders-0 --for 0s", "remedy"),
     ("why partition orders-0 --for 0s --since 1h", "severity"),
 ];
 

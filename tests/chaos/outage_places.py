@@ -1,0 +1,69 @@
+"""The places that show the problems of a cluster. Each function returns what its place shows at one node."""
+
+import json
+import re
+import subprocess
+import urllib.request
+from pathlib import Path
+
+from clusterfaults import ADMIN_PORT, Node
+from outage_rows import cli
+from rig import command
+
+ALERTS = Path(__file__).resolve().parents[2] / "packaging/prometheus/alerts.yml"
+TIMEOUT_S = 30
+# Longer than the delay of each alert.
+OUTAGE_MINUTES = 400
+
+
+def run(node: Node, *arguments: str) -> subprocess.CompletedProcess[str]:
+    """With a short timeout, because parts of some commands wait for failed nodes."""
+    return subprocess.run([cli(), "-b", node.bootstrap, "--timeout", "5s", *arguments], check=False, capture_output=True, text=True)
+
+
+def shows(node: Node, sentence: str, *arguments: str) -> bool:
+    """Whether the command prints the sentence. It is ended at that line, as a user stops reading."""
+    with subprocess.Popen([cli(), "-b", node.bootstrap, "--timeout", "5s", *arguments],
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+        found = any(sentence in line for line in process.stdout or [])
+        process.kill()
+    return found
+
+
+def health(node: Node) -> tuple[int, list[dict]]:
+    """The exit code and the problems."""
+    done = run(node, "cluster", "health", "-f", "json")
+    return done.returncode, json.loads(done.stdout)["details"] if done.stdout else []
+
+
+def get(node: Node, path: str) -> str:
+    with urllib.request.urlopen(f"http://{node.host.address}:{ADMIN_PORT}{path}", timeout=TIMEOUT_S) as response:
+        return response.read().decode()
+
+
+def console(node: Node) -> list[str]:
+    return [problem["text"] for problem in json.loads(get(node, "/api/v1/overview"))["problems"]]
+
+
+def scrape(node: Node) -> dict[str, float]:
+    """The series of `chronik_problems`."""
+    return {name: float(value) for name, value in re.findall(r"^(chronik_problems\{.*\}) (\S+)$", get(node, "/metrics"), re.MULTILINE)}
+
+
+def metric(series: dict[str, float], kind: str) -> float:
+    return sum(value for name, value in series.items() if f'kind="{kind}"' in name)
+
+
+def check_alert(alert: str, during: dict[str, float], after: dict[str, float], folder: Path) -> None:
+    """The alert fires while the scrape `during` lasts, and ends with the scrape `after`."""
+    firing = f'count(ALERTS{{alertname="{alert}",alertstate="firing"}})'
+    series = [
+        {"series": name.replace("{", '{job="chronik",', 1), "values": f"{value:g}x{OUTAGE_MINUTES} {after[name]:g}x5"} for name, value in during.items()
+    ]
+    checks = [
+        {"expr": firing, "eval_time": f"{OUTAGE_MINUTES}m", "exp_samples": [{"labels": "{}", "value": 1}]},
+        {"expr": firing, "eval_time": f"{OUTAGE_MINUTES + 5}m", "exp_samples": []},
+    ]
+    test = folder / "alerts-test.yml"
+    test.write_text(json.dumps({"rule_files": [str(ALERTS)], "tests": [{"interval": "1m", "input_series": series, "promql_expr_test": checks}]}))
+    command("promtool", "test", "rules", test)
