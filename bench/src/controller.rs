@@ -161,6 +161,7 @@ impl Cluster {
             is_caught_up: true,
             wants_fence: false,
             wants_shutdown: false,
+            disk_full: false,
         };
         self.handle(Request::BrokerHeartbeat(heartbeat))?;
         self.propose();

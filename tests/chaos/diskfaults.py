@@ -19,6 +19,7 @@ from finalread import final_read
 from history import Writer, load
 from powercut import SMALL_JOURNAL
 from rig import Failure, LoopDisk, SetupError, Workspace, await_state
+from runner.process import free_ports
 from syncfault import SyncFault
 from workload import COMMON, Workload, join, standard, unpack
 
@@ -38,17 +39,22 @@ def require(condition, text):
 class Session:
     """One broker with the standard workload and the history of both."""
 
-    def __init__(self, workspace, data, overrides=None, env=None, refusals=()):
+    def __init__(self, workspace, data, overrides=None, env=None, refusals=(), cluster=None):
         self.folder = workspace.dir / "history"
         self.folder.mkdir()
-        self.broker = Chronik(workspace.dir / "broker", data, {**SMALL_JOURNAL, **(overrides or {})}, env)
+        self.is_cluster = cluster is not None
+        self.broker = cluster or Chronik(workspace.dir / "broker", data, {**SMALL_JOURNAL, **(overrides or {})}, env)
         self.history = Writer(self.folder / "driver.jsonl")
         self.refusals, self.workload = refusals, None
 
     def begin(self):
         self.broker.start()
         create_topics(self.broker.bootstrap, TOPICS, TOPIC_CONFIG)
-        self.workload = Workload(standard(TOPICS, self.refusals), self.broker.bootstrap, self.folder, LIMIT_S)
+        workers = standard(TOPICS, self.refusals)
+        for worker in workers:
+            if self.is_cluster and worker.kind == "producer":
+                worker.config["acks"] = "all"  # Only it survives a change of the leader.
+        self.workload = Workload(workers, self.broker.bootstrap, self.folder, LIMIT_S)
         self.workload.start()
         self.progress()
 
@@ -74,7 +80,7 @@ class Session:
         """Reads all records and checks the history."""
         final_read(self.broker.bootstrap, PARTITIONS, self.history)
         self.history.flush()
-        report = check(load(self.folder))
+        report = check(load(self.folder), cluster=self.is_cluster)
         print(f"    {report.summary()}")
         require(not report.counts, "\n".join(report.lines()))
         require(not self.broker.panics(), f"{self.broker.panics()}")
@@ -239,6 +245,76 @@ def test_a_disk_without_any_space_refuses_writes_only(workspace):
     full_disk(workspace, leave=0)
 
 
+class ThreeNodes:
+    """Three nodes on loopback, each with a small filesystem, with the interface of one broker."""
+
+    def __init__(self, workspace, overrides):
+        self.disks = [LoopDisk(workspace.dir, f"disk{n}", 400) for n in (1, 2, 3)]
+        self.nodes = [Chronik(workspace.dir / f"node{n}", disk.path / "data", overrides) for n, disk in enumerate(self.disks, 1)]
+        ports = free_ports(3)
+        voters = ",".join(f"{n}@127.0.0.1:{port}" for n, port in enumerate(ports, 1))
+        for n, (node, port) in enumerate(zip(self.nodes, ports), 1):
+            node.overrides.update({"node.id": str(n), "controller.listener.names": "CONTROLLER", "controller.quorum.voters": voters,
+                                   "listeners": f"PLAINTEXT://{node.bootstrap},CONTROLLER://127.0.0.1:{port}"})
+        self.bootstrap = ",".join(node.bootstrap for node in self.nodes)
+
+    def start(self):
+        for node in self.nodes:
+            node.launch()
+        for node in self.nodes:
+            node.await_ready()
+
+    def kill(self):
+        for node in self.nodes:
+            node.kill()
+
+    def panics(self):
+        return [line for node in self.nodes for line in node.panics()]
+
+
+def full_controller(workspace, leave):
+    """The disk of the quorum leader fills. The lag limit is too long to remove it from the in-sync sets."""
+    cluster = ThreeNodes(workspace, {**SMALL_JOURNAL, "journal.free.bytes.floor": str(64 * MIB), "replica.lag.time.max.ms": "600000",
+                                     "default.replication.factor": "3", "min.insync.replicas": "2",
+                                     "offsets.topic.replication.factor": "3", "leader.imbalance.check.interval.seconds": "1"})
+    with session(workspace, None, cluster=cluster, refusals=("KAFKA_STORAGE_ERROR",)) as s:
+        s.begin()
+        client = admin(cluster)
+
+        def controller():
+            return client.list_topics(timeout=STATE_TIMEOUT_S).controller_id
+
+        def partitions():
+            topics = client.list_topics(timeout=STATE_TIMEOUT_S).topics
+            return [partition for topic in TOPICS for partition in topics[topic].partitions.values()]
+        full = await_state("a controller", lambda: max(controller(), 0), STATE_TIMEOUT_S)
+        s.fault("disk full")
+        ballast = fill(cluster.disks[full - 1], leave)
+        began = time.monotonic()
+        await_state("in-sync sets without the full node", lambda: all(full not in p.isrs for p in partitions()), PROGRESS_TIMEOUT_S, every_s=0.1)
+        await_state("another controller", lambda: controller() not in (full, -1), PROGRESS_TIMEOUT_S, every_s=0.1)
+        print(f"    node {full} has left after {time.monotonic() - began:.1f} s")
+        # Space just above the floor is not enough to return.
+        os.truncate(ballast, ballast.stat().st_size - (68 * MIB - free_bytes(cluster.disks[full - 1])))
+        s.progress()
+        time.sleep(1)  # Two heartbeats.
+        require(all(full != p.leader and full not in p.isrs for p in partitions()), "the full node has returned")
+        ballast.unlink()
+        await_state("the return of the node", lambda: all(len(p.isrs) == 3 and p.leader == p.replicas[0] for p in partitions()),
+                    PROGRESS_TIMEOUT_S, every_s=0.1)
+        s.progress()
+        s.stop_workload()
+        s.judge()
+
+
+def test_a_node_at_its_floor_leaves_its_partitions_and_returns(workspace):
+    full_controller(workspace, leave=32 * MIB)
+
+
+def test_a_node_without_any_space_leaves_its_partitions_and_returns(workspace):
+    full_controller(workspace, leave=0)
+
+
 # Two processes, one directory.
 
 def test_a_second_process_refuses_the_directory(workspace):
@@ -389,6 +465,8 @@ def read_whole(broker, partitions):
 
 
 TESTS = {name.removeprefix("test_"): test for name, test in list(globals().items()) if name.startswith("test_")}
+# They take 20 s each, so the suite runs them only with --full.
+WITH_CLUSTER = {name for name in TESTS if name.endswith("leaves_its_partitions_and_returns")}
 
 
 def run(name):

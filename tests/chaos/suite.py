@@ -105,7 +105,8 @@ def tests(level):
     if cluster_cycles := CLUSTER_CYCLES.get(level):
         yield f"{cluster_cycles} faults of a cluster of three", lambda options: cluster(options, "clusterfaults.py", "--cycles", cluster_cycles)
     for name in diskfaults.TESTS:
-        yield name.replace("_", " "), disk(name)
+        if level == "full" or name not in diskfaults.WITH_CLUSTER:
+            yield name.replace("_", " "), disk(name)
     if level == "full":
         yield "floods of handshakes and logins do not stop other clients", lambda options: cluster(options, "hostile_logins.py")
         yield "the time of a login does not reveal whether the user exists", lambda options: cluster(options, "login_timing.py")

@@ -50,5 +50,6 @@ pub use node::meta_properties::MetaProperties;
 pub use node::metadata_log::MetadataEntry;
 pub use node::options::{Endpoint, Options};
 pub use node::start::{StartError, Starting};
+pub use node::stopped::{QuorumRecoveryPlan, StoppedNode, StoppedNodeError};
 
 pub(crate) use broker::{Broker, NodeEndpoint};

@@ -10,17 +10,21 @@
 pub(crate) mod background;
 pub(crate) mod broker_lifecycle;
 mod compaction;
+mod dir_moves;
 mod dynamic_config;
 pub(crate) mod feature_levels;
 pub(crate) mod flush_watch;
+mod full_disk;
 pub(crate) mod identity;
 pub(crate) mod incarnations;
+pub(crate) mod lost_quorum;
 pub(crate) mod measurements;
 pub(crate) mod meta_properties;
 pub(crate) mod metadata_log;
 pub(crate) mod options;
 pub(crate) mod releases;
 pub(crate) mod start;
+pub(crate) mod stopped;
 mod versioned_text;
 
 use std::sync::Arc;

@@ -79,7 +79,7 @@ impl Replication {
     pub fn image_followed(broker: &Broker) {
         for session in broker.replication.leader.sessions() {
             session.image_followed();
-            if broker.committed.borrow().image.is_active(session.follower) {
+            if broker.committed.borrow().image.accepts_records(session.follower) {
                 Self::follower_active(broker, session.follower);
             }
         }
@@ -108,9 +108,9 @@ impl Replication {
     }
 }
 
-/// Whether a follower is active, but not in the in-sync set of a partition.
+/// Whether a follower is active and has space, but is not in the in-sync set of a partition.
 fn is_missing(image: &MetadataImage, session: &FollowerSession, tp: TopicPartition) -> bool {
-    image.is_active(session.follower)
+    image.accepts_records(session.follower)
         && image.partition(tp).is_some_and(|state| !state.isr.contains(&session.follower))
 }
 

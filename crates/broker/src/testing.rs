@@ -329,6 +329,7 @@ impl Cluster {
             is_caught_up: true,
             wants_fence: true,
             wants_shutdown: false,
+            disk_full: false,
         };
         let response = self.controller.handle(Request::BrokerHeartbeat(beat));
         assert!(matches!(response, Response::BrokerHeartbeat(Ok(_))), "{response:?}");
@@ -428,6 +429,7 @@ fn unfence(controller: &TestController, id: BrokerId) {
         is_caught_up: true,
         wants_fence: false,
         wants_shutdown: false,
+        disk_full: false,
     };
     let response = controller.handle(Request::BrokerHeartbeat(beat));
     assert!(matches!(response, Response::BrokerHeartbeat(Ok(_))), "{response:?}");

@@ -227,8 +227,30 @@ pub enum Command {
     /// Inspect the journal of a stopped node, or skip damaged parts of it
     #[command(subcommand)]
     Journal(JournalCommand),
+    /// Inspect the metadata log of a stopped node, or recover from the loss of most voters
+    #[command(subcommand)]
+    Quorum(QuorumCommand),
     /// Print the version
     Version,
+}
+
+/// A command for the metadata log of a stopped node.
+#[derive(Debug, Subcommand)]
+pub enum QuorumCommand {
+    /// Show how far the metadata log reaches; the best survivor has the highest epoch, then the highest end offset
+    Inspect(NodeArgs),
+    /// Make this node the only voter, after a majority of the voters is lost for good; run it on one node only
+    Recover {
+        /// The nodes whose data is lost; they can return only with empty data directories
+        #[arg(long, required = true, value_name = "NODE,…", value_delimiter = ',')]
+        lost: Vec<i32>,
+        /// Only show the effects
+        #[arg(long)]
+        dry_run: bool,
+        /// The configuration of this node.
+        #[command(flatten)]
+        node: NodeArgs,
+    },
 }
 
 /// A command for a journal.

@@ -57,7 +57,7 @@ mod why;
 use chronik_admin::{extent, lag, sizes, units};
 use clap::{CommandFactory, FromArgMatches, error::ErrorKind};
 
-pub use args::{Cli, Command, ConsoleArgs, Global, JournalCommand, NodeArgs};
+pub use args::{Cli, Command, ConsoleArgs, Global, JournalCommand, NodeArgs, QuorumCommand};
 pub use browser::open_browser;
 pub use columns::{Align, Cell, Column};
 pub use dev::DevNode;
@@ -211,6 +211,7 @@ async fn dispatch(context: &Context, command: &Command) -> Result<(), Failure> {
         Command::Version => context.output.text(&Cli::of_program().render_version()),
         Command::Start(_)
         | Command::Journal(_)
+        | Command::Quorum(_)
         | Command::Profile(_)
         | Command::Dev(_)
         | Command::Console(_) => Ok(()),

@@ -1,5 +1,6 @@
 //! `chronik partition`: replicas and leaders of partitions.
 
+mod dirs;
 mod elect;
 mod list;
 mod r#move;
@@ -24,6 +25,10 @@ pub enum PartitionCommand {
     List(list::ListArgs),
     /// Move replicas to other brokers
     Move(r#move::MoveArgs),
+    /// List the data directory of each replica, with moves in progress
+    Dirs(dirs::DirsArgs),
+    /// Move replicas to another data directory of their node
+    MoveDir(dirs::MoveDirArgs),
     /// Make the first replica of each partition its leader
     Elect(elect::ElectArgs),
 }
@@ -32,6 +37,8 @@ pub(crate) async fn run(context: &Context, command: &PartitionCommand) -> Result
     match command {
         PartitionCommand::List(args) => list::run(context, args).await,
         PartitionCommand::Move(args) => r#move::run(context, args).await,
+        PartitionCommand::Dirs(args) => dirs::list(context, args).await,
+        PartitionCommand::MoveDir(args) => dirs::r#move(context, args).await,
         PartitionCommand::Elect(args) => elect::run(context, args).await,
     }
 }

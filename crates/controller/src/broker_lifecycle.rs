@@ -128,7 +128,7 @@ fn is_leader_or_in_sync(partition: &Partition, id: BrokerId) -> bool {
 }
 
 /// Applies `edit` to every affected partition, and adds the records of those that change.
-fn change_partitions(
+pub(crate) fn change_partitions(
     options: &Options,
     update: &mut MetadataUpdate,
     is_affected: impl Fn(&Topic, &Partition) -> bool,

@@ -2,7 +2,7 @@
 //!
 //! **Invariants**
 //! - The replicas of a partition are on different brokers, the first on an active one.
-//! - Fenced brokers get replicas only when there are not enough active ones.
+//! - Fenced brokers and those with a full disk get replicas only when there are not enough others.
 //! - Each follower is placed in the rack that has the fewest replicas of the partition, among the racks
 //!   with an unused broker.
 //!
@@ -28,7 +28,8 @@ struct Candidate {
 #[derive(Clone, Debug)]
 pub(crate) struct Placement {
     active: Vec<Candidate>,
-    fenced: Vec<Candidate>,
+    /// Fenced brokers, and those with a full disk unless all active ones have one.
+    avoided: Vec<Candidate>,
     racks: usize,
     start: usize,
 }
@@ -37,14 +38,16 @@ impl Placement {
     /// Placement on the brokers of `image`; `seed` determines the first broker.
     pub(crate) fn new(image: &MetadataImage, seed: u64) -> Self {
         let mut racks: BTreeMap<Option<&str>, (Vec<BrokerId>, Vec<BrokerId>)> = BTreeMap::new();
+        let has_space = image.brokers().any(|broker| broker.accepts_records());
         for broker in image.brokers().filter(|broker| !broker.in_controlled_shutdown) {
-            let (active, fenced) = racks.entry(broker.rack.as_deref()).or_default();
-            if broker.fenced { fenced } else { active }.push(broker.id);
+            let (active, avoided) = racks.entry(broker.rack.as_deref()).or_default();
+            let is_avoided = broker.fenced || (broker.disk_full && has_space);
+            if is_avoided { avoided } else { active }.push(broker.id);
         }
         let active = interleaved(racks.values().map(|(active, _)| active.as_slice()));
-        let fenced = interleaved(racks.values().map(|(_, fenced)| fenced.as_slice()));
+        let avoided = interleaved(racks.values().map(|(_, avoided)| avoided.as_slice()));
         let start = active.len().max(1) as u64;
-        Self { active, fenced, racks: racks.len(), start: (seed % start) as usize }
+        Self { active, avoided, racks: racks.len(), start: (seed % start) as usize }
     }
 
     /// Checks that there are enough brokers; the error messages are Kafka's.
@@ -57,7 +60,7 @@ impl Placement {
         if self.active.is_empty() {
             return reject("All brokers are currently fenced.".to_owned());
         }
-        let registered = self.active.len() + self.fenced.len();
+        let registered = self.active.len() + self.avoided.len();
         if usize::try_from(replication_factor).is_ok_and(|wanted| wanted > registered) {
             return reject(format!(
                 "The target replication factor of {replication_factor} cannot be reached because \
@@ -84,7 +87,7 @@ impl Placement {
             let active: Vec<_> =
                 followers.filter_map(|index| self.active.get(index).copied()).collect();
             self.choose(&active, replication_factor, &mut chosen);
-            self.choose(&self.fenced, replication_factor, &mut chosen);
+            self.choose(&self.avoided, replication_factor, &mut chosen);
         }
         chosen.into_iter().map(|candidate| candidate.id).collect()
     }

@@ -98,6 +98,13 @@ impl Cluster {
         cluster
     }
 
+    /// The active brokers 1 to `count`, with the features of a new cluster.
+    pub(crate) fn new_cluster_of(count: i32) -> Self {
+        let mut cluster = Self::new_cluster(&[]);
+        (2..=count).for_each(|broker| cluster.start(broker, None));
+        cluster
+    }
+
     /// A cluster with the active brokers 1 to `count`.
     pub(crate) fn of(count: i32) -> Self {
         Self::with(count, &[])
@@ -152,6 +159,7 @@ impl Cluster {
             is_caught_up: true,
             wants_fence: false,
             wants_shutdown: false,
+            disk_full: false,
         }
     }
 

@@ -113,6 +113,12 @@ impl Journal {
         JournalStats { used_bytes, queue_bytes, ..*self.shared.stats.lock() }
     }
 
+    /// Whether a write has failed for lack of space, and is being retried.
+    #[must_use]
+    pub fn is_waiting_for_space(&self) -> bool {
+        self.shared.queue.lock().waiting_for_space
+    }
+
     /// Writes all queued records, seals the journal and joins its threads. Later calls do nothing.
     /// Without threads, the steps of the [`JournalWriter`](crate::JournalWriter) do this work. The
     /// sink must not call it.

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use chronik_env::Disk;
 use chronik_types::{BrokerId, DirectoryId, Uuid};
 
 use crate::frame::BLOCK_BYTES;
@@ -32,6 +33,8 @@ pub struct JournalOptions {
     pub reserve_bytes: u64,
     /// Free bytes of the filesystem below which the journal refuses clients.
     pub free_bytes_floor: u64,
+    /// The directories to which the records are flushed. `free_bytes_floor` applies to them too.
+    pub data_dirs: Vec<PathBuf>,
     /// Whether files are recycled. Off on copy-on-write filesystems, where recycling has no
     /// benefit.
     pub recycle: bool,
@@ -61,10 +64,19 @@ impl JournalOptions {
             group_bytes_max: 4 << 20,
             reserve_bytes: 128 << 20,
             free_bytes_floor: 256 << 20,
+            data_dirs: Vec::new(),
             recycle: true,
             direct: true,
             newest_format: false,
         }
+    }
+
+    /// The first directory, of the journal or of the data, whose filesystem has less than `bytes` free. If a
+    /// filesystem does not report its free space, there is no limit.
+    #[must_use]
+    pub fn dir_with_less_free(&self, disk: &dyn Disk, bytes: u64) -> Option<&PathBuf> {
+        let mut dirs = self.data_dirs.iter().chain([&self.dir]);
+        dirs.find(|dir| disk.free_bytes(dir).is_ok_and(|free| free < bytes))
     }
 
     /// Validates the options; the error describes the first invalid one.

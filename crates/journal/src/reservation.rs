@@ -160,9 +160,8 @@ impl JournalShared {
         let now = self.clock.monotonic();
         if queue.disk_checked_at.is_none_or(|at| now.since(at) >= FREE_SPACE_CHECK_INTERVAL) {
             queue.disk_checked_at = Some(now);
-            // If the filesystem does not report its free space, there is no limit.
-            let free = self.disk.free_bytes(&self.options.dir).unwrap_or(u64::MAX);
-            queue.disk_low = free < self.options.free_bytes_floor;
+            let floor = self.options.free_bytes_floor;
+            queue.disk_low = self.options.dir_with_less_free(&*self.disk, floor).is_some();
         }
         queue.disk_low
     }

@@ -65,7 +65,8 @@ impl Storage {
             return Err(StorageStopped.into());
         }
         let log = self.take_for_deletion(partition)?;
-        let mut state = log.lock();
+        // Waits while the directory of the log changes.
+        let mut state = log.lock_readable();
         if state.written.is_none() {
             state.closed = true;
             drop(state);

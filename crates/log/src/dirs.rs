@@ -5,7 +5,7 @@
 //!   contains the topic ID.
 //! - Only logs that have been flushed have a directory.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -14,6 +14,7 @@ use chronik_types::{PartitionId, TopicPartition};
 use parking_lot::Mutex;
 
 use crate::checkpoint;
+use crate::dir_move::{self, PendingMove};
 use crate::error::{DiskError, OpenError};
 
 /// The lock file of a data directory, as in Kafka.
@@ -40,6 +41,8 @@ struct DirsState {
 /// The data directories and the log directories in them.
 pub(crate) struct LogDirs {
     state: Mutex<DirsState>,
+    /// The requested moves between data directories, by the name of the log's directory.
+    pub(crate) moves: Mutex<BTreeMap<String, PendingMove>>,
 }
 
 /// The name of a log's directory, as in Kafka.
@@ -75,6 +78,9 @@ impl LogDirs {
             }
             // Synced because a crash can have left created or removed names in the page cache only.
             env.disk.sync_dir(path).map_err(DiskError::io(path))?;
+        }
+        let moves = Mutex::new(dir_move::recover(env, paths)?);
+        for path in paths {
             let data_dir = state.data_dirs.len();
             let mut logs = 0;
             for entry in env.disk.read_dir(path).map_err(DiskError::io(path))? {
@@ -87,7 +93,7 @@ impl LogDirs {
             }
             state.data_dirs.push(DataDir { path: path.clone(), logs });
         }
-        Ok((Self { state: Mutex::new(state) }, locks))
+        Ok((Self { state: Mutex::new(state), moves }, locks))
     }
 
     /// Directories of logs whose deletion was interrupted by a crash.
@@ -122,10 +128,12 @@ impl LogDirs {
             .find(|dir| checkpoint::read_partition_metadata(env, dir) == Some(partition.topic_id))
     }
 
-    /// Chooses the data directory with the fewest logs for a new directory.
+    /// Chooses the data directory for a new directory: the target of a move, or the one with the fewest logs.
     pub(crate) fn assign(&self, name: &str) -> Arc<Path> {
+        let target = self.moves.lock().get(name).map(|pending| pending.target.clone());
         let mut state = self.state.lock();
-        let fewest = state.data_dirs.iter().enumerate().min_by_key(|(_, data_dir)| data_dir.logs);
+        let rank = |data_dir: &DataDir| (Some(&data_dir.path) != target.as_ref(), data_dir.logs);
+        let fewest = state.data_dirs.iter().enumerate().min_by_key(|(_, data_dir)| rank(data_dir));
         let index = fewest.map_or(0, |(index, _)| index);
         let path = match state.data_dirs.get_mut(index) {
             Some(data_dir) => {
@@ -137,6 +145,16 @@ impl LogDirs {
         state.by_name.insert(name.to_owned(), index);
         state.uncommitted.insert(name.to_owned());
         path.into()
+    }
+
+    /// Adds a directory that was moved into the data directory `target`.
+    pub(crate) fn moved(&self, name: &str, target: &Path) {
+        let DirsState { data_dirs, by_name, .. } = &mut *self.state.lock();
+        let found = data_dirs.iter_mut().enumerate().find(|(_, data_dir)| data_dir.path == target);
+        if let Some((index, data_dir)) = found {
+            data_dir.logs += 1;
+            by_name.insert(name.to_owned(), index);
+        }
     }
 
     /// Marks the files in this directory as invalid, because a crash interrupted its first flush.

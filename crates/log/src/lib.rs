@@ -31,6 +31,7 @@ mod completions;
 mod config;
 mod deletion;
 mod derived;
+mod dir_move;
 mod direct_write;
 mod dirs;
 mod dirty_logs;
@@ -54,6 +55,7 @@ mod recovery;
 mod replay;
 mod retention;
 mod segment;
+mod space;
 mod storage;
 mod tail;
 mod transactions;
@@ -67,13 +69,14 @@ pub use append::{AppendInfo, AppendOrigin, MarkerChecks};
 pub use compaction::{Compaction, CompactionOptions, CompactionStep, PurgeHold};
 pub use completions::JournalCompletions;
 pub use config::{LogConfig, Options};
+pub use dir_move::{DirMove, DirMoveError, DirMoveStep};
 pub use error::{
     AdmitError, AppendError, CompactionError, CorruptFile, DiskError, FileError, FlushError,
     LogError, OpenError, ReadError, StorageStopped, TruncateError,
 };
 pub use flush::FlushReport;
 pub use log::{Log, LogListener, LogOffsets, LogPosition};
-pub use log_size::LogSize;
+pub use log_size::{FutureLog, LogSize};
 pub use lookup::{TimestampAndOffset, TimestampLookup};
 pub use producers::ProducerSummary;
 pub use read::{FetchedBatches, LogRead, ReadKey, ReadLimit, SegmentRead};

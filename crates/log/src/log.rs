@@ -159,6 +159,8 @@ pub(crate) struct WrittenLog {
     /// Incremented by each change that invalidates file positions. Readers and a running flush
     /// discard their results if it has changed.
     pub(crate) generation: Arc<AtomicU64>,
+    /// The increments of `generation` that only removed whole segments, which a move to another directory survives.
+    pub(crate) removals: u64,
 }
 
 impl WrittenLog {
@@ -186,6 +188,7 @@ impl WrittenLog {
             withheld: WithheldAppends::default(),
             flushed_after_snapshot: 0,
             generation: Arc::new(AtomicU64::new(0)),
+            removals: 0,
         }
     }
 

@@ -1,10 +1,12 @@
 //! Size and data directory of a log, for DescribeLogDirs.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use chronik_types::TopicPartition;
 
 use crate::dirs::dir_name;
+use crate::log::Log;
 use crate::storage::Storage;
 
 /// The size and the data directory of one log.
@@ -12,22 +14,44 @@ use crate::storage::Storage;
 pub struct LogSize {
     /// Bytes of batches. For a log that is not open, only the batches in segments.
     pub bytes: u64,
-    /// The data directory; `None` before the first flush.
+    /// The data directory; `None` before the first flush, unless one was requested.
     pub log_dir: Option<PathBuf>,
+    /// The copy of a log that moves to another data directory.
+    pub future: Option<FutureLog>,
+}
+
+/// The incomplete copy of a log in another data directory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FutureLog {
+    /// The data directory.
+    pub log_dir: PathBuf,
+    /// Bytes of batches that have been copied.
+    pub bytes: u64,
+    /// The number of offsets in segments that have not been copied completely.
+    pub offset_lag: i64,
 }
 
 impl Storage {
     /// The size of the log of `partition`. Blocks: reads a directory if the log is not open.
     #[must_use]
     pub fn log_size(&self, partition: TopicPartition, topic: &str) -> LogSize {
-        let dir = self.shared.dirs.find(&dir_name(topic, partition.partition));
+        let name = dir_name(topic, partition.partition);
+        let dir = self.shared.dirs.find(&name);
+        let pending = self.shared.dirs.moves.lock().get(&name).cloned();
         let log_dir = dir.as_ref().and_then(|dir| dir.parent().map(PathBuf::from));
-        if let Some(log) = self.log(partition) {
-            return LogSize { bytes: log.size_bytes(), log_dir };
-        }
-        let Some(dir) = dir else { return LogSize::default() };
-        let files = self.shared.env.disk.read_dir(&dir).unwrap_or_default();
-        let segments = files.iter().filter(|file| file.name.ends_with(".log"));
-        LogSize { bytes: segments.map(|file| file.len).sum(), log_dir }
+        let log_dir = log_dir.or_else(|| pending.as_ref().map(|pending| pending.target.clone()));
+        let log = self.log(partition);
+        let pending = pending.filter(|pending| Some(&pending.target) != log_dir.as_ref());
+        let future = pending.map(|pending| {
+            let lag = |log: &Arc<Log>| log.end().since(pending.copied_end.max(log.start()));
+            let offset_lag = log.as_ref().map_or(0, lag).max(0);
+            FutureLog { log_dir: pending.target, bytes: pending.copied_bytes, offset_lag }
+        });
+        let on_disk = || {
+            let files =
+                dir.and_then(|dir| self.shared.env.disk.read_dir(&dir).ok()).unwrap_or_default();
+            files.iter().filter(|file| file.name.ends_with(".log")).map(|file| file.len).sum()
+        };
+        LogSize { bytes: log.map_or_else(on_disk, |log| log.size_bytes()), log_dir, future }
     }
 }

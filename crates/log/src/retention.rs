@@ -210,6 +210,7 @@ impl Log {
             let known = written.segments.producers_known_at(first_kept);
             if known && written.segments.drop_below(start) {
                 written.bump_generation();
+                written.removals += 1;
             }
             let removed = before - written.segments.list().len();
             let stale = written.removable_files();

@@ -151,6 +151,11 @@ pub(crate) struct SharedStorage {
     pub(crate) rebuilds: Rebuilds,
     /// Limits the warnings about damaged indexes, which each read would repeat.
     pub(crate) damage_log: LogLimit,
+    /// Held while the copy of a moving log is created, written or removed; taken before `maintenance`.
+    pub(crate) moving: Mutex<()>,
+    pub(crate) move_requested: Notify,
+    /// The last result of [`Storage::full_disk`].
+    pub(crate) full_disk: Mutex<Option<PathBuf>>,
     flush_stall: Mutex<FlushStall>,
     current_file: AtomicU64,
     flush_needed: Notify,
@@ -539,6 +544,11 @@ impl Storage {
         self.shared.stopped.subscribe()
     }
 
+    /// Stops the storage as a failed sync does, because the node must not continue.
+    pub fn fail(&self, reason: String) {
+        self.shared.stop(reason);
+    }
+
     /// Counters and sizes, for metrics.
     #[must_use]
     pub fn stats(&self) -> StorageStats {
@@ -579,6 +589,7 @@ impl Storage {
             stopped.get_or_insert_with(|| "shutdown".into());
             first
         });
+        drop(self.shared.moving.lock());
         // Waits for a running round to end. Later rounds find that the storage has stopped.
         drop(self.shared.maintenance.write());
         *self.shared.registry.write() = LogRegistry::default();
@@ -646,6 +657,9 @@ impl PreparedStorage {
             compactions: CompactionSchedule::default(),
             rebuilds: Rebuilds::default(),
             damage_log: LogLimit::default(),
+            moving: Mutex::default(),
+            move_requested: Notify::new(),
+            full_disk: Mutex::default(),
             flush_stall: Mutex::default(),
             current_file: AtomicU64::new(0),
             flush_needed: Notify::new(),

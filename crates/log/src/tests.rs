@@ -1,4 +1,5 @@
 mod derived_files;
+mod dir_moves;
 mod flushing;
 mod golden;
 mod model;

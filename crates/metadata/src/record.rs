@@ -69,7 +69,7 @@ pub struct MetadataRecord {
     /// The change; `None` if this version does not know the record type.
     #[prost(
         oneof = "Change",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24"
     )]
     pub change: Option<Change>,
 }
@@ -149,6 +149,12 @@ pub enum Change {
     /// Sets or removes a quota.
     #[prost(message, tag = "22")]
     ClientQuota(ClientQuota),
+    /// Sets whether a disk of a broker is full.
+    #[prost(message, tag = "23")]
+    BrokerDisk(BrokerDisk),
+    /// Records a recovery from the loss of the quorum; written in snapshots only.
+    #[prost(message, tag = "24")]
+    QuorumRecovery(QuorumRecovery),
 }
 
 /// A UUID.
@@ -258,6 +264,42 @@ pub struct RegisterBroker {
     /// The endpoint for connections of other nodes.
     #[prost(message, optional, tag = "11")]
     pub internal: Option<InternalEndpoint>,
+    /// Whether a disk of the broker is full.
+    #[prost(bool, tag = "12")]
+    pub disk_full: bool,
+}
+
+/// The state of the disks of a broker.
+#[derive(Clone, Copy, PartialEq, Eq, ::prost::Message)]
+pub struct BrokerDisk {
+    /// The broker.
+    #[prost(message, required, tag = "1")]
+    pub broker: BrokerIdAndEpoch,
+    /// Whether one of them is full.
+    #[prost(bool, tag = "2")]
+    pub full: bool,
+}
+
+/// The recoveries from the loss of the quorum.
+#[derive(Clone, PartialEq, Eq, ::prost::Message)]
+pub struct QuorumRecovery {
+    /// The Raft term with which the last recovery continued.
+    #[prost(uint64, tag = "1")]
+    pub term: u64,
+    /// The nodes that an operator has declared lost, in all recoveries.
+    #[prost(message, repeated, tag = "2")]
+    pub lost: Vec<LostNode>,
+}
+
+/// A node that cannot return with this directory.
+#[derive(Clone, Copy, PartialEq, Eq, ::prost::Message)]
+pub struct LostNode {
+    /// `node.id`.
+    #[prost(int32, tag = "1")]
+    pub node_id: i32,
+    /// Its first data directory.
+    #[prost(message, required, tag = "2")]
+    pub directory: WireUuid,
 }
 
 /// The endpoint of a node for connections of other nodes.

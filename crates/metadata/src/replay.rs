@@ -109,6 +109,10 @@ impl MetadataImage {
             Change::BrokerInControlledShutdown(event) => self.change_broker(event, |broker| {
                 broker.in_controlled_shutdown = true;
             })?,
+            Change::BrokerDisk(record) => self.change_broker(&record.broker, |broker| {
+                broker.disk_full = record.full;
+            })?,
+            Change::QuorumRecovery(record) => self.recovery = Some(Arc::new(record.clone())),
             Change::Topic(record) => self.replay_topic(record)?,
             Change::Partition(record) => self.replay_partition(record)?,
             Change::AddPartitions(record) => self.replay_add_partitions(record)?,

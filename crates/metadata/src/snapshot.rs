@@ -239,6 +239,7 @@ fn records(image: &MetadataImage) -> impl Iterator<Item = MetadataRecord> {
     std::iter::once(Change::Counters(counters))
         .chain(cluster_id)
         .chain(features)
+        .chain(image.quorum_recovery().cloned().map(Change::QuorumRecovery))
         .chain(brokers)
         .chain(configs)
         .chain(key)

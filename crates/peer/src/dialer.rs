@@ -71,6 +71,8 @@ pub(crate) struct LocalNode {
     pub first_release: FirstReleaseDetector,
     /// The lowest protocol version of new connections. It only increases.
     pub version_min: AtomicU32,
+    /// The text of a rejection with [`RejectionCode::DeclaredLost`].
+    pub declared_lost: watch::Sender<Option<String>>,
 }
 
 impl LocalNode {
@@ -112,6 +114,11 @@ impl LocalNode {
                 && (authentication.is_optional() || mutations::client_always_falls_back())
             {
                 result = connect(&Authentication::None).await;
+            }
+            if let Err(HandshakeError::Rejected(rejection)) = &result
+                && rejection.code == RejectionCode::DeclaredLost
+            {
+                self.declared_lost.send_replace(Some(rejection.text.clone()));
             }
             Ok(OutboundConnection { local, peer: result? })
         };

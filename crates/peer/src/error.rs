@@ -46,6 +46,12 @@ impl HandshakeRejection {
         Self::new(RejectionCode::NotAdmitted, text)
     }
 
+    /// Creates the rejection of a directory that an operator has declared lost.
+    #[must_use]
+    pub fn declared_lost(text: impl Into<String>) -> Self {
+        Self::new(RejectionCode::DeclaredLost, text)
+    }
+
     pub(crate) fn new(code: RejectionCode, text: impl Into<String>) -> Self {
         Self { code, text: text.into() }
     }
@@ -107,6 +113,8 @@ rejection_codes! {
     NotAuthenticated = 8 "not authenticated",
     /// The node has no cluster secret.
     NoClusterSecret = 9 "no cluster secret",
+    /// An operator has declared the directory of the peer lost.
+    DeclaredLost = 10 "declared lost",
 }
 
 /// The stream has ended.

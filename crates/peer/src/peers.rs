@@ -86,6 +86,7 @@ impl Peers {
                 refused: RefusedNodes::default(),
                 first_release: FirstReleaseDetector::default(),
                 version_min: VERSIONS.min.into(),
+                declared_lost: watch::Sender::default(),
             }),
             nodes: Mutex::default(),
             rejection_log: LogLimit::default(),
@@ -97,6 +98,14 @@ impl Peers {
     #[must_use]
     pub fn node_id(&self) -> BrokerId {
         self.inner.local.identity.get().node_id
+    }
+
+    /// Completes when another node has rejected this one because an operator has declared it lost. Returns the
+    /// text of the rejection.
+    pub async fn declared_lost(&self) -> String {
+        let mut rejection = self.inner.local.declared_lost.subscribe();
+        let text = rejection.wait_for(Option::is_some).await;
+        text.ok().and_then(|text| text.clone()).unwrap_or_default()
     }
 
     /// Refuses new connections with nodes that do not support this protocol version.

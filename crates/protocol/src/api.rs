@@ -107,6 +107,7 @@ apis! {
     DeleteAcls = 31: Api::new(1, 3, Some(2));
     DescribeConfigs = 32: Api::new(1, 4, Some(4));
     AlterConfigs = 33: Api::new(0, 2, Some(2));
+    AlterReplicaLogDirs = 34: Api::new(1, 2, Some(2));
     DescribeLogDirs = 35: Api::new(1, 5, Some(2));
     SaslAuthenticate = 36: Api::new(0, 2, Some(2));
     CreatePartitions = 37: Api::new(0, 3, Some(2));

@@ -33,6 +33,7 @@ mod recent_entries;
 mod settings;
 mod snapshot_file;
 mod state_machine;
+mod stored_quorum;
 #[cfg(test)]
 mod tests;
 mod tick;
@@ -53,5 +54,6 @@ pub use quorum::{FollowerLag, QuorumMember};
 pub use settings::{ElectionTimeouts, InvalidSettings, SnapshotSettings};
 pub use snapshot_file::check_snapshot_format;
 pub use state_machine::CommittedImage;
+pub use stored_quorum::StoredQuorum;
 pub use transfer::TransferError;
 pub use type_config::Member;

@@ -206,6 +206,23 @@ impl LogStore {
         self.reset_to_snapshot(last).await
     }
 
+    /// The term of the vote; 0 without one.
+    pub fn term(&self) -> u64 {
+        self.shared.vote.lock().map_or(0, |vote| vote.leader_id.term)
+    }
+
+    /// Votes for `node` in `term`, if the vote has a lower term. The recovery of a quorum writes only a
+    /// snapshot, and no later entry may have a lower term than that.
+    ///
+    /// # Errors
+    /// When the vote cannot be written.
+    pub async fn raise_term(&self, term: u64, node: u64) -> io::Result<()> {
+        if self.term() < term {
+            self.clone().save_vote(&Vote::new(term, node)).await?;
+        }
+        Ok(())
+    }
+
     /// Replaces the log with a snapshot of everything up to `last`.
     async fn reset_to_snapshot(&self, last: LogId) -> io::Result<()> {
         self.discard_from(Offset::ZERO);

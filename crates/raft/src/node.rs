@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -71,6 +71,28 @@ pub(crate) fn log_config() -> LogConfig {
         segment_bytes: 64 << 20,
         ..LogConfig::default()
     }
+}
+
+/// Opens the metadata log and reads the vote.
+pub(crate) fn open_store(
+    env: &Env,
+    storage: Storage,
+    snapshot_dir: &Path,
+) -> Result<LogStore, StartError> {
+    let durability_waiters = Arc::new(DurabilityWaiters::default());
+    let log = storage.open_log(
+        TopicPartition::METADATA,
+        METADATA_TOPIC,
+        Arc::new(log_config()),
+        WriteClass::Metadata,
+        Arc::clone(&durability_waiters) as Arc<dyn LogListener>,
+    )?;
+    let marker = VotedMarker::read(env, snapshot_dir);
+    let store = LogStore::new(env.clone(), storage, log, durability_waiters, marker.clone())?;
+    if marker.is_set() && store.is_empty() {
+        return Err(StartError::VoteLost(snapshot_dir.to_owned()));
+    }
+    Ok(store)
 }
 
 /// Why the metadata quorum could not be started.
@@ -145,24 +167,13 @@ impl MetadataNode {
     pub async fn start(env: Env, storage: Storage, options: Options) -> Result<Self, StartError> {
         let started = env.clock.monotonic();
         let config = settings::config(options.timeouts, options.snapshots)?;
-        let durability_waiters = Arc::new(DurabilityWaiters::default());
-        let log = storage.open_log(
-            TopicPartition::METADATA,
-            METADATA_TOPIC,
-            Arc::new(log_config()),
-            WriteClass::Metadata,
-            Arc::clone(&durability_waiters) as Arc<dyn LogListener>,
-        )?;
-        let marker = VotedMarker::read(&env, &options.snapshot_dir);
+        let store = open_store(&env, storage, &options.snapshot_dir)?;
         let files = SnapshotFiles::new(options.snapshot_dir.clone());
         let (state, committed) = MetadataStateMachine::load(env.clone(), files)?;
-        let store = LogStore::new(env.clone(), storage, log, durability_waiters, marker.clone())?;
-        if marker.is_set() && store.is_empty() {
-            return Err(StartError::VoteLost(options.snapshot_dir));
-        }
         let snapshot_last = committed.borrow().applied;
         if let Some(last) = snapshot_last {
             store.reconcile_with_snapshot(last).await?;
+            store.raise_term(last.leader_id.term, node_of(options.node_id)).await?;
         }
         let snapshot_end = committed.borrow().end();
         let recovered_end = store.recovered_committed_end().await?.max(snapshot_end);

@@ -1,4 +1,4 @@
-//! The program `chronik`: start and stop of a node, admin listener, journal commands.
+//! The program `chronik`: start and stop of a node, admin listener, journal and quorum commands.
 //!
 //! ```text
 //!  command line ─► configuration ─► sockets bound ─► node started ─► ready line ─► serving
@@ -31,6 +31,8 @@ mod logging;
 mod machine;
 mod net_metrics;
 mod options;
+#[cfg(feature = "cli")]
+mod quorum_command;
 mod quorum_discovery;
 mod running;
 #[cfg(feature = "cli")]
@@ -52,6 +54,7 @@ pub fn main() -> std::process::ExitCode {
     let exit = match &command {
         Command::Start(node) => start::run(node),
         Command::Journal(command) => journal_command::run(command),
+        Command::Quorum(command) => quorum_command::run(command, &global),
         Command::Config(args) => match args.local_node() {
             Some(node) => config_command::run(node, &global),
             None => chronik_cli::run(&global, &command),

@@ -16,6 +16,7 @@ mod compatibility;
 mod console;
 mod dev;
 mod diagnosis;
+mod disks;
 mod failures;
 mod health;
 mod identity_provider;

@@ -49,7 +49,7 @@ scenarios! {
     configs: topic_configs, broker_configs, incremental, replacing;
     quotas: client_quotas;
     cluster: elections, reassignments, features, brokers, voters;
-    describe: producers, log_dirs, quorum, resources;
+    describe: producers, log_dirs, log_dir_moves, quorum, resources;
     groups: joining, membership, static_members, generations, administration;
     offsets: commits, fetches, deletion;
     transactions: producers, partitions, many_partitions, markers, endings, administration;

@@ -1,5 +1,6 @@
 //! APIs for the cluster, its brokers and its metadata quorum.
 
+pub(crate) mod alter_replica_log_dirs;
 pub(crate) mod api_versions;
 pub(crate) mod describe_cluster;
 pub(crate) mod describe_log_dirs;

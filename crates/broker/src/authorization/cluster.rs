@@ -13,7 +13,7 @@ unrestricted! {
     AlterPartitionReassignmentsResponse<'_>, UpdateFeaturesResponse<'_>, UnregisterBrokerResponse<'_>,
     AddRaftVoterResponse<'_>, RemoveRaftVoterResponse<'_>, ListConfigResourcesResponse<'_>,
     InitProducerIdResponse, ElectLeadersResponse<'_>, DescribeUserScramCredentialsResponse<'_>,
-    AlterUserScramCredentialsResponse<'_>,
+    AlterUserScramCredentialsResponse<'_>, AlterReplicaLogDirsResponse<'_>,
 }
 
 whole_requests! {
@@ -66,6 +66,30 @@ impl<'a> Authorize<'a> for ElectLeadersRequest<'a> {
         let error_code = if ctx.version > 0 { CLUSTER_DENIED } else { 0 };
         let replica_election_results = results.collect();
         Err(ElectLeadersResponse { error_code, replica_election_results, ..Default::default() })
+    }
+}
+
+impl<'a> Authorize<'a> for AlterReplicaLogDirsRequest<'a> {
+    type Denied = ();
+
+    fn authorize(
+        &mut self,
+        ctx: &RequestContext,
+    ) -> Result<(), AlterReplicaLogDirsResponse<'static>> {
+        if ctx.allows_cluster(Operation::Alter) {
+            return Ok(());
+        }
+        let denied = |partition_index: &i32| AlterReplicaLogDirPartitionResult {
+            partition_index: *partition_index,
+            error_code: CLUSTER_DENIED,
+        };
+        let results = self.dirs.iter().flat_map(|dir| &dir.topics).map(|topic| {
+            AlterReplicaLogDirTopicResult {
+                topic_name: topic.name.to_string().into(),
+                partitions: topic.partitions.iter().map(denied).collect(),
+            }
+        });
+        Err(AlterReplicaLogDirsResponse { results: results.collect(), ..Default::default() })
     }
 }
 

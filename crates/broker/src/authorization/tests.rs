@@ -367,3 +367,44 @@ async fn hidden_topics_are_recorded_only_if_the_request_names_them() {
     );
     cluster.stop().await;
 }
+
+#[tokio::test]
+async fn a_check_of_replicas_needs_alter_and_skipping_records_also_delete() {
+    let cluster = cluster(&[
+        "viewer Describe cluster kafka-cluster",
+        "operator Alter cluster kafka-cluster",
+        "owner Alter cluster kafka-cluster",
+        "owner Delete topic open",
+    ])
+    .await;
+    let (report, skip) = (DescribeLogDirsRequest::REPORT, DescribeLogDirsRequest::SKIP);
+    let actions = [report, DescribeLogDirsRequest::VERIFY, DescribeLogDirsRequest::REPAIR, skip];
+    for (user, allowed) in [("nobody", 0), ("viewer", 1), ("operator", 3), ("owner", 4)] {
+        for (index, damage_action) in actions.into_iter().enumerate() {
+            let topic = DescribableLogDirTopic { topic: "open".into(), partitions: vec![0] };
+            let topics = Some(vec![topic]);
+            let request =
+                DescribeLogDirsRequest { topics, damage_action, skip_from: 0, skip_end: 1 };
+            let response = ask(&cluster, user, 4, &request).await;
+            let expected = if index < allowed { (0, 1) } else { (CLUSTER_DENIED, 0) };
+            assert_eq!((response.error_code, response.checks.len()), expected, "{user} {index}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_move_to_another_directory_needs_alter() {
+    let cluster =
+        cluster(&["viewer Describe cluster kafka-cluster", "operator Alter cluster kafka-cluster"])
+            .await;
+    let topics = vec![AlterReplicaLogDirTopic { name: "open".into(), partitions: vec![0] }];
+    let request = AlterReplicaLogDirsRequest {
+        dirs: vec![AlterReplicaLogDir { path: "/nowhere".into(), topics }],
+    };
+    for (user, expected) in
+        [("viewer", CLUSTER_DENIED), ("operator", ErrorCode::LogDirNotFound.code())]
+    {
+        let response = ask(&cluster, user, 2, &request).await;
+        assert_eq!(response.results[0].partitions[0].error_code, expected, "{user}");
+    }
+}

@@ -133,7 +133,7 @@ struct LaterHeartbeat {
     broker_epoch: i64,
     #[prost(bool, tag = "3")]
     is_caught_up: bool,
-    #[prost(string, tag = "6")]
+    #[prost(string, tag = "15")]
     later: String,
 }
 
@@ -150,6 +150,7 @@ fn heartbeat() -> BrokerHeartbeat {
         is_caught_up: true,
         wants_fence: false,
         wants_shutdown: false,
+        disk_full: false,
     }
 }
 

@@ -74,12 +74,12 @@ pub(crate) trait Positional: Sized {
 }
 
 /// Implements [`Positional`] for a struct with all its fields, or for an enum with all its variants.
-/// The numbers of variants are part of the encoding.
+/// The numbers of variants are part of the encoding. A field after a semicolon exists only in later versions.
 macro_rules! layout {
-    (struct $name:ident { $($field:ident),+ $(,)? }) => {
+    (struct $name:ident { $($field:ident),+ $(,)? $(; $later:ident)* }) => {
         impl Positional for $name {
             fn encode(&self, out: &mut Vec<u8>) {
-                let Self { $($field),+ } = self;
+                let Self { $($field,)+ $($later: _,)* } = self;
                 out.push([$(stringify!($field)),+].len() as u8);
                 $(Positional::encode($field, out);)+
             }
@@ -89,7 +89,7 @@ macro_rules! layout {
                 if usize::from(fields) != [$(stringify!($field)),+].len() {
                     return Err(DecodeError);
                 }
-                Ok(Self { $($field: Positional::decode(input)?),+ })
+                Ok(Self { $($field: Positional::decode(input)?,)+ $($later: Default::default(),)* })
             }
         }
     };
@@ -195,7 +195,7 @@ layouts! {
     struct AlterScramCredentials { changes, unknown_user_key }
     struct ScramChange { user, mechanism, credential }
     struct Bootstrap { cluster_id, features, users, unknown_user_key }
-    struct BrokerHeartbeat { broker_id, broker_epoch, is_caught_up, wants_fence, wants_shutdown }
+    struct BrokerHeartbeat { broker_id, broker_epoch, is_caught_up, wants_fence, wants_shutdown; disk_full }
     struct BrokerHeartbeatReply { is_caught_up, is_fenced, should_shut_down }
     struct CreateAcls { acls }
     struct DeleteAcls { filters }

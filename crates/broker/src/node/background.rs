@@ -21,7 +21,9 @@ use crate::monitoring::event_log;
 use crate::monitoring::problems;
 use crate::node::broker_lifecycle::Lifecycle;
 use crate::node::compaction::compact;
+use crate::node::dir_moves::move_logs;
 use crate::node::flush_watch::watch_flush;
+use crate::node::{full_disk, lost_quorum};
 use crate::partition::journal_reclaim::open_blocking_logs;
 use crate::partition::orphaned_logs::OrphanedLogs;
 use crate::replication::Replication;
@@ -37,6 +39,7 @@ pub(crate) fn spawn(
     tokio::spawn(until(stop.clone(), event_log::run(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), event_log::summarize(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), problems::watch::run(Arc::clone(broker))));
+    tokio::spawn(until(stop.clone(), full_disk::leave_quorum_leadership(Arc::clone(broker))));
     if broker.options.cluster.roles.broker {
         tokio::spawn(until(stop.clone(), Arc::clone(lifecycle).maintain_registration()));
     }
@@ -76,6 +79,7 @@ pub(crate) fn spawn_unregistered(broker: &Arc<Broker>, stop: &watch::Receiver<bo
     }
     let follow = follow_image(Arc::clone(broker), orphaned, committed, seen);
     tokio::spawn(until(stop.clone(), follow));
+    tokio::spawn(until(stop.clone(), move_logs(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), open_blocking_logs(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), Replication::run(Arc::clone(broker))));
 }
@@ -135,6 +139,9 @@ async fn follow_image(
     Replication::image_followed(&broker);
     while committed.changed().await.is_ok() {
         let image = committed.borrow_and_update().image.clone();
+        if lost_quorum::ends_this_run(&broker, &seen, &image) {
+            return;
+        }
         let changes = MetadataDelta::between(&seen, &image);
         let is_lost = |id: &&BrokerId| seen.is_active(**id) && !image.is_active(**id);
         for id in changes.brokers.iter().filter(is_lost) {
@@ -149,6 +156,8 @@ async fn follow_image(
         for id in &changes.brokers {
             if !seen.is_active(*id) && image.is_active(*id) {
                 tracing::info!(broker = %id, "broker unfenced");
+            }
+            if !seen.accepts_records(*id) && image.accepts_records(*id) {
                 Replication::follower_active(&broker, *id);
             }
         }

@@ -23,11 +23,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::{
-    ApiError, BrokerHeartbeat, BrokerHeartbeatReply, RegisterBroker, Request, Response,
-    supported_features,
+    ApiError, BrokerHeartbeat, BrokerHeartbeatReply, OPERATIONS_LEVEL, RECORD_VERSION,
+    RegisterBroker, Request, Response, supported_features,
 };
 use chronik_env::Env;
-use chronik_log::RecoveryReport;
+use chronik_log::{RecoveryReport, Storage};
 use chronik_metadata::{InternalEndpoint, Listener, StorageHealth};
 use chronik_raft::{Leadership, MetadataNode};
 use chronik_types::{BrokerEpoch, ErrorCode, Monotonic};
@@ -66,6 +66,7 @@ pub(crate) struct Lifecycle {
     metadata: MetadataNode,
     controller: ControllerHandle,
     incarnations: Arc<Mutex<Incarnations>>,
+    storage: Storage,
     /// The result of the storage recovery, which is part of the registration.
     recovery: RecoveryReport,
     /// Whether the controlled shutdown has started. It ends the regular heartbeats.
@@ -80,7 +81,7 @@ impl Lifecycle {
         metadata: MetadataNode,
         controller: ControllerHandle,
         incarnations: Incarnations,
-        recovery: RecoveryReport,
+        (storage, recovery): (Storage, RecoveryReport),
     ) -> Self {
         Self {
             env,
@@ -89,6 +90,7 @@ impl Lifecycle {
             metadata,
             controller,
             incarnations: Arc::new(Mutex::new(incarnations)),
+            storage,
             recovery,
             retiring: watch::Sender::new(false),
         }
@@ -232,6 +234,9 @@ impl Lifecycle {
             is_caught_up: true,
             wants_fence: false,
             wants_shutdown,
+            // A controller of an earlier release rejects a request with this field.
+            disk_full: self.storage.full_disk().is_some()
+                && self.metadata.image().feature(RECORD_VERSION) >= Some(OPERATIONS_LEVEL),
         });
         // After this time, the session of the broker has expired.
         let deadline = self.env.clock.monotonic().after(self.options.cluster.session_timeout);

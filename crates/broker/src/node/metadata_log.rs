@@ -86,6 +86,11 @@ fn describe(change: &Change, image: &MetadataImage) -> String {
         Change::BrokerInControlledShutdown(one) => {
             format!("Began the shutdown of broker {}", one.broker_id)
         }
+        Change::BrokerDisk(one) => {
+            let state = if one.full { "is full" } else { "has space again" };
+            format!("The disk of broker {} {state}", one.broker.broker_id)
+        }
+        Change::QuorumRecovery(one) => format!("Recovered the quorum in epoch {}", one.term),
         Change::Topic(one) => {
             format!("Created topic {} with ID {}", one.name, TopicId::from(one.topic_id))
         }

@@ -36,6 +36,7 @@ use crate::node::broker_lifecycle::{Lifecycle, RegistrationError};
 use crate::node::feature_levels::FeatureFile;
 use crate::node::identity::{DataDirectories, Identity, IdentityError};
 use crate::node::incarnations::Incarnations;
+use crate::node::lost_quorum;
 use crate::node::options::{Endpoint, Options};
 use crate::node::releases;
 use crate::replication::Replication;
@@ -79,6 +80,9 @@ pub enum StartError {
     /// The controller rejected the registration of this broker.
     #[error(transparent)]
     Registration(#[from] RegistrationError),
+    /// An operator has declared the data directory lost.
+    #[error("{0}")]
+    DeclaredLost(String),
     /// The metadata log belongs to another cluster.
     #[error(
         "the metadata log belongs to cluster {found}, but meta.properties contains {expected}; restore the data directory of this node"
@@ -220,7 +224,7 @@ impl Starting {
             metadata.clone(),
             controller.clone(),
             self.incarnations,
-            report,
+            (storage.clone(), report),
         );
         let replication = Replication::new(
             options.node_id,
@@ -237,12 +241,18 @@ impl Starting {
         self.dispatcher.quorum_started(&broker);
         let lifecycle = Arc::new(lifecycle);
         if broker.options.cluster.roles.broker {
-            lifecycle.join().await?;
+            tokio::select! {
+                biased;
+                reason = self.peers.declared_lost() => return Err(StartError::DeclaredLost(reason)),
+                joined = lifecycle.join() => joined?,
+            }
             check_cluster(&broker)?;
             broker.groups.load_all(&broker);
             broker.transactions.load_all(&broker);
         }
         background::spawn(&broker, &lifecycle, &stopped);
+        let lost = lost_quorum::end_when_declared_lost(self.peers, broker.storage.clone());
+        tokio::spawn(background::until(stopped, lost));
         self.dispatcher.serve_clients(&broker);
         Ok(Node { broker, lifecycle, registry, stop, completions, controlling })
     }
@@ -356,13 +366,17 @@ fn first_dir(options: &Options) -> &Path {
 }
 
 fn journal_dir(options: &Options) -> PathBuf {
-    options.journal_dir.clone().unwrap_or_else(|| first_dir(options).join("journal"))
+    options.journal_dir.clone().unwrap_or_else(|| first_dir(options).join(JOURNAL_DIR))
 }
 
 fn snapshot_dir(options: &Options) -> PathBuf {
-    first_dir(options).join("metadata-snapshots")
+    first_dir(options).join(SNAPSHOT_DIR)
 }
 
+/// The directory of the metadata snapshots in the first data directory.
+pub(super) const SNAPSHOT_DIR: &str = "metadata-snapshots";
+/// The default directory of the journal in the first data directory.
+pub(super) const JOURNAL_DIR: &str = "journal";
 /// The size of a journal file is a multiple of this.
 const JOURNAL_BLOCK_BYTES: u32 = 4096;
 /// The minimum size of a direct write to a segment is this part of a journal file: 256 KiB by default.
@@ -387,6 +401,7 @@ fn storage_options(
     journal.direct = options.journal_direct_io;
     journal.newest_format = features.has_left_version_1();
     journal.free_bytes_floor = options.free_bytes_floor;
+    journal.data_dirs.clone_from(&options.log_dirs);
     let mut storage = chronik_log::Options::new(options.log_dirs.clone(), journal);
     storage.unflushed_bytes_max = options.unflushed_bytes_max;
     storage.cached_bytes_max = options.cached_bytes_max;

@@ -21,6 +21,8 @@ pub(crate) struct ReplicationQuotas {
     pub leader: ReplicationQuota,
     /// For the records that are received.
     pub follower: ReplicationQuota,
+    /// For the replicas that move between data directories.
+    pub dir_moves: ReplicationQuota,
 }
 
 /// The quota for one direction.
@@ -48,23 +50,26 @@ enum ThrottledPartitions {
 
 impl ReplicationQuotas {
     pub fn new(options: &Options) -> Self {
-        let windows = options.controller().quota_windows("replication.quota.window.");
-        let quota = |key| ReplicationQuota {
+        let quota = |key, windows| ReplicationQuota {
             key,
-            windows,
+            windows: options.controller().quota_windows(windows),
             limit: AtomicI64::new(i64::MAX),
             rate: Mutex::default(),
         };
         Self {
-            leader: quota("leader.replication.throttled.rate"),
-            follower: quota("follower.replication.throttled.rate"),
+            leader: quota("leader.replication.throttled.rate", "replication.quota.window."),
+            follower: quota("follower.replication.throttled.rate", "replication.quota.window."),
+            dir_moves: quota(
+                "replica.alter.log.dirs.io.max.bytes.per.second",
+                "alter.log.dirs.replication.quota.window.",
+            ),
         }
     }
 
     /// Applies the configuration of this broker in the committed image.
     pub fn apply(&self, options: &Options, image: &MetadataImage) {
         let controller = options.controller();
-        for quota in [&self.leader, &self.follower] {
+        for quota in [&self.leader, &self.follower, &self.dir_moves] {
             let limit = controller.dynamic_number(image, quota.key).unwrap_or(i64::MAX);
             quota.limit.store(limit, Relaxed);
         }

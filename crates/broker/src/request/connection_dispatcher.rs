@@ -34,8 +34,8 @@ use crate::control::{self, kind};
 use crate::monitoring::audit::Kind;
 use crate::monitoring::internal_log;
 use crate::monitoring::problems;
-use crate::node::measurements;
 use crate::node::options::Options;
+use crate::node::{lost_quorum, measurements};
 use crate::request::processing_time::measured;
 use crate::request::router;
 use crate::transaction::markers;
@@ -133,6 +133,8 @@ impl Inner {
             return Some(response);
         }
         let broker = self.joined().await?;
+        // The connection can be older than the image.
+        lost_quorum::admit(&broker, from).ok()?;
         if is_for_quorum(&request) {
             return Some(broker.metadata.handle(from, request).await);
         }
@@ -218,7 +220,12 @@ struct NodeService {
 }
 
 impl PeerService for NodeService {
-    fn admit(&self, _hello: &Hello) -> Result<(), HandshakeRejection> {
+    fn admit(&self, hello: &Hello) -> Result<(), HandshakeRejection> {
+        if let StartStage::Joined(broker) | StartStage::Serving(broker) =
+            &*self.inner.stage.borrow()
+        {
+            lost_quorum::admit(broker, &hello.identity)?;
+        }
         match &self.inner.node_authentication {
             NodeAuthentication::None | NodeAuthentication::Secret { .. } => Ok(()),
             NodeAuthentication::Certificates(nodes) => match &self.principal {
@@ -267,6 +274,9 @@ impl PeerService for NodeService {
     ) -> BoxFuture<'s, ()> {
         Box::pin(async move {
             let Some(broker) = self.inner.joined().await else { return };
+            if lost_quorum::admit(&broker, &stream.peer).is_err() {
+                return;
+            }
             if is_for_quorum(&first) {
                 broker.metadata.stream(first, stream).await;
             } else if stream.peer.cluster_id == Some(broker.cluster_id) {

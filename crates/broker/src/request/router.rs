@@ -86,6 +86,7 @@ handlers! {
     DeleteAcls => acls::delete;
     DescribeConfigs => configs::describe_configs::handle;
     AlterConfigs => configs::alter_configs::replace;
+    AlterReplicaLogDirs => cluster::alter_replica_log_dirs::handle;
     DescribeLogDirs => cluster::describe_log_dirs::handle;
     SaslAuthenticate => authentication::sasl_authenticate::handle;
     CreatePartitions => topics::create_partitions::handle;

@@ -27,19 +27,19 @@ broker_table! { REPLICATION;
     "num.replica.fetchers": Int = Some("1"), Any, ClusterWide,
         "Accepted for compatibility: one stream for each pair of brokers carries all partitions.";
     "num.replica.alter.log.dirs.threads": Int = None, Any, ReadOnly,
-        "Accepted for compatibility: replicas do not move between data directories.";
+        "Accepted for compatibility: one replica at a time moves between data directories.";
     "replication.quota.window.num": Int = Some("11"), AtLeast(1), ReadOnly,
         "The number of windows of a replication quota.";
     "replication.quota.window.size.seconds": Int = Some("1"), AtLeast(1), ReadOnly,
         "The length of one window of a replication quota.";
     "alter.log.dirs.replication.quota.window.num": Int = Some("11"), AtLeast(1), ReadOnly,
-        "Accepted for compatibility: replicas do not move between data directories.";
+        "The number of windows of the quota for moves between data directories.";
     "alter.log.dirs.replication.quota.window.size.seconds": Int = Some("1"), AtLeast(1), ReadOnly,
-        "Accepted for compatibility: replicas do not move between data directories.";
+        "The length of one window of the quota for moves between data directories.";
     "leader.replication.throttled.rate": Long = Some("9223372036854775807"), AtLeast(0), ClusterWide,
         "The maximum rate at which throttled leaders of a broker send to followers, in bytes per second.";
     "follower.replication.throttled.rate": Long = Some("9223372036854775807"), AtLeast(0), ClusterWide,
         "The maximum rate at which throttled followers of a broker receive, in bytes per second.";
     "replica.alter.log.dirs.io.max.bytes.per.second": Long = Some("9223372036854775807"), AtLeast(0), ClusterWide,
-        "Accepted for compatibility: replicas do not move between data directories.";
+        "The maximum rate at which a broker copies replicas between its data directories, in bytes per second.";
 }

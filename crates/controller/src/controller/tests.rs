@@ -524,6 +524,7 @@ impl DelayedCluster {
             is_caught_up: true,
             wants_fence,
             wants_shutdown,
+            disk_full: false,
         }));
     }
 

@@ -176,7 +176,9 @@ fn check(
             .broker(*id)
             .is_some_and(|broker| broker.is_active() && (epoch.0 == -1 || broker.epoch == *epoch))
     };
-    if !data.new_isr.iter().all(is_eligible) {
+    // A broker with a full disk would hold back the high watermark.
+    let has_space = |id: &BrokerId| partition.isr.contains(id) || image.accepts_records(*id);
+    if !data.new_isr.iter().all(is_eligible) || !members.iter().all(has_space) {
         return Err(ErrorCode::IneligibleReplica);
     }
     Ok(())

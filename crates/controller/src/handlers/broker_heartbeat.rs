@@ -6,6 +6,7 @@ use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, Monotonic};
 
 use crate::broker_lifecycle::{check_epoch, fence, move_leaderships_away, unfence};
 use crate::error::ApiError;
+use crate::full_disk;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::sessions::Sessions;
@@ -23,6 +24,8 @@ pub struct BrokerHeartbeat {
     pub wants_fence: bool,
     /// Whether the broker requests a controlled shutdown.
     pub wants_shutdown: bool,
+    /// Whether a disk of the broker is full. Set from [`crate::OPERATIONS_LEVEL`] on.
+    pub disk_full: bool,
 }
 
 /// Response to a heartbeat.
@@ -72,6 +75,7 @@ pub(super) fn handle(
     } else if request.wants_fence {
         fence(options, update, id);
     }
+    full_disk::apply(options, update, id, request.disk_full);
     let is_fenced = update.image().broker(id).is_none_or(|broker| broker.fenced);
     Ok(BrokerHeartbeatReply { is_caught_up: request.is_caught_up, is_fenced, should_shut_down })
 }

@@ -68,6 +68,7 @@ pub(super) fn handle(
         storage: StorageHealth::Lossy,
         fenced: true,
         in_controlled_shutdown: false,
+        disk_full: false,
     };
     match existing {
         Some(existing) if existing.incarnation == request.incarnation => {
@@ -75,6 +76,7 @@ pub(super) fn handle(
             registration.storage = existing.storage;
             registration.fenced = existing.fenced;
             registration.in_controlled_shutdown = existing.in_controlled_shutdown;
+            registration.disk_full = existing.disk_full;
         }
         Some(existing) => {
             let same_disk = existing

@@ -25,7 +25,8 @@ impl Storage {
             }
         }
         while let Some(id) = shared.compactions.start() {
-            let log = shared.log_by_id(id);
+            // A compaction would make a move to another directory start again.
+            let log = shared.log_by_id(id).filter(|log| !log.is_moving());
             let segments = log.as_ref().and_then(|log| log.closed_segments().ok()).flatten();
             match segments.and_then(|segments| segments.candidate(now, *options)) {
                 Some(candidate) => return Some(Compaction::new(id, candidate)),

@@ -62,7 +62,7 @@ impl TestStorage {
         journal.max_bytes = 256 << 10;
         journal.reserve_bytes = 64 << 10;
         journal.free_bytes_floor = 0;
-        let mut options = Options::new(vec!["/data/a".into()], journal);
+        let mut options = Options::new(vec!["/data/a".into(), "/data/b".into()], journal);
         options.direct_write_bytes = direct_write_bytes;
         options.unsynced_bytes_max = 10_000;
         let (storage, completions, _, writer) = Storage::open_stepped(env, options).unwrap();

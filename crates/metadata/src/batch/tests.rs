@@ -24,6 +24,7 @@ fn broker() -> RegisterBroker {
         storage: StorageHealth::Intact.into(),
         fenced: true,
         in_controlled_shutdown: true,
+        disk_full: false,
         internal: Some(InternalEndpoint { host: "i".to_owned(), port: 9093 }),
     }
 }
@@ -149,12 +150,23 @@ fn level_1_matches_its_golden_file() {
 }
 
 #[test]
+fn level_3_matches_its_golden_file() {
+    let full = RegisterBroker { disk_full: true, ..broker() };
+    check_batch(3, "broker with a full disk", Change::RegisterBroker(full), vec![]);
+    let broker = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
+    check_batch(3, "record 23", Change::BrokerDisk(BrokerDisk { broker, full: true }), vec![]);
+    let recovery =
+        QuorumRecovery { term: 7, lost: vec![LostNode { node_id: 2, directory: id(5) }] };
+    check_batch(3, "record 24", Change::QuorumRecovery(recovery), vec![]);
+}
+
+#[test]
 fn every_record_type_has_a_golden_sample() {
     for tag in 1..2_000 {
         let mut empty = Vec::new();
         prost::encoding::message::encode(tag, &NoOp {}, &mut empty);
         let is_known = MetadataRecord::decode(&*empty).map_or(true, |it| it.change.is_some());
-        assert_eq!(is_known, tag <= 22, "record {tag} needs a new level and its golden file");
+        assert_eq!(is_known, tag <= 24, "record {tag} needs a new level and its golden file");
     }
 }
 

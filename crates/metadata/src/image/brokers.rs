@@ -64,6 +64,9 @@ pub struct BrokerRegistration {
     pub fenced: bool,
     /// Whether the broker is shutting down.
     pub in_controlled_shutdown: bool,
+    /// Whether a disk of the broker is full. It then serves only partitions that have no in-sync replica with
+    /// space.
+    pub disk_full: bool,
 }
 
 impl BrokerRegistration {
@@ -71,6 +74,12 @@ impl BrokerRegistration {
     #[must_use]
     pub fn is_active(&self) -> bool {
         !self.fenced && !self.in_controlled_shutdown
+    }
+
+    /// Whether the broker is active and can store more records.
+    #[must_use]
+    pub fn accepts_records(&self) -> bool {
+        self.is_active() && !self.disk_full
     }
 
     /// The record of this registration.
@@ -87,6 +96,7 @@ impl BrokerRegistration {
             storage: self.storage.into(),
             fenced: self.fenced,
             in_controlled_shutdown: self.in_controlled_shutdown,
+            disk_full: self.disk_full,
             internal: self.internal.as_ref().map(|internal| record::InternalEndpoint {
                 host: internal.host.clone(),
                 port: internal.port.into(),
@@ -146,6 +156,7 @@ impl TryFrom<&record::RegisterBroker> for BrokerRegistration {
             storage: record.storage(),
             fenced: record.fenced,
             in_controlled_shutdown: record.in_controlled_shutdown,
+            disk_full: record.disk_full,
             internal: record.internal.as_ref().map(internal).transpose()?,
         })
     }

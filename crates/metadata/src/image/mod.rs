@@ -20,6 +20,8 @@ use chronik_security::sasl::ScramCredential;
 use chronik_types::{BrokerId, PartitionId, ProducerId, TopicId, TopicPartition};
 use imbl::OrdMap;
 
+use crate::record::QuorumRecovery;
+
 pub use brokers::{BrokerRegistration, FeatureRange, InternalEndpoint, Listener, StorageHealth};
 pub(crate) use configs::empty_configs;
 pub use configs::{ConfigMap, ConfigResource};
@@ -65,6 +67,7 @@ pub struct MetadataImage {
     pub(crate) quotas: Arc<QuotaIndex>,
     /// See [`Self::unknown_user_key`].
     pub(crate) unknown_user_key: Arc<[u8]>,
+    pub(crate) recovery: Option<Arc<QuorumRecovery>>,
     pub(crate) next_producer_id: i64,
     pub(crate) next_broker_epoch: i64,
     pub(crate) partition_count: usize,
@@ -154,6 +157,18 @@ impl MetadataImage {
     #[must_use]
     pub fn is_active(&self, id: BrokerId) -> bool {
         self.brokers.get(&id).is_some_and(|broker| broker.is_active())
+    }
+
+    /// Whether a broker is active and can store more records, so that it can join in-sync sets.
+    #[must_use]
+    pub fn accepts_records(&self, id: BrokerId) -> bool {
+        self.brokers.get(&id).is_some_and(|broker| broker.accepts_records())
+    }
+
+    /// The recoveries from the loss of the quorum; `None` if there was none.
+    #[must_use]
+    pub fn quorum_recovery(&self) -> Option<&QuorumRecovery> {
+        self.recovery.as_deref()
     }
 
     /// The dynamic configuration of a resource; empty if the resource does not exist.

@@ -55,6 +55,7 @@ const HEALTHY: &[Sample] = &[
     ("group describe billing", "\"partition\""),
     ("group list", "billing"),
     ("group seek reports --to start --dry-run", "orders"),
+    ("partition dirs orders", "directory"),
     ("partition list orders", ""),
     ("profile list", "other"),
     ("quota list", "ann"),
@@ -81,6 +82,7 @@ const NOT_RUN: &str = "\
     acl grant, acl revoke, cluster drain, cluster finish-upgrade, cluster remove, \
     cluster voters add, cluster voters remove, completion, config set, config unset, console, \
     dev, group delete, group forget, journal inspect, journal skip, manual, partition elect, \
+    partition move-dir, quorum inspect, quorum recover, \
     partition move, produce, profile delete, profile import, profile set, profile use, \
     quota set, quota unset, start, top, topic alter, topic delete, topic trim, user create, \
     user delete, user password, version";

@@ -1,4 +1,4 @@
-//! DescribeProducers, DescribeLogDirs, DescribeQuorum and ListConfigResources.
+//! DescribeProducers, DescribeLogDirs, AlterReplicaLogDirs, DescribeQuorum and ListConfigResources.
 
 use chronik_protocol::api::ApiKey;
 use chronik_protocol::compression::CompressionType;
@@ -66,6 +66,51 @@ pub fn log_dirs(s: &mut Session) -> Result<(), Failure> {
             s.call(&format!("{label} v{version}"), version, &request(topics))?;
         }
     }
+    Ok(())
+}
+
+/// A request that moves these partitions to the directory `path`.
+pub fn move_to(
+    path: &str,
+    topics: &[(&'static str, &[i32])],
+) -> AlterReplicaLogDirsRequest<'static> {
+    let topics = topics.iter().map(|(name, partitions)| AlterReplicaLogDirTopic {
+        name: (*name).into(),
+        partitions: partitions.to_vec(),
+    });
+    let dir = AlterReplicaLogDir { path: path.to_owned().into(), topics: topics.collect() };
+    AlterReplicaLogDirsRequest { dirs: vec![dir] }
+}
+
+/// Moves to the only directory of the broker, and to one that it does not have.
+pub fn log_dir_moves(s: &mut Session) -> Result<(), Failure> {
+    topic(s, "moved", 2, &[])?;
+    produce(s, "moved", 0, &records(5, CompressionType::None))?;
+    let topics = vec![DescribableLogDirTopic { topic: "moved".into(), partitions: vec![0, 1] }];
+    let describe = DescribeLogDirsRequest { topics: Some(topics) };
+    let reply = s.call("before", 4, &describe)?;
+    let response = reply.read::<DescribeLogDirsRequest<'_>>()?;
+    let own = response.results.first().map_or("", |dir| &dir.log_dir);
+    for version in versions(ApiKey::AlterReplicaLogDirs) {
+        for (dir, path) in [("own", own), ("unknown", "/nowhere"), ("unnamed", "")] {
+            for (label, topics) in [
+                ("written", &[("moved", &[0][..])][..]),
+                ("empty", &[("moved", &[1])]),
+                ("unknown partition", &[("moved", &[2])]),
+                ("unknown topic", &[("nowhere", &[0])]),
+                ("no partitions", &[("moved", &[])]),
+                ("twice", &[("moved", &[0, 0])]),
+                ("nothing", &[]),
+            ] {
+                s.call(
+                    &format!("{label} to {dir} directory v{version}"),
+                    version,
+                    &move_to(path, topics),
+                )?;
+            }
+        }
+    }
+    s.call("after", 4, &describe)?;
     Ok(())
 }
 

@@ -224,6 +224,9 @@ fn visit_describe(
         ApiKey::DescribeConfigs => visitor.visit(version, describe_configs(version, facts)),
         ApiKey::AlterConfigs => visitor.visit(version, alter_configs(facts)),
         ApiKey::IncrementalAlterConfigs => visitor.visit(version, incremental_alter_configs(facts)),
+        ApiKey::AlterReplicaLogDirs => {
+            visitor.visit(version, super::describe::move_to("/nowhere", &[(facts.name, &[0])]))
+        }
         ApiKey::DescribeLogDirs => visitor.visit(version, describe_log_dirs(facts)),
         ApiKey::DescribeQuorum => visitor.visit(version, describe_quorum()),
         ApiKey::DescribeCluster => visitor.visit(version, DescribeClusterRequest::default()),

@@ -62,7 +62,7 @@ fn sizes(
 }
 
 /// Adds the partitions that have a replica on this broker. A partition that was never written has no directory
-/// yet and is listed in the first one, with size 0.
+/// yet and is listed in the first one, with size 0. A replica that moves is also listed in its target.
 fn add(
     broker: &Broker,
     by_dir: &mut [Vec<DescribeLogDirsTopic<'static>>],
@@ -76,20 +76,25 @@ fn add(
     for index in indexes.filter(is_replica) {
         let tp = TopicPartition { topic_id: topic.id, partition: index };
         let size = broker.storage.log_size(tp, &topic.name);
-        let dir = size.log_dir.and_then(|found| dirs.iter().position(|dir| *dir == found));
-        let Some(topics) = by_dir.get_mut(dir.unwrap_or(0)) else { continue };
-        let partition = DescribeLogDirsPartition {
-            partition_index: index,
-            partition_size: i64::try_from(size.bytes).unwrap_or(i64::MAX),
-            offset_lag: 0,
-            is_future_key: false,
-        };
-        match topics.last_mut().filter(|last| *last.name == *topic.name) {
-            Some(last) => last.partitions.push(partition),
-            None => topics.push(DescribeLogDirsTopic {
-                name: topic.name.to_string().into(),
-                partitions: vec![partition],
-            }),
+        let current = (size.log_dir, size.bytes, 0, false);
+        let future =
+            size.future.map(|copy| (Some(copy.log_dir), copy.bytes, copy.offset_lag, true));
+        for (log_dir, bytes, offset_lag, is_future_key) in [current].into_iter().chain(future) {
+            let dir = log_dir.and_then(|found| dirs.iter().position(|dir| *dir == found));
+            let Some(topics) = by_dir.get_mut(dir.unwrap_or(0)) else { continue };
+            let partition = DescribeLogDirsPartition {
+                partition_index: index,
+                partition_size: i64::try_from(bytes).unwrap_or(i64::MAX),
+                offset_lag,
+                is_future_key,
+            };
+            match topics.last_mut().filter(|last| *last.name == *topic.name) {
+                Some(last) => last.partitions.push(partition),
+                None => topics.push(DescribeLogDirsTopic {
+                    name: topic.name.to_string().into(),
+                    partitions: vec![partition],
+                }),
+            }
         }
     }
 }

@@ -235,6 +235,7 @@ pub(super) fn request(kind: usize, g: &mut Samples) -> Request {
             is_caught_up: g.flag(),
             wants_fence: g.flag(),
             wants_shutdown: g.flag(),
+            disk_full: false,
         }),
         8 => Request::UnregisterBroker(g.broker()),
         9 => Request::AllocateProducerIds(AllocateProducerIds {

@@ -172,15 +172,16 @@ enum PartitionEvent {
 enum Cause {
     NotActive,
     ShuttingDown,
+    DiskFull,
     Lag,
     Preferred,
     Requested,
 }
 
-/// The cause if a node is not active.
+/// The cause if a node is not active, or has a full disk.
 fn inactivity(image: &MetadataImage, id: BrokerId) -> Option<Cause> {
     match image.broker(id) {
-        Some(broker) if broker.is_active() => None,
+        Some(broker) if broker.is_active() => broker.disk_full.then_some(Cause::DiskFull),
         Some(broker) if broker.in_controlled_shutdown => Some(Cause::ShuttingDown),
         _ => Some(Cause::NotActive),
     }
@@ -250,6 +251,7 @@ impl PartitionEvent {
                         format!("it had lacked records for {} s", lag_time_max.as_secs()),
                     ),
                     Cause::ShuttingDown => (Severity::Info, "it is shutting down".to_owned()),
+                    Cause::DiskFull => (Severity::Warn, "its disk is full".to_owned()),
                     _ => (Severity::Warn, "it is not active".to_owned()),
                 };
                 let text =
@@ -281,6 +283,7 @@ impl PartitionEvent {
                 let cause = match cause {
                     Cause::NotActive => format!(" because node {before} is not active"),
                     Cause::ShuttingDown => format!(" because node {before} is shutting down"),
+                    Cause::DiskFull => format!(" because the disk of node {before} is full"),
                     Cause::Preferred => " because it is the preferred leader".to_owned(),
                     Cause::Lag | Cause::Requested => String::new(),
                 };

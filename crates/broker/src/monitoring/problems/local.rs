@@ -53,10 +53,14 @@ fn stalled_disk(broker: &Broker) -> Option<Problem> {
 /// The problem of the directory with the least free space.
 fn disk_space(broker: &Broker) -> Option<Problem> {
     let (options, disk) = (&broker.options, &broker.env.disk);
+    let full = broker.storage.full_disk();
     let problems = options.log_dirs.iter().chain(&options.journal_dir).filter_map(|directory| {
         // If the filesystem does not report its free space, there is no limit.
         let (free, total) = (disk.free_bytes(directory).ok()?, disk.total_bytes(directory).ok()?);
-        Some((free, space(options.node_id, directory, free, total, options.free_bytes_floor)?))
+        // A full disk stays so until it has a margin above the floor.
+        let floor =
+            if full.as_ref() == Some(directory) { u64::MAX } else { options.free_bytes_floor };
+        Some((free, space(options.node_id, directory, free, total, floor)?))
     });
     problems.min_by_key(|(free, _)| *free).map(|(_, problem)| problem)
 }

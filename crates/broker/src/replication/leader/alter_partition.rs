@@ -69,8 +69,8 @@ async fn send(broker: &Broker, mut proposals: Vec<(TopicPartition, IsrProposal)>
     }
 }
 
-/// Removes the replicas on inactive brokers from a proposal, because the controller would refuse the
-/// whole proposal. Returns `false` if the remaining proposal changes nothing.
+/// Removes the replicas on inactive brokers, and new ones on full disks, from a proposal, because the controller
+/// would refuse the whole proposal. Returns `false` if the remaining proposal changes nothing.
 fn remove_inactive(
     image: &MetadataImage,
     me: BrokerId,
@@ -78,11 +78,13 @@ fn remove_inactive(
     proposal: &mut IsrProposal,
 ) -> bool {
     let proposed = proposal.new_isr.len();
+    let current = image.partition(tp).map_or(&[][..], |state| &state.isr);
     proposal.new_isr.retain(|(id, epoch)| {
         let is_same = |found: BrokerEpoch| *epoch == BrokerEpoch::NONE || found == *epoch;
-        *id == me || image.broker(*id).is_some_and(|b| b.is_active() && is_same(b.epoch))
+        let has_space = current.contains(id) || image.accepts_records(*id);
+        *id == me
+            || image.broker(*id).is_some_and(|b| b.is_active() && has_space && is_same(b.epoch))
     });
-    let current = image.partition(tp).map_or(&[][..], |state| &state.isr);
     let is_change = proposal.new_isr.len() != current.len()
         || proposal.new_isr.iter().any(|(id, _)| !current.contains(id));
     // The leader may propose the current set, to resolve an earlier proposal with an unknown outcome.

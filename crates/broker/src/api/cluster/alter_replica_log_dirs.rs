@@ -1,0 +1,77 @@
+//! AlterReplicaLogDirs: requests moves of replicas between the data directories of this broker.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use chronik_controller::{OPERATIONS_LEVEL, RECORD_VERSION};
+use chronik_log::DirMoveError;
+use chronik_protocol::messages::{
+    AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest,
+    AlterReplicaLogDirsResponse,
+};
+use chronik_types::{ErrorCode, TopicPartition};
+
+use crate::monitoring::audit::Kind;
+use crate::request::context::RequestContext;
+
+/// Handles AlterReplicaLogDirs. The response does not wait for the moves; DescribeLogDirs shows them.
+pub(crate) async fn handle(
+    ctx: &RequestContext,
+    request: AlterReplicaLogDirsRequest<'_>,
+) -> AlterReplicaLogDirsResponse<'static> {
+    // As in Kafka, the last directory counts for a partition that is named twice.
+    let mut targets: BTreeMap<&str, BTreeMap<i32, &str>> = BTreeMap::new();
+    for dir in &request.dirs {
+        for topic in dir.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
+            let partitions = topic.partitions.iter().map(|partition| (*partition, &*dir.path));
+            targets.entry(&topic.name).or_default().extend(partitions);
+        }
+    }
+    let mut results = Vec::with_capacity(targets.len());
+    for (topic, targets) in targets {
+        let mut partitions = Vec::with_capacity(targets.len());
+        for (partition_index, target) in targets {
+            let error = request_move(ctx, topic, partition_index, Path::new(target)).await.err();
+            let error_code = error.unwrap_or(ErrorCode::None).code();
+            partitions.push(AlterReplicaLogDirPartitionResult { partition_index, error_code });
+        }
+        results.push(AlterReplicaLogDirTopicResult {
+            topic_name: topic.to_owned().into(),
+            partitions,
+        });
+    }
+    AlterReplicaLogDirsResponse { throttle_time_ms: 0, results }
+}
+
+async fn request_move(
+    ctx: &RequestContext,
+    name: &str,
+    partition: i32,
+    target: &Path,
+) -> Result<(), ErrorCode> {
+    let broker = &ctx.broker;
+    if !broker.options.log_dirs.iter().any(|dir| dir == target) {
+        return Err(ErrorCode::LogDirNotFound);
+    }
+    let image = broker.committed.borrow().image.clone();
+    let topic = image.topic_named(name).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    let state = topic.partitions.get(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    if !state.replicas.contains(&broker.options.node_id) {
+        return Err(ErrorCode::ReplicaNotAvailable);
+    }
+    // An earlier release would not complete a move that a crash has interrupted.
+    if image.feature(RECORD_VERSION) < Some(OPERATIONS_LEVEL) {
+        return Err(ErrorCode::UnsupportedVersion);
+    }
+    ctx.audit(Kind::Change, &format!("move replica {name}-{partition} to {}", target.display()));
+    let tp = TopicPartition { topic_id: topic.id, partition };
+    let (storage, topic, target) = (broker.storage.clone(), topic.name.clone(), target.to_owned());
+    let requested = chronik_env::blocking(move || storage.request_dir_move(tp, &topic, &target));
+    requested.await.map_err(|error| match error {
+        DirMoveError::UnknownDir(_) => ErrorCode::LogDirNotFound,
+        DirMoveError::NoSpace(_) | DirMoveError::Disk(_) | DirMoveError::Stopped(_) => {
+            tracing::warn!(topic = name, partition, %error, "move to another data directory refused");
+            ErrorCode::KafkaStorageError
+        }
+    })
+}

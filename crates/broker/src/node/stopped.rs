@@ -1,0 +1,170 @@
+//! The metadata log of a stopped node, and the recovery of a lost quorum on it.
+//!
+//! **Invariants**
+//! - The data directories are locked while a [`StoppedNode`] exists.
+//! - The journal is only read, so the next start still knows whether the node had stopped cleanly.
+//!
+//! **Not here:** the recovered image (`chronik-controller`), its snapshot (`chronik-raft`), the nodes afterwards
+//! (`lost_quorum`).
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use chronik_config::NodeConfig;
+use chronik_controller::{RecoveredImage, recover_image};
+use chronik_env::Env;
+use chronik_journal::JournalOptions;
+use chronik_log::{OpenError, Storage};
+use chronik_raft::StoredQuorum;
+use chronik_types::{BrokerId, DirectoryId};
+
+use crate::node::feature_levels::FeatureFile;
+use crate::node::identity::{DataDirectories, IdentityError};
+use crate::node::meta_properties::MetaProperties;
+use crate::node::start::{JOURNAL_DIR, SNAPSHOT_DIR};
+
+/// Why the metadata of a stopped node cannot be read or recovered. Nothing has changed.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "see the error messages")]
+pub enum StoppedNodeError {
+    #[error("{0}: no data of a node found; name its configuration file with `--config`")]
+    NoData(PathBuf),
+    #[error("{0}: the node is running; stop it first")]
+    Running(PathBuf),
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    #[error(transparent)]
+    Storage(OpenError),
+    #[error(transparent)]
+    Metadata(#[from] chronik_raft::StartError),
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error("this directory has never joined the quorum; recover on another node")]
+    NoMember,
+    #[error(
+        "this node cannot be a voter; add controller to its process.roles, and the node to controller.quorum.voters on all nodes"
+    )]
+    NoController,
+    #[error("node {0} is this node; --lost names the nodes that do not return")]
+    OwnNode(BrokerId),
+    #[error("the quorum has no node {0}; `chronik quorum inspect` lists its nodes")]
+    UnknownNode(BrokerId),
+    #[error("the voters that are not lost are a majority; start them, or name all lost voters")]
+    QuorumRemains,
+}
+
+/// A node that does not run.
+pub struct StoppedNode {
+    env: Env,
+    controller: chronik_controller::Options,
+    node_id: BrokerId,
+    directory: DirectoryId,
+    can_vote: bool,
+    quorum: StoredQuorum,
+    /// Holds the locks.
+    _storage: Storage,
+}
+
+/// A recovery that has been checked.
+pub struct QuorumRecoveryPlan {
+    lost: BTreeSet<BrokerId>,
+    /// The image, and what the operator must know about it.
+    pub recovered: RecoveredImage,
+}
+
+impl StoppedNode {
+    /// Locks the data directories and reads the metadata log.
+    ///
+    /// # Errors
+    /// See [`StoppedNodeError`].
+    pub async fn open(env: Env, config: &NodeConfig) -> Result<Self, StoppedNodeError> {
+        let first = config.log_dirs.first().cloned().unwrap_or_default();
+        let journal_dir = config.journal.dir.clone().unwrap_or_else(|| first.join(JOURNAL_DIR));
+        // Opening would create the directories that a wrong configuration names.
+        let properties = MetaProperties::read(&*env.disk, &first)?;
+        let identity = properties.and_then(|found| Some((found.cluster_id?, found.directory_id)));
+        let (cluster_id, directory) =
+            identity.ok_or_else(|| StoppedNodeError::NoData(first.clone()))?;
+        if let Some(missing) =
+            config.log_dirs.iter().chain([&journal_dir]).find(|dir| !env.disk.exists(dir))
+        {
+            return Err(StoppedNodeError::NoData(missing.clone()));
+        }
+        let node_id = config.node_id;
+        DataDirectories::read(&env, node_id, &config.log_dirs)?;
+        FeatureFile::read(&env, &first)?;
+        let mut journal = JournalOptions::new(journal_dir, cluster_id, node_id, directory);
+        journal.direct = config.journal.direct_io;
+        let options = chronik_log::Options::new(config.log_dirs.clone(), journal);
+        // A journal that is not stepped writes nothing.
+        let (storage, ..) =
+            Storage::open_stepped(env.clone(), options).map_err(|error| match error {
+                OpenError::Locked { path } => StoppedNodeError::Running(path),
+                other => StoppedNodeError::Storage(other),
+            })?;
+        let quorum = StoredQuorum::read(&env, storage.clone(), &first.join(SNAPSHOT_DIR)).await?;
+        // Nodes with empty directories look for the cluster only at the configured voters.
+        let voters = &config.cluster.quorum.voters;
+        let is_found = voters.is_empty() || voters.iter().any(|voter| voter.id == node_id);
+        let can_vote = config.cluster.roles.controller && is_found;
+        let controller =
+            chronik_controller::Options::new(node_id, Arc::new(config.static_configs.clone()));
+        Ok(Self { env, controller, node_id, directory, can_vote, quorum, _storage: storage })
+    }
+
+    /// The metadata log.
+    #[must_use]
+    pub fn quorum(&self) -> &StoredQuorum {
+        &self.quorum
+    }
+
+    /// Plans the continuation without the `lost` nodes; `None` if an earlier recovery has removed them all.
+    ///
+    /// # Errors
+    /// See [`StoppedNodeError`].
+    pub fn plan_recovery(
+        &self,
+        lost: &[BrokerId],
+    ) -> Result<Option<QuorumRecoveryPlan>, StoppedNodeError> {
+        let (members, image) = (self.quorum.members(), self.quorum.image());
+        if members.get(&self.node_id).is_none_or(|member| member.directory != self.directory) {
+            return Err(StoppedNodeError::NoMember);
+        }
+        let earlier = image.quorum_recovery().map_or(&[][..], |earlier| &earlier.lost);
+        let mut directories = Vec::new();
+        for id in lost.iter().copied().collect::<BTreeSet<_>>() {
+            match members.get(&id) {
+                _ if id == self.node_id => return Err(StoppedNodeError::OwnNode(id)),
+                Some(member) => directories.push((id, member.directory)),
+                None if earlier.iter().any(|node| node.node_id == id.0) => {}
+                None => return Err(StoppedNodeError::UnknownNode(id)),
+            }
+        }
+        if directories.is_empty() {
+            return Ok(None);
+        }
+        let lost = directories.iter().map(|(id, _)| *id).collect();
+        if self.quorum.has_quorum_without(&lost) {
+            return Err(StoppedNodeError::QuorumRemains);
+        }
+        if !self.can_vote {
+            return Err(StoppedNodeError::NoController);
+        }
+        let recovered =
+            recover_image(&self.controller, image, self.quorum.recovery_term(), &directories);
+        Ok(Some(QuorumRecoveryPlan { lost, recovered }))
+    }
+
+    /// Carries out a plan, atomically.
+    ///
+    /// # Errors
+    /// When the snapshot cannot be written.
+    pub async fn recover(self, plan: &QuorumRecoveryPlan) -> Result<(), StoppedNodeError> {
+        let mut members = self.quorum.members();
+        members.retain(|id, _| !plan.lost.contains(id));
+        let image = plan.recovered.image.clone();
+        Ok(self.quorum.recover(&self.env, self.node_id, members, image).await?)
+    }
+}

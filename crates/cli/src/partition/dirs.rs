@@ -1,0 +1,257 @@
+//! `chronik partition dirs` and `chronik partition move-dir`: replicas in the data directories of a node.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    time::Duration,
+};
+
+use chronik_client::{Client, PartitionName, Rejection, Topics};
+use chronik_protocol::messages::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest, DescribeLogDirsRequest,
+};
+use chronik_types::ErrorCode;
+use clap::Args;
+use serde::Serialize;
+
+use super::{TopicPart, find};
+use crate::{
+    columns::{Align, Cell, Column},
+    context::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+    units::{self, plural},
+};
+
+/// Interval between checks of the moves.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Arguments of `partition dirs`.
+#[derive(Args, Debug)]
+pub struct DirsArgs {
+    /// Only these topics or partitions
+    #[arg(value_name = "TOPIC[:PARTITION]")]
+    topics: Vec<TopicPart>,
+    /// Only the replicas on this node
+    #[arg(long, value_name = "NODE")]
+    node: Option<i32>,
+}
+
+/// Arguments of `partition move-dir`.
+#[derive(Args, Debug)]
+pub struct MoveDirArgs {
+    /// Topics or partitions
+    #[arg(required = true, value_name = "TOPIC[:PARTITION]")]
+    topics: Vec<TopicPart>,
+    /// The node whose replicas move
+    #[arg(long, value_name = "NODE")]
+    node: i32,
+    /// One of its log.dirs; the current directory of a replica cancels its move
+    #[arg(long, value_name = "DIR")]
+    to: String,
+    /// Wait until the replicas have moved
+    #[arg(long)]
+    wait: bool,
+    /// Only show how much would move
+    #[arg(long, conflicts_with = "wait")]
+    dry_run: bool,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+}
+
+#[derive(Debug, Default, Serialize)]
+struct Replica {
+    topic: String,
+    partition: i32,
+    node: i32,
+    directory: String,
+    size_bytes: i64,
+    moving_to: Option<String>,
+    copied_bytes: Option<i64>,
+}
+
+const COLUMNS: [Column<Replica>; 7] = [
+    Column { title: "TOPIC", align: Align::Left, cell: |row| row.topic.as_str().into() },
+    Column {
+        title: "PARTITION",
+        align: Align::Right,
+        cell: |row| row.partition.to_string().into(),
+    },
+    Column { title: "NODE", align: Align::Right, cell: |row| row.node.to_string().into() },
+    Column { title: "DIRECTORY", align: Align::Left, cell: |row| row.directory.as_str().into() },
+    Column { title: "SIZE", align: Align::Right, cell: |row| units::bytes(row.size_bytes).into() },
+    Column {
+        title: "MOVING TO",
+        align: Align::Left,
+        cell: |row| Cell::known(row.moving_to.as_deref()),
+    },
+    Column {
+        title: "COPIED",
+        align: Align::Right,
+        cell: |row| Cell::known(row.copied_bytes.map(units::bytes)),
+    },
+];
+
+/// The data directories of a node, and its replicas of the `selected` partitions.
+async fn describe(
+    client: &Client,
+    node: i32,
+    selected: &BTreeSet<PartitionName>,
+) -> Result<(Vec<String>, Vec<Replica>)> {
+    let reply = client.broker(node).await?.call(&DescribeLogDirsRequest { topics: None }).await?;
+    let response = reply.decode()?;
+    Rejection::check(response.error_code, None)
+        .map_err(|rejection| rejection.about(format!("data directories of node {node}")))?;
+    let mut replicas = BTreeMap::new();
+    for dir in &response.results {
+        for (topic, found) in
+            dir.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
+        {
+            let (topic, partition) = (topic.name.to_string(), found.partition_index);
+            let name = PartitionName::new(topic.as_str(), partition);
+            if !selected.contains(&name) {
+                continue;
+            }
+            let replica = replicas.entry(name).or_insert(Replica {
+                topic,
+                partition,
+                node,
+                ..Replica::default()
+            });
+            let (path, bytes) = (dir.log_dir.to_string(), found.partition_size);
+            match found.is_future_key {
+                true => (replica.moving_to, replica.copied_bytes) = (Some(path), Some(bytes)),
+                false => (replica.directory, replica.size_bytes) = (path, bytes),
+            }
+        }
+    }
+    let dirs = response.results.iter().map(|dir| dir.log_dir.to_string());
+    Ok((dirs.collect(), replicas.into_values().collect()))
+}
+
+async fn select(client: &Client, topics: &[TopicPart]) -> Result<BTreeSet<PartitionName>> {
+    Ok(find(client, topics).await?.into_iter().map(|(name, _)| name).collect())
+}
+
+/// The active nodes, or `only` if it is one of them.
+async fn nodes(client: &Client, only: Option<i32>) -> Result<Vec<i32>> {
+    let metadata = client.metadata(Topics::None).await?;
+    let active: Vec<i32> = metadata.brokers.iter().map(|broker| broker.id).collect();
+    match only {
+        Some(node) if !active.contains(&node) => {
+            Err(Failure::new(Exit::NotFound, format!("the cluster has no active node {node}")))
+        }
+        Some(node) => Ok(vec![node]),
+        None => Ok(active),
+    }
+}
+
+pub(super) async fn list(context: &Context, args: &DirsArgs) -> Result<()> {
+    let client = context.client().await?;
+    let selected = select(&client, &args.topics).await?;
+    let mut rows = Vec::new();
+    for node in nodes(&client, args.node).await? {
+        rows.extend(describe(&client, node, &selected).await?.1);
+    }
+    rows.sort_by(|a, b| (&a.topic, a.partition, a.node).cmp(&(&b.topic, b.partition, b.node)));
+    context.output.rows(&COLUMNS, &rows)
+}
+
+pub(super) async fn r#move(context: &Context, args: &MoveDirArgs) -> Result<()> {
+    let (client, node) = (context.client().await?, args.node);
+    nodes(&client, Some(node)).await?;
+    let selected = select(&client, &args.topics).await?;
+    let (dirs, mut replicas) = describe(&client, node, &selected).await?;
+    let Some(to) = dirs.iter().find(|dir| Path::new(dir) == Path::new(&args.to)) else {
+        let failure =
+            Failure::new(Exit::NotFound, format!("node {node} has no data directory {}", args.to));
+        return Err(failure.help(format!("its log.dirs are {}", dirs.join(", "))));
+    };
+    if replicas.is_empty() {
+        return Err(Failure::new(
+            Exit::NotFound,
+            format!("node {node} has no replica of these partitions"),
+        ));
+    }
+    replicas.retain(|replica| replica.directory != *to || replica.moving_to.is_some());
+    if replicas.is_empty() {
+        return context.output.text(&format!("The replicas are in {to} already.\n"));
+    }
+    let (count, size) =
+        (replicas.len(), units::bytes(replicas.iter().map(|one| one.size_bytes).sum::<i64>()));
+    let what = format!("{} ({size}) of node {node} to {to}", plural(count, "replica"));
+    if args.dry_run {
+        return context.output.text(&format!("Would move {what}.\n"));
+    }
+    context.confirm_change(&format!("Move {what}."), args.yes)?;
+    let (accepted, mut failures) = request(&client, node, to, &replicas).await?;
+    if args.wait {
+        failures.extend(wait(&client, node, to, &accepted).await?);
+    }
+    if failures.len() < count {
+        let verb = if args.wait { "Moved" } else { "Moving" };
+        let moved = plural(count - failures.len(), "replica");
+        context.output.text(&format!("{verb} {moved} of node {node} to {to}.\n"))?;
+    }
+    Failure::summary(failures, count)
+}
+
+/// Requests the moves. Returns those that the node has accepted, and the refusals.
+async fn request(
+    client: &Client,
+    node: i32,
+    to: &str,
+    replicas: &[Replica],
+) -> Result<(BTreeSet<PartitionName>, Vec<Failure>)> {
+    let topics = replicas.chunk_by(|a, b| a.topic == b.topic).filter_map(|replicas| {
+        let partitions = replicas.iter().map(|replica| replica.partition).collect();
+        Some(AlterReplicaLogDirTopic { name: replicas.first()?.topic.as_str().into(), partitions })
+    });
+    let dirs = vec![AlterReplicaLogDir { path: to.into(), topics: topics.collect() }];
+    let reply = client.broker(node).await?.call(&AlterReplicaLogDirsRequest { dirs }).await?;
+    let (mut accepted, mut failures) = (BTreeSet::new(), Vec::new());
+    for topic in &reply.decode()?.results {
+        for result in &topic.partitions {
+            let (topic, partition) = (&*topic.topic_name, result.partition_index);
+            let Err(rejection) = Rejection::check(result.error_code, None) else {
+                accepted.insert(PartitionName::new(topic, partition));
+                continue;
+            };
+            let code = rejection.code;
+            let failure = Failure::from(rejection.about(format!("{topic}-{partition}")));
+            failures.push(match code {
+                ErrorCode::KafkaStorageError => {
+                    failure.help(format!("check that {to} has enough free space and is writable"))
+                }
+                ErrorCode::UnsupportedVersion => {
+                    failure.help("finish the upgrade first: chronik cluster finish-upgrade")
+                }
+                _ => failure,
+            });
+        }
+    }
+    Ok((accepted, failures))
+}
+
+/// Waits until no replica moves to `to` any more. Returns a failure for each one that is elsewhere.
+async fn wait(
+    client: &Client,
+    node: i32,
+    to: &str,
+    moving: &BTreeSet<PartitionName>,
+) -> Result<Vec<Failure>> {
+    loop {
+        let (_, replicas) = describe(client, node, moving).await?;
+        if replicas.iter().all(|replica| replica.moving_to.as_deref() != Some(to)) {
+            let failed = replicas.iter().filter(|replica| replica.directory != to).map(|replica| {
+                let Replica { topic, partition, directory, .. } = replica;
+                Failure::other(format!("{topic}-{partition} stays in {directory}")).help(format!(
+                    "the move was cancelled or has failed; see the log output of node {node}"
+                ))
+            });
+            return Ok(failed.collect());
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}

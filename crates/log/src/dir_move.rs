@@ -1,0 +1,211 @@
+//! Moves of logs between the data directories of a node.
+//!
+//! ```text
+//! 1. <target>/.moving/<name>                 the request; segments are copied into it while the log is in use
+//! 2. the rest is copied and synced           from here on, flushes wait
+//! 3. .moving/<name> ─► .moved/<name>         this step decides
+//! 4. <source>/<name> ─► <name>.<id>-delete
+//! 5. .moved/<name> ─► <target>/<name>
+//! ```
+//!
+//! **Invariants**
+//! - Before step 3 the source is complete, and after it the copy. No two data directories have `<name>`.
+//! - After a crash, steps 4 and 5 are completed. Before step 3, the copy starts again.
+//! - The journal does not change, because it does not name directories. Appends continue during all steps.
+//! - A log without a directory gets it in the target, with its first flush.
+//!
+//! **Not here:** the schedule and the rate of the steps (`broker`).
+
+mod copy;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use chronik_env::Env;
+use chronik_types::{Offset, PartitionId, TopicPartition};
+
+pub use self::copy::{DirMove, DirMoveStep};
+use crate::deletion::Deletion;
+use crate::dirs::{DELETE_SUFFIX, dir_name};
+use crate::error::{DiskError, StorageStopped};
+use crate::log::Log;
+use crate::storage::{SharedStorage, Storage};
+
+/// The directory of incomplete copies in a data directory.
+const MOVING: &str = ".moving";
+/// The directory of complete copies.
+const MOVED: &str = ".moved";
+
+/// Why a log does not move. It stays in its directory.
+#[derive(Debug, thiserror::Error)]
+pub enum DirMoveError {
+    /// The target is not a data directory.
+    #[error("{0:?} is not one of log.dirs")]
+    UnknownDir(PathBuf),
+    /// The copy would fill the disk of the target.
+    #[error("the disk of {0:?} has too little free space above journal.free.bytes.floor")]
+    NoSpace(PathBuf),
+    /// A file cannot be read or written.
+    #[error(transparent)]
+    Disk(#[from] DiskError),
+    /// The storage has stopped.
+    #[error(transparent)]
+    Stopped(#[from] StorageStopped),
+}
+
+/// A requested move.
+#[derive(Clone, Debug)]
+pub(crate) struct PendingMove {
+    pub(crate) target: PathBuf,
+    /// Distinguishes requests, because each has its own copy.
+    id: u64,
+    pub(crate) copied_bytes: u64,
+    /// The end of the segments that have been copied completely.
+    pub(crate) copied_end: Offset,
+}
+
+impl PendingMove {
+    fn new(env: &Env, target: &Path) -> Self {
+        Self {
+            target: target.to_owned(),
+            id: env.rng.u64(),
+            copied_bytes: 0,
+            copied_end: Offset::ZERO,
+        }
+    }
+}
+
+impl Storage {
+    /// Requests the move of a log to the data directory `target`, durably; [`DirMove`] carries it out. This
+    /// replaces an earlier request, so the current directory of the log cancels a move. Blocks.
+    ///
+    /// # Errors
+    /// See [`DirMoveError`]. An earlier request remains if the target is refused.
+    pub fn request_dir_move(
+        &self,
+        partition: TopicPartition,
+        topic: &str,
+        target: &Path,
+    ) -> Result<(), DirMoveError> {
+        let shared = &self.shared;
+        let known = shared.options.log_dirs.iter().find(|dir| *dir == target);
+        let target = known.ok_or_else(|| DirMoveError::UnknownDir(target.to_owned()))?;
+        let name = dir_name(topic, partition.partition);
+        let _moving = shared.moving.lock();
+        if shared.is_stopped() {
+            return Err(StorageStopped.into());
+        }
+        if shared.dirs.moves.lock().get(&name).is_some_and(|pending| pending.target == *target) {
+            return Ok(());
+        }
+        if shared.dirs.find(&name).is_some_and(|dir| dir.parent() == Some(target)) {
+            return Ok(shared.discard_move(&name)?);
+        }
+        shared.check_space(target, self.log_size(partition, topic).bytes)?;
+        shared.discard_move(&name)?;
+        let copy = target.join(MOVING).join(&name);
+        shared.env.disk.create_dir_all_durably(&copy).map_err(DiskError::io(&copy))?;
+        shared.dirs.moves.lock().insert(name, PendingMove::new(&shared.env, target));
+        shared.move_requested.notify_one();
+        Ok(())
+    }
+
+    /// Completes when a move has been requested since the last call.
+    pub async fn dir_move_requested(&self) {
+        self.shared.move_requested.notified().await;
+    }
+
+    /// The topics and partitions of the requested moves.
+    #[must_use]
+    pub fn requested_dir_moves(&self) -> Vec<(String, PartitionId)> {
+        let parse = |name: &String| {
+            let (topic, partition) = name.rsplit_once('-')?;
+            Some((topic.to_owned(), partition.parse().ok()?))
+        };
+        self.shared.dirs.moves.lock().keys().filter_map(parse).collect()
+    }
+
+    /// Cancels a move and removes its copy. Blocks.
+    ///
+    /// # Errors
+    /// If the copy cannot be renamed.
+    pub fn cancel_dir_move(&self, topic: &str, partition: PartitionId) -> Result<(), DirMoveError> {
+        let _moving = self.shared.moving.lock();
+        if self.shared.is_stopped() {
+            return Err(StorageStopped.into());
+        }
+        Ok(self.shared.discard_move(&dir_name(topic, partition))?)
+    }
+}
+
+impl SharedStorage {
+    /// Fails if `bytes` more would make the disk of `target` full.
+    fn check_space(&self, target: &Path, bytes: u64) -> Result<(), DirMoveError> {
+        let needed = bytes.saturating_add(self.options.journal.free_bytes_floor);
+        match self.env.disk.free_bytes(target) {
+            Ok(free) if free < needed => Err(DirMoveError::NoSpace(target.to_owned())),
+            _ => Ok(()),
+        }
+    }
+
+    /// Ends a request. A flush round removes its copy. The caller holds `moving`.
+    fn discard_move(&self, name: &str) -> Result<(), DiskError> {
+        let Some(pending) = self.dirs.moves.lock().remove(name) else { return Ok(()) };
+        let discarded =
+            discard(&self.env, &pending.target.join(MOVING).join(name), &pending.target)?;
+        self.deletions.lock().push(Deletion::unlink(discarded));
+        self.request_flush();
+        Ok(())
+    }
+}
+
+impl Log {
+    /// Whether the log is being copied to another data directory.
+    pub(crate) fn is_moving(&self) -> bool {
+        let moves = self.shared.dirs.moves.lock();
+        let pending = moves.get(&dir_name(&self.topic, self.partition.partition));
+        pending.is_some_and(|pending| pending.copied_bytes > 0)
+    }
+}
+
+/// Renames `from` and syncs both parents, the new one first.
+fn rename_durably(env: &Env, from: &Path, to: &Path) -> Result<(), DiskError> {
+    env.disk.rename(from, to).map_err(DiskError::io(from))?;
+    let mut parents = to.parent().into_iter().chain(from.parent());
+    parents.try_for_each(|parent| env.disk.sync_dir(parent).map_err(DiskError::io(parent)))
+}
+
+/// Renames `dir` to a name in `data_dir` that is deleted, at the latest after the next start.
+fn discard(env: &Env, dir: &Path, data_dir: &Path) -> Result<PathBuf, DiskError> {
+    let discarded = data_dir.join(format!("moved.{:016x}{DELETE_SUFFIX}", env.rng.u64()));
+    rename_durably(env, dir, &discarded).map(|()| discarded)
+}
+
+/// Completes the moves that a crash interrupted after step 3, and returns the other requests.
+pub(crate) fn recover(
+    env: &Env,
+    data_dirs: &[PathBuf],
+) -> Result<BTreeMap<String, PendingMove>, DiskError> {
+    let list = |dir: &Path| match env.disk.exists(dir) {
+        // A process crash can have left a rename in the page cache only.
+        true => {
+            env.disk.sync_dir(dir).and_then(|()| env.disk.read_dir(dir)).map_err(DiskError::io(dir))
+        }
+        false => Ok(Vec::new()),
+    };
+    let mut requests = BTreeMap::new();
+    for target in data_dirs {
+        for request in list(&target.join(MOVING))?.into_iter().filter(|entry| entry.is_dir) {
+            requests.insert(request.name, PendingMove::new(env, target));
+        }
+        for copy in list(&target.join(MOVED))? {
+            for source in
+                data_dirs.iter().filter(|source| env.disk.exists(&source.join(&copy.name)))
+            {
+                discard(env, &source.join(&copy.name), source)?;
+            }
+            rename_durably(env, &target.join(MOVED).join(&copy.name), &target.join(&copy.name))?;
+        }
+    }
+    Ok(requests)
+}

@@ -1,0 +1,277 @@
+//! The copy of a moving log, and the change to it.
+//!
+//! **Invariants**
+//! - Without the maintenance lock, only bytes are copied that change with the generation of the log alone: the
+//!   flushed batches, and the indexes of closed segments. After such a change, the copy starts again.
+//! - With the lock no file changes, and the copy becomes equal to the source.
+
+use std::collections::BTreeMap;
+use std::io::IoSlice;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use chronik_env::{DirEntry, OpenMode};
+use chronik_types::Offset;
+
+use super::{DirMoveError, MOVED, MOVING, discard, rename_durably};
+use crate::deletion::Deletion;
+use crate::dirs::dir_name;
+use crate::error::{DiskError, StorageStopped};
+use crate::log::Log;
+use crate::segment::{SEGMENT_SUFFIXES, Segment, file_name, parse_file_name};
+
+/// The size of one read and write.
+const CHUNK_BYTES: u64 = 1 << 20;
+
+/// The move of one log to the directory of its request.
+pub struct DirMove {
+    log: Arc<Log>,
+    name: String,
+    /// The request, and the version of the segments, for which `copied` is valid.
+    valid_for: Option<(u64, u64)>,
+    /// The synced bytes of each file of the copy that are equal to the source.
+    copied: BTreeMap<String, u64>,
+}
+
+/// The result of [`DirMove::step`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DirMoveStep {
+    /// This many bytes were copied; more steps follow.
+    Copied(u64),
+    /// The log is in this data directory now.
+    Moved(PathBuf),
+    /// There is nothing to copy: the move was cancelled, or the log has no directory or is deleted.
+    Ended,
+}
+
+/// The flushed part of the log at one moment.
+struct Source {
+    dir: Arc<Path>,
+    segments: Vec<Segment>,
+    /// Changes when bytes of segments are replaced.
+    version: u64,
+}
+
+impl DirMove {
+    /// Begins to carry out the request for `log`.
+    #[must_use]
+    pub fn new(log: Arc<Log>) -> Self {
+        let name = dir_name(&log.topic, log.partition.partition);
+        Self { log, name, valid_for: None, copied: BTreeMap::new() }
+    }
+
+    /// Copies up to `bytes_max`. If less was left, the log changes to the copy. Blocks.
+    ///
+    /// # Errors
+    /// See [`DirMoveError`]. The caller then cancels the move.
+    pub fn step(&mut self, bytes_max: u64) -> Result<DirMoveStep, DirMoveError> {
+        let shared = Arc::clone(&self.log.shared);
+        let _moving = shared.moving.lock();
+        if shared.is_stopped() {
+            return Err(StorageStopped.into());
+        }
+        let pending = shared.dirs.moves.lock().get(&self.name).cloned();
+        let Some(pending) = pending else { return Ok(DirMoveStep::Ended) };
+        let source = self.source().or_else(|| {
+            // A first flush that began before the request can be creating the directory elsewhere.
+            let _maintenance = shared.maintenance.write();
+            self.source()
+        });
+        let Some(source) = source else { return Ok(DirMoveStep::Ended) };
+        if source.dir.parent() == Some(&pending.target) {
+            shared.discard_move(&self.name)?;
+            return Ok(DirMoveStep::Ended);
+        }
+        shared.check_space(&pending.target, bytes_max)?;
+        if self.valid_for.replace((pending.id, source.version))
+            != Some((pending.id, source.version))
+        {
+            self.copied.clear();
+        }
+        let copy = pending.target.join(MOVING).join(&self.name);
+        let bytes = match self.copy_segments(&source, &copy, bytes_max) {
+            Ok(bytes) => bytes,
+            // Retention or a truncation can have removed a file.
+            Err(_) if self.source().is_none_or(|now| !now.has_files_of(&source)) => {
+                return Ok(DirMoveStep::Copied(0));
+            }
+            Err(error) => return Err(error.into()),
+        };
+        self.publish_progress(&source);
+        if bytes < bytes_max && self.finish(source.version, &copy, &pending.target)? {
+            return Ok(DirMoveStep::Moved(pending.target));
+        }
+        Ok(DirMoveStep::Copied(bytes))
+    }
+
+    fn source(&self) -> Option<Source> {
+        let state = self.log.lock_readable();
+        let written = state.written.as_ref().filter(|_| !state.closed)?;
+        Some(Source {
+            dir: written.segments.dir.clone()?,
+            segments: written.segments.list().to_vec(),
+            // The rebuild of an index changes no generation. It is rare, so those of all logs count.
+            version: written.generation.load(Ordering::Acquire) - written.removals
+                + self.log.shared.rebuilds.rebuilt_files(),
+        })
+    }
+
+    fn copied(&self, name: &str) -> u64 {
+        self.copied.get(name).copied().unwrap_or(0)
+    }
+
+    /// Copies up to `bytes_max` of the segments, the oldest first. Returns the number of bytes.
+    fn copy_segments(
+        &mut self,
+        source: &Source,
+        copy: &Path,
+        bytes_max: u64,
+    ) -> Result<u64, DiskError> {
+        let mut left = bytes_max;
+        for DirEntry { name, len, .. } in self.list(&source.dir)? {
+            let Some(end) = source.stable_bytes(&name, len) else { continue };
+            let from = self.copied(&name);
+            let end = end.min(from.saturating_add(left));
+            if from < end {
+                self.copy_file(&source.dir, copy, name, end)?;
+                left -= end - from;
+            }
+        }
+        Ok(bytes_max - left)
+    }
+
+    /// Extends the copy of a file to `end`, and syncs it.
+    fn copy_file(
+        &mut self,
+        source: &Path,
+        copy: &Path,
+        name: String,
+        end: u64,
+    ) -> Result<(), DiskError> {
+        let disk = &self.log.shared.env.disk;
+        let (from, to) = (source.join(&name), copy.join(&name));
+        let input = disk.open(&from, OpenMode::READ).map_err(DiskError::io(&from))?;
+        let output = disk.open(&to, OpenMode::CREATE).map_err(DiskError::io(&to))?;
+        let mut position = self.copied(&name).min(end);
+        output.set_len(position).map_err(DiskError::io(&to))?;
+        while position < end {
+            let len = CHUNK_BYTES.min(end - position);
+            let chunk = input.read_bytes(len as usize, position).map_err(DiskError::io(&from))?;
+            output.write_all_at(&[IoSlice::new(&chunk)], position).map_err(DiskError::io(&to))?;
+            position += len;
+        }
+        output.sync_data().map_err(DiskError::io(&to))?;
+        self.copied.insert(name, end);
+        Ok(())
+    }
+
+    /// The entries of a directory by name, which is the order of the offsets.
+    fn list(&self, dir: &Path) -> Result<Vec<DirEntry>, DiskError> {
+        let mut entries = self.log.shared.env.disk.read_dir(dir).map_err(DiskError::io(dir))?;
+        entries.sort();
+        Ok(entries)
+    }
+
+    fn publish_progress(&self, source: &Source) {
+        let copied = |segment: &Segment| self.copied(&file_name(segment.base, "log"));
+        let incomplete = source.segments.iter().find(|segment| copied(segment) < segment.bytes);
+        let end =
+            incomplete.or(source.segments.last()).map_or(Offset::ZERO, |segment| segment.base);
+        let bytes = source.segments.iter().map(copied).sum();
+        if let Some(pending) = self.log.shared.dirs.moves.lock().get_mut(&self.name) {
+            (pending.copied_bytes, pending.copied_end) = (bytes, end);
+        }
+    }
+
+    /// Steps 2 to 5. Returns `false` if the log was deleted, or its segments are no longer those of `version`.
+    fn finish(&mut self, version: u64, copy: &Path, target: &Path) -> Result<bool, DirMoveError> {
+        let log = Arc::clone(&self.log);
+        let (shared, disk) = (&log.shared, &log.shared.env.disk);
+        let _maintenance = shared.maintenance.write();
+        if shared.is_stopped() {
+            return Err(StorageStopped.into());
+        }
+        let Some(source) = self.source().filter(|now| now.version == version) else {
+            return Ok(false);
+        };
+        let files = self.list(&source.dir)?;
+        for obsolete in self.list(copy)? {
+            if files.binary_search_by(|file| file.name.cmp(&obsolete.name)).is_err() {
+                let path = copy.join(&obsolete.name);
+                disk.remove_file(&path).map_err(DiskError::io(&path))?;
+                self.copied.remove(&obsolete.name);
+            }
+        }
+        // The change cancels a compaction, which writes its temporary files without the lock.
+        for file in files.into_iter().filter(|file| !file.name.ends_with(".cleaned")) {
+            if self.copied.get(&file.name) != Some(&file.len) {
+                // Only batches are appended to; another file can have been written again.
+                if !file.name.ends_with(".log") {
+                    self.copied.remove(&file.name);
+                }
+                self.copy_file(&source.dir, copy, file.name, file.len)?;
+            }
+        }
+        disk.sync_dir(copy).map_err(DiskError::io(copy))?;
+        let moved = target.join(MOVED);
+        disk.create_dir_all_durably(&moved).map_err(DiskError::io(&moved))?;
+        {
+            let state = &mut *log.lock();
+            let Some(written) = state.written.as_mut().filter(|_| !state.closed) else {
+                return Ok(false);
+            };
+            written.compaction.is_replacing = true;
+            written.bump_generation();
+        }
+        let changed = self.change_dir(&source.dir, copy, target);
+        if let Err(error) = &changed {
+            // It is unknown which directory the next start will use, so neither may change.
+            shared.stop(format!("failed to move a log to another data directory: {error}"));
+        }
+        if let Some(written) = &mut log.lock().written {
+            written.compaction.is_replacing = false;
+            if changed.is_ok() {
+                written.segments.dir = Some(target.join(&self.name).into());
+            }
+        }
+        log.replaced.notify_all();
+        Ok(changed.map(|()| true)?)
+    }
+
+    /// Steps 3 to 5.
+    fn change_dir(&self, source: &Path, copy: &Path, target: &Path) -> Result<(), DiskError> {
+        let shared = &self.log.shared;
+        let decided = target.join(MOVED).join(&self.name);
+        rename_durably(&shared.env, copy, &decided)?;
+        let discarded = discard(&shared.env, source, source.parent().unwrap_or(Path::new(".")))?;
+        rename_durably(&shared.env, &decided, &target.join(&self.name))?;
+        shared.files.forget_below(source);
+        shared.dirs.forget(source);
+        shared.dirs.moved(&self.name, target);
+        shared.dirs.moves.lock().remove(&self.name);
+        shared.deletions.lock().push(Deletion::unlink(discarded));
+        shared.request_flush();
+        Ok(())
+    }
+}
+
+impl Source {
+    /// The bytes of a file of `len` bytes that no flush changes; `None` if it belongs to no segment.
+    fn stable_bytes(&self, name: &str, len: u64) -> Option<u64> {
+        let (base, suffix) = parse_file_name(name)?;
+        let at = self.segments.binary_search_by_key(&base, |segment| segment.base).ok()?;
+        match suffix {
+            "log" => Some(self.segments.get(at)?.bytes.min(len)),
+            _ => {
+                (SEGMENT_SUFFIXES.contains(&suffix) && at + 1 < self.segments.len()).then_some(len)
+            }
+        }
+    }
+
+    /// Whether no file of `earlier` has been removed or replaced.
+    fn has_files_of(&self, earlier: &Self) -> bool {
+        let first = |source: &Self| source.segments.first().map(|segment| segment.base);
+        self.version == earlier.version && first(self) == first(earlier)
+    }
+}

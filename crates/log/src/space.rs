@@ -1,0 +1,30 @@
+//! Free space: whether a disk of the node is full.
+
+use std::path::PathBuf;
+
+use crate::storage::Storage;
+
+impl Storage {
+    /// The directory whose disk is full: a data directory, or that of the journal.
+    ///
+    /// A disk becomes full below `journal.free.bytes.floor`, and stays full until it has a quarter more.
+    /// Otherwise the records that its replicas have missed would fill it again at once, and leaders would
+    /// change back and forth.
+    #[must_use]
+    pub fn full_disk(&self) -> Option<PathBuf> {
+        let shared = &self.shared;
+        let journal = &shared.options.journal;
+        let floor = journal.free_bytes_floor;
+        let mut full = shared.full_disk.lock();
+        let needed = if full.is_some() { floor.saturating_add(floor / 4) } else { floor };
+        let waiting = shared.journal.is_waiting_for_space().then_some(&journal.dir);
+        let now = journal.dir_with_less_free(&*shared.env.disk, needed).or(waiting);
+        match (&*full, now) {
+            (None, Some(dir)) => tracing::warn!(?dir, "disk is full; see journal.free.bytes.floor"),
+            (Some(dir), None) => tracing::info!(?dir, "disk has space again"),
+            _ => {}
+        }
+        *full = now.cloned();
+        full.clone()
+    }
+}

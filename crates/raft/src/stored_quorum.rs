@@ -1,0 +1,173 @@
+//! The metadata log of a stopped node, and its continuation after the loss of the quorum.
+//!
+//! **Invariants**
+//! - A recovery writes one file, a snapshot, atomically. After a crash it has either happened or not. The next
+//!   start discards the log before the snapshot and raises the vote to its term.
+//! - The snapshot is far ahead in term and offset, so it replaces the log of every other survivor, even a longer one.
+//! - All entries count, also those that are not known to be committed: a lost leader can have committed them.
+//!
+//! **Not here:** the changes of the image (`chronik-controller`), the choice of the lost nodes (`chronik-broker`).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
+
+use chronik_env::Env;
+use chronik_log::Storage;
+use chronik_metadata::MetadataImage;
+use chronik_types::{BrokerId, LeaderEpoch, Offset};
+use openraft::storage::RaftLogStorage as _;
+use openraft::type_config::alias::SnapshotOf;
+use openraft::{EntryPayload, Membership, SnapshotMeta};
+
+use crate::node::{StartError, open_store};
+use crate::snapshot_file::SnapshotFiles;
+use crate::type_config::{
+    LogId, Member, StoredMembership, TypeConfig, broker_of, epoch_of, epoch_of_term, log_id,
+    node_of, offset_of,
+};
+
+/// More elections than a survivor can have missed. Terms have room for 20,000 such steps.
+const TERM_STEP: u64 = 100_000;
+/// More entries than a survivor can have missed.
+const OFFSET_STEP: i64 = 1_000_000_000;
+/// Entries that are in memory at once.
+const READ_ENTRIES: i64 = 256;
+
+/// The state of the quorum after the last entry in the log of one node.
+pub struct StoredQuorum {
+    files: SnapshotFiles,
+    last: Option<LogId>,
+    /// The highest term that the node has seen.
+    term: u64,
+    membership: Membership<u64, Member>,
+    image: MetadataImage,
+}
+
+impl StoredQuorum {
+    /// Reads the newest snapshot and all later entries. Writes nothing.
+    ///
+    /// # Errors
+    /// When the log, the vote or the snapshot cannot be read.
+    pub async fn read(
+        env: &Env,
+        storage: Storage,
+        snapshot_dir: &Path,
+    ) -> Result<Self, StartError> {
+        let mut store = open_store(env, storage, snapshot_dir)?;
+        let files = SnapshotFiles::new(snapshot_dir.to_owned());
+        let snapshot = files.load_newest(env)?;
+        let mut stored = Self {
+            files,
+            last: None,
+            term: store.term(),
+            membership: Membership::default(),
+            image: MetadataImage::default(),
+        };
+        if let Some(snapshot) = snapshot {
+            stored.last = snapshot.meta.last_log_id;
+            stored.membership = snapshot.meta.last_membership.membership().clone();
+            stored.image = snapshot.snapshot;
+        }
+        let last_in_log = store.get_log_state().await?.last_log_id;
+        // A log that ends before the snapshot, in term or offset, is left over from its installation.
+        let end = last_in_log.filter(|_| last_in_log > stored.last);
+        let end = end.map_or(Offset::ZERO, |last| offset_of(last.index).next());
+        while stored.end() < end {
+            let from = stored.end();
+            let until = Offset(from.0.saturating_add(READ_ENTRIES)).min(end);
+            for read in store.reader().read_disk(from, until).await? {
+                match read.entry.payload {
+                    EntryPayload::Blank => {}
+                    EntryPayload::Membership(membership) => stored.membership = membership,
+                    EntryPayload::Normal(proposal) => {
+                        let batch = proposal.batch().map_err(io::Error::other)?;
+                        stored.image.apply_batch(&batch).map_err(io::Error::other)?;
+                    }
+                }
+                stored.last = Some(read.entry.log_id);
+            }
+            if stored.end() != until {
+                return Err(
+                    io::Error::other(format!("entries from offset {from} on are missing")).into()
+                );
+            }
+        }
+        Ok(stored)
+    }
+
+    /// The offset after the last entry.
+    #[must_use]
+    pub fn end(&self) -> Offset {
+        self.last.map_or(Offset::ZERO, |last| offset_of(last.index).next())
+    }
+
+    /// The epoch of the last entry.
+    #[must_use]
+    pub fn last_epoch(&self) -> LeaderEpoch {
+        self.last.as_ref().map_or(LeaderEpoch::ZERO, epoch_of)
+    }
+
+    /// The image after the last entry.
+    #[must_use]
+    pub fn image(&self) -> &MetadataImage {
+        &self.image
+    }
+
+    /// The voters and observers.
+    #[must_use]
+    pub fn members(&self) -> BTreeMap<BrokerId, Member> {
+        self.membership.nodes().map(|(id, member)| (broker_of(*id), member.clone())).collect()
+    }
+
+    /// The voters.
+    #[must_use]
+    pub fn voters(&self) -> BTreeSet<BrokerId> {
+        self.membership.voter_ids().map(broker_of).collect()
+    }
+
+    /// Whether the voters can elect a leader without the `lost` ones.
+    #[must_use]
+    pub fn has_quorum_without(&self, lost: &BTreeSet<BrokerId>) -> bool {
+        self.membership.get_joint_config().iter().all(|voters| {
+            let left = voters.iter().filter(|id| !lost.contains(&broker_of(**id)));
+            left.count() > voters.len() / 2
+        })
+    }
+
+    /// The term of the snapshot that [`Self::recover`] writes.
+    #[must_use]
+    pub fn recovery_term(&self) -> u64 {
+        let of_log = self.last.map_or(0, |last| last.leader_id.term);
+        self.term.max(of_log).saturating_add(TERM_STEP)
+    }
+
+    /// Makes `node` the only voter, with `image`. The other `members` are observers; those that were voters become
+    /// voters again when they have caught up.
+    ///
+    /// # Errors
+    /// When the snapshot cannot be written.
+    pub async fn recover(
+        &self,
+        env: &Env,
+        node: BrokerId,
+        members: BTreeMap<BrokerId, Member>,
+        image: MetadataImage,
+    ) -> io::Result<()> {
+        let voters = self.voters();
+        let members = members.into_iter().map(|(id, member)| {
+            let promotable = member.promotable || id == node || voters.contains(&id);
+            (node_of(id), Member { promotable, ..member })
+        });
+        let members: BTreeMap<_, _> = members.collect();
+        let membership = Membership::new(vec![BTreeSet::from([node_of(node)])], members);
+        let membership = membership.map_err(io::Error::other)?;
+        let offset = Offset(self.end().0.saturating_add(OFFSET_STEP));
+        let last = Some(log_id(epoch_of_term(self.recovery_term()), offset));
+        let meta = SnapshotMeta {
+            last_log_id: last,
+            last_membership: StoredMembership::new(last, membership),
+        };
+        self.files.write(env, &SnapshotOf::<TypeConfig, _> { meta, snapshot: image }).await
+    }
+}
