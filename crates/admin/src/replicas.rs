@@ -55,7 +55,7 @@ async fn read_size(
     let partitions: Vec<i32> = replicated.map(|partition| partition.index).collect();
     let count = partitions.len();
     let topic = DescribableLogDirTopic { topic: topic.into(), partitions };
-    let request = DescribeLogDirsRequest { topics: Some(vec![topic]) };
+    let request = DescribeLogDirsRequest { topics: Some(vec![topic]), ..Default::default() };
     let reply = client.broker(node).await?.call(&request).await?;
     let response = reply.decode()?;
     Rejection::check(response.error_code, None)

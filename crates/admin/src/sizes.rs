@@ -23,7 +23,7 @@ pub struct LogDirectories {
 /// # Errors
 /// See [`chronik_client::Error`].
 pub async fn of_broker(client: &Client, broker: i32) -> Result<LogDirectories> {
-    let request = DescribeLogDirsRequest { topics: None };
+    let request = DescribeLogDirsRequest { topics: None, ..Default::default() };
     let reply = client.broker(broker).await?.call(&request).await?;
     let response = reply.decode()?;
     Rejection::check(response.error_code, None)

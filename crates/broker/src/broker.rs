@@ -28,6 +28,7 @@ use crate::partition::table::Partitions;
 use crate::partition::topic_settings::SettingsSource;
 use crate::producer_ids::ProducerIds;
 use crate::reader::LogReader;
+use crate::repair::Repairs;
 use crate::replication::Replication;
 use crate::replication::quota::ReplicationQuotas;
 use crate::request::context::RequestContext;
@@ -58,6 +59,7 @@ pub(crate) struct Broker {
     pub token_keys: BTreeMap<String, Arc<ProviderKeys>>,
     pub monitoring: Monitoring,
     pub reader: LogReader,
+    pub repairs: Repairs,
 }
 
 /// The components that start before the [`Broker`] is created.
@@ -113,6 +115,7 @@ impl Broker {
             producer_ids: ProducerIds::default(),
             lost_brokers: LostBrokers::new(options.node_id),
             reader: LogReader::default(),
+            repairs: Repairs::default(),
             scram_sessions: ScramSessions::default(),
             quotas,
             replication_quotas,

@@ -33,6 +33,7 @@ mod node;
 mod partition;
 mod producer_ids;
 mod reader;
+mod repair;
 mod replication;
 mod request;
 #[cfg(test)]

@@ -25,7 +25,7 @@ pub(crate) mod options;
 pub(crate) mod releases;
 pub(crate) mod start;
 pub(crate) mod stopped;
-mod versioned_text;
+pub(crate) mod versioned_text;
 
 use std::sync::Arc;
 use std::time::Duration;

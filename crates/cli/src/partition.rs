@@ -4,6 +4,7 @@ mod dirs;
 mod elect;
 mod list;
 mod r#move;
+mod repair;
 
 use std::str::FromStr;
 
@@ -31,6 +32,10 @@ pub enum PartitionCommand {
     MoveDir(dirs::MoveDirArgs),
     /// Make the first replica of each partition its leader
     Elect(elect::ElectArgs),
+    /// Read all records of all replicas, and repair damaged ones
+    Verify(repair::VerifyArgs),
+    /// Repair known damage now, or give up records that no replica has
+    Repair(repair::RepairArgs),
 }
 
 pub(crate) async fn run(context: &Context, command: &PartitionCommand) -> Result<()> {
@@ -40,6 +45,8 @@ pub(crate) async fn run(context: &Context, command: &PartitionCommand) -> Result
         PartitionCommand::Dirs(args) => dirs::list(context, args).await,
         PartitionCommand::MoveDir(args) => dirs::r#move(context, args).await,
         PartitionCommand::Elect(args) => elect::run(context, args).await,
+        PartitionCommand::Verify(args) => repair::verify(context, args).await,
+        PartitionCommand::Repair(args) => repair::repair(context, args).await,
     }
 }
 

@@ -52,6 +52,7 @@ pub(crate) fn required(acks: MetadataAcks, request: &Request) -> Durability {
         | Request::UnregisterBroker(_)
         | Request::AllocateProducerIds(_)
         | Request::AlterPartition(_)
+        | Request::TransferLeadership(_)
         | Request::ElectLeaders(_)
         | Request::AlterPartitionReassignments(_)
         | Request::UpdateFeatures(_)

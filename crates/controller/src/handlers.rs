@@ -18,6 +18,7 @@ mod create_topics;
 mod delete_topics;
 mod elect_leaders;
 mod register_broker;
+mod transfer_leadership;
 mod unregister_broker;
 mod update_features;
 
@@ -44,6 +45,7 @@ pub use create_topics::{
 pub use delete_topics::{DeleteTopicResult, DeleteTopics, TopicReference};
 pub use elect_leaders::{ElectLeaderResult, ElectLeaders, ElectionType};
 pub use register_broker::RegisterBroker;
+pub use transfer_leadership::TransferLeadership;
 pub use update_features::{FeatureUpdate, UpdateFeatures};
 
 use crate::metadata_update::MetadataUpdate;
@@ -122,6 +124,9 @@ impl Handlers<'_> {
             }
             Request::AlterPartition(request) => {
                 Response::AlterPartition(alter_partition::handle(options, update, request))
+            }
+            Request::TransferLeadership(request) => {
+                Response::TransferLeadership(transfer_leadership::handle(options, update, &request))
             }
             Request::ElectLeaders(request) => {
                 Response::ElectLeaders(elect_leaders::handle(options, update, request))

@@ -14,7 +14,7 @@ use crate::handlers::{
     AlterPartitionReassignments, AlterPartitionResult, AlterScramCredentials, Bootstrap,
     BrokerHeartbeat, BrokerHeartbeatReply, CreateAcls, CreatePartitions, CreateTopicResult,
     CreateTopics, DeleteAcls, DeleteTopicResult, DeleteTopics, ElectLeaderResult, ElectLeaders,
-    IncrementalAlterConfigs, ReassignResult, RegisterBroker, UpdateFeatures,
+    IncrementalAlterConfigs, ReassignResult, RegisterBroker, TransferLeadership, UpdateFeatures,
 };
 
 /// The time and a random number, which the driver provides for each request.
@@ -41,6 +41,7 @@ pub enum Request {
     UnregisterBroker(BrokerId),
     AllocateProducerIds(AllocateProducerIds),
     AlterPartition(AlterPartition),
+    TransferLeadership(TransferLeadership),
     ElectLeaders(ElectLeaders),
     AlterPartitionReassignments(AlterPartitionReassignments),
     UpdateFeatures(UpdateFeatures),
@@ -66,6 +67,7 @@ pub enum Response {
     UnregisterBroker(Result<(), ApiError>),
     AllocateProducerIds(Result<ProducerIdBlock, ApiError>),
     AlterPartition(Result<Vec<AlterPartitionResult>, ApiError>),
+    TransferLeadership(Result<(), ApiError>),
     ElectLeaders(Vec<ElectLeaderResult>),
     AlterPartitionReassignments(Vec<ReassignResult>),
     UpdateFeatures(Result<(), ApiError>),
@@ -90,6 +92,7 @@ impl Request {
             Self::BrokerHeartbeat(request) => Some(request.broker_id),
             Self::AllocateProducerIds(request) => Some(request.broker_id),
             Self::AlterPartition(request) => Some(request.broker_id),
+            Self::TransferLeadership(request) => Some(request.broker_id),
             _ => None,
         }
     }
@@ -126,6 +129,7 @@ impl Request {
             | Self::IncrementalAlterConfigs(_)
             | Self::UnregisterBroker(_)
             | Self::AlterPartition(_)
+            | Self::TransferLeadership(_)
             | Self::ElectLeaders(_)
             | Self::AlterPartitionReassignments(_)
             | Self::UpdateFeatures(_)

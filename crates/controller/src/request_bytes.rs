@@ -59,6 +59,7 @@ impl Request {
             | Self::UnregisterBroker(_)
             | Self::AllocateProducerIds(_)
             | Self::AlterPartition(_)
+            | Self::TransferLeadership(_)
             | Self::ElectLeaders(_)
             | Self::UpdateFeatures(_) => 0,
         }

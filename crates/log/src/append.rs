@@ -124,9 +124,7 @@ impl Log {
     ) -> Result<AppendInfo, AppendError> {
         let bytes = bytes.into();
         let mut state = self.lock();
-        if state.closed {
-            return Err(AppendError::Closed);
-        }
+        state.check_appendable()?;
         let mut next = state.offsets.end();
         let mut epoch = state.epochs.latest().unwrap_or(LeaderEpoch::NONE);
         let mut prepared = Vec::new();
@@ -171,9 +169,7 @@ impl Log {
         state: &mut LogState,
         append: &LeaderAppend<'_>,
     ) -> Result<Option<AppendInfo>, AppendError> {
-        if state.closed {
-            return Err(AppendError::Closed);
-        }
+        state.check_appendable()?;
         if let Some(current) = state.epochs.latest().filter(|current| append.epoch < *current) {
             return Err(AppendError::StaleEpoch { current, found: append.epoch });
         }

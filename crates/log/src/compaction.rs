@@ -8,19 +8,19 @@ mod group_rewrite;
 mod key_map;
 mod mapping;
 mod producers;
-mod replacement;
-mod rewriter;
+pub(crate) mod replacement;
+pub(crate) mod rewriter;
 mod round;
 mod run;
 pub(crate) mod schedule;
-mod segment_output;
+pub(crate) mod segment_output;
 mod segment_reader;
 mod selection;
 mod start;
 pub(crate) mod state;
 pub(crate) mod swap;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 pub use replacement::PurgeHold;
 pub use run::{Compaction, CompactionOptions, CompactionStep};

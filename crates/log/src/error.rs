@@ -16,13 +16,9 @@ pub struct FileError {
     pub error: io::Error,
 }
 
-/// The data on disk contradicts the journal. The log is neither truncated nor deleted; an operator
-/// must repair it.
+/// The data on disk contradicts the journal. The log is neither truncated nor deleted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "{path:?} is corrupt at position {position}: {why}. If other replicas have this partition, \
-     reassign it to other brokers and back: this replica is deleted and replicated again"
-)]
+#[error("{path:?} is corrupt at position {position}: {why}")]
 pub struct CorruptFile {
     /// The file.
     pub path: PathBuf,
@@ -54,6 +50,29 @@ impl DiskError {
 
     pub(crate) fn corrupt(path: &Path, position: u64, why: &'static str) -> Self {
         Self::Corrupt(CorruptFile { path: path.to_owned(), position, why })
+    }
+
+    /// The base offset of the segment, if the error shows that its file is damaged or missing.
+    #[must_use]
+    pub fn damaged_segment(&self) -> Option<Offset> {
+        /// EIO, and EBADMSG and EUCLEAN, with which filesystems report wrong checksums.
+        const UNREADABLE: [i32; 3] = [5, 74, 117];
+        let path = match self {
+            Self::Corrupt(corrupt) => &corrupt.path,
+            Self::File(FileError { path, error }) => {
+                let is_missing =
+                    matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof);
+                let is_unreadable = error.raw_os_error().is_some_and(|os| UNREADABLE.contains(&os));
+                (is_missing || is_unreadable).then_some(path)?
+            }
+        };
+        let (base, suffix) = crate::segment::parse_file_name(path.file_name()?.to_str()?)?;
+        (suffix == "log").then_some(base)
+    }
+
+    /// Whether a file lacks what was written, as opposed to a failure of a write.
+    pub(crate) fn is_of_read(&self) -> bool {
+        matches!(self, Self::Corrupt(_)) || self.is_not_found()
     }
 
     pub(crate) fn is_not_found(&self) -> bool {
@@ -240,6 +259,9 @@ pub enum AppendError {
     /// The log is deleted or closed.
     #[error("the log is closed")]
     Closed,
+    /// A damaged segment prevents flushes.
+    #[error("the log accepts no records until its damaged segment is repaired")]
+    Damaged,
     /// The producer state could not be loaded.
     #[error(transparent)]
     Disk(#[from] DiskError),
@@ -373,4 +395,39 @@ pub enum FlushError {
     /// The storage has stopped.
     #[error(transparent)]
     Stopped(#[from] StorageStopped),
+}
+
+/// A repair ended early. The log is unchanged.
+#[derive(Debug, thiserror::Error)]
+pub enum RepairError {
+    /// The log was changed or deleted, or a reader needs its segments. The repair can be repeated.
+    #[error("the log changed during the repair")]
+    Changed,
+    /// No other replica has the records in a form that fits this log.
+    #[error("no other replica has an intact copy")]
+    NoCopy,
+    /// The disk has no space for the new segment.
+    #[error("not enough free disk space for a repaired segment of {bytes} bytes")]
+    DiskFull {
+        /// The size of the damaged segment.
+        bytes: u64,
+    },
+    /// A file cannot be read or written.
+    #[error(transparent)]
+    Disk(#[from] DiskError),
+    /// The compaction state could not be journaled.
+    #[error(transparent)]
+    Flush(#[from] FlushError),
+    /// The storage has stopped.
+    #[error(transparent)]
+    Stopped(#[from] StorageStopped),
+}
+
+impl From<ReadError> for RepairError {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::Disk(error) => Self::Disk(error),
+            _ => Self::Changed,
+        }
+    }
 }

@@ -20,7 +20,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use chronik_journal::{FlushRecord, JournalRecord, LogId, Lsn, Reservation, ReserveError};
+use chronik_journal::{
+    FlushRecord, JournalRecord, LogId, Lsn, Reservation, ReserveError, WriteClass,
+};
 use chronik_protocol::batch::BatchHeader;
 use chronik_types::Offset;
 
@@ -201,7 +203,9 @@ impl SharedStorage {
         include_small: bool,
         report: &mut FlushReport,
     ) -> bool {
-        let is_small = log.unflushed_bytes() < self.options.flush_small_bytes;
+        // A log whose damage prevents flushes must not keep the journal from reusing its files.
+        let is_small = log.unflushed_bytes() < self.options.flush_small_bytes
+            || log.lock().unflushable_segment.is_some();
         let occupies_old_file = oldest.file < self.current_file() && self.journal_is_filling();
         if !is_small {
             return true;
@@ -279,6 +283,10 @@ impl SharedStorage {
                 Ok(()) => written.push((plan, done)),
                 Err(error) => {
                     log.abort_flush(&done);
+                    // The metadata log has no repair that would end the refusal of appends.
+                    if log.class != WriteClass::Metadata && error.is_of_read() {
+                        log.suspect_after_flush(&error);
+                    }
                     log.journal_withheld();
                     tracing::warn!(
                         topic = log.topic(), %error,
@@ -316,6 +324,8 @@ impl SharedStorage {
     pub(crate) fn copy_forward(&self, log: &Arc<Log>, bytes_max: usize) -> Option<usize> {
         let mut state = log.lock();
         let flushed_end = state.flushed_end();
+        let small_bytes =
+            state.unflushable_segment.map_or(self.options.flush_small_bytes, |_| usize::MAX);
         let LogState { offsets, epochs, written, closed, .. } = &mut *state;
         let (end, start) = (offsets.end(), offsets.start());
         let written = written.as_mut()?;
@@ -328,7 +338,7 @@ impl SharedStorage {
             && !written.segments.truncated_unsynced
             && !uncommitted;
         let is_idle = written.is_all_durable() && written.withheld.is_empty() && clean && !*closed;
-        let is_small = bytes < self.options.flush_small_bytes && bytes <= bytes_max && bytes > 0;
+        let is_small = bytes < small_bytes && bytes <= bytes_max && bytes > 0;
         if !is_idle || !is_small {
             return None;
         }

@@ -29,6 +29,7 @@ mod checkpoint;
 mod compaction;
 mod completions;
 mod config;
+mod damage;
 mod deletion;
 mod derived;
 mod dir_move;
@@ -69,10 +70,13 @@ pub use append::{AppendInfo, AppendOrigin, MarkerChecks};
 pub use compaction::{Compaction, CompactionOptions, CompactionStep, PurgeHold};
 pub use completions::JournalCompletions;
 pub use config::{LogConfig, Options};
+pub use damage::{
+    Damage, IntactBatches, Repair, RepairScope, RepairStep, SegmentCheck, SourceVersion,
+};
 pub use dir_move::{DirMove, DirMoveError, DirMoveStep};
 pub use error::{
     AdmitError, AppendError, CompactionError, CorruptFile, DiskError, FileError, FlushError,
-    LogError, OpenError, ReadError, StorageStopped, TruncateError,
+    LogError, OpenError, ReadError, RepairError, StorageStopped, TruncateError,
 };
 pub use flush::FlushReport;
 pub use log::{Log, LogListener, LogOffsets, LogPosition};

@@ -110,6 +110,8 @@ pub(crate) struct LogState {
     pub(crate) verifications: Verifications,
     /// Deleted or closed: every operation fails.
     pub(crate) closed: bool,
+    /// The base offset of a damaged segment that has made a flush fail.
+    pub(crate) unflushable_segment: Option<Offset>,
     /// `None` until the first record is journaled.
     pub(crate) written: Option<Box<WrittenLog>>,
 }
@@ -234,6 +236,13 @@ impl LogState {
             high_watermark: self.offsets.high_watermark(),
             last_stable: self.last_stable(),
         }
+    }
+
+    pub(crate) fn check_appendable(&self) -> Result<(), AppendError> {
+        if self.closed {
+            return Err(AppendError::Closed);
+        }
+        self.unflushable_segment.map_or(Ok(()), |_| Err(AppendError::Damaged))
     }
 
     /// The offset after the last record in segments.

@@ -58,4 +58,10 @@ chronik_types::define_mutations! {
     retention_trusts_index;
     /// A read continues in the next segment if records are missing before it.
     ignore_segment_gaps;
+    /// A repair copies records that are not committed, and can differ from those of this replica.
+    repair_above_high_watermark;
+    /// A repair needs all records from another replica, not only the damaged ones.
+    discard_whole_replica;
+    /// A repair mixes the records of replicas that have removed different tombstones.
+    repair_range_of_compacted_log;
 }

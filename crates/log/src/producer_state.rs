@@ -105,6 +105,7 @@ impl Log {
                 continue;
             }
             let LogState { written: Some(written), offsets, .. } = &mut *state else { continue };
+            let flushed = flushed.inspect_err(|error| self.suspect(error));
             written.set_producers(flushed?, offsets.end(), self.shared.env.clock.wall().0);
             return Ok(state);
         }

@@ -151,6 +151,10 @@ pub(crate) fn retry_changed<T>(
             }
             // The files have changed during the read.
             Err(ReadError::Disk(_)) if generation() != before => {}
+            Err(ReadError::Disk(error)) => {
+                log.suspect(&error);
+                return Err(error.into());
+            }
             done => return done,
         }
     }

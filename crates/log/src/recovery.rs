@@ -106,6 +106,7 @@ pub(crate) fn recover(
         epochs: replayed.epochs,
         verifications: Verifications::default(),
         closed: false,
+        unflushable_segment: None,
         written: Some(written),
     })
 }
@@ -183,7 +184,14 @@ fn truncate_segments(
     let segment = segments.from(before_end).first().copied().filter(|segment| segment.base < end);
     let mut in_segment = None;
     if let Some(segment) = segment {
-        let boundary = find_boundary(&shared.files, dir, &segment, end)?;
+        let boundary = match find_boundary(&shared.files, dir, &segment, end) {
+            // The first use of the segment reports the damage. Its repair removes the later batches.
+            Err(DiskError::Corrupt(_)) => {
+                segments.truncate(end, None);
+                return Ok(());
+            }
+            found => found?,
+        };
         if boundary.reached < end && !needed {
             segments.truncate(end, None);
             segments.drop_below(end);

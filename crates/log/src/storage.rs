@@ -35,6 +35,7 @@ use crate::cache::BatchCache;
 use crate::compaction::schedule::CompactionSchedule;
 use crate::completions::{self, JournalCompletions};
 use crate::config::{LogConfig, Options};
+use crate::damage::Suspects;
 use crate::deletion::Deletion;
 use crate::derived::Rebuilds;
 use crate::direct_write::{DirectWriteQueue, WithheldAppends};
@@ -149,6 +150,7 @@ pub(crate) struct SharedStorage {
     pub(crate) counters: FlushCounters,
     pub(crate) compactions: CompactionSchedule,
     pub(crate) rebuilds: Rebuilds,
+    pub(crate) suspects: Suspects,
     /// Limits the warnings about damaged indexes, which each read would repeat.
     pub(crate) damage_log: LogLimit,
     /// Held while the copy of a moving log is created, written or removed; taken before `maintenance`.
@@ -404,6 +406,9 @@ impl Storage {
                         let mut registry = shared.registry.write();
                         registry.recovering.remove(&partition);
                         registry.unopened.extend(unopened.map(|log| (partition, log)));
+                        if error.is_corruption() {
+                            shared.suspects.add(partition, None);
+                        }
                         return Err(error);
                     }
                 }
@@ -606,6 +611,7 @@ pub(crate) fn new_state(config: Arc<LogConfig>) -> LogState {
         epochs: LeaderEpochs::default(),
         verifications: Verifications::default(),
         closed: false,
+        unflushable_segment: None,
         written: None,
     }
 }
@@ -656,6 +662,7 @@ impl PreparedStorage {
             counters: FlushCounters::default(),
             compactions: CompactionSchedule::default(),
             rebuilds: Rebuilds::default(),
+            suspects: Suspects::default(),
             damage_log: LogLimit::default(),
             moving: Mutex::default(),
             move_requested: Notify::new(),

@@ -73,7 +73,8 @@ impl Log {
                 };
                 (dir, segment, generation)
             };
-            let found = find_boundary(&shared.files, &dir, &segment, end)?;
+            let found = find_boundary(&shared.files, &dir, &segment, end);
+            let found = found.inspect_err(|error| self.suspect(error))?;
             let mut state = self.lock();
             let unchanged = state
                 .written

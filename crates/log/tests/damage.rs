@@ -413,7 +413,7 @@ fn corrupt_log_is_empty_after_deletion() {
         Arc::new(NoListener),
     );
     let error = opened.map(|log| log.end()).unwrap_err().to_string();
-    assert!(error.contains("reassign"), "{error}");
+    assert!(error.contains("directory of the log is missing"), "{error}");
     test.storage.delete_log(partition(2)).unwrap();
     test.sync_journal();
     test.storage.flush_round();

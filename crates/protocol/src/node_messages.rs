@@ -104,6 +104,10 @@ kinds! {
         DESCRIBE_HEALTH = 0x0220,
         /// The response, `NodeReport`.
         HEALTH = 0x0221,
+        /// A request for intact batches of a replica, from protocol version 3 on.
+        READ_INTACT = 0x0230,
+        /// The response, a `Result<ReplicaState, ErrorCode>`. The payload has the batches.
+        INTACT = 0x0231,
     }
 
     /// Messages between the leader and the followers of a partition: `0x03xx`.

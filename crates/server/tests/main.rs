@@ -25,6 +25,7 @@ mod membership;
 mod node_authentication;
 mod program;
 mod records;
+mod repair;
 mod support;
 mod terminal;
 mod transcripts;

@@ -21,7 +21,7 @@ whole_requests! {
     SaslHandshakeRequest<'a>, SaslHandshakeResponse: |_ctx, _request| true, else None;
     SaslAuthenticateRequest<'a>, SaslAuthenticateResponse: |_ctx, _request| true, else None;
     DescribeLogDirsRequest<'a>, DescribeLogDirsResponse:
-        |ctx, _request| ctx.allows_cluster(Operation::Describe), else ClusterAuthorizationFailed;
+        |ctx, request| allows_log_dirs(ctx, request), else ClusterAuthorizationFailed;
     ListPartitionReassignmentsRequest<'a>, ListPartitionReassignmentsResponse:
         |ctx, _request| ctx.allows_cluster(Operation::Describe), else ClusterAuthorizationFailed, error_message;
     DescribeQuorumRequest<'a>, DescribeQuorumResponse:
@@ -40,6 +40,21 @@ whole_requests! {
         |ctx, _request| ctx.allows_cluster(Operation::Alter), else ClusterAuthorizationFailed, error_message;
     ListConfigResourcesRequest, ListConfigResourcesResponse:
         |ctx, _request| ctx.allows_cluster(Operation::DescribeConfigs), else ClusterAuthorizationFailed;
+}
+
+/// A check causes load, and skipping deletes records.
+fn allows_log_dirs(ctx: &RequestContext, request: &DescribeLogDirsRequest<'_>) -> bool {
+    let mut topics = request.topics.iter().flatten();
+    match request.damage_action {
+        0 | DescribeLogDirsRequest::REPORT => ctx.allows_cluster(Operation::Describe),
+        DescribeLogDirsRequest::VERIFY | DescribeLogDirsRequest::REPAIR => {
+            ctx.allows_cluster(Operation::Alter)
+        }
+        _ => {
+            ctx.allows_cluster(Operation::Alter)
+                && topics.all(|topic| ctx.allows_topic(Operation::Delete, &topic.topic))
+        }
+    }
 }
 
 impl<'a> Authorize<'a> for ElectLeadersRequest<'a> {

@@ -17,6 +17,7 @@ use chronik_types::{
 use super::DecodeError;
 use super::protobuf::{Protobuf, Value, converted, delimited, last, messages, put_delimited};
 use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
+use crate::repair::messages::{ReadIntact, ReplicaState};
 use crate::transaction::messages::{
     AddPartitions, AddedPartitions, TransactionMarker, WriteMarkers, WrittenMarkers,
 };
@@ -45,6 +46,7 @@ messages! {
         9 = UnregisterBroker(request),
         10 = AllocateProducerIds(request),
         11 = AlterPartition(request),
+        26 = TransferLeadership(request),
         12 = ElectLeaders(request),
         13 = AlterPartitionReassignments(request),
         14 = UpdateFeatures(request),
@@ -65,6 +67,7 @@ messages! {
         9 = UnregisterBroker(result),
         10 = AllocateProducerIds(result),
         11 = AlterPartition(result),
+        26 = TransferLeadership(result),
         12 = ElectLeaders(results),
         13 = AlterPartitionReassignments(results),
         14 = UpdateFeatures(result),
@@ -125,6 +128,11 @@ messages! {
         1 = broker_id, 2 = cluster_id, 3 = incarnation, 4 = listeners, 5 = internal, 6 = rack,
         7 = directories, 8 = features, 9 = earlier_incarnations, 10 = storage, 11 = clean_shutdown,
     }
+    struct TransferLeadership {
+        1 = broker_id, 2 = broker_epoch, 3 = topic_id, 4 = partition, 5 = leader_epoch, 6 = to,
+    }
+    struct ReadIntact { 1 = topic_id, 2 = partition, 3 = from, 4 = end, 5 = max_bytes }
+    struct ReplicaState { 1 = purged_end, 2 = generation, 3 = has_uncommitted, 4 = is_suspect }
     struct UpdateFeatures { 1 = updates, 2 = validate_only }
     struct FeatureUpdate { 1 = name, 2 = level, 3 = upgrade_type }
     struct FeatureRange { 1 = name, 2 = min, 3 = max }

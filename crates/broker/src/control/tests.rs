@@ -14,6 +14,7 @@ use samples::Samples;
 
 use super::*;
 use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
+use crate::repair::messages::{ReadIntact, ReplicaState};
 use crate::transaction::messages::WrittenMarkers;
 
 const REQUESTS: usize = 18;
@@ -65,6 +66,33 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         sample(kind::DESCRIBE_TRAFFIC, "", &(), version),
         sample(kind::TRAFFIC, "", &samples::traffic(&mut g()), version),
     ];
+    if version >= 3 {
+        let (topic_id, from, end) =
+            (chronik_types::TopicId(chronik_types::Uuid([7; 16])), Offset(5), Offset(9));
+        let read = ReadIntact { topic_id, partition: 3, from, end, max_bytes: 1 << 20 };
+        let state = ReplicaState {
+            purged_end: from,
+            generation: 2,
+            has_uncommitted: true,
+            is_suspect: true,
+        };
+        let request = Request::TransferLeadership(chronik_controller::TransferLeadership {
+            broker_id: BrokerId(1),
+            broker_epoch: BrokerEpoch(300),
+            topic_id,
+            partition: 3,
+            leader_epoch: chronik_types::LeaderEpoch(4),
+            to: BrokerId(2),
+        });
+        let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
+        let response = completed(Response::TransferLeadership(Ok(())));
+        all.extend([
+            sample(kind::READ_INTACT, "", &read, version),
+            sample(kind::INTACT, "", &Ok::<_, ErrorCode>(state), version),
+            sample(kind::FORWARD, "TransferLeadership", &request, version),
+            sample(kind::FORWARDED, "TransferLeadership", &response, version),
+        ]);
+    }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
         let name = variant(&request);

@@ -33,6 +33,7 @@ use chronik_types::{
 
 use super::DecodeError;
 use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
+use crate::repair::messages::{ReadIntact, ReplicaState};
 use crate::transaction::messages::{
     AddPartitions, AddedPartitions, TransactionMarker, WriteMarkers, WrittenMarkers,
 };
@@ -146,6 +147,7 @@ layouts! {
         9 = UnregisterBroker(request),
         10 = AllocateProducerIds(request),
         11 = AlterPartition(request),
+        26 = TransferLeadership(request),
         12 = ElectLeaders(request),
         13 = AlterPartitionReassignments(request),
         14 = UpdateFeatures(request),
@@ -166,6 +168,7 @@ layouts! {
         9 = UnregisterBroker(result),
         10 = AllocateProducerIds(result),
         11 = AlterPartition(result),
+        26 = TransferLeadership(result),
         12 = ElectLeaders(results),
         13 = AlterPartitionReassignments(results),
         14 = UpdateFeatures(result),
@@ -219,6 +222,10 @@ layouts! {
         broker_id, cluster_id, incarnation, listeners, internal, rack, directories, features,
         earlier_incarnations, storage, clean_shutdown,
     }
+    // A node with version 1 rejects these three as unknown.
+    struct TransferLeadership { broker_id, broker_epoch, topic_id, partition, leader_epoch, to }
+    struct ReadIntact { topic_id, partition, from, end, max_bytes }
+    struct ReplicaState { purged_end, generation, has_uncommitted, is_suspect }
     struct UpdateFeatures { updates, validate_only }
     struct FeatureUpdate { name, level, upgrade_type }
     struct FeatureRange { name, min, max }

@@ -9,6 +9,7 @@ pub(crate) mod phases;
 mod problems;
 mod quorum;
 pub(crate) mod recent_requests;
+mod repair;
 mod replication;
 mod storage;
 pub(crate) mod traffic;
@@ -37,6 +38,7 @@ use crate::monitoring::metrics::disk_times::DiskTimes;
 use crate::monitoring::metrics::image::ImageMetrics;
 use crate::monitoring::metrics::phases::PhaseMetrics;
 use crate::monitoring::metrics::quorum::QuorumMetrics;
+use crate::monitoring::metrics::repair::RepairMetrics;
 use crate::monitoring::metrics::replication::ReplicationMetrics;
 use crate::monitoring::metrics::storage::StorageMetrics;
 use crate::monitoring::metrics::traffic::TrafficCounters;
@@ -75,6 +77,7 @@ pub(crate) struct Metrics {
     pub clients: Arc<Clients>,
     pub traffic: Arc<TrafficCounters>,
     pub cluster: ClusterMetrics,
+    pub repair: RepairMetrics,
     pub produced_bytes: Counter,
     pub fetched_bytes: Counter,
     throttled: Family<QuotaLabel, Counter>,
@@ -95,6 +98,7 @@ impl Metrics {
             clients: Arc::default(),
             traffic: Arc::default(),
             cluster: ClusterMetrics::register(&mut root),
+            repair: RepairMetrics::register(root.sub_registry_with_prefix(PREFIX)),
             produced_bytes: Counter::default(),
             fetched_bytes: Counter::default(),
             throttled: Family::default(),

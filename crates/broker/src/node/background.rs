@@ -26,6 +26,7 @@ use crate::node::flush_watch::watch_flush;
 use crate::node::{full_disk, lost_quorum};
 use crate::partition::journal_reclaim::open_blocking_logs;
 use crate::partition::orphaned_logs::OrphanedLogs;
+use crate::repair::Repairs;
 use crate::replication::Replication;
 use crate::replication::follower::LeaderLinks;
 
@@ -80,6 +81,7 @@ pub(crate) fn spawn_unregistered(broker: &Arc<Broker>, stop: &watch::Receiver<bo
     let follow = follow_image(Arc::clone(broker), orphaned, committed, seen);
     tokio::spawn(until(stop.clone(), follow));
     tokio::spawn(until(stop.clone(), move_logs(Arc::clone(broker))));
+    tokio::spawn(until(stop.clone(), Repairs::run(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), open_blocking_logs(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), Replication::run(Arc::clone(broker))));
 }

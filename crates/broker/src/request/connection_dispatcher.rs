@@ -154,6 +154,7 @@ impl Inner {
                 let added = broker.transactions.add_partitions(&broker, request).await;
                 Some(control::encode(kind::ADDED_PARTITIONS, &added, version))
             }
+            kind::READ_INTACT => crate::repair::messages::handle(&broker, &request).await,
             kind::WRITE_MARKERS => markers::handle(&broker, &request).await,
             kind::APPEND => internal_log::handle(&broker, &request).await,
             _ => None,

@@ -13,9 +13,10 @@ use tokio::task::JoinHandle;
 
 use super::TestCoordinator;
 use crate::broker::Broker;
-use crate::control::kind::{ADD_PARTITIONS, ADDED_PARTITIONS, APPEND, WRITE_MARKERS};
+use crate::control::kind::{ADD_PARTITIONS, ADDED_PARTITIONS, APPEND, READ_INTACT, WRITE_MARKERS};
 use crate::control::{decode_request, encode};
 use crate::monitoring::internal_log;
+use crate::repair;
 use crate::replication;
 use crate::transaction::markers;
 use crate::transaction::messages::AddPartitions;
@@ -80,6 +81,9 @@ impl PeerService for TestPeerService {
                 }
                 WRITE_MARKERS => markers::handle(&self.broker, &request).await.expect("valid"),
                 APPEND => internal_log::handle(&self.broker, &request).await.expect("valid"),
+                READ_INTACT => {
+                    repair::messages::handle(&self.broker, &request).await.expect("valid")
+                }
                 _ => Message::default(),
             }
         })

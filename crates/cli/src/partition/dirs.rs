@@ -99,7 +99,11 @@ async fn describe(
     node: i32,
     selected: &BTreeSet<PartitionName>,
 ) -> Result<(Vec<String>, Vec<Replica>)> {
-    let reply = client.broker(node).await?.call(&DescribeLogDirsRequest { topics: None }).await?;
+    let reply = client
+        .broker(node)
+        .await?
+        .call(&DescribeLogDirsRequest { topics: None, ..Default::default() })
+        .await?;
     let response = reply.decode()?;
     Rejection::check(response.error_code, None)
         .map_err(|rejection| rejection.about(format!("data directories of node {node}")))?;

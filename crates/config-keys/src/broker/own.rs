@@ -58,6 +58,10 @@ broker_table! { OWN;
         "Whether the journal bypasses the page cache (O_DIRECT), which is faster. Without effect if the filesystem does not support it.";
     "journal.free.bytes.floor": Long = Some("268435456"), AtLeast(0), ReadOnly,
         "The free disk space below which produce requests are rejected.";
+    "log.scrub.interval.ms": Long = Some("1209600000"), AtLeast(0), ReadOnly,
+        "The interval in which all segments are read to find and repair damage. 0 disables this.";
+    "log.scrub.bytes.per.second": Long = Some("8388608"), AtLeast(1), ReadOnly,
+        "The rate at which segments are read to find damage.";
     "record.validation": String = Some("full"), OneOf(&["full", "header"]), ClusterWide,
         "Accepted for compatibility: every record of a produced batch is checked.";
     "write.caching": Bool = Some("false"), Any, ClusterWide,

@@ -7,6 +7,7 @@
 //! - After the decision, a failed file operation stops the storage: the files of the log are between
 //!   two states, and recovery completes the replacement.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -47,11 +48,42 @@ impl Log {
         let state = self.lock();
         PurgeHold { _hold: state.written.as_ref().map(|w| Arc::clone(&w.compaction.purge_holds)) }
     }
+
+    /// Whether no reader needs the tombstones and markers below `end`.
+    pub(crate) fn may_purge(&self, end: Offset) -> bool {
+        let is_held = |written: &WrittenLog| Arc::strong_count(&written.compaction.purge_holds) > 1;
+        let is_held = self.lock().written.as_deref().is_some_and(is_held);
+        !is_held && self.listener.on_purge(end)
+    }
+
+    /// Removes the files of new segments that replace nothing.
+    pub(crate) fn remove_temporary_files(&self, dir: &Path) {
+        let shared = &self.shared;
+        let _maintenance = shared.maintenance.write();
+        // The directory of a closed log can belong to a new log of the same name.
+        if shared.is_stopped() || self.lock().closed {
+            return;
+        }
+        if let Err(error) = swap::remove_temporary(&shared.env, dir) {
+            tracing::warn!(%error, "failed to remove the temporary files of a segment");
+        }
+    }
 }
 
 /// Marks the segments of a log as being replaced, until it is dropped.
-struct Replacing<'a> {
+pub(crate) struct Replacing<'a> {
     log: &'a Log,
+}
+
+impl<'a> Replacing<'a> {
+    /// Changes the generation of the log, and makes its readers wait.
+    pub(crate) fn begin(log: &'a Log) -> Self {
+        if let Some(written) = &mut log.lock().written {
+            written.compaction.is_replacing = true;
+            written.bump_generation();
+        }
+        Self { log }
+    }
 }
 
 impl Drop for Replacing<'_> {
@@ -128,15 +160,7 @@ impl Candidate {
 
     /// Removes the files of a new segment that replaces nothing.
     pub(crate) fn remove_output(&self) {
-        let shared = &self.log.shared;
-        let _maintenance = shared.maintenance.write();
-        // The directory of a closed log can belong to a new log of the same name.
-        if shared.is_stopped() || self.log.lock().closed {
-            return;
-        }
-        if let Err(error) = swap::remove_temporary(&shared.env, &self.dir) {
-            tracing::warn!(%error, "failed to remove the temporary files of a compaction");
-        }
+        self.log.remove_temporary_files(&self.dir);
     }
 
     /// Records that everything below `end` is compacted.
@@ -204,11 +228,7 @@ impl Candidate {
 
     /// Whether no reader needs the tombstones and markers below `end`.
     fn may_purge(&self, end: Offset) -> Result<bool, CompactionError> {
-        let is_held = {
-            let mut state = self.log.lock();
-            Arc::strong_count(&self.current(&mut state)?.compaction.purge_holds) > 1
-        };
-        Ok(!is_held && self.log.listener.on_purge(end))
+        self.check_current().map(|()| self.log.may_purge(end))
     }
 
     /// Journals the purged end offset. Returns whether it is durable.

@@ -59,7 +59,8 @@ impl CompactionSchedule {
     /// check if there is one.
     pub(crate) fn checked(&self, id: LogId, backlog: Option<Backlog>, next: Option<i64>) {
         let mut lists = self.lists.lock();
-        match backlog {
+        // A repair can have begun during the check.
+        match backlog.filter(|_| !lists.running.contains(&id)) {
             Some(backlog) => lists.waiting.insert(id, backlog),
             None => lists.waiting.remove(&id),
         };
@@ -97,6 +98,19 @@ impl CompactionSchedule {
         let mut lists = self.lists.lock();
         lists.running.remove(&id);
         lists.changed.insert(id);
+    }
+
+    /// Keeps a log from being compacted until [`Self::include`]. `false` if its compaction is running.
+    pub(crate) fn exclude(&self, id: LogId) -> bool {
+        let mut lists = self.lists.lock();
+        lists.waiting.remove(&id);
+        lists.running.insert(id)
+    }
+
+    /// Checks a log again, even if its content could not be compacted.
+    pub(crate) fn include(&self, id: LogId) {
+        self.lists.lock().failed.remove(&id);
+        self.ended(id);
     }
 
     /// Gives other logs precedence over one whose compaction has failed.

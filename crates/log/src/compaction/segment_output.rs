@@ -87,7 +87,8 @@ impl SegmentOutput {
         Ok(())
     }
 
-    fn flush(&mut self) -> Result<(), DiskError> {
+    /// Writes the batches so far.
+    pub(crate) fn flush(&mut self) -> Result<(), DiskError> {
         let write = std::mem::replace(&mut self.write, self.segment.begin_write(false));
         let log: Vec<_> = write.log.iter().map(|batch| IoSlice::new(batch)).collect();
         let [index, time, txn] =

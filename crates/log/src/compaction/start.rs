@@ -57,13 +57,16 @@ impl Storage {
 impl SharedStorage {
     /// Schedules the next check of a log after an error.
     pub(crate) fn on_compaction_error(&self, id: LogId, log: &Log, error: &CompactionError) {
+        if let CompactionError::Disk(error) = error {
+            log.suspect(error);
+        }
         let is_permanent = matches!(
             error,
             CompactionError::UnreadableBatch { .. } | CompactionError::Disk(DiskError::Corrupt(_))
         );
         if is_permanent {
             let (topic, partition) = (log.topic(), log.partition.partition);
-            tracing::error!(topic, partition, %error, "log cannot be compacted until the next start");
+            tracing::error!(topic, partition, %error, "log cannot be compacted until its repair or the next start");
             self.compactions.failed(id);
         } else {
             tracing::debug!(topic = log.topic(), %error, "compaction is repeated later");

@@ -31,6 +31,11 @@ impl CompactionState {
         Self { purged, compacted_end, journaled, ..Self::default() }
     }
 
+    /// Makes the next flush journal a `FLUSHED` record, even without new records.
+    pub(crate) fn forget_journaled(&mut self) {
+        self.journaled.1 = Offset::UNKNOWN;
+    }
+
     /// Whether the last `FLUSHED` record contains the current values.
     pub(crate) fn is_journaled(&self) -> bool {
         self.journaled == (self.purged, self.compacted_end)

@@ -10,13 +10,16 @@
 //! After a crash, renames can be durable in any order, so that a new log could get an old index.
 //! Therefore step 3 and 4 are repeated as long as there is a `.swap` file.
 //!
+//! A repair can replace several segments at once, each by one with the same base offset. Then the creation
+//! of the empty file `all.swap` decides, and all temporary files are renamed as long as it exists.
+//!
 //! **Invariants**
 //! - Before step 2, the old segments are complete. After step 2, the new one is.
 //! - The `.swap` file names the range of offsets that it replaces.
 
 use std::path::{Path, PathBuf};
 
-use chronik_env::{DirEntry, Env};
+use chronik_env::{DirEntry, Env, OpenMode};
 use chronik_types::Offset;
 
 use crate::error::DiskError;
@@ -24,6 +27,7 @@ use crate::segment::{SEGMENT_SUFFIXES, file_name, parse_file_name, path_of};
 
 const TEMPORARY: &str = ".cleaned";
 const SWAP: &str = ".swap";
+const SWAP_ALL: &str = "all.swap";
 
 /// The path of a file of a compacted segment before step 2.
 pub(crate) fn temporary_path(dir: &Path, base: Offset, suffix: &str) -> PathBuf {
@@ -73,11 +77,30 @@ pub(crate) fn complete(env: &Env, dir: &Path, base: Offset, end: Offset) -> Resu
     disk.sync_dir(dir).map_err(DiskError::io(dir))
 }
 
+/// Replaces each segment that has temporary files. These and their names are synced. Can be repeated.
+pub(crate) fn replace_all(env: &Env, dir: &Path) -> Result<(), DiskError> {
+    let (disk, decision) = (&env.disk, dir.join(SWAP_ALL));
+    disk.open(&decision, OpenMode::CREATE).map_err(DiskError::io(&decision))?;
+    disk.sync_dir(dir).map_err(DiskError::io(dir))?;
+    for DirEntry { name, .. } in disk.read_dir(dir).map_err(DiskError::io(dir))? {
+        if let Some(target) = name.strip_suffix(TEMPORARY) {
+            let path = dir.join(&name);
+            disk.rename(&path, &dir.join(target)).map_err(DiskError::io(&path))?;
+        }
+    }
+    disk.sync_dir(dir).map_err(DiskError::io(dir))?;
+    disk.remove_file(&decision).map_err(DiskError::io(&decision))?;
+    disk.sync_dir(dir).map_err(DiskError::io(dir))
+}
+
 /// Completes the replacements that a crash interrupted after step 2, and removes other temporary files.
 /// Returns the entries of the directory after that.
 pub(crate) fn recover(env: &Env, dir: &Path) -> Result<Vec<DirEntry>, DiskError> {
     let list = || env.disk.read_dir(dir).map_err(DiskError::io(dir));
     let entries = list()?;
+    if entries.iter().any(|entry| entry.name == SWAP_ALL) {
+        return replace_all(env, dir).and_then(|()| list());
+    }
     let swaps: Vec<_> = entries.iter().filter_map(|entry| parse_swap_name(&entry.name)).collect();
     if swaps.is_empty() && !entries.iter().any(|entry| entry.name.ends_with(TEMPORARY)) {
         return Ok(entries);
@@ -96,7 +119,7 @@ pub(crate) fn recover(env: &Env, dir: &Path) -> Result<Vec<DirEntry>, DiskError>
 /// Removes the files of step 1, unless there is a `.swap` file: then step 3 needs them.
 pub(crate) fn remove_temporary(env: &Env, dir: &Path) -> Result<(), DiskError> {
     let entries = env.disk.read_dir(dir).map_err(DiskError::io(dir))?;
-    if entries.iter().any(|entry| parse_swap_name(&entry.name).is_some()) {
+    if entries.iter().any(|entry| entry.name.ends_with(SWAP)) {
         return Ok(());
     }
     for entry in entries.iter().filter(|entry| entry.name.ends_with(TEMPORARY)) {

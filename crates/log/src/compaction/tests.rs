@@ -5,9 +5,9 @@
 //! every start offset.
 
 mod crashes;
-mod disk_log;
-mod generated;
-mod memory_log;
+pub(crate) mod disk_log;
+pub(crate) mod generated;
+pub(crate) mod memory_log;
 
 use std::collections::BTreeMap;
 

@@ -136,7 +136,8 @@ impl Log {
         let read = view.read_max_timestamp(viewed);
         let mut state = self.lock();
         let written = state.written.as_mut().filter(|_| !view.has_changed());
-        let (written, max_timestamp) = (written.ok_or(ReadError::Changed)?, read?);
+        let written = written.ok_or(ReadError::Changed)?;
+        let max_timestamp = read.inspect_err(|error| self.suspect(error))?;
         written.segments.cache_max_timestamp(viewed.segment.base, max_timestamp);
         Ok(max_timestamp)
     }
@@ -155,7 +156,7 @@ impl Log {
         let unchanged = written.generation.load(Ordering::Acquire) == view_generation
             && written.segments.active_segment() == Some((segment.base, segment.bytes));
         if unchanged {
-            written.segments.active = Some(Box::new(loaded?));
+            written.segments.active = Some(Box::new(loaded.inspect_err(|e| self.suspect(e))?));
         }
         Ok(())
     }

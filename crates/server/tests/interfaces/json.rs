@@ -57,6 +57,8 @@ const HEALTHY: &[Sample] = &[
     ("group seek reports --to start --dry-run", "orders"),
     ("partition dirs orders", "directory"),
     ("partition list orders", ""),
+    ("partition repair orders", ""),
+    ("partition verify orders", ""),
     ("profile list", "other"),
     ("quota list", "ann"),
     ("topic apply topics.yaml --dry-run", ""),

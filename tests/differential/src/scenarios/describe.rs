@@ -53,6 +53,7 @@ pub fn log_dirs(s: &mut Session) -> Result<(), Failure> {
                 })
                 .collect(),
         ),
+        ..Default::default()
     };
     for version in versions(ApiKey::DescribeLogDirs) {
         for (label, topics) in [
@@ -87,7 +88,7 @@ pub fn log_dir_moves(s: &mut Session) -> Result<(), Failure> {
     topic(s, "moved", 2, &[])?;
     produce(s, "moved", 0, &records(5, CompressionType::None))?;
     let topics = vec![DescribableLogDirTopic { topic: "moved".into(), partitions: vec![0, 1] }];
-    let describe = DescribeLogDirsRequest { topics: Some(topics) };
+    let describe = DescribeLogDirsRequest { topics: Some(topics), ..Default::default() };
     let reply = s.call("before", 4, &describe)?;
     let response = reply.read::<DescribeLogDirsRequest<'_>>()?;
     let own = response.results.first().map_or("", |dir| &dir.log_dir);

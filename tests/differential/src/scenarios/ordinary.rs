@@ -596,7 +596,7 @@ fn incremental_alter_configs(facts: &Facts) -> IncrementalAlterConfigsRequest<'s
 
 fn describe_log_dirs(facts: &Facts) -> DescribeLogDirsRequest<'static> {
     let topic = DescribableLogDirTopic { topic: facts.name.into(), partitions: vec![0] };
-    DescribeLogDirsRequest { topics: Some(vec![topic]) }
+    DescribeLogDirsRequest { topics: Some(vec![topic]), ..Default::default() }
 }
 
 fn describe_quorum() -> DescribeQuorumRequest<'static> {

@@ -19,6 +19,9 @@ pub(crate) async fn handle(
     request: DescribeLogDirsRequest<'_>,
 ) -> DescribeLogDirsResponse<'static> {
     let broker = &ctx.broker;
+    if request.damage_action != 0 {
+        return super::check_logs::handle(broker, &request);
+    }
     let mut results = Vec::with_capacity(broker.options.log_dirs.len());
     for (dir, topics) in broker.options.log_dirs.iter().zip(sizes(broker, &request)) {
         let (total_bytes, usable_bytes) = space(broker, dir).await;

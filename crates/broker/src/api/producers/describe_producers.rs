@@ -41,8 +41,9 @@ async fn describe(
         return Err(RequestError::with_message(ErrorCode::UnknownTopicOrPartition, message));
     }
     let partition = broker.partitions.by_name(topic, index)?;
+    let tp = partition.tp;
     let producers = broker.reader.run(move || partition.log.producers()).await;
-    producers.map_err(|error| read_error_code(&error.into()).into())
+    producers.map_err(|error| read_error_code(broker, tp, &error.into()).into())
 }
 
 fn response(

@@ -408,7 +408,7 @@ async fn read_into(
     let mut at = from;
     let fetched = loop {
         let read = broker.reader.read_for_client(&partition.log, at, limit).await;
-        let (fetched, source) = read.map_err(|e| read_error_code(&e))?;
+        let (fetched, source) = read.map_err(|e| read_error_code(broker, partition.tp, &e))?;
         result.is_from_segment |= source == Source::Segment;
         // Several clients stop at a response without records. Compaction leaves empty batches, which are
         // returned only if no record follows.

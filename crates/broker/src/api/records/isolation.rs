@@ -43,9 +43,9 @@ impl IsolationLevel {
             if let Some(end) = end {
                 return Ok((end, offsets));
             }
-            let log = Arc::clone(log);
+            let (tp, log) = (log.partition(), Arc::clone(log));
             let loaded = broker.reader.run(move || log.last_stable_offset()).await;
-            loaded.map_err(|error| read_error_code(&error.into()))?;
+            loaded.map_err(|error| read_error_code(broker, tp, &error.into()))?;
         }
     }
 
@@ -68,8 +68,8 @@ impl IsolationLevel {
         if !fetched.has_transactions() {
             return Ok(Vec::new());
         }
-        let log = Arc::clone(log);
+        let (tp, log) = (log.partition(), Arc::clone(log));
         let read = broker.reader.run(move || log.aborted_transactions(from, end)).await;
-        read.map_err(|error| read_error_code(&error))
+        read.map_err(|error| read_error_code(broker, tp, &error))
     }
 }

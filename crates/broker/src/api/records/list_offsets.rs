@@ -107,7 +107,7 @@ async fn find(
         Ok((start, Timestamp::NONE, partition.leader_epoch()))
     } else if is_special(MAX_TIMESTAMP) {
         let (end, _) = isolation.readable_end(broker, &partition.log).await?;
-        lookup(broker, partition.log.offset_of_max_timestamp(end), current).await
+        lookup(broker, partition.tp, partition.log.offset_of_max_timestamp(end), current).await
     } else if is_special(LATEST_TIERED) || is_special(EARLIEST_PENDING_UPLOAD) {
         Ok(NOT_FOUND)
     } else if part.timestamp < 0 {
@@ -115,7 +115,7 @@ async fn find(
     } else {
         let (end, _) = isolation.readable_end(broker, &partition.log).await?;
         let at = Timestamp(part.timestamp);
-        lookup(broker, partition.log.offset_for_timestamp(at, end), current).await
+        lookup(broker, partition.tp, partition.log.offset_for_timestamp(at, end), current).await
     }
 }
 
@@ -123,11 +123,12 @@ async fn find(
 /// record may be above this leader's high watermark.
 async fn lookup(
     broker: &Broker,
+    tp: chronik_types::TopicPartition,
     lookup: TimestampLookup,
     current: Result<(), ErrorCode>,
 ) -> Result<Found, ErrorCode> {
     let found = broker.reader.run(move || lookup.run()).await;
-    match found.map_err(|e| read_error_code(&e))? {
+    match found.map_err(|e| read_error_code(broker, tp, &e))? {
         Some(record) => Ok((record.offset, record.timestamp, record.epoch)),
         None => current.map(|()| NOT_FOUND),
     }

@@ -73,6 +73,12 @@ fn remove_directory(cluster: &Cluster) {
     cluster.disk(1).remove_dir_all(Path::new("/data/idle-0")).unwrap();
 }
 
+/// No repair makes this log openable.
+fn make_unreadable(cluster: &Cluster) {
+    let path = Path::new("/data/idle-0/partition.metadata");
+    cluster.disk(1).write_atomically(path, b"version: 9\n").unwrap();
+}
+
 fn reassign(cluster: &Cluster, replicas: &[i32]) {
     let moved = ReassignPartition {
         topic: "idle".to_owned(),
@@ -110,9 +116,18 @@ async fn unopened_log_is_opened_before_it_fills_the_journal() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn deleting_the_topic_of_a_damaged_log_frees_the_journal() {
+async fn a_log_whose_files_are_lost_does_not_fill_the_journal() {
     let mut cluster = Cluster::with_journal(1, REPLICA_LAG_TIME_MAX, JOURNAL_BYTES).await;
     let [idle, busy] = with_idle_topic(&mut cluster, &[1], remove_directory).await;
+    write(&cluster, busy, 3, Duration::from_secs(20)).await.expect("append capacity");
+    eventually("the damage", || cluster.broker(1).repairs.has_loss(idle, Offset(0))).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deleting_the_topic_of_a_damaged_log_frees_the_journal() {
+    let mut cluster = Cluster::with_journal(1, REPLICA_LAG_TIME_MAX, JOURNAL_BYTES).await;
+    let [idle, busy] = with_idle_topic(&mut cluster, &[1], make_unreadable).await;
     assert_eq!(blocking_logs(&cluster), "0", "the journal is almost empty");
     let full = write(&cluster, busy, 3, Duration::from_secs(1)).await;
     assert_eq!(full, Err(AdmitError::TimedOut));
@@ -127,7 +142,7 @@ async fn deleting_the_topic_of_a_damaged_log_frees_the_journal() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn reassigning_a_damaged_replica_frees_the_journal_and_restores_the_replica() {
     let mut cluster = Cluster::with_journal(3, REPLICA_LAG_TIME_MAX, JOURNAL_BYTES).await;
-    let [idle, busy] = with_idle_topic(&mut cluster, &[2, 1], remove_directory).await;
+    let [idle, busy] = with_idle_topic(&mut cluster, &[2, 1], make_unreadable).await;
     let full = write(&cluster, busy, 3, Duration::from_secs(1)).await;
     assert_eq!(full, Err(AdmitError::TimedOut));
     assert_eq!(blocking_logs(&cluster), "1");

@@ -21,14 +21,14 @@ impl LogListener for NoListener {
     fn on_durable(&self, _: Offset) {}
 }
 
-pub(super) const OPTIONS: CompactionOptions = CompactionOptions {
+pub(crate) const OPTIONS: CompactionOptions = CompactionOptions {
     key_map_bytes: 1 << 20,
     load_factor: 0.9,
     io_bytes: 4 << 10,
     decompressed_batch_bytes_max: 1 << 20,
 };
 
-pub(super) struct DiskLog {
+pub(crate) struct DiskLog {
     pub disk: SimDisk,
     pub clock: Arc<ManualClock>,
     pub storage: Storage,
@@ -40,6 +40,15 @@ pub(super) struct DiskLog {
 
 impl DiskLog {
     pub fn open(disk: SimDisk, now: i64, config: LogConfig) -> Result<Self, String> {
+        Self::open_with(disk, now, config, false)
+    }
+
+    fn open_with(
+        disk: SimDisk,
+        now: i64,
+        config: LogConfig,
+        is_damaged: bool,
+    ) -> Result<Self, String> {
         let clock = Arc::new(ManualClock::new(Timestamp(now)));
         let env = Env {
             disk: Arc::new(disk.clone()),
@@ -59,13 +68,17 @@ impl DiskLog {
         let opened = Storage::open_stepped(env, options).map_err(|error| error.to_string())?;
         let (storage, completions, _, writer) = opened;
         let id = TopicPartition { topic_id: TopicId(Uuid([7; 16])), partition: 0 };
-        let log = storage.open_log(
-            id,
-            "topic",
-            Arc::new(config.clone()),
-            WriteClass::Client,
-            Arc::new(NoListener),
-        );
+        let open = || {
+            let (config, listener) = (Arc::new(config.clone()), Arc::new(NoListener));
+            storage.open_log(id, "topic", config, WriteClass::Client, listener)
+        };
+        let log = match open() {
+            Err(_) if is_damaged => {
+                storage.make_openable(id, "topic").map_err(|error| error.to_string())?;
+                open()
+            }
+            opened => opened,
+        };
         let log = log.map_err(|error| error.to_string())?;
         Ok(Self { disk, clock, storage, completions, writer, log, config })
     }
@@ -122,11 +135,16 @@ impl DiskLog {
 
     /// Crashes and opens the log again.
     pub fn crash(self, kind: CrashKind) -> Result<Self, String> {
+        self.crash_with(kind, false)
+    }
+
+    /// As [`DiskLog::crash`]; files of a damaged log can be missing.
+    pub fn crash_with(self, kind: CrashKind, is_damaged: bool) -> Result<Self, String> {
         let now = chronik_env::Clock::wall(&*self.clock).0;
         let Self { disk, storage, completions, writer, log, config, .. } = self;
         disk.crash(kind);
         drop((storage, completions, writer, log));
-        Self::open(disk, now, config)
+        Self::open_with(disk, now, config, is_damaged)
     }
 
     /// The content of the log, read in small parts.

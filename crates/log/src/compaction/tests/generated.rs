@@ -16,7 +16,7 @@ use crate::append::parse_marker;
 use crate::producers::Producers;
 use crate::transactions::{AbortedTransaction, aborted};
 
-pub(super) type Values = BTreeMap<u8, u64>;
+pub(crate) type Values = BTreeMap<u8, u64>;
 
 /// A record of the model.
 #[derive(Clone)]
@@ -30,7 +30,7 @@ struct Record {
 }
 
 #[derive(Clone)]
-pub(super) struct GeneratedLog {
+pub(crate) struct GeneratedLog {
     pub batches: Vec<(BatchHeader, Bytes)>,
     pub aborted: Vec<AbortedTransaction>,
     pub producers: Producers,

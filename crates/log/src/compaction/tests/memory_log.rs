@@ -20,7 +20,7 @@ use crate::transactions::AbortedTransaction;
 
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
-pub(super) struct RoundOptions {
+pub(crate) struct RoundOptions {
     pub now: i64,
     pub delete_retention_ms: i64,
     pub keys_max: usize,
@@ -29,7 +29,7 @@ pub(super) struct RoundOptions {
 }
 
 #[derive(Clone, Default)]
-pub(super) struct MemoryLog {
+pub(crate) struct MemoryLog {
     batches: Vec<(BatchHeader, Bytes)>,
     aborted: Vec<AbortedTransaction>,
     compacted_end: Offset,

@@ -1,0 +1,54 @@
+//! Handover: a leader whose repair takes long lets an intact replica serve the clients.
+
+use std::time::Duration;
+
+use chronik_controller::{Request, Response, TransferLeadership};
+use chronik_types::{Offset, TopicPartition};
+
+use crate::Broker;
+use crate::repair::messages;
+
+/// The time for which clients wait for a repair. Most repairs of small segments end earlier.
+const DELAY: Duration = Duration::from_secs(2);
+/// The time limit for the response of a replica. A slower one is no better leader.
+const REPLICA_TIMEOUT: Duration = Duration::from_secs(1);
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Gives up the leadership of `tp` whenever this broker has it, and another replica is intact.
+pub(super) async fn run(broker: &Broker, tp: TopicPartition) -> std::convert::Infallible {
+    loop {
+        tokio::time::sleep(DELAY).await;
+        attempt(broker, tp).await;
+    }
+}
+
+async fn attempt(broker: &Broker, tp: TopicPartition) -> Option<()> {
+    let (me, image) = (broker.options.node_id, broker.committed.borrow().image.clone());
+    let state = image.partition(tp).filter(|state| state.leader == me)?;
+    let broker_epoch = (*broker.controller.broker_epoch().borrow())?;
+    for &to in state.isr.iter().filter(|id| **id != me && image.is_active(**id)) {
+        let nothing = Offset::ZERO..Offset::ZERO;
+        let replica = messages::read(broker, (to, tp), &nothing, 1, REPLICA_TIMEOUT).await;
+        if replica.is_none_or(|(replica, _)| replica.is_suspect) {
+            continue;
+        }
+        let request = Request::TransferLeadership(TransferLeadership {
+            broker_id: me,
+            broker_epoch,
+            topic_id: tp.topic_id,
+            partition: tp.partition,
+            leader_epoch: state.leader_epoch,
+            to,
+        });
+        let deadline = broker.env.clock.monotonic().after(CONTROLLER_TIMEOUT);
+        match broker.controller.send(request, deadline).await {
+            Ok(Response::TransferLeadership(Ok(()))) => {
+                tracing::warn!(%tp, %to, "leadership handed over because the log is damaged");
+                broker.monitoring.metrics.repair.handovers.inc();
+                return Some(());
+            }
+            refused => tracing::debug!(%tp, %to, ?refused, "leadership not handed over"),
+        }
+    }
+    None
+}

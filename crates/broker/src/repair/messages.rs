@@ -1,0 +1,93 @@
+//! The request of a damaged replica to another one, and its response.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_log::{IntactBatches, SourceVersion};
+use chronik_peer::Message;
+use chronik_types::{BrokerId, ErrorCode, Offset, TopicId, TopicPartition};
+
+use crate::Broker;
+use crate::control::{self, kind};
+
+/// The limit for the batches of a response, which shares its connection with heartbeats.
+pub(super) const READ_BYTES_MAX: u64 = 1 << 20;
+
+/// A request for the first intact batches from `from` to `end`.
+#[derive(Clone, Debug)]
+pub(crate) struct ReadIntact {
+    pub topic_id: TopicId,
+    pub partition: i32,
+    pub from: Offset,
+    pub end: Offset,
+    pub max_bytes: u64,
+}
+
+/// The response. The batches are its payload.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ReplicaState {
+    /// See [`SourceVersion`].
+    pub purged_end: Offset,
+    pub generation: u64,
+    /// The replica has requested records above its high watermark.
+    pub has_uncommitted: bool,
+    /// The replica has damage, or checks for it.
+    pub is_suspect: bool,
+}
+
+/// Handles [`kind::READ_INTACT`].
+pub(crate) async fn handle(broker: &Broker, message: &Message) -> Option<Message> {
+    let request = control::decode_request(kind::READ_INTACT, message).ok()?;
+    let (state, chunks) = match read_own(broker, request).await {
+        Ok((state, copy)) => (Ok(state), copy.chunks),
+        Err(code) => (Err(code), Vec::new()),
+    };
+    Some(control::encode(kind::INTACT, &state, message.version).with_payload(chunks))
+}
+
+async fn read_own(
+    broker: &Broker,
+    request: ReadIntact,
+) -> Result<(ReplicaState, IntactBatches), ErrorCode> {
+    let ReadIntact { topic_id, partition, from, end, max_bytes } = request;
+    let tp = TopicPartition { topic_id, partition };
+    if !broker.storage.is_written(tp) {
+        return Ok(Default::default());
+    }
+    let log = Arc::clone(&broker.partitions.replica_by_id(tp).map_err(|error| error.code)?.log);
+    let own = log.offsets();
+    let max_bytes = max_bytes.clamp(1, READ_BYTES_MAX) as usize;
+    let copy = broker.reader.run(move || log.read_intact(from..end, max_bytes)).await;
+    let copy = copy.map_err(|_| ErrorCode::KafkaStorageError)?;
+    let state = ReplicaState {
+        purged_end: copy.version.purged_end,
+        generation: copy.version.generation,
+        has_uncommitted: from.max(own.high_watermark) < end.min(own.end),
+        is_suspect: broker.repairs.with_log(tp, |_| ()).is_some(),
+    };
+    Ok((state, copy))
+}
+
+/// Reads from the replica on `node`. `None` if it does not respond, or cannot open its log.
+pub(super) async fn read(
+    broker: &Broker,
+    (node, tp): (BrokerId, TopicPartition),
+    offsets: &Range<Offset>,
+    max_bytes: u64,
+    timeout: Duration,
+) -> Option<(ReplicaState, IntactBatches)> {
+    let TopicPartition { topic_id, partition } = tp;
+    let request =
+        ReadIntact { topic_id, partition, from: offsets.start, end: offsets.end, max_bytes };
+    let (peers, deadline) =
+        (broker.controller.peers(), broker.env.clock.monotonic().after(timeout));
+    let reply = control::call(peers, node, (kind::READ_INTACT, &request), None, deadline);
+    let reply = reply.await.ok()?;
+    let state: Result<ReplicaState, ErrorCode> =
+        control::decode_response(kind::INTACT, &reply).ok()?;
+    let state = state.ok()?;
+    let version = SourceVersion { purged_end: state.purged_end, generation: state.generation };
+    let chunks = Some(reply.body()).into_iter().filter(|body| !body.is_empty()).collect();
+    Some((state, IntactBatches { chunks, version }))
+}

@@ -1,0 +1,179 @@
+//! `chronik partition verify` and `chronik partition repair`.
+
+mod checks;
+
+use chronik_client::{Client, PartitionName};
+use chronik_protocol::messages::DescribeLogDirsRequest;
+use clap::Args;
+
+use self::checks::{Checks, Damage, Replica};
+use super::{TopicPart, find};
+use crate::{
+    columns::{Align, Cell, Column},
+    context::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+    style,
+    units::{self, plural},
+};
+
+/// Arguments of `partition verify`.
+#[derive(Args, Debug)]
+pub struct VerifyArgs {
+    /// Only these topics or partitions
+    #[arg(value_name = "TOPIC[:PARTITION]")]
+    topics: Vec<TopicPart>,
+}
+
+/// Arguments of `partition repair`.
+#[derive(Args, Debug)]
+pub struct RepairArgs {
+    /// The topic or partition
+    #[arg(value_name = "TOPIC[:PARTITION]")]
+    topic: TopicPart,
+    /// Give up the records that no replica has, so that consumers continue after them
+    #[arg(long)]
+    skip: bool,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+}
+
+const COLUMNS: [Column<Replica>; 4] = [
+    Column { title: "TOPIC", align: Align::Left, cell: |row| row.topic.as_str().into() },
+    Column {
+        title: "PARTITION",
+        align: Align::Right,
+        cell: |row| row.partition.to_string().into(),
+    },
+    Column { title: "NODE", align: Align::Right, cell: |row| row.node.to_string().into() },
+    Column { title: "RESULT", align: Align::Left, cell: result },
+];
+
+fn result(row: &Replica) -> Cell {
+    let records = |count| plural(usize::try_from(count).unwrap_or(0), "record");
+    let mut parts = Vec::new();
+    if row.repaired_records > 0 {
+        parts.push(format!("{} repaired", records(row.repaired_records)));
+    }
+    if row.skipped_records > 0 {
+        parts.push(format!("{} skipped", records(row.skipped_records)));
+    }
+    if row.damage.is_empty() {
+        return parts.join(", ").into();
+    }
+    parts.push("damaged".to_owned());
+    Cell::new(parts.join(", "), style::BAD)
+}
+
+pub(super) async fn verify(context: &Context, args: &VerifyArgs) -> Result<()> {
+    let client = context.client().await?;
+    let mut checks = Checks::of(&find(&client, &args.topics).await?);
+    context.output.note("Reading all segments. The nodes continue if this command ends.");
+    checks.run(&client, DescribeLogDirsRequest::VERIFY).await?;
+    let bytes = units::bytes(checks.replicas().map(|replica| replica.checked_bytes).sum());
+    let replicas = plural(checks.replicas().count(), "replica");
+    let is_intact = checks.replicas().all(|replica| replica.damage.is_empty());
+    let result = if is_intact { " They are intact." } else { "" };
+    finish(context, checks, &format!("Checked {replicas} with {bytes} in segments.{result}"))
+}
+
+pub(super) async fn repair(context: &Context, args: &RepairArgs) -> Result<()> {
+    let client = context.client().await?;
+    let mut checks = Checks::of(&find(&client, std::slice::from_ref(&args.topic)).await?);
+    checks.run(&client, DescribeLogDirsRequest::REPAIR).await?;
+    if args.skip {
+        skip(context, &client, &mut checks, args.yes).await?;
+    }
+    let summary = match checks.replicas().any(Replica::is_noteworthy) {
+        true => "",
+        false => "No damage is known. `chronik partition verify` searches for it.",
+    };
+    finish(context, checks, summary)
+}
+
+/// Skips on one replica after the other, so that the later ones copy its placeholders.
+async fn skip(context: &Context, client: &Client, checks: &mut Checks, yes: bool) -> Result<()> {
+    let mut lost = Vec::new();
+    let mut effect = "No replica has these records. They will be lost permanently:".to_owned();
+    for replica in checks.replicas() {
+        let ranges = || replica.damage.iter().filter(|damage| damage.is_lost);
+        let first = ranges().filter_map(|damage| damage.first_offset).min();
+        let end = ranges().filter_map(|damage| damage.end_offset).max();
+        let Some((first, end)) = first.zip(end) else { continue };
+        let name = PartitionName::new(replica.topic.as_str(), replica.partition);
+        lost.push((replica.node, name, first..end));
+        for damage in ranges() {
+            let line = format!("\n  {}-{}: {}", replica.topic, replica.partition, offsets(damage));
+            if !effect.contains(&line) {
+                effect += &line;
+            }
+        }
+    }
+    if lost.is_empty() {
+        return Ok(());
+    }
+    context.confirm_loss(&effect, "lose records", yes)?;
+    for (node, name, offsets) in lost {
+        checks.skip(client, node, &name, offsets).await?;
+    }
+    checks.run(client, DescribeLogDirsRequest::REPAIR).await
+}
+
+fn offsets(damage: &Damage) -> String {
+    match damage.first_offset.zip(damage.end_offset) {
+        Some((first, end)) if end <= first => "no records".to_owned(),
+        Some((first, end)) if end == first + 1 => format!("offset {first}"),
+        Some((first, end)) => format!("offsets {first} to {}", end - 1),
+        None => "the whole log".to_owned(),
+    }
+}
+
+/// Shows the replicas that are or were damaged.
+fn finish(context: &Context, checks: Checks, summary: &str) -> Result<()> {
+    let (mut rows, mut failures) = checks.into_results();
+    rows.retain(Replica::is_noteworthy);
+    if !rows.is_empty() || !context.output.is_for_people() {
+        context.output.rows(&COLUMNS, &rows)?;
+    }
+    let damaged: Vec<_> = rows.iter().filter(|row| !row.damage.is_empty()).collect();
+    if !summary.is_empty() {
+        context.output.note(summary);
+    }
+    if let Some(first) = damaged.first() {
+        let mut message = format!(
+            "{} still damaged",
+            match damaged.len() {
+                1 => "1 replica is".to_owned(),
+                count => format!("{count} replicas are"),
+            }
+        );
+        for Replica { topic, partition, node, damage, .. } in &damaged {
+            for one in damage {
+                let file = one.file.as_ref().map(|file| format!(" in {file}")).unwrap_or_default();
+                let (offsets, reason) = (offsets(one), &one.reason);
+                message +=
+                    &format!("\n  {topic}-{partition} on node {node}: {offsets}{file}: {reason}");
+            }
+        }
+        let lost = damaged.iter().find(|row| row.damage.iter().any(|damage| damage.is_lost));
+        let Replica { topic, partition, .. } = lost.unwrap_or(first);
+        let help = match lost {
+            Some(_) => format!(
+                "restore the file from a backup, or give up the records with `chronik partition repair {topic}:{partition} --skip`"
+            ),
+            None => "the nodes repeat the repair; it needs a replica with the records, and --skip needs all replicas".to_owned(),
+        };
+        return Err(Failure::new(Exit::ConditionNotMet, message).help(help));
+    }
+    match failures.pop() {
+        Some((node, why)) => Err(Failure::new(
+            Exit::Partial,
+            format!(
+                "the replicas on {} were not checked; node {node}: {why}",
+                plural(failures.len() + 1, "node")
+            ),
+        )),
+        None => Ok(()),
+    }
+}

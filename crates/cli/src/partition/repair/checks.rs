@@ -1,0 +1,170 @@
+//! Checks and repairs on the nodes: starts them, and waits for their results.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use chronik_client::{Client, Partition, PartitionName, Rejection};
+use chronik_protocol::messages::{
+    DescribableLogDirTopic, DescribeLogDirsCheck, DescribeLogDirsRequest,
+};
+use serde::Serialize;
+
+use crate::{
+    exit::Exit,
+    failure::{Failure, Result},
+};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The result for one replica.
+#[derive(Debug, Default, Serialize)]
+pub(super) struct Replica {
+    pub topic: String,
+    pub partition: i32,
+    pub node: i32,
+    pub checked_bytes: i64,
+    pub repaired_records: i64,
+    pub skipped_records: i64,
+    pub damage: Vec<Damage>,
+}
+
+impl Replica {
+    pub fn is_noteworthy(&self) -> bool {
+        self.repaired_records > 0 || self.skipped_records > 0 || !self.damage.is_empty()
+    }
+
+    /// Adds the result of a check that has ended.
+    fn add(&mut self, check: &DescribeLogDirsCheck<'_>) {
+        self.checked_bytes = self.checked_bytes.saturating_add(check.checked_bytes);
+        self.repaired_records = self.repaired_records.saturating_add(check.repaired_records);
+        self.skipped_records = self.skipped_records.saturating_add(check.skipped_records);
+        let damage = check.damage.iter().map(|damage| Damage {
+            file: Some(damage.file.to_string()).filter(|file| !file.is_empty()),
+            first_offset: Some(damage.first_offset).filter(|offset| *offset >= 0),
+            end_offset: Some(damage.end_offset).filter(|offset| *offset >= 0),
+            is_lost: damage.is_lost,
+            reason: damage.reason.to_string(),
+        });
+        self.damage = damage.collect();
+    }
+}
+
+/// Records that are not repaired. The place is unknown if the log cannot be opened.
+#[derive(Debug, Serialize)]
+pub(super) struct Damage {
+    pub file: Option<String>,
+    pub first_offset: Option<i64>,
+    /// The offset after the last damaged record.
+    pub end_offset: Option<i64>,
+    /// No replica can provide the records.
+    pub is_lost: bool,
+    pub reason: String,
+}
+
+/// The selected replicas and their results.
+pub(super) struct Checks {
+    by_node: BTreeMap<i32, Vec<PartitionName>>,
+    results: BTreeMap<(String, i32, i32), Replica>,
+    /// The nodes that have not responded, and the errors.
+    failures: BTreeMap<i32, String>,
+}
+
+impl Checks {
+    pub fn of(partitions: &[(PartitionName, Partition)]) -> Self {
+        let mut by_node: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (name, state) in partitions {
+            for node in &state.replicas {
+                by_node.entry(*node).or_default().push(name.clone());
+            }
+        }
+        Self { by_node, results: BTreeMap::new(), failures: BTreeMap::new() }
+    }
+
+    pub fn replicas(&self) -> impl Iterator<Item = &Replica> {
+        self.results.values()
+    }
+
+    pub fn into_results(self) -> (Vec<Replica>, Vec<(i32, String)>) {
+        (self.results.into_values().collect(), self.failures.into_iter().collect())
+    }
+
+    /// Starts `action` on all replicas, and waits for its end.
+    pub async fn run(&mut self, client: &Client, action: i8) -> Result<()> {
+        let (mut running, mut action) = (self.by_node.clone(), action);
+        self.failures.clear();
+        loop {
+            for (node, names) in &mut running {
+                *names = self.send(client, *node, request(names, action)).await?;
+            }
+            running.retain(|_, names| !names.is_empty());
+            if running.is_empty() {
+                return Ok(());
+            }
+            action = DescribeLogDirsRequest::REPORT;
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Gives up lost records of one replica, and waits for the end.
+    pub async fn skip(
+        &mut self,
+        client: &Client,
+        node: i32,
+        name: &PartitionName,
+        offsets: Range<i64>,
+    ) -> Result<()> {
+        let names = std::slice::from_ref(name);
+        let mut next = request(names, DescribeLogDirsRequest::SKIP);
+        (next.skip_from, next.skip_end) = (offsets.start, offsets.end);
+        while !self.send(client, node, next).await?.is_empty() {
+            next = request(names, DescribeLogDirsRequest::REPORT);
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    /// Returns the partitions whose check is still running.
+    async fn send(
+        &mut self,
+        client: &Client,
+        node: i32,
+        request: DescribeLogDirsRequest<'_>,
+    ) -> Result<Vec<PartitionName>> {
+        let reply = match async { client.broker(node).await?.call(&request).await }.await {
+            Ok(reply) => reply,
+            Err(error) => {
+                self.failures.insert(node, error.to_string());
+                return Ok(Vec::new());
+            }
+        };
+        let response = reply.decode()?;
+        Rejection::check(response.error_code, None)
+            .map_err(|rejection| rejection.about(format!("replicas on node {node}")))?;
+        if !response.has_checks {
+            let message = format!("node {node} cannot check or repair its replicas");
+            let help =
+                "this needs a newer version of Chronik Stream; Apache Kafka has no such request";
+            return Err(Failure::new(Exit::Failed, message).help(help));
+        }
+        let mut running = Vec::new();
+        for check in &response.checks {
+            let (topic, partition) = (check.topic.to_string(), check.partition_index);
+            if check.is_running {
+                running.push(PartitionName::new(topic, partition));
+                continue;
+            }
+            let replica = self.results.entry((topic.clone(), partition, node));
+            replica.or_insert(Replica { topic, partition, node, ..Replica::default() }).add(check);
+        }
+        Ok(running)
+    }
+}
+
+fn request(names: &[PartitionName], damage_action: i8) -> DescribeLogDirsRequest<'_> {
+    let topics = names.chunk_by(|a, b| a.topic == b.topic).filter_map(|names| {
+        let partitions = names.iter().map(|name| name.partition).collect();
+        Some(DescribableLogDirTopic { topic: (&*names.first()?.topic).into(), partitions })
+    });
+    DescribeLogDirsRequest { topics: Some(topics.collect()), damage_action, ..Default::default() }
+}

@@ -1,0 +1,288 @@
+//! Repair: writes damaged segments again, with their intact batches and those of other replicas.
+//!
+//! Replicas compact independently. One that has removed a tombstone or a transaction marker has also
+//! removed the earlier records that needed it, and another one can still have them. Therefore:
+//!
+//! **Invariants**
+//! - The new log changes from the batches of one replica to those of another only at an offset from which
+//!   the latter has all tombstones and markers. If a range does not allow this, the log is copied from its
+//!   start.
+//! - The old files are unchanged until the new ones are durable.
+
+mod commit;
+mod output;
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::Arc;
+
+use chronik_journal::LogId;
+use chronik_protocol::batch::{BatchHeader, batches, placeholder, verify_crc};
+use chronik_types::{BrokerId, Offset};
+
+use crate::damage::check::Damage;
+use crate::damage::copy::{IntactBatches, SourceVersion};
+use crate::damage::repair::output::RepairedSegment;
+use crate::damage::scan::{Extent, FlushedLog, Part, READ_BYTES};
+use crate::error::RepairError;
+use crate::log::Log;
+use crate::mutations;
+use crate::read::split_placeholder;
+use crate::storage::Storage;
+
+/// The records that a repair replaces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RepairScope {
+    /// The damaged ones of one segment.
+    Range,
+    /// All from the log start to the damage, and to the last tombstone that compaction has removed.
+    FromStart,
+    /// As `Range`, for an operator who gives up records: deleted keys can reappear.
+    Skip,
+}
+
+/// The state of a repair after a step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RepairStep {
+    /// Intact batches were copied.
+    Worked,
+    /// These records are needed: see [`Repair::fill`] and [`Repair::give_up`].
+    Needs(Range<Offset>),
+    /// The repair waits for the journal.
+    JournalPending,
+    /// The segments are replaced.
+    Finished,
+}
+
+/// See the module. The log is not compacted while this exists.
+pub struct Repair {
+    log: Arc<Log>,
+    id: LogId,
+    flushed: FlushedLog,
+    scope: RepairScope,
+    waiting: VecDeque<Extent>,
+    current: Option<RepairedSegment>,
+    written: Vec<RepairedSegment>,
+    /// The offsets that [`RepairStep::Needs`] names.
+    needed: Range<Offset>,
+    /// The origin of the last copied batch, and its end offset.
+    source: Option<(BrokerId, SourceVersion, Offset)>,
+    /// The first copied offset.
+    copied_from: Option<Offset>,
+    /// The offset below which the copied records can lack tombstones and markers.
+    purged_end: Offset,
+    /// Records stay missing.
+    has_gap: bool,
+    is_journaled: bool,
+    is_finished: bool,
+}
+
+impl Log {
+    /// The scope in which `damage` can be repaired with the batches of a replica in this `version`.
+    #[must_use]
+    pub fn repair_scope(&self, damage: &Damage, version: SourceVersion) -> RepairScope {
+        let Range { start, end } = damage.offsets;
+        let own = self.position();
+        let fits = (version.purged_end <= start || start <= own.start) && own.purged.end <= end;
+        let is_range = start == end || fits || mutations::repair_range_of_compacted_log();
+        if is_range && !mutations::discard_whole_replica() {
+            RepairScope::Range
+        } else {
+            RepairScope::FromStart
+        }
+    }
+
+    /// Starts the repair of `damage` and of the other damage in its segment. Blocks.
+    ///
+    /// # Errors
+    /// [`RepairError::Changed`] while a compaction ends; see [`RepairError`].
+    pub fn begin_repair(
+        self: &Arc<Self>,
+        damage: &Damage,
+        scope: RepairScope,
+    ) -> Result<Repair, RepairError> {
+        let purged_end = self.position().purged.end;
+        if scope == RepairScope::FromStart && purged_end > self.lock().flushed_end() {
+            Storage { shared: Arc::clone(&self.shared) }.flush_log(self)?;
+        }
+        let _maintenance = self.shared.maintenance.write();
+        let flushed = self.flushed()?.ok_or(RepairError::Changed)?;
+        let state = self.lock();
+        let written = state.written.as_ref().ok_or(RepairError::Changed)?;
+        let end = damage.offsets.end.max(written.compaction.purged.end);
+        let waiting: VecDeque<Extent> = match scope {
+            RepairScope::FromStart => {
+                let extents = flushed.from(flushed.start).iter();
+                extents.take_while(|extent| extent.offsets.start < end).cloned().collect()
+            }
+            _ => extent_of(&flushed, damage).into_iter().collect(),
+        };
+        let is_complete = waiting.back().is_some_and(|last| last.offsets.end >= end);
+        if waiting.is_empty() || (scope == RepairScope::FromStart && !is_complete) {
+            return Err(RepairError::Changed);
+        }
+        if !self.shared.compactions.exclude(written.id) {
+            // Ends the compaction at its next step.
+            written.bump_generation();
+            return Err(RepairError::Changed);
+        }
+        Ok(Repair {
+            log: Arc::clone(self),
+            id: written.id,
+            needed: flushed.start..flushed.start,
+            flushed,
+            scope,
+            waiting,
+            current: None,
+            written: Vec::new(),
+            source: None,
+            copied_from: None,
+            purged_end: Offset::ZERO,
+            has_gap: false,
+            is_journaled: false,
+            is_finished: false,
+        })
+    }
+}
+
+/// The segment of `damage`, which has no file if it follows the end of another one.
+fn extent_of(log: &FlushedLog, damage: &Damage) -> Option<Extent> {
+    let extent = log.from(damage.segment).first()?;
+    let offsets = damage.segment..extent.offsets.end;
+    if offsets == extent.offsets {
+        return Some(extent.clone());
+    }
+    let is_missing = extent.offsets.start < offsets.start && offsets.end == damage.offsets.end;
+    (is_missing && !extent.is_active).then_some(Extent { offsets, bytes: None, is_active: false })
+}
+
+impl Repair {
+    /// Continues the repair. Blocks.
+    ///
+    /// # Errors
+    /// See [`RepairError`]. The log is unchanged.
+    pub fn step(&mut self) -> Result<RepairStep, RepairError> {
+        if self.is_finished {
+            return Ok(RepairStep::Finished);
+        }
+        let Some(current) = &mut self.current else {
+            let Some(extent) = self.waiting.pop_front() else { return self.commit() };
+            let mut current = RepairedSegment::open(&self.log, &self.flushed, extent)?;
+            if self.scope == RepairScope::FromStart {
+                self.needed = current.copy_all(&self.flushed)?;
+            }
+            self.current = Some(current);
+            return Ok(RepairStep::Worked);
+        };
+        if !self.needed.is_empty() {
+            if self.scope == RepairScope::FromStart || !current.ends_before(&self.needed) {
+                return Ok(RepairStep::Needs(self.needed.clone()));
+            }
+            self.needed.start = self.needed.end;
+        }
+        let until = current.position() + 16 * READ_BYTES;
+        while current.position() < until && self.needed.is_empty() {
+            match current.next_part()? {
+                Some(Part::Intact(header, batch)) => current.add(&header, batch)?,
+                Some(Part::Damaged { offsets, bytes }) => {
+                    self.needed = current.begin_damage(&self.flushed, offsets, bytes)?;
+                }
+                None => {
+                    current.sync()?;
+                    self.written.extend(self.current.take());
+                    break;
+                }
+            }
+        }
+        Ok(RepairStep::Worked)
+    }
+
+    /// The first needed offset that the `copy` of the replica `source` provides; `None` if it has none
+    /// that this log can use.
+    #[must_use]
+    pub fn first_of(&self, source: BrokerId, copy: &IntactBatches) -> Option<Offset> {
+        let (header, batch) = batches(copy.chunks.first()?).next()?.ok()?;
+        let at = header.base_offset.max(self.needed.start);
+        let continues = self.source == Some((source, copy.version, at));
+        let has_tombstones = at <= self.flushed.start || copy.version.purged_end <= at || continues;
+        let fits = match self.scope {
+            RepairScope::Range => {
+                has_tombstones && self.log.position().purged.end <= self.needed.end
+                    || mutations::repair_range_of_compacted_log()
+            }
+            RepairScope::FromStart => has_tombstones && at == self.needed.start,
+            RepairScope::Skip => true,
+        };
+        (fits && self.is_usable(&header, batch, at)).then_some(at)
+    }
+
+    /// Whether a batch of another replica can be the one at the offset `at`.
+    fn is_usable(&self, header: &BatchHeader, batch: &[u8], at: Offset) -> bool {
+        let starts =
+            header.base_offset == at || header.is_placeholder() || at <= self.flushed.start;
+        let ends = header.next_offset() <= self.needed.end || header.is_placeholder();
+        let is_same = self.flushed.has_epoch_of(header) || mutations::repair_above_high_watermark();
+        let contains = (header.base_offset..header.next_offset()).contains(&at);
+        starts && ends && is_same && contains && at < self.needed.end && verify_crc(batch).is_ok()
+    }
+
+    /// Adds the batches of the replica `source`. Needed records before them are given up. Blocks.
+    ///
+    /// # Errors
+    /// [`RepairError::NoCopy`] if it has no [`Repair::first_of`]; see [`RepairError`].
+    pub fn fill(&mut self, source: BrokerId, copy: &IntactBatches) -> Result<(), RepairError> {
+        let first = self.first_of(source, copy).ok_or(RepairError::NoCopy)?;
+        self.give_up(first)?;
+        self.copied_from.get_or_insert(first);
+        let sliced = copy.chunks.iter().flat_map(|chunk| {
+            batches(chunk).flatten().map(|(header, batch)| (header, chunk.slice_ref(batch)))
+        });
+        for (mut header, mut batch) in sliced {
+            let Range { start, end } = self.needed;
+            if !self.is_usable(&header, &batch, start) {
+                break;
+            }
+            // Placeholders have other boundaries in each replica.
+            if header.next_offset() > end {
+                header.last_offset_delta =
+                    i32::try_from(end.since(header.base_offset) - 1).unwrap_or(0);
+                batch =
+                    placeholder(header.base_offset, header.last_offset_delta, header.leader_epoch)
+                        .freeze();
+            }
+            let batch = split_placeholder(&header, start).unwrap_or(batch);
+            let header = BatchHeader::of(&batch).map_err(|_| RepairError::NoCopy)?;
+            let current = self.current.as_mut().ok_or(RepairError::Changed)?;
+            current.add_copy(&self.flushed, &header, batch)?;
+            self.needed.start = header.next_offset();
+        }
+        self.source = Some((source, copy.version, self.needed.start));
+        if copy.version.purged_end > first {
+            self.purged_end = self.purged_end.max(copy.version.purged_end.min(self.needed.start));
+        }
+        Ok(())
+    }
+
+    /// Gives up the needed records below `end`. They stay missing; with [`RepairScope::Skip`], placeholders
+    /// replace them. The damaged bytes are kept in another file. Blocks.
+    ///
+    /// # Errors
+    /// [`RepairError::NoCopy`] if the log is copied from its start; see [`RepairError`].
+    pub fn give_up(&mut self, end: Offset) -> Result<(), RepairError> {
+        let lost = self.needed.start..end.min(self.needed.end);
+        if lost.is_empty() {
+            return Ok(());
+        }
+        if self.scope == RepairScope::FromStart {
+            return Err(RepairError::NoCopy);
+        }
+        let current = self.current.as_mut().ok_or(RepairError::Changed)?;
+        current.keep_damaged_bytes(&self.flushed)?;
+        self.needed.start = lost.end;
+        if self.scope == RepairScope::Skip {
+            return current.cover(&self.flushed, lost);
+        }
+        self.has_gap = true;
+        Ok(())
+    }
+}

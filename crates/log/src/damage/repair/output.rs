@@ -1,0 +1,217 @@
+//! The new version of one segment, under the temporary names of a compaction.
+
+use std::io::IoSlice;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use chronik_env::OpenMode;
+use chronik_protocol::batch::BatchHeader;
+use chronik_types::Offset;
+
+use crate::compaction::rewriter::CompactedBatch;
+use crate::compaction::segment_output::SegmentOutput;
+use crate::damage::placeholders;
+use crate::damage::scan::{DamageScan, Extent, FlushedLog, Part, READ_BYTES};
+use crate::error::{DiskError, RepairError};
+use crate::log::Log;
+use crate::segment::active::read_index;
+use crate::segment::{Segment, path_of, txn_index};
+use crate::transactions::AbortedTransaction;
+
+/// See the module.
+pub(super) struct RepairedSegment {
+    log: Arc<Log>,
+    dir: Arc<Path>,
+    generation: u64,
+    extent: Extent,
+    /// The offsets of the new segment so far.
+    pub(super) offsets: Range<Offset>,
+    scan: DamageScan,
+    is_scanned: bool,
+    /// Created with the first batch, which can start below the log start offset.
+    output: Option<SegmentOutput>,
+    bytes: u64,
+    /// The entries of the old transaction index.
+    aborted: Vec<AbortedTransaction>,
+    /// The first offset and the bytes of the current damage, until they are kept in a file.
+    damaged: Option<(Offset, Range<u64>)>,
+}
+
+impl RepairedSegment {
+    pub(super) fn open(
+        log: &Arc<Log>,
+        flushed: &FlushedLog,
+        extent: Extent,
+    ) -> Result<Self, DiskError> {
+        let Range { start, end } = extent.offsets;
+        let path = path_of(&flushed.dir, start, "txnindex");
+        let index = read_index(&log.shared.files, &path).unwrap_or_default();
+        Ok(Self {
+            log: Arc::clone(log),
+            dir: Arc::clone(&flushed.dir),
+            generation: flushed.generation,
+            offsets: start..start,
+            scan: DamageScan::open(log, flushed, &extent)?,
+            is_scanned: false,
+            output: None,
+            bytes: 0,
+            aborted: txn_index::decode(&index, start, end),
+            damaged: None,
+            extent,
+        })
+    }
+
+    pub(super) fn position(&self) -> u64 {
+        self.scan.position()
+    }
+
+    /// The next part of the old segment.
+    pub(super) fn next_part(&mut self) -> Result<Option<Part>, DiskError> {
+        if self.is_scanned { Ok(None) } else { self.scan.next() }
+    }
+
+    /// Uses no batch of the old segment. Returns the needed offsets.
+    pub(super) fn copy_all(&mut self, flushed: &FlushedLog) -> Result<Range<Offset>, RepairError> {
+        self.is_scanned = true;
+        self.begin_damage(flushed, self.extent.offsets.clone(), 0..0)
+    }
+
+    /// Returns the offsets of a damage that are needed: those from the log start offset on.
+    pub(super) fn begin_damage(
+        &mut self,
+        flushed: &FlushedLog,
+        offsets: Range<Offset>,
+        bytes: Range<u64>,
+    ) -> Result<Range<Offset>, RepairError> {
+        self.damaged = Some((offsets.start, bytes));
+        if offsets.end <= flushed.start {
+            self.cover(flushed, offsets.clone())?;
+        }
+        Ok(offsets.start.max(flushed.start).min(offsets.end)..offsets.end)
+    }
+
+    /// Whether the segment is full, and `needed` are the offsets of missing segments after it. They get
+    /// their own repair, because a file cannot hold any number of segments.
+    pub(super) fn ends_before(&self, needed: &Range<Offset>) -> bool {
+        let is_full = self.bytes >= self.log.config().segment_bytes;
+        is_full && self.extent.bytes.is_none() && needed.end == self.extent.offsets.end
+    }
+
+    /// Adds a batch of another replica.
+    pub(super) fn add_copy(
+        &mut self,
+        flushed: &FlushedLog,
+        header: &BatchHeader,
+        batch: Bytes,
+    ) -> Result<(), RepairError> {
+        if self.output.is_none() && self.extent.bytes.is_none() {
+            self.offsets.start = self.offsets.start.min(header.base_offset);
+        }
+        self.cover(flushed, self.offsets.end..header.base_offset.min(flushed.start))?;
+        if header.is_placeholder() {
+            self.keep_damaged_bytes(flushed)?;
+        }
+        self.add(header, batch)
+    }
+
+    /// Adds placeholders up to the end of `offsets`.
+    pub(super) fn cover(
+        &mut self,
+        flushed: &FlushedLog,
+        offsets: Range<Offset>,
+    ) -> Result<(), RepairError> {
+        let from = if offsets.start <= flushed.start { self.offsets.end } else { offsets.start };
+        for batch in placeholders::cover(flushed, from..offsets.end, &self.aborted) {
+            let header = BatchHeader::of(&batch).map_err(|_| RepairError::NoCopy)?;
+            self.add(&header, batch)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn add(&mut self, header: &BatchHeader, bytes: Bytes) -> Result<(), RepairError> {
+        let found = self.aborted.binary_search_by_key(&header.last_offset(), |t| t.last_offset);
+        let aborted = found.ok().and_then(|index| self.aborted.get(index)).copied();
+        let aborted = aborted.filter(|_| header.attributes.is_control());
+        self.bytes += bytes.len() as u64;
+        self.offsets.end = header.next_offset();
+        Ok(self.output()?.add(&CompactedBatch { header: *header, bytes, aborted })?)
+    }
+
+    fn output(&mut self) -> Result<&mut SegmentOutput, RepairError> {
+        let output = match self.output.take() {
+            Some(output) => output,
+            None => self.create()?,
+        };
+        Ok(self.output.insert(output))
+    }
+
+    fn create(&self) -> Result<SegmentOutput, RepairError> {
+        let (log, dir, bytes) = (&self.log, &self.dir, self.extent.bytes.unwrap_or(0));
+        let shared = &log.shared;
+        // With this lock, the directory belongs to this log and not to a new one of the same name.
+        let _maintenance = shared.maintenance.write();
+        let now = log.flushed()?.filter(|now| now.generation == self.generation);
+        shared.restore_dir(dir, log.partition, now.ok_or(RepairError::Changed)?.start)?;
+        let free = shared.env.disk.free_bytes(dir).map_err(DiskError::io(dir))?;
+        if free < bytes.saturating_add(shared.options.journal.free_bytes_floor) {
+            return Err(RepairError::DiskFull { bytes });
+        }
+        Ok(SegmentOutput::create(&shared.env, dir, self.offsets.start, &log.config(), READ_BYTES)?)
+    }
+
+    /// Copies the bytes of the current damage to `<first offset>.damaged`, which nothing removes.
+    pub(super) fn keep_damaged_bytes(&mut self, flushed: &FlushedLog) -> Result<(), RepairError> {
+        let Some((offset, bytes)) = self.damaged.take().filter(|(_, bytes)| !bytes.is_empty())
+        else {
+            return Ok(());
+        };
+        self.output()?;
+        let path = path_of(&flushed.dir, offset, "damaged");
+        let opened = self.log.shared.env.disk.open(&path, OpenMode::CREATE);
+        let file = opened.map_err(DiskError::io(&path))?;
+        for at in bytes.clone().step_by(READ_BYTES as usize) {
+            let chunk = self.scan.read(at, READ_BYTES.min(bytes.end - at))?;
+            let written = file.write_all_at(&[IoSlice::new(&chunk)], at - bytes.start);
+            written.map_err(DiskError::io(&path))?;
+        }
+        Ok(file.sync_data().map_err(DiskError::io(&path))?)
+    }
+
+    /// Writes and syncs the batches so far.
+    pub(super) fn sync(&mut self) -> Result<(), RepairError> {
+        let output = self.output()?;
+        output.flush()?;
+        Ok(output.sync()?)
+    }
+
+    /// Adds the batches that were flushed to the old segment during the repair, and syncs the files. The
+    /// caller holds the maintenance lock.
+    pub(super) fn finish(&mut self, now: &FlushedLog) -> Result<Segment, RepairError> {
+        let extent = now.from(self.extent.offsets.start).first();
+        // Retention can have removed the segment.
+        let extent = extent.filter(|extent| {
+            extent.offsets.start < self.extent.offsets.end
+                || **extent == self.extent
+                || self.extent.is_active
+        });
+        let extent = extent.ok_or(RepairError::Changed)?;
+        if self.extent.is_active && extent.offsets != self.extent.offsets {
+            if extent.offsets.start != self.extent.offsets.start {
+                return Err(RepairError::Changed);
+            }
+            let later = Self::open(&self.log, now, extent.clone())?;
+            let mut scan = later.scan.after(&self.extent);
+            self.aborted = later.aborted;
+            while let Some(part) = scan.next()? {
+                let Part::Intact(header, batch) = part else { return Err(RepairError::Changed) };
+                self.add(&header, batch)?;
+            }
+        }
+        let output = self.output.as_mut().ok_or(RepairError::Changed)?;
+        let segment = output.finish()?;
+        output.sync()?;
+        Ok(segment)
+    }
+}
