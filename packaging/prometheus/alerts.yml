@@ -150,3 +150,16 @@ groups:
           summary: "{{ $labels.job }}: the nodes run different versions"
           description: >-
             Upgrade the remaining nodes, then run `chronik cluster finish-upgrade`.
+
+  - name: chronik-consumers
+    rules:
+      - alert: ChronikConsumerLag
+        # Without the instance, the alert continues when another node becomes the coordinator.
+        expr: max by (job, group, topic) (chronik_group_lag_seconds) > 900
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: group {{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
+          description: >-
+            `chronik why group GROUP` shows whether its consumers are missing, stuck or slow. `chronik group delete`
+            removes a group that is no longer used. The group (other) stands for those beyond admin.metrics.series.max.

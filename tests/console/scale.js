@@ -1,4 +1,4 @@
-// The console of a large cluster. Prints each measured figure with its goal, and fails if a goal is missed.
+// The console of a large cluster, or with --scrapes its metrics. Prints each measured figure with its goal, and fails if a goal is missed.
 
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
@@ -16,6 +16,8 @@ const WAIT_MS = 60_000;
 
 const REQUESTS = 200;
 const VIEWS = 21;
+const SCRAPES = 30;
+const SCRAPE_INTERVAL_MS = 2_000;
 const CONSOLES = 10;
 /** The longest interval at which the console reads everything again. */
 const CPU_MS = 300_000;
@@ -81,7 +83,7 @@ async function createGroups(cluster) {
     for (let group = remaining.pop(); group !== undefined; group = remaining.pop()) {
       const request = offsetCommit(name("group", group), group % 100 ? name("topic", group % (TOPICS - 1)) : LOADED_TOPIC);
       let accepted = false;
-      for (const connection of connections) accepted ||= (await call(connection, request)).readInt16BE(0) === 0;
+      for (const connection of connections) accepted ||= (await call(connection, request)).subarray(-2).readInt16BE(0) === 0;
       if (!accepted) remaining.push(group);
     }
     for (const connection of connections) connection.destroy();
@@ -89,14 +91,18 @@ async function createGroups(cluster) {
   await Promise.all(range(COMMITS_AT_ONCE).map(commit));
 }
 
+/** @param {number} size @param {number} value */
+function int(size, value) {
+  const bytes = Buffer.alloc(size);
+  bytes.writeIntBE(value, Math.max(size - 6, 0), Math.min(size, 6));
+  return size === 8 && value < 0 ? bytes.fill(255) : bytes;
+}
+
+/** @param {string} value */
+const text = (value) => Buffer.concat([int(2, value.length), Buffer.from(value)]);
+
 /** A request of version 2 that commits offset 0 in all partitions. @param {string} group @param {string} topic */
 function offsetCommit(group, topic) {
-  const int = (/** @type {number} */ size, /** @type {number} */ value) => {
-    const bytes = Buffer.alloc(size);
-    bytes.writeIntBE(value, Math.max(size - 6, 0), Math.min(size, 6));
-    return size === 8 && value < 0 ? bytes.fill(255) : bytes;
-  };
-  const text = (/** @type {string} */ value) => Buffer.concat([int(2, value.length), Buffer.from(value)]);
   const partition = (/** @type {number} */ index) => Buffer.concat([int(4, index), int(8, 0), text("")]);
   const header = [int(2, 8), int(2, 2), int(4, 0), text("scale")];
   const member = [text(group), int(4, -1), text(""), int(8, -1)];
@@ -105,13 +111,60 @@ function offsetCommit(group, topic) {
   return Buffer.concat([int(4, body.length), body]);
 }
 
-/** Returns the last bytes of the response: the error of the last partition. @param {import("node:net").Socket} connection @param {Buffer} request */
+/** Returns the response. @param {import("node:net").Socket} connection @param {Buffer} request */
 async function call(connection, request) {
   connection.write(request);
   let response = Buffer.alloc(0);
   while (response.length < 4 || response.length < 4 + response.readInt32BE(0))
     response = Buffer.concat([response, (await once(connection, "data"))[0]]);
-  return response.subarray(-2);
+  return response;
+}
+
+/** A request of version 3 with one record for partition 0. @param {string} topic */
+function produceRequest(topic) {
+  const [time, record] = [int(8, Date.now()), Buffer.from([14, 0, 0, 0, 1, 2, 120, 0])];
+  const checked = Buffer.concat([int(2, 0), int(4, 0), time, time, int(8, -1), int(2, -1), int(4, -1), int(4, 1), record]);
+  const step = (/** @type {number} */ crc) => (crc >>> 1) ^ (crc & 1 ? 0x82f63b78 : 0);
+  const crc = ~checked.reduce((sum, byte) => range(8).reduce(step, sum ^ byte), -1);
+  const batch = Buffer.concat([int(8, 0), int(4, checked.length + 9), int(4, 0), int(1, 2), int(4, crc), checked]);
+  const header = [int(2, 0), int(2, 3), int(4, 0), text("scale"), int(2, -1), int(2, -1), int(4, WAIT_MS)];
+  const body = Buffer.concat([...header, int(4, 1), text(topic), int(4, 1), int(4, 0), int(4, batch.length), batch]);
+  return Buffer.concat([int(4, body.length), body]);
+}
+
+/** Produces a record to each topic, so that all topics have series and all groups have lag. @param {Cluster} cluster */
+async function produceToAll(cluster) {
+  const remaining = [...range(TOPICS - 1).map((number) => name("topic", number)), LOADED_TOPIC];
+  const produce = async () => {
+    const connections = cluster.nodes.map(({ address }) => connect(Number(address.split(":")[1]), "127.0.0.1"));
+    for (let topic = remaining.pop(); topic !== undefined; topic = remaining.pop()) {
+      let accepted = false;
+      for (const connection of connections) accepted ||= (await call(connection, produceRequest(topic))).subarray(-22).readInt16BE(0) === 0;
+      if (!accepted) remaining.push(topic);
+    }
+    for (const connection of connections) connection.destroy();
+  };
+  await Promise.all(range(COMMITS_AT_ONCE).map(produce));
+}
+
+/** The first scrape of a node waits for its first measurement, and does not count. @param {Cluster} cluster */
+async function measureScrapes(cluster) {
+  const times = [];
+  let lag = 0;
+  for (const round of range(SCRAPES + 1)) {
+    lag = 0;
+    for (const { admin } of cluster.nodes) {
+      const begin = performance.now();
+      const metrics = await (await fetch(`${admin}/metrics`)).text();
+      if (round > 0) times.push(performance.now() - begin);
+      for (const [, value] of metrics.matchAll(/^chronik_group_lag_records\{.* (\d+)$/gm)) lag += Number(value);
+      if (round === SCRAPES) console.log(`${admin}/metrics: ${metrics.split("\n").length} lines, ${metrics.length >> 10} KiB`);
+      await sleep(SCRAPE_INTERVAL_MS / cluster.nodes.length);
+    }
+  }
+  if (lag !== GROUPS) throw new Error(`the series have a lag of ${lag} records instead of ${GROUPS}`);
+  report("/metrics: median", quantile(0.5, times), "ms", 100);
+  report("/metrics: slowest", quantile(1, times), "ms", 100);
 }
 
 /** Waits until the console shows everything. @param {Cluster} cluster */
@@ -253,11 +306,16 @@ try {
   await createTopics(cluster);
   await createGroups(cluster);
   console.timeEnd("topics and groups created");
-  await waitForLists(cluster);
-  await measureResponses(cluster);
-  await measureViews(cluster, browser);
-  await measureRows(cluster, browser);
-  await measureConsoles(cluster, browser);
+  if (process.argv.includes("--scrapes")) {
+    await produceToAll(cluster);
+    await measureScrapes(cluster);
+  } else {
+    await waitForLists(cluster);
+    await measureResponses(cluster);
+    await measureViews(cluster, browser);
+    await measureRows(cluster, browser);
+    await measureConsoles(cluster, browser);
+  }
 } finally {
   await Promise.all([browser.close(), cluster.stop()]);
 }

@@ -79,6 +79,7 @@ const SOAK: Lane = &[
         "env BROKER=kafka cargo test --workspace --test program transcripts::",
     )
     .needs(&["programs", "kafka"]),
+    Stage::new("metrics-scale", 20, "tests/console/run --scrapes").needs(&["console"]),
     Stage::new("console-scale", 90, "tests/console/run --scale").needs(&["console"]),
 ];
 

@@ -3,6 +3,7 @@
 pub(crate) mod audit;
 pub(crate) mod event_log;
 pub(crate) mod internal_log;
+pub(crate) mod lag;
 pub(crate) mod metrics;
 pub(crate) mod problems;
 
@@ -10,12 +11,14 @@ use chronik_env::LogLimit;
 
 use crate::monitoring::audit::AuditLog;
 use crate::monitoring::event_log::EventLog;
+use crate::monitoring::lag::LagMeter;
 use crate::monitoring::metrics::Metrics;
 use crate::monitoring::problems::watch::ProblemWatch;
 
 /// See the module.
 pub(crate) struct Monitoring {
     pub metrics: Metrics,
+    pub lag: LagMeter,
     pub audit_log: AuditLog,
     pub event_log: EventLog,
     pub problems: ProblemWatch,
@@ -27,6 +30,7 @@ impl Monitoring {
     pub fn new(metrics: Metrics) -> Self {
         Self {
             metrics,
+            lag: LagMeter::default(),
             audit_log: AuditLog::default(),
             event_log: EventLog::default(),
             problems: ProblemWatch::default(),

@@ -60,6 +60,11 @@ impl Node {
         Arc::clone(&self.registry)
     }
 
+    /// Requests new values of the metrics by topic and group before a scrape, and waits briefly for them.
+    pub fn measure(&self) -> impl Future<Output = ()> + Send + use<> {
+        metrics::refresh(Arc::clone(&self.broker))
+    }
+
     /// Registers further metrics. Their names get the prefix `chronik_`.
     pub fn register_metrics(&self, collector: Box<dyn Collector>) {
         metrics::register(&mut self.registry.lock(), collector);

@@ -28,8 +28,8 @@ pub(crate) mod role;
 pub(crate) mod table;
 pub(crate) mod topic_settings;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use chronik_log::{
@@ -41,6 +41,7 @@ use chronik_protocol::validate::ValidBatch;
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, Purged, TopicPartition};
 use parking_lot::{Mutex, RwLock};
 
+use crate::monitoring::metrics::traffic::TopicCounters;
 use crate::partition::log_events::LogEvents;
 use crate::partition::offset_waiters::OffsetWaiters;
 use crate::partition::role::Role;
@@ -56,6 +57,8 @@ pub(crate) struct Partition {
     /// The topic's name.
     pub topic: Arc<str>,
     pub log: Arc<Log>,
+    /// The counters of the topic, from the first records of a client on.
+    pub traffic: OnceLock<Arc<TopicCounters>>,
     /// Forwards the events of `log` to the current term.
     events: Arc<LogEvents>,
     /// The topic's settings; replaced when its configuration changes.
@@ -108,6 +111,7 @@ impl Partition {
             tp,
             topic,
             log,
+            traffic: OnceLock::new(),
             events,
             settings: RwLock::new(settings),
             role,

@@ -486,6 +486,8 @@ fn options(id: i32, replica_lag_time_max: Duration, cached_bytes_max: usize) -> 
         election: chronik_raft::ElectionTimeouts::default(),
         // Compactions start soon.
         static_configs: Arc::new([("log.cleaner.backoff.ms".into(), "10".into())].into()),
+        partition_metrics: true,
+        metric_series_max: 3,
         audit: false,
         auto_create_topics: false,
         fetch_max_bytes: 50 << 20,
@@ -625,7 +627,7 @@ fn register(controller: &TestController, me: BrokerId, incarnation: Uuid) {
         internal: None,
         rack: Some(format!("rack-{me}")),
         directories: vec![directory(me.0)],
-        features: vec![],
+        features: chronik_controller::supported_features(),
         earlier_incarnations: earlier.into_iter().collect(),
         storage: StorageHealth::Intact,
         clean_shutdown: true,

@@ -63,6 +63,10 @@ pub struct NodeConfig {
     pub memory: Memory,
     /// The journal.
     pub journal: Journal,
+    /// `admin.metrics.partitions.enable`.
+    pub partition_metrics: bool,
+    /// `admin.metrics.series.max`.
+    pub metric_series_max: usize,
     /// `audit.enable`.
     pub audit: bool,
     /// `auto.create.topics.enable`.
@@ -306,6 +310,8 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         bootstrap_users: bootstrap_users(&mut values),
         memory: memory(&mut values, sources.machine.memory_bytes),
         journal: journal(&mut values),
+        partition_metrics: values.flag("admin.metrics.partitions.enable"),
+        metric_series_max: values.size("admin.metrics.series.max"),
         audit: values.flag("audit.enable"),
         auto_create_topics: values.flag("auto.create.topics.enable"),
         groups: groups(&mut values),

@@ -40,7 +40,7 @@ pub use join::JoinGroup;
 pub use offset_commit::TransactionalOffsetCommit;
 pub use offset_fetch::OffsetFetch;
 pub use rebalance_report::Rebalance;
-pub use shard::GroupShard;
+pub use shard::{GroupPosition, GroupShard};
 
 type GroupId = Arc<str>;
 type MemberId = Arc<str>;

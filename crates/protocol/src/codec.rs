@@ -31,7 +31,7 @@ pub use error::{DecodeError, EncodeError};
 pub(crate) use field::{ReadField, WriteField, differs};
 pub use reader::Reader;
 pub use records::Records;
-pub(crate) use schema::{default, field, messages, structs, throttle_time, versions};
+pub(crate) use schema::{default, error_code, field, messages, structs, throttle_time, versions};
 pub use writer::{Chunks, Writer};
 
 /// A message that can be decoded.

@@ -120,10 +120,24 @@ pub fn encode_response<M: Encode>(
     correlation_id: i32,
     response: &M,
 ) -> Result<Chunks, EncodeError> {
+    encode_response_with_errors(key, version, correlation_id, response).map(|(chunks, _)| chunks)
+}
+
+/// As [`encode_response`]. Also returns the different error codes in the response, except 0.
+///
+/// # Errors
+/// As [`Encode::encode`].
+pub fn encode_response_with_errors<M: Encode>(
+    key: ApiKey,
+    version: i16,
+    correlation_id: i32,
+    response: &M,
+) -> Result<(Chunks, Vec<i16>), EncodeError> {
     let mut w = Writer::with_capacity(256);
     write_response_header(&mut w, key, version, correlation_id);
     response.encode(&mut w, version)?;
-    Ok(w.finish())
+    let error_codes = w.take_error_codes();
+    Ok((w.finish(), error_codes))
 }
 
 /// Decodes a request body.

@@ -108,6 +108,10 @@ kinds! {
         READ_INTACT = 0x0230,
         /// The response, a `Result<ReplicaState, ErrorCode>`. The payload has the batches.
         INTACT = 0x0231,
+        /// A list of `ReadPosition`: offsets that groups have committed.
+        DESCRIBE_UNREAD = 0x0250,
+        /// The response, an optional `Unread` for each position.
+        UNREAD = 0x0251,
     }
 
     /// Messages between the leader and the followers of a partition: `0x03xx`.

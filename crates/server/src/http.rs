@@ -163,10 +163,11 @@ async fn metrics(State(admin): State<Admin>) -> Response {
     if !admin.serves_metrics {
         return (StatusCode::NOT_FOUND, "disabled by admin.metrics.enable\n").into_response();
     }
-    let registry = match &*admin.node.read().await {
-        Some(node) => node.registry(),
+    let (registry, measured) = match &*admin.node.read().await {
+        Some(node) => (node.registry(), node.measure()),
         None => return not_now(),
     };
+    measured.await;
     let mut body = String::new();
     let encoded = text::encode(&mut body, &registry.lock());
     match encoded {

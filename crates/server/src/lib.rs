@@ -33,6 +33,7 @@ mod net_metrics;
 mod options;
 #[cfg(feature = "cli")]
 mod quorum_command;
+mod process_metrics;
 mod quorum_discovery;
 mod running;
 #[cfg(feature = "cli")]

@@ -155,6 +155,8 @@ pub(crate) fn broker(
             heartbeat_interval: config.cluster.election_timeout / 10,
         },
         static_configs: Arc::new(config.static_configs.clone()),
+        partition_metrics: config.partition_metrics,
+        metric_series_max: config.metric_series_max,
         audit: config.audit,
         auto_create_topics: config.auto_create_topics,
         fetch_max_bytes: config.fetch_max_bytes,

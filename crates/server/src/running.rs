@@ -18,7 +18,9 @@ use crate::{
     http::{self, Admin},
     logging::LogLevel,
     net_metrics::NetMetrics,
-    options, quorum_discovery,
+    options,
+    process_metrics::ProcessMetrics,
+    quorum_discovery,
 };
 
 /// Error of a node start.
@@ -75,6 +77,7 @@ impl Running {
         if quorum.voters.is_empty() {
             quorum.voters = quorum_discovery::voters(&env, &quorum.bootstrap_servers).await;
         }
+        let process = ProcessMetrics::new(&env);
         let starting = Starting::prepare(env, options)?;
         let counters = NetMetrics { metrics: server.metrics(), memory: server.memory() };
         let (stop_serving, stop_requested) = oneshot::channel();
@@ -85,6 +88,7 @@ impl Running {
         }));
         let started = starting.start().await?;
         started.register_metrics(Box::new(counters));
+        started.registry().lock().register_collector(Box::new(process));
         if let Some(level) = level {
             let configured = config.log_level.clone();
             tokio::spawn(started.watch_dynamic_config(move |old, new| {

@@ -18,7 +18,7 @@ fn chronik(arguments: &[&str], folder: &PathBuf) -> Command {
     command
 }
 
-/// Compares the metrics of a node with those in the dashboard and the alert rules.
+/// Compares the metrics of a node with those in the dashboard, the alert rules and the map of JMX metrics.
 fn check_metrics(admin: &str) {
     let mut connection = TcpStream::connect(admin.strip_prefix("http://").unwrap()).unwrap();
     connection.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
@@ -26,11 +26,12 @@ fn check_metrics(admin: &str) {
     connection.read_to_string(&mut metrics).unwrap();
     let exported: BTreeSet<&str> =
         metrics.lines().filter_map(|line| line.split(['{', ' ']).next()).collect();
-    let name = Regex::new(r"\bchronik_\w+").unwrap();
-    for file in ["grafana/chronik.json", "prometheus/alerts.yml"] {
+    let name = Regex::new(r"\b(chronik|process)_\w+").unwrap();
+    for file in ["grafana/chronik.json", "prometheus/alerts.yml", "../docs/operations.md"] {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../packaging").join(file);
         let text = std::fs::read_to_string(path).unwrap();
-        let used: BTreeSet<&str> = name.find_iter(&text).map(|found| found.as_str()).collect();
+        let text = text.rsplit("## Kafka's JMX metrics").next().unwrap();
+        let used: BTreeSet<&str> = name.find_iter(text).map(|found| found.as_str()).collect();
         let unknown: Vec<_> = used.difference(&exported).collect();
         assert!(!used.is_empty() && unknown.is_empty(), "{file} uses {unknown:?}\n{metrics}");
     }

@@ -18,6 +18,7 @@ use super::DecodeError;
 use super::protobuf::{Protobuf, Value, converted, delimited, last, messages, put_delimited};
 use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
 use crate::repair::messages::{ReadIntact, ReplicaState};
+use crate::monitoring::lag::unread::{ReadPosition, Unread};
 use crate::transaction::messages::{
     AddPartitions, AddedPartitions, TransactionMarker, WriteMarkers, WrittenMarkers,
 };
@@ -169,6 +170,8 @@ messages! {
         6 = throttled_ms, 7 = late_fetches, 8 = pause_ms, 9 = response_ms,
     }
     struct ClientReport { 1 = node, 2 = name, 3 = connections, 4 = seconds, 5 = usage }
+    struct ReadPosition { 1 = topic_id, 2 = partition, 3 = offset, 4 = needs_time }
+    struct Unread { 1 = end, 2 = time_ms, 3 = has_no_records }
     struct DiskTimes { 1 = node, 2 = sync_ms, 3 = sync_p99_ms, 4 = write_p99_ms }
     struct Latency { 1 = apis, 2 = slowest, 3 = disks }
     struct ApiLatency { 1 = api, 2 = requests, 3 = phases }

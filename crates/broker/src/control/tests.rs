@@ -61,6 +61,8 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         sample(kind::APPENDED, "", &Err::<(), _>(ErrorCode::NotLeaderOrFollower), version),
         sample(kind::DESCRIBE_LATENCY, "", &(), version),
         sample(kind::LATENCY, "", &samples::latency(&mut g()), version),
+        sample(kind::DESCRIBE_UNREAD, "", &samples::read_positions(&mut g()), version),
+        sample(kind::UNREAD, "", &samples::unread(&mut g()), version),
         sample(kind::DESCRIBE_CLIENTS, "", &(), version),
         sample(kind::CLIENTS, "", &samples::clients(&mut g()), version),
         sample(kind::DESCRIBE_TRAFFIC, "", &(), version),

@@ -34,6 +34,7 @@ use chronik_types::{
 use super::DecodeError;
 use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
 use crate::repair::messages::{ReadIntact, ReplicaState};
+use crate::monitoring::lag::unread::{ReadPosition, Unread};
 use crate::transaction::messages::{
     AddPartitions, AddedPartitions, TransactionMarker, WriteMarkers, WrittenMarkers,
 };
@@ -254,6 +255,8 @@ layouts! {
         pause_ms, response_ms,
     }
     struct ClientReport { node, name, connections, seconds, usage }
+    struct ReadPosition { topic_id, partition, offset, needs_time }
+    struct Unread { end, time_ms, has_no_records }
     struct DiskTimes { node, sync_ms, sync_p99_ms, write_p99_ms }
     struct Latency { apis, slowest, disks }
     struct ApiLatency { api, requests, phases }

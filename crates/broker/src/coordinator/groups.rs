@@ -1,8 +1,9 @@
-//! Transaction markers in `__consumer_offsets`.
+//! Group coordinator: transaction markers in `__consumer_offsets`, and the positions of all groups.
 
 use std::sync::Arc;
 
-use chronik_coordinator::group::GroupShard;
+use chronik_coordinator::group::{GroupPosition, GroupShard};
+use chronik_metadata::MetadataImage;
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{ErrorCode, Offset};
 
@@ -14,6 +15,15 @@ use crate::transaction::messages::TransactionMarker;
 pub(crate) type GroupCoordinator = Coordinator<GroupShard>;
 
 impl GroupCoordinator {
+    /// The committed offsets in the loaded shards. Those of one group follow each other, by topic.
+    pub async fn positions(&self, image: &MetadataImage) -> Vec<GroupPosition> {
+        let mut positions = Vec::new();
+        for shard in self.loaded_shards() {
+            positions.extend(shard.state.lock().await.shard.positions(image));
+        }
+        positions
+    }
+
     /// Appends a marker to a partition of `__consumer_offsets`, and applies it to the offsets of the loaded
     /// groups. Returns the offset after the marker.
     ///

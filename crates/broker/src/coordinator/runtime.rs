@@ -127,6 +127,14 @@ impl<S: Shard> Coordinator<S> {
         shards.values().filter(|shard| !shard.has_ended()).map(|shard| shard.term()).collect()
     }
 
+    /// The shards that serve requests, by partition.
+    pub(super) fn loaded_shards(&self) -> Vec<Arc<ShardDriver<S>>> {
+        let mut shards: Vec<_> = self.shards.lock().values().cloned().collect();
+        shards.retain(|shard| !shard.has_ended() && *shard.is_loaded.borrow());
+        shards.sort_by_key(|shard| shard.partition.tp.partition);
+        shards
+    }
+
     /// The partitions that this broker leads and that have a log.
     pub fn partitions(&self, broker: &Broker) -> Vec<PartitionId> {
         let topic = broker.committed.borrow().image.topic_named(S::TOPIC).cloned();

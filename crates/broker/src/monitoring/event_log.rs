@@ -17,7 +17,8 @@
 mod authors;
 mod disk;
 mod metadata_changes;
-mod summary;
+mod objects;
+pub(crate) mod summary;
 #[cfg(test)]
 mod tests;
 
@@ -229,7 +230,7 @@ pub(crate) async fn summarize(broker: Arc<Broker>) {
     let mut summarizer = Summarizer::default();
     loop {
         tokio::time::sleep(summary::INTERVAL).await;
-        if let Some(summary) = summarizer.take(&broker) {
+        if let Some(summary) = summarizer.take(&broker).await {
             broker.monitoring.event_log.add_entry(broker.env.clock.wall(), Entry::Summary(summary));
         }
     }

@@ -5,13 +5,18 @@ pub(crate) mod clients;
 mod cluster;
 pub(crate) mod disk_times;
 pub(crate) mod image;
+pub(crate) mod groups;
+mod measured;
 pub(crate) mod phases;
 mod problems;
 mod quorum;
 pub(crate) mod recent_requests;
 mod repair;
 mod replication;
+mod responses;
+pub(crate) mod series;
 mod storage;
+pub(crate) mod topics;
 pub(crate) mod traffic;
 pub(crate) mod transactions;
 
@@ -35,12 +40,16 @@ pub(crate) use crate::monitoring::metrics::cluster::ClusterMetrics;
 
 use crate::monitoring::metrics::clients::Clients;
 use crate::monitoring::metrics::disk_times::DiskTimes;
+use crate::monitoring::metrics::groups::GroupSeries;
 use crate::monitoring::metrics::image::ImageMetrics;
+use crate::monitoring::metrics::measured::Measured;
 use crate::monitoring::metrics::phases::PhaseMetrics;
 use crate::monitoring::metrics::quorum::QuorumMetrics;
 use crate::monitoring::metrics::repair::RepairMetrics;
 use crate::monitoring::metrics::replication::ReplicationMetrics;
+use crate::monitoring::metrics::responses::Responses;
 use crate::monitoring::metrics::storage::StorageMetrics;
+use crate::monitoring::metrics::topics::{TopicMeter, TopicSeries};
 use crate::monitoring::metrics::traffic::TrafficCounters;
 use crate::monitoring::metrics::transactions::TransactionMetrics;
 
@@ -72,6 +81,9 @@ pub(crate) struct Metrics {
     pub request_seconds: Family<ApiLabel, Histogram>,
     /// The members of both families by API key, so that a request needs no hash and no lock to find them.
     by_api: Arc<[OnceLock<(Counter, Histogram)>]>,
+    pub responses: Responses,
+    topics: Measured<TopicSeries>,
+    groups: Measured<GroupSeries>,
     pub phases: Arc<PhaseMetrics>,
     pub disk_times: Arc<Mutex<DiskTimes>>,
     pub clients: Arc<Clients>,
@@ -93,6 +105,9 @@ impl Metrics {
             requests: Family::default(),
             request_seconds: Family::new_with_constructor(buckets),
             by_api: (0..=key_max).map(|_| OnceLock::new()).collect(),
+            responses: Responses::new(key_max),
+            topics: Measured::default(),
+            groups: Measured::default(),
             phases: Arc::new(PhaseMetrics::register(root.sub_registry_with_prefix(PREFIX))),
             disk_times: Arc::default(),
             clients: Arc::default(),
@@ -125,6 +140,9 @@ impl Metrics {
             "Requests and replicas that had to wait because a quota was exceeded, by quota",
             metrics.throttled.clone(),
         );
+        registry.register_collector(Box::new(metrics.responses.clone()));
+        registry.register_collector(Box::new(metrics.topics.clone()));
+        registry.register_collector(Box::new(metrics.groups.clone()));
         (metrics, Arc::new(Mutex::new(root)))
     }
 
@@ -168,6 +186,7 @@ pub(crate) fn register_collectors(root: &mut Registry, broker: &Arc<Broker>) {
             metadata: broker.metadata.clone(),
             node_id: broker.options.node_id,
             static_configs: Arc::clone(&broker.options.static_configs),
+            counted: Mutex::default(),
         }),
     );
     register(root, Box::new(StorageMetrics { storage: broker.storage.clone() }));
@@ -180,4 +199,25 @@ pub(crate) fn register_collectors(root: &mut Registry, broker: &Arc<Broker>) {
 /// Registers metrics whose names get the prefix.
 pub(crate) fn register(root: &mut Registry, collector: Box<dyn Collector>) {
     root.sub_registry_with_prefix(PREFIX).register_collector(collector);
+}
+
+/// Requests new measurements of topics and groups, and waits briefly for them.
+pub(crate) async fn refresh(broker: Arc<Broker>) {
+    let (metrics, clock) = (&broker.monitoring.metrics, &*broker.env.clock);
+    tokio::join!(metrics.topics.refresh(clock), metrics.groups.refresh(clock));
+}
+
+/// Measures topics and groups for scrapes, until the node stops. A stalled disk does not delay the lag, and a dead
+/// leader does not delay the sizes.
+pub(crate) async fn measure(broker: Arc<Broker>) {
+    let (monitoring, clock) = (&broker.monitoring, &*broker.env.clock);
+    let meter = Arc::new(Mutex::new(TopicMeter::default()));
+    let topics = monitoring.metrics.topics.run(clock, || {
+        let (broker, meter) = (Arc::clone(&broker), Arc::clone(&meter));
+        chronik_env::blocking(move || meter.lock().measure(&broker))
+    });
+    let groups = monitoring.metrics.groups.run(clock, || async {
+        GroupSeries::new(&monitoring.lag.measure(&broker).await, &broker.options)
+    });
+    tokio::join!(topics, groups);
 }

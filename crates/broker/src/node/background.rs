@@ -19,6 +19,7 @@ use crate::coordinator::MarkerSender;
 use crate::monitoring::audit;
 use crate::monitoring::event_log;
 use crate::monitoring::problems;
+use crate::monitoring::metrics;
 use crate::node::broker_lifecycle::Lifecycle;
 use crate::node::compaction::compact;
 use crate::node::dir_moves::move_logs;
@@ -41,6 +42,7 @@ pub(crate) fn spawn(
     tokio::spawn(until(stop.clone(), event_log::summarize(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), problems::watch::run(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), full_disk::leave_quorum_leadership(Arc::clone(broker))));
+    tokio::spawn(until(stop.clone(), metrics::measure(Arc::clone(broker))));
     if broker.options.cluster.roles.broker {
         tokio::spawn(until(stop.clone(), Arc::clone(lifecycle).maintain_registration()));
     }

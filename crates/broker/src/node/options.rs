@@ -93,6 +93,10 @@ pub struct Options {
     pub election: ElectionTimeouts,
     /// All keys that are set in the configuration file, the environment or on the command line.
     pub static_configs: Arc<ConfigMap>,
+    /// `admin.metrics.partitions.enable`.
+    pub partition_metrics: bool,
+    /// `admin.metrics.series.max`.
+    pub metric_series_max: usize,
     /// `audit.enable`.
     pub audit: bool,
     /// `auto.create.topics.enable`.

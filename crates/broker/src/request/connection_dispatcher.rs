@@ -34,6 +34,7 @@ use crate::control::{self, kind};
 use crate::monitoring::audit::Kind;
 use crate::monitoring::internal_log;
 use crate::monitoring::problems;
+use crate::monitoring::lag::unread;
 use crate::node::options::Options;
 use crate::node::{lost_quorum, measurements};
 use crate::request::processing_time::measured;
@@ -149,6 +150,7 @@ impl Inner {
             kind::DESCRIBE_CLIENTS => Some(measurements::describe_clients(&broker, version)),
             kind::DESCRIBE_TRAFFIC => Some(measurements::describe_traffic(&broker, version)),
             kind::DESCRIBE_HEALTH => Some(problems::watch::describe_health(&broker, version)),
+            kind::DESCRIBE_UNREAD => unread::handle(&broker, &request).await,
             kind::ADD_PARTITIONS => {
                 let request = control::decode_request(kind::ADD_PARTITIONS, &request).ok()?;
                 let added = broker.transactions.add_partitions(&broker, request).await;

@@ -126,9 +126,18 @@ pub(super) fn authorize<'b, R: Authorize<'b>>(
 /// and closes the connection.
 pub(super) fn respond(ctx: &RequestContext, mut response: impl Encode) -> Option<Chunks> {
     ctx.throttle(&mut response);
-    let encoded = header::encode_response(ctx.api_key, ctx.version, ctx.correlation_id, &response);
+    let encoded = header::encode_response_with_errors(
+        ctx.api_key,
+        ctx.version,
+        ctx.correlation_id,
+        &response,
+    );
     record_metrics(ctx);
     encoded
+        .map(|(response, error_codes)| {
+            ctx.broker.monitoring.metrics.responses.add(ctx.api_key, &error_codes);
+            response
+        })
         .inspect(|response| {
             let bytes = response.total_bytes() as u64;
             ctx.count_usage(|usage| usage.sent_bytes += bytes);

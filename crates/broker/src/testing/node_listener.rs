@@ -13,10 +13,13 @@ use tokio::task::JoinHandle;
 
 use super::TestCoordinator;
 use crate::broker::Broker;
-use crate::control::kind::{ADD_PARTITIONS, ADDED_PARTITIONS, APPEND, READ_INTACT, WRITE_MARKERS};
+use crate::repair;
+use crate::control::kind::{
+    ADD_PARTITIONS, ADDED_PARTITIONS, APPEND, DESCRIBE_UNREAD, READ_INTACT, WRITE_MARKERS,
+};
 use crate::control::{decode_request, encode};
 use crate::monitoring::internal_log;
-use crate::repair;
+use crate::monitoring::lag::unread;
 use crate::replication;
 use crate::transaction::markers;
 use crate::transaction::messages::AddPartitions;
@@ -79,6 +82,7 @@ impl PeerService for TestPeerService {
                     };
                     encode(ADDED_PARTITIONS, &answer, request.version)
                 }
+                DESCRIBE_UNREAD => unread::handle(&self.broker, &request).await.expect("valid"),
                 WRITE_MARKERS => markers::handle(&self.broker, &request).await.expect("valid"),
                 APPEND => internal_log::handle(&self.broker, &request).await.expect("valid"),
                 READ_INTACT => {

@@ -26,6 +26,10 @@ broker_table! { OWN;
         "The HTTP address for the web console, health and metrics, as host:port; empty disables it. With https://host:port it uses TLS with the keys ssl.* or listener.name.admin.ssl.*.";
     "admin.metrics.enable": Bool = Some("true"), Any, ReadOnly,
         "Whether the admin listener serves /metrics, which requires no login.";
+    "admin.metrics.partitions.enable": Bool = Some("false"), Any, ReadOnly,
+        "Whether /metrics has the size, the end offset and the lag of each partition, besides those of each topic.";
+    "admin.metrics.series.max": Int = Some("2000"), AtLeast(0), ReadOnly,
+        "The number of topics, partitions or pairs of group and topic that have their own series in each metric. The others are summed in the series (other).";
     "console.public": Bool = Some("false"), Any, ReadOnly,
         "Whether other hosts can use the web console without a login. Only for temporary containers whose clients need no login.";
     "console.mode": String = Some("full"), OneOf(&["full", "read-only", "off"]), ReadOnly,

@@ -1,10 +1,12 @@
 //! Group shard: all groups whose records are in one partition of `__consumer_offsets`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use chronik_metadata::MetadataImage;
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
-use chronik_types::{ErrorCode, Monotonic, Offset, ProducerId};
+use chronik_types::{ErrorCode, Monotonic, Offset, ProducerId, TopicPartition};
 
 use super::call::Call;
 use super::classic_group::{Group, GroupState};
@@ -133,7 +135,42 @@ impl Shard for GroupShard {
     }
 }
 
+/// The offset at which a group continues to read a partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupPosition {
+    /// The group.
+    pub group: Arc<str>,
+    /// The name of the topic.
+    pub topic: Arc<str>,
+    /// The partition.
+    pub tp: TopicPartition,
+    /// The committed offset.
+    pub offset: Offset,
+}
+
 impl GroupShard {
+    /// The committed offsets in the topics of `image`, by group, topic and partition. None during the load.
+    pub fn positions(&self, image: &MetadataImage) -> Vec<GroupPosition> {
+        let mut positions = Vec::new();
+        for group in self.groups.values().filter(|_| self.phase == Phase::Active) {
+            for (topic, offsets) in group.offsets.topics() {
+                let Some(topic_id) = image.topic_named(topic).map(|topic| topic.id) else {
+                    continue;
+                };
+                let valid = offsets
+                    .iter()
+                    .filter(|(_, one)| one.offset >= 0 && one.is_valid(Some(topic_id)));
+                positions.extend(valid.map(|(partition, committed)| GroupPosition {
+                    group: Arc::clone(&group.id),
+                    topic: Arc::clone(topic),
+                    tp: TopicPartition { topic_id, partition: *partition },
+                    offset: Offset(committed.offset),
+                }));
+            }
+        }
+        positions
+    }
+
     /// Runs `decide` on the groups. Returns the effects of the call.
     pub(super) fn call(
         &mut self,

@@ -155,6 +155,7 @@ macro_rules! structs {
             ) -> Result<(), $crate::codec::EncodeError> {
                 let this = self;
                 let mut tagged = 0u32;
+                $($crate::codec::error_code!(this w $field);)*
                 $($crate::codec::field! {
                     @write (this, $field, w, v, $name, tagged) [$($tag)?] ($($min $(, $max)?)?)
                     ($($null_min $(, $null_max)?)?) [$($($ignorable)?)?] ($($default)?)
@@ -224,6 +225,17 @@ macro_rules! throttle_time {
     ($this:ident $other:ident) => {
         None
     };
+}
+
+/// Reports a field with an error code to the writer.
+macro_rules! error_code {
+    ($this:ident $w:ident error_code) => {
+        $w.add_error_code($this.error_code)
+    };
+    ($this:ident $w:ident partition_error_code) => {
+        $w.add_error_code($this.partition_error_code)
+    };
+    ($this:ident $w:ident $other:ident) => {};
 }
 
 /// The code of one field in each function of its struct. `[tag]` is empty for regular fields,
@@ -360,4 +372,4 @@ macro_rules! field {
     };
 }
 
-pub(crate) use {default, field, messages, structs, throttle_time, versions};
+pub(crate) use {default, error_code, field, messages, structs, throttle_time, versions};

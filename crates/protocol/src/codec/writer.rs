@@ -10,6 +10,8 @@ use super::EncodeError;
 pub struct Writer {
     chunks: Vec<Bytes>,
     buffer: BytesMut,
+    /// The different error codes in the message, except 0.
+    error_codes: Vec<i16>,
 }
 
 /// The start of a tagged field, returned by [`Writer::begin_tag`].
@@ -29,7 +31,7 @@ impl Writer {
     /// An empty writer with a buffer of this capacity.
     #[must_use]
     pub fn with_capacity(bytes: usize) -> Self {
-        Self { chunks: Vec::new(), buffer: BytesMut::with_capacity(bytes) }
+        Self { buffer: BytesMut::with_capacity(bytes), ..Self::default() }
     }
 
     /// Appends a copy of `bytes`.
@@ -111,6 +113,17 @@ impl Writer {
             field.rotate_right(size_bytes);
         }
         Ok(())
+    }
+
+    pub(crate) fn add_error_code(&mut self, code: i16) {
+        if code != 0 && !self.error_codes.contains(&code) {
+            self.error_codes.push(code);
+        }
+    }
+
+    /// Removes the different error codes that were written at any depth of the message, except 0.
+    pub(crate) fn take_error_codes(&mut self) -> Vec<i16> {
+        std::mem::take(&mut self.error_codes)
     }
 
     /// Returns the encoded message.

@@ -10,7 +10,19 @@ use regex::Regex;
 use super::{Entries, UPDATE, http};
 
 /// Labels whose values depend on the configuration or the traffic, and the bounds of buckets.
-const OPEN_LABELS: [&str; 5] = ["api", "follower", "kind", "le", "phase"];
+const OPEN_LABELS: [&str; 11] = [
+    "api",
+    "dir",
+    "error",
+    "follower",
+    "group",
+    "kind",
+    "le",
+    "partition",
+    "phase",
+    "topic",
+    "version",
+];
 
 /// The metrics of all nodes together.
 #[derive(Default)]

@@ -244,13 +244,14 @@ async fn append(
         return Err(RequestError::from(ErrorCode::TransactionalIdAuthorizationFailed).into());
     }
     let bytes = valid.batch.len();
+    let records = u64::from(valid.header.record_count.unsigned_abs());
     ctx.phase_ended(Phase::Append);
     let permit = ctx.broker.admit_client(bytes, deadline).await;
     ctx.phase_ended(Phase::Queue);
     let mut permit = permit.map_err(RequestError::from)?;
     let appended = append_valid(acks, partition, valid, &mut permit)?;
     ctx.broker.monitoring.metrics.produced_bytes.inc_by(bytes as u64);
-    ctx.broker.monitoring.metrics.traffic.produced(bytes as u64);
+    ctx.broker.monitoring.metrics.traffic.produced(&appended.partition, bytes as u64, records);
     Ok(appended)
 }
 

@@ -15,6 +15,7 @@ use chronik_types::{
     TransactionProtocol, Uuid,
 };
 
+use crate::monitoring::lag::unread::{ReadPosition, Unread};
 use crate::transaction::messages::{
     AddPartitions, AddedPartitions, TransactionMarker, WriteMarkers,
 };
@@ -411,6 +412,25 @@ pub(super) fn latency(g: &mut Samples) -> Latency {
             write_p99_ms: g.maybe(Samples::real),
         }),
     }
+}
+
+pub(super) fn read_positions(g: &mut Samples) -> Vec<ReadPosition> {
+    g.list(|g| ReadPosition {
+        topic_id: TopicId(g.uuid()),
+        partition: g.int(),
+        offset: Offset(g.int().into()),
+        needs_time: g.flag(),
+    })
+}
+
+pub(super) fn unread(g: &mut Samples) -> Vec<Option<Unread>> {
+    g.list(|g| {
+        g.maybe(|g| Unread {
+            end: Offset(g.int().into()),
+            time_ms: g.maybe(|g| g.int().into()),
+            has_no_records: g.flag(),
+        })
+    })
 }
 
 pub(super) fn clients(g: &mut Samples) -> Vec<ClientReport> {

@@ -1,4 +1,4 @@
-//! Minute summaries: traffic, request phases and disk syncs of this node. An idle node has none.
+//! Minute summaries: traffic, lag, request phases and disk syncs of this node. An idle node has none.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,6 +7,8 @@ use chronik_journal::Durations;
 use serde::Serialize;
 
 use crate::Broker;
+use crate::monitoring::event_log::objects::{ObjectSummarizer, Objects};
+use crate::monitoring::lag;
 use crate::monitoring::metrics::phases::PhaseTimes;
 use crate::monitoring::metrics::traffic::Traffic;
 
@@ -16,13 +18,16 @@ const APIS: [&str; 3] = ["Produce", "Fetch", "OffsetCommit"];
 
 /// The measurements of one minute.
 #[derive(Debug, Default, Serialize)]
-pub(super) struct Summary {
+pub(crate) struct Summary {
     #[serde(flatten)]
     traffic: Traffic,
     /// The median.
     sync_ms: Option<f64>,
     sync_p99_ms: Option<f64>,
     apis: Vec<ApiSummary>,
+    /// `None` until an upgrade is finished.
+    #[serde(flatten)]
+    objects: Option<Objects>,
 }
 
 #[derive(Debug, Serialize)]
@@ -44,19 +49,24 @@ impl ApiSummary {
 
 /// The state at the end of the last minute.
 #[derive(Default)]
-pub(super) struct Summarizer {
+pub(crate) struct Summarizer {
     syncs: Durations,
+    objects: ObjectSummarizer,
 }
 
 impl Summarizer {
     /// The summary of the time since the last call; `None` if the node was idle.
-    pub fn take(&mut self, broker: &Broker) -> Option<Summary> {
+    pub async fn take(&mut self, broker: &Broker) -> Option<Summary> {
+        let lags = broker.monitoring.lag.measure(broker).await;
+        let image = broker.committed.borrow().image.clone();
+        let objects = self.objects.take(&broker.monitoring.metrics.traffic.topics(&image), &lags);
         let before = std::mem::replace(&mut self.syncs, broker.storage.stats().journal.sync_times);
         let syncs = self.syncs.since(&before);
         let traffic = broker.monitoring.metrics.traffic.take();
         let mut totals = broker.monitoring.metrics.phases.recent.take_totals();
         // A node at which all producers fail has no traffic, but is not idle.
-        if traffic == Traffic::default() && !totals.contains_key("Produce") {
+        if traffic == Traffic::default() && !totals.contains_key("Produce") && !objects.has_changed
+        {
             return None;
         }
         let apis =
@@ -66,6 +76,7 @@ impl Summarizer {
             sync_ms: syncs.quantile(0.5).map(millis),
             sync_p99_ms: syncs.quantile(0.99).map(millis),
             apis: apis.collect(),
+            objects: lag::is_measured(broker).then_some(objects),
         })
     }
 }

@@ -142,21 +142,26 @@ async fn only_minutes_with_traffic_of_applications_have_a_summary() {
         broker.monitoring.metrics.phases.add(broker.env.clock.monotonic(), request);
     };
     let (traffic, mut summarizer) = (&broker.monitoring.metrics.traffic, Summarizer::default());
-    traffic.consumed(Some(CONSOLE_CLIENT_ID), "orders", 5);
-    traffic.consumed(None, HISTORY, 5);
+    let [orders, history] = ["orders", HISTORY].map(|topic| {
+        cluster.create_topic(topic, 1, &[1]);
+        broker.partitions.by_name(topic, 0).unwrap()
+    });
+    traffic.consumed(Some(CONSOLE_CLIENT_ID), &orders, 5);
+    traffic.consumed(None, &history, 5);
     traffic.replicated(HISTORY, 5);
     measure_fetch(100);
-    assert!(summarizer.take(broker).is_none());
+    assert!(summarizer.take(broker).await.is_none());
 
-    traffic.consumed(None, "orders", 7);
+    traffic.consumed(None, &orders, 7);
     measure_fetch(1);
     measure_fetch(4);
-    let summary = json!(summarizer.take(broker));
+    let summary = json!(summarizer.take(broker).await);
     assert_eq!(summary["consumed_bytes"], 7);
+    assert_eq!(summary.get("topics").is_some(), crate::monitoring::lag::is_measured(broker));
     assert_eq!(
         summary["apis"],
         json!([{"api": "Fetch", "requests": 2, "phases": {"process": 2.5}}])
     );
-    assert!(summarizer.take(broker).is_none());
+    assert!(summarizer.take(broker).await.is_none());
     cluster.stop().await;
 }

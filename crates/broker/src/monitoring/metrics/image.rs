@@ -1,4 +1,4 @@
-//! Partition and broker metrics, computed from the committed metadata image at each scrape.
+//! Partition and broker metrics, computed from the committed metadata image at the first scrape after a change.
 //!
 //! A broker counts the partitions that it leads. The active controller counts partitions without a leader. A
 //! sum over all nodes therefore counts each partition once.
@@ -7,9 +7,10 @@ use std::fmt;
 use std::sync::Arc;
 
 use chronik_config_keys::{ConfigMap, Layers, topic_key};
-use chronik_metadata::{ConfigResource, MetadataImage, Partition, Topic};
+use chronik_metadata::{BatchId, ConfigResource, MetadataImage, Partition, Topic};
 use chronik_raft::MetadataNode;
 use chronik_types::BrokerId;
+use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::gauge::ConstGauge;
@@ -21,11 +22,13 @@ pub(crate) struct ImageMetrics {
     pub metadata: MetadataNode,
     pub node_id: BrokerId,
     pub static_configs: Arc<ConfigMap>,
+    /// The last counts, with their image and whether this node was the active controller.
+    pub counted: Mutex<Option<(BatchId, bool, Counts)>>,
 }
 
 /// Numbers of partitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Counts {
+pub(crate) struct Counts {
     led: i64,
     under_replicated: i64,
     under_min_isr: i64,
@@ -42,7 +45,14 @@ impl Collector for ImageMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let image = self.metadata.image();
         let controls = self.metadata.leads(self.metadata.leadership());
-        let counts = count(&image, self.node_id, controls, &self.static_configs);
+        let mut counted = self.counted.lock();
+        let counts = match *counted {
+            Some((batch, role, counts)) if (batch, role) == (image.last_batch(), controls) => {
+                counts
+            }
+            _ => count(&image, self.node_id, controls, &self.static_configs),
+        };
+        *counted = Some((image.last_batch(), controls, counts));
         let active = image.brokers().filter(|broker| broker.is_active()).count();
         let registered = image.brokers().count();
         let of = |n: usize| i64::try_from(n).unwrap_or(i64::MAX);

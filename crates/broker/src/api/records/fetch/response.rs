@@ -187,6 +187,6 @@ fn count_partitions(ctx: &RequestContext, fetched: &[FetchedPartition]) {
     let traffic = &ctx.broker.monitoring.metrics.traffic;
     for part in fetched {
         let Some(partition) = &part.partition else { continue };
-        traffic.consumed(ctx.client_id.as_deref(), &partition.topic, part.bytes as u64);
+        traffic.consumed(ctx.client_id.as_deref(), partition, part.bytes as u64);
     }
 }

@@ -1,0 +1,154 @@
+//! Lag of the groups that this node coordinates, for metrics and minute summaries.
+//!
+//! ```text
+//! coordinator: committed offsets ─► leader of each partition: its end, time of the first unread record
+//! ```
+//!
+//! **Invariants**
+//! - The time of a record is requested once while a group stays at it.
+//! - The lag in a partition without a responding leader is unknown, never 0.
+
+#[cfg(test)]
+mod tests;
+pub(crate) mod unread;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
+
+use chronik_controller::{OPERATIONS_LEVEL, RECORD_VERSION};
+use chronik_coordinator::group::GroupPosition;
+use chronik_types::{BrokerId, Offset, Timestamp, TopicPartition};
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+
+use crate::Broker;
+use crate::control::{self, kind};
+use crate::monitoring::lag::unread::{ReadPosition, Unread};
+
+const TIMEOUT: Duration = Duration::from_secs(2);
+/// Limit of the positions in one request.
+const POSITIONS_AT_ONCE: usize = 2_000;
+
+/// The unread records of one or more partitions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Lag {
+    /// The offsets after the committed ones.
+    pub records: i64,
+    /// The age of the oldest unread record; `None` if it has not been read yet.
+    pub millis: Option<i64>,
+}
+
+impl Lag {
+    pub const NONE: Self = Self { records: 0, millis: Some(0) };
+
+    /// `None` without parts.
+    pub fn total(parts: impl Iterator<Item = Self>) -> Option<Self> {
+        parts.reduce(|a, b| Self {
+            records: a.records.saturating_add(b.records),
+            // A partition without lag says nothing about the age in another one.
+            millis: match (a.millis, b.millis) {
+                (Some(0), None) | (None, Some(0)) => None,
+                (a, b) => a.max(b),
+            },
+        })
+    }
+}
+
+/// The lag of a group in one partition.
+#[derive(Debug)]
+pub(crate) struct PartitionLag {
+    pub position: GroupPosition,
+    pub lag: Option<Lag>,
+}
+
+type Position = (TopicPartition, Offset);
+
+/// The state between measurements.
+#[derive(Default)]
+pub(crate) struct LagMeter {
+    /// The time of the first unread record at each position of the last measurement.
+    times: Mutex<HashMap<Position, Timestamp>>,
+}
+
+/// Whether all nodes respond to [`kind::DESCRIBE_UNREAD`] and read summaries with topics and groups.
+pub(crate) fn is_measured(broker: &Broker) -> bool {
+    broker.committed.borrow().image.feature(RECORD_VERSION) >= Some(OPERATIONS_LEVEL)
+}
+
+impl LagMeter {
+    /// The lags of all groups. Those of one group follow each other, by topic.
+    pub async fn measure(&self, broker: &Broker) -> Vec<PartitionLag> {
+        if !is_measured(broker) {
+            return Vec::new();
+        }
+        let image = broker.committed.borrow().image.clone();
+        let positions = broker.groups.positions(&image).await;
+        let mut by_leader: BTreeMap<BrokerId, BTreeSet<Position>> = BTreeMap::new();
+        for GroupPosition { tp, offset, .. } in &positions {
+            if let Some(state) = image.partition(*tp).filter(|state| state.has_leader()) {
+                by_leader.entry(state.leader).or_default().insert((*tp, *offset));
+            }
+        }
+        let known = self.times.lock().clone();
+        let requests =
+            by_leader.into_iter().map(|(leader, at)| request(broker, leader, at, &known));
+        let found: HashMap<_, _> = join_all(requests).await.into_iter().flatten().collect();
+        let now = broker.env.clock.wall();
+        let mut times = HashMap::new();
+        let lag_of = |position: GroupPosition| {
+            let at = (position.tp, position.offset);
+            let lag = found.get(&at).map(|unread| {
+                let records = unread.end.since(position.offset).max(0);
+                if records == 0 || unread.has_no_records {
+                    return Lag { records, ..Lag::NONE };
+                }
+                let time = unread.time_ms.map(Timestamp).or_else(|| known.get(&at).copied());
+                times.extend(time.map(|time| (at, time)));
+                // Records can have no timestamp.
+                let time = time.filter(|time| time.0 >= 0);
+                Lag { records, millis: time.map(|time| now.millis_since(time).max(0)) }
+            });
+            PartitionLag { position, lag }
+        };
+        let lags = positions.into_iter().map(lag_of).collect();
+        *self.times.lock() = times;
+        lags
+    }
+}
+
+/// The responses of one leader, until it fails to respond.
+async fn request(
+    broker: &Broker,
+    leader: BrokerId,
+    positions: BTreeSet<Position>,
+    known: &HashMap<Position, Timestamp>,
+) -> Vec<(Position, Unread)> {
+    let mut found = Vec::with_capacity(positions.len());
+    for part in Vec::from_iter(positions).chunks(POSITIONS_AT_ONCE) {
+        let position = |at @ (tp, offset): &Position| ReadPosition {
+            topic_id: tp.topic_id,
+            partition: tp.partition,
+            offset: *offset,
+            needs_time: !known.contains_key(at),
+        };
+        let request: Vec<_> = part.iter().map(position).collect();
+        let Some(response) = call(broker, leader, &request).await else { break };
+        found.extend(part.iter().zip(response).filter_map(|(at, unread)| Some((*at, unread?))));
+    }
+    found
+}
+
+#[allow(clippy::ptr_arg, reason = "only a Vec can be encoded")]
+async fn call(
+    broker: &Broker,
+    leader: BrokerId,
+    request: &Vec<ReadPosition>,
+) -> Option<Vec<Option<Unread>>> {
+    if leader == broker.options.node_id {
+        return Some(unread::describe(broker, request).await);
+    }
+    let deadline = broker.env.clock.monotonic().after(TIMEOUT);
+    let request = (kind::DESCRIBE_UNREAD, request);
+    let response = control::call(broker.controller.peers(), leader, request, None, deadline).await;
+    control::decode_response(kind::UNREAD, &response.ok()?).ok()
+}

@@ -1,0 +1,72 @@
+//! Series whose labels come from users: escaped values, and a limit of their number.
+
+use std::fmt::{self, Write as _};
+
+use prometheus_client::encoding::{
+    DescriptorEncoder, EncodeGaugeValue, EncodeLabelValue, LabelValueEncoder, NoLabelSet,
+};
+use prometheus_client::metrics::MetricType;
+
+/// The label values of the series that sums those beyond the limit. It is not a valid name of a topic.
+pub(crate) const OTHER: &str = "(other)";
+/// Groups with longer IDs have no series of their own.
+pub(crate) const NAME_BYTES_MAX: usize = 255;
+
+/// The value of a label.
+#[derive(Clone, Copy)]
+pub(crate) enum Label<'a> {
+    Text(&'a str),
+    Number(i32),
+}
+
+impl EncodeLabelValue for Label<'_> {
+    fn encode(&self, encoder: &mut LabelValueEncoder<'_>) -> fmt::Result {
+        match self {
+            Self::Number(number) => write!(encoder, "{number}"),
+            Self::Text(text) if !text.contains(['\\', '"', '\n']) => encoder.write_str(text),
+            Self::Text(text) => text.chars().try_for_each(|character| match character {
+                '\\' => encoder.write_str("\\\\"),
+                '"' => encoder.write_str("\\\""),
+                '\n' => encoder.write_str("\\n"),
+                other => encoder.write_char(other),
+            }),
+        }
+    }
+}
+
+/// The names and values of the labels of a series.
+pub(crate) type Labels<'a, const N: usize> = [(&'static str, Label<'a>); N];
+
+/// Keeps the `limit` rows with the lowest keys, in order. Returns the others.
+pub(crate) fn keep_first<T, K: Ord>(
+    rows: &mut Vec<T>,
+    limit: usize,
+    key: impl Fn(&T) -> K,
+) -> Vec<T> {
+    rows.sort_by_cached_key(key);
+    rows.split_off(limit.min(rows.len()))
+}
+
+pub(crate) fn gauges<'a, const N: usize>(
+    encoder: &mut DescriptorEncoder<'_>,
+    (name, help): (&str, &str),
+    series: impl Iterator<Item = (Labels<'a, N>, impl EncodeGaugeValue)>,
+) -> fmt::Result {
+    let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+    for (labels, value) in series {
+        family.encode_family(&labels)?.encode_gauge(&value)?;
+    }
+    Ok(())
+}
+
+pub(crate) fn counters<'a, const N: usize>(
+    encoder: &mut DescriptorEncoder<'_>,
+    (name, help): (&str, &str),
+    series: impl Iterator<Item = (Labels<'a, N>, u64)>,
+) -> fmt::Result {
+    let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
+    for (labels, value) in series {
+        family.encode_family(&labels)?.encode_counter::<NoLabelSet, _, u64>(&value, None)?;
+    }
+    Ok(())
+}
