@@ -24,6 +24,7 @@ const PAGES = [
   ["topic-settings", "/topics/orders/settings", /retention\.ms/],
   ["groups", "/groups", /billing/],
   ["group", "/groups/billing", /Stable/],
+  ["transactions", "/transactions", /open transaction/],
   ["nodes", "/nodes", /Busiest clients/],
   ["latency", "/latency", /Produce requests take/],
   ["metadata", "/metadata", /Newest entries/],
@@ -60,6 +61,26 @@ test("each page works in light, dark and narrow windows", async () => {
     await page.locator("main").getByText(text).first().waitFor({ timeout: WAIT_MS });
     await checkForms(page, name);
   }
+  assert.deepEqual(errors, []);
+  await page.context().close();
+});
+
+test("a hanging transaction is aborted after a confirmation", async () => {
+  const { page, errors } = await openPage(browser, cluster.url);
+  // No command begins a transaction. The tests of the program cover the API.
+  const hanging = [{ topic: "orders", partition: 2, start_offset: 41_207, producer_id: 7, last_record_ms: 0 }];
+  const open = [{ transactional_id: "payments-1", state: "Ongoing", start_ms: 3_596_000, timeout_ms: 60_000, partitions: ["orders-0"] }];
+  const found = { open, open_count: 1, hanging, hanging_count: 1, idle_ms: 900_000, incomplete: null, time_ms: 3_600_000 };
+  await page.route("**/api/v1/transactions", (route) => route.fulfill({ json: found }));
+  await page.route("**/api/v1/transactions/abort", (route) => route.fulfill({ json: {} }));
+  await page.goto("/transactions");
+  await page.getByText("1 hanging transaction.").waitFor({ timeout: WAIT_MS });
+  await checkForms(page, "transactions-hanging");
+  await page.getByRole("button", { name: /^Abort the transaction at/ }).click();
+  await page.getByLabel("Type the name of the topic").fill("orders");
+  const sent = page.waitForRequest("**/api/v1/transactions/abort");
+  await page.getByRole("button", { name: "Abort transaction" }).click();
+  assert.deepEqual((await sent).postDataJSON(), { topic: "orders", partition: 2, start_offset: 41_207 });
   assert.deepEqual(errors, []);
   await page.context().close();
 });

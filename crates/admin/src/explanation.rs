@@ -104,6 +104,11 @@ fn rejected(about: &str, rejection: &Rejection) -> Explanation {
         ErrorCode::GroupIdNotFound => {
             (Cause::NotFound, "does not exist", Some("`chronik group list` shows all groups."))
         }
+        ErrorCode::TransactionalIdNotFound => (
+            Cause::NotFound,
+            "does not exist",
+            Some("`chronik transaction list --all` shows all transactional IDs."),
+        ),
         ErrorCode::TopicAlreadyExists => {
             (Cause::Other, "exists already", Some("`--if-missing` accepts existing topics."))
         }

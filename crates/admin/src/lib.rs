@@ -28,6 +28,7 @@ pub mod settings;
 pub mod sizes;
 pub mod status;
 pub mod topics;
+pub mod transactions;
 pub mod units;
 pub mod users;
 pub mod versions;

@@ -23,6 +23,7 @@ use crate::{
     profile_command::ProfileArgs,
     quota::QuotaCommand,
     topic::TopicCommand,
+    transaction::TransactionCommand,
     units::parse_duration,
     user::UserCommand,
     why::WhyCommand,
@@ -179,6 +180,9 @@ pub enum Command {
     /// Show consumer groups with their lag, and move their offsets
     #[command(subcommand, alias = "groups")]
     Group(GroupCommand),
+    /// Show open transactions, and find and abort hanging ones
+    #[command(subcommand, alias = "transactions")]
+    Transaction(TransactionCommand),
     /// Show and change the configuration of topics, brokers and the cluster
     Config(ConfigArgs),
     /// Limit users, client IDs and addresses

@@ -50,6 +50,7 @@ mod style;
 mod template;
 mod top;
 mod topic;
+mod transaction;
 mod user;
 mod watch;
 mod why;
@@ -196,6 +197,7 @@ async fn dispatch(context: &Context, command: &Command) -> Result<(), Failure> {
         Command::Consume(args) => consume::run(context, args).await,
         Command::Group(command) => group::run(context, command).await,
         Command::Config(args) => config::run(context, args).await,
+        Command::Transaction(command) => transaction::run(context, command).await,
         Command::Quota(command) => quota::run(context, command).await,
         Command::Cluster(command) => cluster::run(context, command).await,
         Command::Partition(command) => partition::run(context, command).await,

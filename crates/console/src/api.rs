@@ -15,6 +15,7 @@ mod quotas;
 pub(crate) mod records;
 mod settings;
 pub(crate) mod topics;
+pub(crate) mod transactions;
 mod users;
 
 use std::sync::Arc;
@@ -63,6 +64,7 @@ pub(crate) fn router(sessions: Arc<Sessions>) -> Router {
         ("topics", topics::routes()),
         ("records", records::routes()),
         ("groups", groups::routes()),
+        ("transactions", transactions::routes()),
         ("nodes", nodes::routes()),
         ("settings", settings::routes()),
         ("events", events::routes()),

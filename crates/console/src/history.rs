@@ -1,4 +1,7 @@
-//! History of measured values: steps of 10 s for one hour and of 10 min for one day, in memory.
+//! History of measured values: steps of 10 s for one hour and of 10 min for one day, in memory. The minute
+//! summaries of the cluster (`stored`) provide the times at which this console has measured nothing.
+
+pub(crate) mod stored;
 
 use std::{
     collections::HashMap,
@@ -11,6 +14,8 @@ use std::{
 use chronik_types::Timestamp;
 use serde::{Deserialize, Serialize, Serializer};
 use utoipa::{IntoParams, ToSchema};
+
+use self::stored::Stored;
 
 /// The time between two values.
 const STEP_MS: i64 = 10_000;
@@ -98,6 +103,7 @@ pub(crate) enum Key {
 /// The series of one view. Objects without traffic have none.
 pub(crate) struct History {
     series: HashMap<Key, Box<Rings>>,
+    pub stored: Stored,
     /// The step of the last values.
     now: i64,
     /// The number of series of all views.
@@ -128,7 +134,7 @@ impl Key {
 
 impl History {
     pub fn new(total: Arc<AtomicUsize>) -> Self {
-        Self { series: HashMap::new(), now: 0, total }
+        Self { series: HashMap::new(), stored: Stored::default(), now: 0, total }
     }
 
     /// Starts to add values that are measured at this time.
@@ -145,14 +151,14 @@ impl History {
 
     /// The objects that have a series.
     pub fn keys(&self) -> impl Iterator<Item = &Key> {
-        self.series.keys()
+        self.series.keys().chain(self.stored.keys())
     }
 
     /// Adds a value. A later one in the same step replaces it.
     pub fn add(&mut self, key: Key, value: f64) {
         if let Some(rings) = self.series.get_mut(&key) {
             rings.add(self.now, value as f32);
-        } else if value > 0.0 {
+        } else if value > 0.0 || self.stored.has(&key) {
             if self.total.fetch_add(1, Ordering::Relaxed) >= SERIES_MAX && key.is_limited() {
                 self.total.fetch_sub(1, Ordering::Relaxed);
                 return;
@@ -168,13 +174,14 @@ impl History {
         let per_hour = DAY_STEPS / 24;
         let mut series =
             Series { end_ms: self.now * STEP_MS, step_ms: STEP_MS, values: Vec::new() };
-        if let Some(rings) = self.series.get(key) {
+        if self.has(key) {
             let count = hours.min(24) * per_hour;
-            series.values = rings.day.averages(self.now.div_euclid(DAY_WIDTH), count, 1);
+            series.values =
+                averages(self.now.div_euclid(DAY_WIDTH), count, 1, |step| self.of_day(key, step));
             if series.values.len() > per_hour {
                 series.step_ms *= DAY_WIDTH;
             } else {
-                series.values = rings.hour.averages(self.now, STEPS, 1);
+                series.values = averages(self.now, STEPS, 1, |step| self.of_hour(key, step));
             }
         }
         Figure { now: now.map(Measure), series }
@@ -183,8 +190,26 @@ impl History {
     /// The last hour in few values, for lists.
     pub fn short(&self, key: &Key) -> Option<Series> {
         let (count, width) = SHORT;
-        let values = self.series.get(key)?.hour.averages(self.now, count, width);
+        let values = self
+            .has(key)
+            .then(|| averages(self.now, count, width, |step| self.of_hour(key, step)))?;
         Some(Series { end_ms: self.now * STEP_MS, step_ms: STEP_MS * width as i64, values })
+    }
+
+    fn has(&self, key: &Key) -> bool {
+        self.series.contains_key(key) || self.stored.has(key)
+    }
+
+    /// A measured value is more exact than a summary.
+    fn of_hour(&self, key: &Key, step: i64) -> Option<f32> {
+        let measured = self.series.get(key).and_then(|rings| rings.hour.get(step));
+        measured.or_else(|| self.stored.mean(key, step..=step))
+    }
+
+    /// The measured values can cover only a part of the ten minutes.
+    fn of_day(&self, key: &Key, step: i64) -> Option<f32> {
+        let stored = self.stored.mean(key, step * DAY_WIDTH..=(step + 1) * DAY_WIDTH - 1);
+        stored.or_else(|| self.series.get(key)?.day.get(step))
     }
 
     /// The current value.
@@ -246,19 +271,24 @@ impl<const N: usize> Ring<N> {
         let value = *self.values.get(step.rem_euclid(N as i64) as usize)?;
         ((0..N as i64).contains(&(self.last - step)) && !value.is_nan()).then_some(value)
     }
+}
 
-    /// `count` averages of `width` steps each up to the step `last`, from the first known one.
-    fn averages(&self, last: i64, count: usize, width: usize) -> Vec<Option<Measure>> {
-        let first = last + 1 - (count * width) as i64;
-        let average = |index: usize| {
-            let begin = first + (index * width) as i64;
-            let known = (begin..begin + width as i64).filter_map(|step| self.get(step));
-            let (sum, number) =
-                known.fold((0.0, 0), |(sum, number), value| (sum + f64::from(value), number + 1));
-            (number > 0).then(|| Measure(sum / f64::from(number)))
-        };
-        (0..count).map(average).skip_while(Option::is_none).collect()
-    }
+/// `count` averages of `width` steps each up to the step `last`, from the first known one.
+fn averages(
+    last: i64,
+    count: usize,
+    width: usize,
+    value: impl Fn(i64) -> Option<f32>,
+) -> Vec<Option<Measure>> {
+    let first = last + 1 - (count * width) as i64;
+    let average = |index: usize| {
+        let begin = first + (index * width) as i64;
+        let known = (begin..begin + width as i64).filter_map(&value);
+        let (sum, number) =
+            known.fold((0.0, 0), |(sum, number), value| (sum + f64::from(value), number + 1));
+        (number > 0).then(|| Measure(sum / f64::from(number)))
+    };
+    (0..count).map(average).skip_while(Option::is_none).collect()
 }
 
 #[cfg(test)]

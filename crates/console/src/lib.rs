@@ -32,6 +32,7 @@ mod sampler;
 mod search;
 mod session;
 mod snapshot;
+mod summaries;
 mod table;
 mod traffic;
 #[cfg(test)]

@@ -12,6 +12,7 @@ use chronik_admin::{
     quorum::MetadataRole,
     quotas::Quota,
     settings::Setting,
+    transactions::{Transaction, hanging::HangingTransaction},
     users::User,
 };
 use chronik_env::{Env, env_var};
@@ -64,6 +65,9 @@ fn declarations() -> String {
         PartitionLag,
         api::groups::Moves,
         groups::Move,
+        api::transactions::Transactions,
+        Transaction,
+        HangingTransaction,
         api::nodes::NodeRow,
         api::acls::Acls,
         Entry,

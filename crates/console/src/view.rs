@@ -24,6 +24,7 @@ use crate::{
     own_node::OwnNode,
     sampler::Sampler,
     snapshot::{Snapshot, sum},
+    summaries::SummaryReader,
     table::Row,
 };
 
@@ -54,6 +55,7 @@ pub(crate) struct View {
     usage: Mutex<Usage>,
     latest: watch::Sender<Latest>,
     pub history: Mutex<History>,
+    summaries: tokio::sync::Mutex<SummaryReader>,
     /// The changes of a cluster without event log.
     pub events: Mutex<Events>,
     pub event_log: tokio::sync::Mutex<EventLog>,
@@ -112,6 +114,7 @@ impl View {
             usage: Mutex::default(),
             latest: watch::Sender::new(Latest::Waiting),
             history: Mutex::new(History::new(Arc::clone(series))),
+            summaries: tokio::sync::Mutex::default(),
             events: Mutex::default(),
             event_log: tokio::sync::Mutex::default(),
             catch_up: tokio::sync::Mutex::default(),
@@ -251,6 +254,8 @@ impl View {
                 self.report(error);
             }
             self.samples.send_modify(|samples| samples.ended = samples.begun);
+            // An event log without a leader must not delay the snapshots.
+            tokio::spawn(Arc::clone(&self).read_summaries());
             let pause = self.env.clock.monotonic().since(begin) * SHARE;
             let pause = pause.clamp(INTERVAL, INTERVAL_MAX);
             is_changed = tokio::time::timeout(pause, self.change.notified()).await.is_ok();
@@ -282,6 +287,18 @@ impl View {
             record(&mut self.history.lock(), now);
         }
         Ok(())
+    }
+
+    async fn read_summaries(self: Arc<Self>) {
+        let has_log = matches!(&*self.latest.borrow(), Latest::Known(now) if now.has_event_log());
+        if has_log
+            && let Ok(mut summaries) = self.summaries.try_lock()
+            && let Ok(client) = self.reading_client().await
+            && summaries.update(client, &self.history).await
+        {
+            // Live pages show the new values at once.
+            self.latest.send_modify(|_| {});
+        }
     }
 
     /// Keeps the last snapshot, which becomes incomplete.

@@ -148,7 +148,11 @@ incomplete: string | null, };
 /**
  * A topic in the list.
  */
-export type TopicRow = { topic: string, partitions: number, replicas: number, size_bytes: number | null, 
+export type TopicRow = { topic: string, partitions: number, replicas: number, 
+/**
+ * The in-sync replicas of the partition with the fewest; 0 if one has no leader.
+ */
+in_sync: number, size_bytes: number | null, 
 /**
  * New records per second.
  */
@@ -528,6 +532,97 @@ new: number,
  * Records that are skipped; negative if they are read again.
  */
 difference: number | null, };
+
+/**
+ * The transactions for which consumers with `read_committed` wait.
+ */
+export type Transactions = { 
+/**
+ * The oldest first.
+ */
+open: Array<Transaction>, open_count: number, 
+/**
+ * Open in a partition and without a record for `idle_ms`, but unknown to their coordinator.
+ */
+hanging: Array<HangingTransaction>, hanging_count: number, idle_ms: number, 
+/**
+ * The reason why hanging transactions can be missing.
+ */
+incomplete: string | null, 
+/**
+ * The time of the response.
+ */
+time_ms: number, };
+
+/**
+ * A transactional ID with its current or last transaction.
+ */
+export type Transaction = { 
+/**
+ * The `transactional.id` of the producer.
+ */
+transactional_id: string, 
+/**
+ * Such as `Ongoing`, `PrepareCommit` or `CompleteAbort`.
+ */
+state: string, 
+/**
+ * The broker that decides the transaction.
+ */
+coordinator: number, 
+/**
+ * The producer ID.
+ */
+producer_id: number, 
+/**
+ * The producer epoch.
+ */
+producer_epoch: number, 
+/**
+ * The start of the transaction; `None` if none is open.
+ */
+start_ms: number | null, 
+/**
+ * The time after the start at which the coordinator aborts it.
+ */
+timeout_ms: number, 
+/**
+ * The partitions without a marker, such as `orders-0`.
+ */
+partitions: Array<string>, };
+
+/**
+ * A transaction that is open in a partition.
+ */
+export type HangingTransaction = { 
+/**
+ * The topic.
+ */
+topic: string, 
+/**
+ * The partition index.
+ */
+partition: number, 
+/**
+ * The first offset of the transaction, at which consumers with `read_committed` wait.
+ */
+start_offset: number, 
+/**
+ * The producer ID.
+ */
+producer_id: number, 
+/**
+ * The producer epoch.
+ */
+producer_epoch: number, 
+/**
+ * The epoch of the last coordinator that wrote a marker of the producer, or -1.
+ */
+coordinator_epoch: number, 
+/**
+ * The timestamp of the last record of the producer.
+ */
+last_record_ms: number, };
 
 /**
  * A node.

@@ -18,6 +18,7 @@ import { Nodes } from "./pages/nodes.js";
 import { Overview } from "./pages/overview.js";
 import { Topic } from "./pages/topic.js";
 import { Topics } from "./pages/topics.js";
+import { Transactions } from "./pages/transactions.js";
 import { Dialogs } from "./parts/dialog.js";
 import { Header } from "./parts/header.js";
 import { Navigation } from "./parts/navigation.js";
@@ -85,6 +86,8 @@ function pageOf(route, overview) {
       return use(Groups, {});
     case "group":
       return use(Group, route);
+    case "transactions":
+      return use(Transactions, {});
     case "nodes":
       return use(Nodes, {});
     case "configuration":

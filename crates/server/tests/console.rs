@@ -22,17 +22,17 @@ use serde_json::{Value, json};
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A node with its console, and what a browser knows about it.
-struct Browser {
-    node: Node,
+pub struct Browser {
+    pub node: Node,
     port: u16,
     cookie: String,
-    directory: Directory,
+    pub directory: Directory,
 }
 
-struct Response {
-    status: u16,
+pub struct Response {
+    pub status: u16,
     head: String,
-    body: Vec<u8>,
+    pub body: Vec<u8>,
 }
 
 impl Response {
@@ -43,7 +43,7 @@ impl Response {
 }
 
 impl Browser {
-    fn start(name: &str, settings: &[&str]) -> Self {
+    pub fn start(name: &str, settings: &[&str]) -> Self {
         let directory = Directory::new(name);
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let admin = format!("admin.listener=127.0.0.1:{port}");
@@ -53,7 +53,7 @@ impl Browser {
     }
 
     /// Sends a request with these header lines.
-    fn request(&self, start: &str, headers: &str, body: &str) -> Response {
+    pub fn request(&self, start: &str, headers: &str, body: &str) -> Response {
         let mut stream = TcpStream::connect(("127.0.0.1", self.port)).unwrap();
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         let length = body.len();
@@ -77,25 +77,25 @@ impl Browser {
         )
     }
 
-    fn send(&self, method: &str, path: &str, body: &Value) -> Response {
+    pub fn send(&self, method: &str, path: &str, body: &Value) -> Response {
         let body = if body.is_null() { String::new() } else { body.to_string() };
         self.request(&format!("{method} /api/v1{path}"), &self.headers(), &body)
     }
 
-    fn get(&self, path: &str) -> Value {
+    pub fn get(&self, path: &str) -> Value {
         let response = self.send("GET", path, &Value::Null);
         assert_eq!(response.status, 200, "{path}: {}", String::from_utf8_lossy(&response.body));
         response.json()
     }
 
-    fn change(&self, method: &str, path: &str, body: &Value) -> Value {
+    pub fn change(&self, method: &str, path: &str, body: &Value) -> Value {
         let response = self.send(method, path, body);
         assert_eq!(response.status, 200, "{path}: {}", String::from_utf8_lossy(&response.body));
         response.json()
     }
 
     /// Repeats a request until the response fulfils the condition.
-    fn wait(&self, path: &str, condition: impl Fn(&Value) -> bool) -> Value {
+    pub fn wait(&self, path: &str, condition: impl Fn(&Value) -> bool) -> Value {
         let begin = Instant::now();
         loop {
             let value = self.get(path);

@@ -10,6 +10,7 @@ const { hexDump, contentBytes } = await import(`${web}/lib/hex.js`);
 const { bytes, count, duration, latency, rate, short } = await import(`${web}/lib/units.js`);
 const { command, quote } = await import(`${web}/lib/command.js`);
 const { forecast, maximum } = await import(`${web}/lib/series.js`);
+const { meaningOf } = await import(`${web}/lib/setting.js`);
 const { linePath } = await import(`${web}/parts/sparkline.js`);
 
 const joined = (text) =>
@@ -116,4 +117,21 @@ test("series become sentences and lines", () => {
   assert.deepEqual(forecast(series, -30), [500, 200, 0]);
   assert.deepEqual(forecast(series, null), []);
   assert.equal(forecast({ step_ms: 600_000, values: Array(144).fill(1) }, 1).at(-1), 3601);
+});
+
+test("settings have the unit of their key, and rounded values are marked", () => {
+  for (const [key, value, meaning] of [
+    ["retention.ms", "604800000", "7 days"],
+    ["log.retention.hours", "24", "1 day"],
+    ["segment.bytes", "1073741824", "1 GiB"],
+    ["max.message.bytes", "1048588", "~1 MiB"],
+    ["socket.send.buffer.bytes", "102400", "100 KiB"],
+    ["leader.replication.throttled.rate", "50000000", "50 MB/s"],
+    ["retention.bytes", "-1", "unlimited"],
+    ["flush.ms", "9223372036854775807", "unlimited"],
+    ["local.retention.ms", "-2", null],
+    ["segment.jitter.ms", "500", null],
+    ["min.insync.replicas", "2000", null],
+  ])
+    assert.equal(meaningOf(key, value), meaning, key);
 });

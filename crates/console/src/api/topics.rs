@@ -52,6 +52,8 @@ pub(crate) struct TopicRow {
     topic: String,
     partitions: usize,
     replicas: usize,
+    /// The in-sync replicas of the partition with the fewest; 0 if one has no leader.
+    in_sync: usize,
     size_bytes: Option<i64>,
     /// New records per second.
     records_in: Option<Measure>,
@@ -163,6 +165,11 @@ fn order(sort: Sort, topic: &TopicState) -> Order<'_> {
     }
 }
 
+fn in_sync(topic: &TopicState) -> usize {
+    let partitions = topic.topic.partitions.iter();
+    partitions.map(|one| one.leader.map_or(0, |_| one.in_sync.len())).min().unwrap_or(0)
+}
+
 fn row(topic: &TopicState, history: &History) -> TopicRow {
     let largest = topic.groups.as_ref().and_then(|groups| groups.first());
     let totals = topic.totals;
@@ -170,6 +177,7 @@ fn row(topic: &TopicState, history: &History) -> TopicRow {
         topic: topic.name().to_string(),
         partitions: topic.ends.len(),
         replicas: replicas(topic),
+        in_sync: in_sync(topic),
         size_bytes: totals.size_bytes,
         records_in: totals.records_in.map(Measure),
         history: history.short(&Key::RecordsIn(topic.name().clone())),

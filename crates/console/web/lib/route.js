@@ -4,7 +4,7 @@
  * @typedef {(
  *   | { page: "overview" } | { page: "topics" } | { page: "groups" } | { page: "nodes" } | { page: "configuration" } | { page: "events" } | { page: "latency" } | { page: "metadata" }
  *   | { page: "topic", topic: string, tab: TopicTab, partition: number | null, offset: number | null }
- *   | { page: "group", group: string }
+ *   | { page: "group", group: string } | { page: "transactions" }
  *   | { page: "access", tab: AccessTab }
  *   | { page: "missing" }
  * )} Route
@@ -17,7 +17,7 @@
 export const ACCESS_TABS = ["rights", "users", "quotas"];
 /** @type {readonly TopicTab[]} */
 export const TOPIC_TABS = ["overview", "messages", "partitions", "settings"];
-const LISTS = /** @type {const} */ (["topics", "groups", "nodes", "configuration", "events", "latency", "metadata"]);
+const LISTS = /** @type {const} */ (["topics", "groups", "transactions", "nodes", "configuration", "events", "latency", "metadata"]);
 
 /** @param {string} path @returns {Route} */
 export function parseRoute(path) {

@@ -3,7 +3,7 @@
 import { useOnce } from "../lib/data.js";
 import { el, use } from "../lib/element.js";
 import { path } from "../lib/route.js";
-import { bytes, byteRate, count, duration, latency, plural, rate, UNKNOWN } from "../lib/units.js";
+import { bytes, byteRate, count, duration, latency, plural, rate, short, UNKNOWN } from "../lib/units.js";
 import { FirstRecord } from "../parts/first-record.js";
 import { Head, section } from "../parts/page.js";
 import { Problems } from "../parts/problems.js";
@@ -64,18 +64,18 @@ function figuresOf(cluster) {
     figure("Produced", bytes_in ?? cluster.records_in, traffic),
     figure("Consumed", bytes_out ?? cluster.records_out, traffic),
     p99 && figure("Produce p99", p99, latency),
-    figure("Disk used", disk ?? cluster.size_bytes, disk ? (now) => `${count(now)} %${full}` : bytes),
+    figure("Disk used", disk ?? cluster.size_bytes, disk ? (now) => `${count(now)} %${full}` : bytes, disk ? (top) => `${count(top)} %` : bytes),
   ];
 }
 
-/** @param {string} label @param {Figure} reported @param {(value: number | null) => string} format */
-function figure(label, { now, series }, format) {
+/** @param {string} label @param {Figure} reported @param {(value: number | null) => string} format @param {(value: number) => string} scale */
+function figure(label, { now, series }, format, scale = format) {
   return el(
     "div",
     { key: label, class: "figure" },
     el("span", { class: "label" }, label),
     el("strong", null, format(now)),
-    use(Sparkline, { series, label: `${label}, ${rangeName()}`, width: 280, height: 48 }),
+    use(Sparkline, { series, label: `${label}, ${rangeName()}`, format: scale, width: 280, height: 48 }),
   );
 }
 
@@ -91,9 +91,9 @@ function BusyTopics({ data }) {
         { title: "RECORDS IN", width: 104, number: true, cell: (row) => rate(row.records_in) },
         {
           title: "LAST HOUR",
-          width: 104,
+          width: 184,
           from: 720,
-          cell: (row) => use(Sparkline, { series: row.history, label: "Records in, last hour" }),
+          cell: (row) => use(Sparkline, { series: row.history, label: "Records in, last hour", format: rate }),
         },
         { title: "SIZE", width: 88, number: true, cell: (row) => bytes(row.size_bytes) },
       ],
@@ -116,9 +116,9 @@ function LateGroups({ data }) {
         { title: "LAG", width: 96, number: true, cell: (row) => count(row.lag) },
         {
           title: "LAST HOUR",
-          width: 104,
+          width: 184,
           from: 720,
-          cell: (row) => use(Sparkline, { series: row.history, label: "Lag, last hour" }),
+          cell: (row) => use(Sparkline, { series: row.history, label: "Lag, last hour", format: short }),
         },
         { title: "BEHIND", width: 88, number: true, cell: (row) => (row.lag === 0 ? UNKNOWN : duration(row.behind_ms)) },
       ],

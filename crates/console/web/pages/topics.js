@@ -5,7 +5,7 @@ import { place, setQuery } from "../lib/location.js";
 import { useList } from "../lib/paging.js";
 import { path } from "../lib/route.js";
 import { writable } from "../lib/session.js";
-import { bytes, count, duration, rate, UNKNOWN } from "../lib/units.js";
+import { bytes, count, duration, plural, rate, UNKNOWN } from "../lib/units.js";
 import { CreateTopic } from "../dialogs/create-topic.js";
 import { openDialog } from "../parts/dialog.js";
 import { Check, Filter } from "../parts/field.js";
@@ -22,14 +22,14 @@ import { RowLink } from "../parts/text.js";
 const COLUMNS = [
   { title: "TOPIC", sort: "topic", cell: (row) => use(RowLink, { href: path("topics", row.topic), name: row.topic }) },
   { title: "PARTITIONS", width: 104, number: true, from: 720, sort: "partitions", cell: (row) => count(row.partitions) },
-  { title: "REPLICAS", width: 84, number: true, from: 1100, cell: replicas },
+  { title: "REPLICAS", width: 92, number: true, from: 720, cell: replicas },
   { title: "SIZE", width: 84, number: true, sort: "size_bytes", cell: (row) => bytes(row.size_bytes) },
   { title: "RECORDS IN", width: 112, number: true, sort: "records_in", cell: (row) => rate(row.records_in) },
   {
     title: "LAST HOUR",
-    width: 104,
+    width: 184,
     from: 720,
-    cell: (row) => use(Sparkline, { series: row.history, label: "Records in, last hour" }),
+    cell: (row) => use(Sparkline, { series: row.history, label: "Records in, last hour", format: rate }),
   },
   { title: "GROUPS", width: 76, number: true, from: 1100, cell: (row) => count(row.groups) },
   { title: "LARGEST LAG", width: 196, from: 720, sort: "lag", largestFirst: true, cell: largestLag },
@@ -71,12 +71,11 @@ export function Topics() {
 }
 
 /** @param {TopicRow} row */
-function replicas(row) {
-  if (row.offline > 0) return el("span", { class: "bad", title: `${row.offline} partitions have no leader` }, `! ${row.replicas}`);
-  if (row.under_replicated > 0) {
-    return el("span", { class: "warn", title: `${row.under_replicated} partitions lack an in-sync replica` }, `! ${row.replicas}`);
-  }
-  return count(row.replicas);
+function replicas({ replicas: all, in_sync: synced, offline, under_replicated: lacking }) {
+  const text = `${synced} of ${all}`;
+  if (offline > 0) return el("span", { class: "bad", title: `${plural(offline, "partition")} without a leader` }, `! ${text}`);
+  if (lacking > 0) return el("span", { class: "warn", title: `${plural(lacking, "partition")} without all in-sync replicas` }, `! ${text}`);
+  return el("span", { title: "All replicas are in sync" }, text);
 }
 
 /** @param {TopicRow} row */

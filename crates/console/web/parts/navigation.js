@@ -20,6 +20,7 @@ export function Navigation({ page, overview }) {
     ["overview", "Overview", "/", problems || undefined],
     ["topics", "Topics", "/topics", overview?.topics],
     ["groups", "Groups", "/groups", overview?.groups],
+    ["transactions", "Transactions", "/transactions"],
     ["events", "Events", "/events"],
     ["latency", "Latency", "/latency"],
     ["nodes", "Nodes", "/nodes", overview?.nodes],

@@ -14,6 +14,7 @@ const PAGES = [
   { name: "Overview", kind: "page", href: "/" },
   { name: "Topics", kind: "page", href: "/topics" },
   { name: "Groups", kind: "page", href: "/groups" },
+  { name: "Transactions", kind: "page", href: "/transactions" },
   { name: "Events", kind: "page", href: "/events" },
   { name: "Latency", kind: "page", href: "/latency" },
   { name: "Nodes", kind: "page", href: "/nodes" },

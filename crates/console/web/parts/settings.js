@@ -3,6 +3,7 @@
 import { el, use } from "../lib/element.js";
 import { place, setQuery } from "../lib/location.js";
 import { writable } from "../lib/session.js";
+import { meaningOf } from "../lib/setting.js";
 import { UNKNOWN } from "../lib/units.js";
 import { EditSetting } from "../dialogs/edit-setting.js";
 import { openDialog } from "./dialog.js";
@@ -21,9 +22,11 @@ export function Settings({ settings, target, source, changed, saved }) {
   const { query } = place.value;
   const search = query.get("search") ?? "";
   const onlyChanged = query.has("changed");
-  const rows = settings.filter(
-    (row) => row.key.includes(search.trim().toLowerCase()) && (!onlyChanged || row.source !== "default"),
-  );
+  // Values that were set here, then those from other places, then defaults.
+  const rank = (/** @type {Setting} */ row) => (row.source === changed ? 0 : row.source === "default" ? 2 : 1);
+  const rows = settings
+    .filter((row) => row.key.includes(search.trim().toLowerCase()) && (!onlyChanged || row.source !== "default"))
+    .sort((a, b) => rank(a) - rank(b));
   const edit = (/** @type {Setting} */ setting) =>
     openDialog(EditSetting, { setting, target, source, own: setting.source === changed, saved });
   return [
@@ -46,7 +49,7 @@ export function Settings({ settings, target, source, changed, saved }) {
               title: "DEFAULT",
               code: true,
               from: 720,
-              cell: (row) => el("span", { class: "quiet", title: row.default ?? "" }, row.default || "-"),
+              cell: (row) => el("span", { class: "quiet", title: row.default ?? "" }, meaningOf(row.key, row.default ?? "") ?? (row.default || "-")),
             },
             {
               title: "SOURCE",
@@ -69,5 +72,8 @@ function key(row, edit) {
 /** @param {Setting} row */
 function value(row) {
   if (row.value === null) return el("span", { class: "quiet", title: "Not set, or secret" }, UNKNOWN);
-  return row.value === "" ? el("span", { class: "quiet" }, "(empty)") : el("span", { title: row.value }, row.value);
+  if (row.value === "") return el("span", { class: "quiet" }, "(empty)");
+  const meaning = meaningOf(row.key, row.value);
+  const text = el(row.source === "default" ? "span" : "strong", null, meaning ?? row.value);
+  return el("span", { title: row.value }, text, meaning && el("span", { class: "quiet" }, ` (${row.value})`));
 }

@@ -1,7 +1,7 @@
-// A small line chart without axes.
+// A small line chart from 0 to its largest value, which is its only label.
 
 import { el } from "../lib/element.js";
-import { PAUSE_MS } from "../lib/series.js";
+import { maximum, PAUSE_MS } from "../lib/series.js";
 
 /** @typedef {import("../api").Series} Series */
 
@@ -26,11 +26,22 @@ export function linePath({ values, step_ms }, width, height) {
   return path;
 }
 
-/** @param {{ series: Series | null, label: string, width?: number, height?: number }} properties */
-export function Sparkline({ series, label, width = 80, height = 20 }) {
+/**
+ * @param {{ series: Series | null, label: string, format: (value: number) => string, width?: number, height?: number }} properties
+ *   `format`: the text of the largest value, which is the top of the chart
+ */
+export function Sparkline({ series, label, format, width = 80, height = 20 }) {
+  const top = series && maximum(series);
+  const scale = top ? format(top) : null;
+  const title = scale ? `${label}: from 0 to ${scale}` : label;
   return el(
-    "svg",
-    { class: "spark", viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: "none", role: "img", "aria-label": label },
-    el("path", { d: series ? linePath(series, width, height) : "" }),
+    "span",
+    { class: "sparkline", title },
+    el(
+      "svg",
+      { class: "spark", viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: "none", role: "img", "aria-label": title },
+      el("path", { d: series ? linePath(series, width, height) : "" }),
+    ),
+    el("span", { class: "scale", "aria-hidden": "true" }, scale && `max ${scale}`),
   );
 }

@@ -5,6 +5,7 @@ use std::process::{Child, Stdio};
 use chronik_admin::{
     history::{History, MinuteSummary},
     measurements::ApiLatency,
+    transactions::{Transaction, hanging::HangingTransaction},
 };
 use serde_json::{Value, json};
 
@@ -79,7 +80,7 @@ const AFTER_FAILURE: &[Sample] = &[
 /// Commands whose subcommands have the same fields.
 const WITH_COMMON_FIELDS: [&str; 2] = ["bench", "why"];
 
-/// Commands that are not run: they print no JSON, except `dev`.
+/// Commands that are not run: they print no JSON, except `dev` and `transaction describe`.
 const NOT_RUN: &str = "\
     acl grant, acl revoke, cluster drain, cluster finish-upgrade, cluster remove, \
     cluster voters add, cluster voters remove, completion, config set, config unset, console, \
@@ -87,7 +88,7 @@ const NOT_RUN: &str = "\
     partition move-dir, quorum inspect, quorum recover, \
     partition move, produce, profile delete, profile import, profile set, profile use, \
     quota set, quota unset, start, top, topic alter, topic delete, topic trim, user create, \
-    user delete, user password, version";
+    transaction abort, transaction describe, user delete, user password, version";
 
 /// Objects whose keys are data.
 const MAPS: [&str; 2] = [".summaries", ".phases"];
@@ -120,6 +121,10 @@ pub fn of_healthy_cluster(cluster: &Cluster) -> Entries {
     }
     // `dev` would take the default ports, and the first summary of a cluster exists only after minutes.
     add_fields("json dev ", &json!([chronik_cli::DevNode::default()]), &mut entries);
+    // No command begins a transaction.
+    let transactions = json!([Transaction::default(), HangingTransaction::default()]);
+    add_fields("json transaction list ", &transactions, &mut entries);
+    add_fields("json transaction describe ", &transactions[0], &mut entries);
     add_fields("json why ", &json!({"history": history()}), &mut entries);
     entries
 }

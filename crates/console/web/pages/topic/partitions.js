@@ -20,7 +20,7 @@ export function Partitions({ detail }) {
     },
     { title: "LEADER", width: 88, number: true, cell: leader },
     { title: "REPLICAS", width: 112, from: 720, cell: (row) => row.replicas.join(", ") },
-    { title: "IN SYNC", width: 160, from: 720, cell: inSync },
+    { title: "IN SYNC", width: 184, from: 720, cell: inSync },
     { title: "START OFFSET", number: true, from: 1100, cell: (row) => count(row.start) },
     { title: "END OFFSET", number: true, cell: (row) => count(row.end) },
     {
@@ -45,7 +45,9 @@ function leader(row) {
 }
 
 /** @param {PartitionRow} row */
-function inSync({ replicas, in_sync: synced }) {
-  const missing = replicas.filter((node) => !synced.includes(node));
-  return missing.length === 0 ? synced.join(", ") : el("span", { class: "warn" }, `! without ${missing.join(", ")}`);
+function inSync({ leader: node, replicas, in_sync: synced }) {
+  if (node === null) return el("span", { class: "bad" }, `! 0 of ${replicas.length}`);
+  const missing = replicas.filter((replica) => !synced.includes(replica));
+  const text = `${replicas.length - missing.length} of ${replicas.length}`;
+  return missing.length === 0 ? text : el("span", { class: "warn" }, `! ${text}, without ${missing.join(", ")}`);
 }

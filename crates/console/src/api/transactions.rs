@@ -1,0 +1,90 @@
+//! Open and hanging transactions.
+
+use axum::{Extension, Json, http::StatusCode};
+use chronik_admin::{
+    explanation::explain,
+    transactions::{
+        self, Transaction,
+        hanging::{self, HangingTransaction, Refusal},
+    },
+    units::plural,
+};
+use chronik_client::PartitionName;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use super::{Caller, DONE, Done};
+use crate::failure::{ApiError, Result};
+
+/// Limit of the rows of each list.
+const ROWS_MAX: usize = 1_000;
+
+/// The transactions for which consumers with `read_committed` wait.
+#[derive(Debug, Serialize, ToSchema)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct Transactions {
+    /// The oldest first.
+    open: Vec<Transaction>,
+    open_count: usize,
+    /// Open in a partition and without a record for `idle_ms`, but unknown to their coordinator.
+    hanging: Vec<HangingTransaction>,
+    hanging_count: usize,
+    idle_ms: u64,
+    /// The reason why hanging transactions can be missing.
+    incomplete: Option<String>,
+    /// The time of the response.
+    time_ms: i64,
+}
+
+/// The first offset of a hanging transaction.
+#[derive(Debug, Deserialize, ToSchema)]
+struct TransactionStart {
+    topic: String,
+    partition: i32,
+    start_offset: i64,
+}
+
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(list)).routes(routes!(abort))
+}
+
+/// Lists open transactions, and searches all partitions for hanging ones.
+#[utoipa::path(get, path = "/transactions", responses((status = OK, body = Transactions)))]
+async fn list(Extension(view): Caller) -> Result<Json<Transactions>> {
+    let client = view.client().await?;
+    let mut open = transactions::list(client, false).await?;
+    let idle = hanging::timeout_max(client).await;
+    let hanging::Search { mut hanging, failed } = hanging::find(client, None, idle).await?;
+    let (open_count, hanging_count, count) = (open.len(), hanging.len(), failed.len());
+    open.truncate(ROWS_MAX);
+    hanging.truncate(ROWS_MAX);
+    let incomplete = failed.into_iter().next().map(|(name, rejection)| {
+        let reason = explain(rejection.about(name.to_string())).message;
+        format!("{} could not be searched; {reason}.", plural(count, "partition"))
+    });
+    let idle_ms = u64::try_from(idle.as_millis()).unwrap_or(u64::MAX);
+    let time_ms = view.env().clock.wall().0;
+    Ok(Json(Transactions {
+        open,
+        open_count,
+        hanging,
+        hanging_count,
+        idle_ms,
+        incomplete,
+        time_ms,
+    }))
+}
+
+/// Aborts a hanging transaction in one partition.
+#[utoipa::path(post, path = "/transactions/abort", responses((status = OK, body = Done)))]
+async fn abort(Extension(view): Caller, Json(start): Json<TransactionStart>) -> Result<Json<Done>> {
+    let client = view.client().await?;
+    let partition = PartitionName::new(start.topic, start.partition);
+    let idle = hanging::timeout_max(client).await;
+    let checked = hanging::check(client, &partition, start.start_offset, idle).await?;
+    let refused =
+        |Refusal { message, help }| ApiError::new(StatusCode::CONFLICT, message).hint(help);
+    hanging::abort(client, &checked.map_err(refused)?).await?;
+    Ok(DONE)
+}
