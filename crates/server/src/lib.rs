@@ -31,9 +31,9 @@ mod logging;
 mod machine;
 mod net_metrics;
 mod options;
+mod process_metrics;
 #[cfg(feature = "cli")]
 mod quorum_command;
-mod process_metrics;
 mod quorum_discovery;
 mod running;
 #[cfg(feature = "cli")]

@@ -17,8 +17,8 @@ use chronik_types::{
 use super::DecodeError;
 use super::protobuf::{Protobuf, Value, converted, delimited, last, messages, put_delimited};
 use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
-use crate::repair::messages::{ReadIntact, ReplicaState};
 use crate::monitoring::lag::unread::{ReadPosition, Unread};
+use crate::repair::messages::{ReadIntact, ReplicaState};
 use crate::transaction::messages::{
     AddPartitions, AddedPartitions, TransactionMarker, WriteMarkers, WrittenMarkers,
 };

@@ -33,8 +33,8 @@ use chronik_types::{
 
 use super::DecodeError;
 use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
-use crate::repair::messages::{ReadIntact, ReplicaState};
 use crate::monitoring::lag::unread::{ReadPosition, Unread};
+use crate::repair::messages::{ReadIntact, ReplicaState};
 use crate::transaction::messages::{
     AddPartitions, AddedPartitions, TransactionMarker, WriteMarkers, WrittenMarkers,
 };

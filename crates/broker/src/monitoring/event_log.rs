@@ -228,8 +228,11 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 /// Adds a summary after each minute with traffic. Slow writes in [`run`] do not delay it.
 pub(crate) async fn summarize(broker: Arc<Broker>) {
     let mut summarizer = Summarizer::default();
+    let mut minutes = tokio::time::interval(summary::INTERVAL);
+    minutes.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    minutes.tick().await;
     loop {
-        tokio::time::sleep(summary::INTERVAL).await;
+        minutes.tick().await;
         if let Some(summary) = summarizer.take(&broker).await {
             broker.monitoring.event_log.add_entry(broker.env.clock.wall(), Entry::Summary(summary));
         }

@@ -4,8 +4,8 @@
 pub(crate) mod clients;
 mod cluster;
 pub(crate) mod disk_times;
-pub(crate) mod image;
 pub(crate) mod groups;
+pub(crate) mod image;
 mod measured;
 pub(crate) mod phases;
 mod problems;

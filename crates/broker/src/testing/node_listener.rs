@@ -13,13 +13,13 @@ use tokio::task::JoinHandle;
 
 use super::TestCoordinator;
 use crate::broker::Broker;
-use crate::repair;
 use crate::control::kind::{
     ADD_PARTITIONS, ADDED_PARTITIONS, APPEND, DESCRIBE_UNREAD, READ_INTACT, WRITE_MARKERS,
 };
 use crate::control::{decode_request, encode};
 use crate::monitoring::internal_log;
 use crate::monitoring::lag::unread;
+use crate::repair;
 use crate::replication;
 use crate::transaction::markers;
 use crate::transaction::messages::AddPartitions;

@@ -76,8 +76,8 @@ pub(crate) struct Stored {
     /// The summaries that can lack topics, and those without any numbers of records.
     truncated: Points,
     without_records: Points,
-    /// The time of the last summary of each node.
-    nodes: HashMap<i32, i64>,
+    /// The time and the step of the last summary of each node.
+    nodes: HashMap<i32, (i64, i64)>,
     /// The node that has last reported a group, with the lag.
     coordinators: HashMap<Arc<str>, (i32, f32)>,
     /// The first step of the first summary, and the last step that all summaries cover.
@@ -89,13 +89,15 @@ impl Stored {
     /// Adds a summary that was read at `now`.
     pub fn add(&mut self, summary: &Summary, now: Timestamp) {
         let Summary { time_ms, node, .. } = *summary;
-        let last = self.nodes.entry(node).or_default();
+        let (last, last_step) = self.nodes.entry(node).or_default();
         // A node writes a record again if it receives no response.
         if time_ms <= *last || !(now.0 - DAY_MS..now.0 + DELAY_MS).contains(&time_ms) {
             return;
         }
-        *last = time_ms;
-        let step = time_ms.div_euclid(STEP_MS);
+        // A summary that is a little late follows the previous one without a gap.
+        let (step, next) = (time_ms.div_euclid(STEP_MS), *last_step + WIDTH);
+        let step = if step.abs_diff(next) <= 1 { next } else { step };
+        (*last, *last_step) = (time_ms, step);
         self.first = Some(self.first.unwrap_or(i64::MAX).min(step + 1 - WIDTH));
         match &summary.topics {
             None => self.without_records.add(step, 0.0),
