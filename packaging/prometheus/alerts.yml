@@ -114,6 +114,24 @@ groups:
           description: >-
             Enlarge the disk, shorten the retention of large topics, or add a node.
 
+      - alert: ChronikLostRecords
+        expr: max by (job) (chronik_problems{kind="lost_records"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: no replica has an intact copy of some records"
+          description: >-
+            Consumers stop at these records. Follow the section "Records without an intact copy" of docs/operations.md.
+
+      - alert: ChronikDamagedLog
+        expr: max by (job) (chronik_problems{kind="damaged_log"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a damaged log is not repaired"
+          description: >-
+            `chronik cluster health` shows what prevents the repair. See the section "Damaged records" of docs/operations.md.
+
       - alert: ChronikJournalBlocked
         expr: max by (job) (chronik_problems{kind="journal_blocked"}) > 0
         for: 5m

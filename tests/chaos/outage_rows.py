@@ -3,12 +3,13 @@
 import os
 import signal
 import time
+import urllib.request
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import SimpleNamespace
 
-from clusterfaults import DISK_MB, NODES, SETTINGS, Cluster, Node
+from clusterfaults import ADMIN_PORT, DISK_MB, NODES, SETTINGS, Cluster, Node
 from hosts import Host
 from powercut import SMALL_JOURNAL
 from rig import LoopDisk, Workspace, command
@@ -142,6 +143,22 @@ def stalled_disk(cluster: OutageCluster) -> Steps:
     cluster.stall.disarm()
 
 
+def damaged_log(cluster: OutageCluster) -> Steps:
+    """The only replica is damaged, because any other would repair it at once."""
+    cluster.chronik("topic", "create", "single", "-p", "1", "-r", "1")
+    cluster.chronik("partition", "move", "single:0", "--to", "3", "--yes")
+    cluster.chronik("produce", "single", "lost")
+    urllib.request.urlopen(f"http://{cluster.third.host.address}:{ADMIN_PORT}/flush", data=b"", timeout=60).close()
+    segment = cluster.third.disk.path / "data/single-0" / f"{0:020}.log"
+    with segment.open("r+b") as file:
+        file.seek(-2, os.SEEK_END)
+        file.write(b"!")
+    command(cli(), "-b", cluster.first.bootstrap, "partition", "verify", "single", check=False)
+    cause = f"The log of single-0 on node 3 is damaged (offset 0 in {segment}): no replica has an intact copy."
+    yield Outage(cluster.first, cause, "lost_records", "ChronikLostRecords", topic="single")
+    cluster.chronik("partition", "repair", "single:0", "--skip", "--yes")
+
+
 def hanging_transaction(cluster: OutageCluster) -> Steps:
     """A coordinator aborts each transaction in time, so the only coordinator must fail."""
     from confluent_kafka import Producer
@@ -221,6 +238,7 @@ ROWS = {
     ),
     "disk-full": Row(lambda cluster: filled_disk(cluster, FLOOR_BYTES // 2, "is full, so the node accepts no records.", "disk_full", "ChronikDiskFull")),
     "stalled-disk": Row(stalled_disk),
+    "damaged-log": Row(damaged_log),
     "hanging-transaction": Row(
         hanging_transaction, {"transaction.max.timeout.ms": "3000", "transaction.state.log.num.partitions": "1", "transaction.state.log.min.isr": "1"}
     ),

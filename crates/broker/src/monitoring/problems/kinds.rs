@@ -58,6 +58,11 @@ kinds! {
     DISK_STALLED: "disk_stalled", Bad,
         "Check the disk and the kernel log of the machine. Stop the node if the disk does not recover, so that \
          other replicas take over.";
+    DAMAGED_LOG: "damaged_log", Warn,
+        "The node repeats the repair by itself. Remove what prevents it (docs/operations.md#damaged-records).";
+    LOST_RECORDS: "lost_records", Bad,
+        "Restore the file from a backup, or give up these records, so that consumers continue \
+         (docs/operations.md#records-without-an-intact-copy).";
     JOURNAL_BLOCKED: "journal_blocked", Warn,
         "The log output of the node names the partitions. See docs/cluster.md#a-full-journal.";
     HANGING_TRANSACTION: "hanging_transaction", Warn,

@@ -26,6 +26,7 @@ const EXPIRY_NOTICE_MS: i64 = 30 * 24 * HOUR_MS;
 pub(super) fn known(broker: &Broker) -> Vec<Problem> {
     let (node, now) = (broker.options.node_id, broker.env.clock.wall());
     let mut faults = Vec::from_iter(stalled_disk(broker));
+    faults.extend(super::damaged_logs::of(broker));
     let certificates = broker.options.certificates.validities();
     faults.extend(certificates.filter_map(|(name, valid)| certificate(node, name, &valid, now)));
     faults
