@@ -164,6 +164,10 @@ impl Log {
             };
             let aborted = match read() {
                 Err(_) if view.has_changed() => return Ok(None),
+                Err(ReadError::Disk(error)) => {
+                    self.suspect(&error);
+                    return Err(error.into());
+                }
                 aborted => aborted?,
             };
             let Some(aborted) = aborted else {

@@ -106,6 +106,7 @@ impl Log {
                 && let Err(ReadError::Disk(error)) = self.rebuild(suspect)
             {
                 tracing::warn!(?dir, ?suspect, %error, "failed to rebuild a file; reading without it");
+                self.suspect(&error);
                 failures.insert(key, now);
             }
         }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use chronik_controller::{OPERATIONS_LEVEL, RECORD_VERSION};
 use chronik_log::{Damage, IntactBatches, Log, Repair, RepairError, RepairScope, RepairStep};
+use chronik_protocol::batch::batches;
 use chronik_types::{BrokerId, Offset};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -142,6 +143,9 @@ impl<'b> SegmentCopy<'b> {
                         }
                         self.skipped.push(lost);
                     }
+                    if let Some((_, Input::Copy(_, copy))) = &found {
+                        self.note_skipped(copy, &needed);
+                    }
                     input = found.map_or(Input::GiveUp(needed.end), |(_, input)| input);
                 }
                 Ok(RepairStep::Finished) => break Ok(()),
@@ -151,6 +155,18 @@ impl<'b> SegmentCopy<'b> {
         // Removes temporary files.
         chronik_env::blocking(move || drop(repair)).await;
         result.map_err(|error| self.obstacle(error, scope))
+    }
+
+    /// Without compaction, a placeholder stands for records that were skipped on another replica.
+    fn note_skipped(&mut self, copy: &IntactBatches, needed: &Range<Offset>) {
+        if self.log.config().cleanup_compact {
+            return;
+        }
+        let headers = copy.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
+        let ranges = headers.filter(|(header, _)| header.is_placeholder()).map(|(header, _)| {
+            header.base_offset.max(needed.start)..header.next_offset().min(needed.end)
+        });
+        self.skipped.extend(ranges.filter(|range| !range.is_empty()));
     }
 
     /// The copy with the lowest of the `needed` offsets, and this offset.

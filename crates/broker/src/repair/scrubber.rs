@@ -128,10 +128,7 @@ async fn scrub(
     loop {
         let (before, step) = (check.checked_bytes(), move || (check.step(STEP_BYTES), check));
         let result;
-        (result, check) = match rate {
-            Some(_) => chronik_env::background(step).await,
-            None => chronik_env::blocking(step).await,
-        };
+        (result, check) = work(rate, step).await;
         let bytes = check.checked_bytes() - before;
         broker.monitoring.metrics.repair.scrubbed_bytes.inc_by(bytes);
         match rate {
@@ -143,10 +140,27 @@ async fn scrub(
         }
         match result {
             Ok(None) => continue,
-            Ok(Some(damage)) if damage.is_empty() => {}
+            Ok(Some(damage)) if damage.is_empty() => {
+                let (log, base) = (Arc::clone(log), offsets.start);
+                let check_derived = move || log.check_derived_files(base);
+                if let Err(error) = work(rate, check_derived).await {
+                    tracing::debug!(%tp, %base, %error, "indexes are not checked");
+                }
+            }
             Err(ReadError::Closed) => return None,
             Ok(Some(_)) | Err(_) => suspect(offsets.start),
         }
         return Some(offsets.end).filter(|end| !is_active && *end > offset);
+    }
+}
+
+/// Runs a step, with low priority if the rate is limited.
+async fn work<T: Send + 'static>(
+    rate: Option<u64>,
+    step: impl FnOnce() -> T + Send + 'static,
+) -> T {
+    match rate {
+        Some(_) => chronik_env::background(step).await,
+        None => chronik_env::blocking(step).await,
     }
 }

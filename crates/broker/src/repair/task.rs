@@ -6,12 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_log::{Damage, Log, ReadError, RepairScope};
+use chronik_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use chronik_types::{ErrorCode, Offset, TopicPartition};
 
 use crate::Broker;
 use crate::monitoring::event_log::{Event, Severity};
 use crate::repair::copy::SegmentCopy;
 use crate::repair::{DamagedSegment, Obstacle, describe_offsets, handover};
+use crate::replication::Replication;
 
 const FIRST_RETRY_DELAY: Duration = Duration::from_millis(100);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(5);
@@ -117,7 +119,9 @@ impl Task<'_> {
             open().or_else(|_| {
                 broker.storage.make_openable(tp, &topic).map_err(|error| error.to_string())?;
                 broker.repairs.with_log(tp, |log| log.suspects.insert(Offset(i64::MAX)));
-                open()
+                let opened = open();
+                resume(&broker, tp, &topic);
+                opened
             })
         })
         .await
@@ -257,6 +261,19 @@ impl Task<'_> {
         let about = vec![format!("topic/{topic}"), format!("node/{node}")];
         let event = Event { about, severity, text };
         self.broker.monitoring.event_log.add(self.broker.env.clock.wall(), event);
+    }
+}
+
+/// Restarts the replication and the coordinator of a log that could not be opened.
+fn resume(broker: &Arc<Broker>, tp: TopicPartition, topic: &str) {
+    if broker.partitions.opened(tp).is_none() {
+        return;
+    }
+    Replication::image_changed(broker, tp, None);
+    match topic {
+        CONSUMER_OFFSETS => broker.groups.on_partition_change(broker, tp),
+        TRANSACTION_STATE => broker.transactions.on_partition_change(broker, tp),
+        _ => {}
     }
 }
 

@@ -119,9 +119,8 @@ impl SegmentCheck {
 
     fn finish(&mut self) -> Result<Vec<Damage>, ReadError> {
         let (log, base) = (&self.log, self.offsets.start);
-        let now = log
-            .flushed()?
-            .filter(|now| self.damage.is_empty() || now.generation == self.flushed.generation);
+        let now =
+            log.flushed()?.filter(|now| self.damage.is_empty() || now.continues(&self.flushed));
         let now = now.ok_or(ReadError::Changed)?;
         if self.offsets.end <= now.start && !self.is_active {
             // Retention removes the segment.

@@ -169,7 +169,7 @@ impl Repair {
             let Some(extent) = self.waiting.pop_front() else { return self.commit() };
             let mut current = RepairedSegment::open(&self.log, &self.flushed, extent)?;
             if self.scope == RepairScope::FromStart {
-                self.needed = current.copy_all(&self.flushed)?;
+                self.needed = current.copy_all()?;
             }
             self.current = Some(current);
             return Ok(RepairStep::Worked);
@@ -185,7 +185,7 @@ impl Repair {
             match current.next_part()? {
                 Some(Part::Intact(header, batch)) => current.add(&header, batch)?,
                 Some(Part::Damaged { offsets, bytes }) => {
-                    self.needed = current.begin_damage(&self.flushed, offsets, bytes)?;
+                    self.needed = current.begin_damage(offsets, bytes)?;
                 }
                 None => {
                     current.sync()?;
@@ -253,7 +253,7 @@ impl Repair {
             let batch = split_placeholder(&header, start).unwrap_or(batch);
             let header = BatchHeader::of(&batch).map_err(|_| RepairError::NoCopy)?;
             let current = self.current.as_mut().ok_or(RepairError::Changed)?;
-            current.add_copy(&self.flushed, &header, batch)?;
+            current.add_copy(&header, batch)?;
             self.needed.start = header.next_offset();
         }
         self.source = Some((source, copy.version, self.needed.start));
@@ -277,10 +277,10 @@ impl Repair {
             return Err(RepairError::NoCopy);
         }
         let current = self.current.as_mut().ok_or(RepairError::Changed)?;
-        current.keep_damaged_bytes(&self.flushed)?;
+        current.keep_damaged_bytes()?;
         self.needed.start = lost.end;
         if self.scope == RepairScope::Skip {
-            return current.cover(&self.flushed, lost);
+            return current.cover(lost);
         }
         self.has_gap = true;
         Ok(())

@@ -37,8 +37,8 @@ pub(super) struct Extent {
 pub(super) struct FlushedLog {
     pub(super) dir: Arc<Path>,
     pub(super) start: Offset,
-    pub(super) extents: Vec<Extent>,
-    pub(super) generation: u64,
+    pub(super) extents: Arc<[Extent]>,
+    generation: u64,
     epochs: Arc<[(LeaderEpoch, Offset)]>,
 }
 
@@ -70,6 +70,11 @@ impl Log {
 }
 
 impl FlushedLog {
+    /// Whether the files of `earlier` still exist with their content, in the same directory.
+    pub(super) fn continues(&self, earlier: &Self) -> bool {
+        self.generation == earlier.generation && self.dir == earlier.dir
+    }
+
     /// The extents from the one that contains `offset`, or all if it is below the first.
     pub(super) fn from(&self, offset: Offset) -> &[Extent] {
         let after = self.extents.partition_point(|extent| extent.offsets.start <= offset);

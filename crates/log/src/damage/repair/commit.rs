@@ -74,7 +74,7 @@ impl Repair {
         let log = Arc::clone(&self.log);
         let (shared, dir) = (&log.shared, Arc::clone(&self.flushed.dir));
         let _maintenance = shared.maintenance.write();
-        let now = log.flushed()?.filter(|now| now.generation == self.flushed.generation);
+        let now = log.flushed()?.filter(|now| now.continues(&self.flushed));
         let now = now.filter(|_| !shared.is_stopped()).ok_or(RepairError::Changed)?;
         let mut replaced = Vec::new();
         for repaired in &mut self.written {

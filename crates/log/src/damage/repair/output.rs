@@ -2,7 +2,6 @@
 
 use std::io::IoSlice;
 use std::ops::Range;
-use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -23,8 +22,7 @@ use crate::transactions::AbortedTransaction;
 /// See the module.
 pub(super) struct RepairedSegment {
     log: Arc<Log>,
-    dir: Arc<Path>,
-    generation: u64,
+    flushed: FlushedLog,
     extent: Extent,
     /// The offsets of the new segment so far.
     pub(super) offsets: Range<Offset>,
@@ -50,8 +48,7 @@ impl RepairedSegment {
         let index = read_index(&log.shared.files, &path).unwrap_or_default();
         Ok(Self {
             log: Arc::clone(log),
-            dir: Arc::clone(&flushed.dir),
-            generation: flushed.generation,
+            flushed: flushed.clone(),
             offsets: start..start,
             scan: DamageScan::open(log, flushed, &extent)?,
             is_scanned: false,
@@ -73,23 +70,22 @@ impl RepairedSegment {
     }
 
     /// Uses no batch of the old segment. Returns the needed offsets.
-    pub(super) fn copy_all(&mut self, flushed: &FlushedLog) -> Result<Range<Offset>, RepairError> {
+    pub(super) fn copy_all(&mut self) -> Result<Range<Offset>, RepairError> {
         self.is_scanned = true;
-        self.begin_damage(flushed, self.extent.offsets.clone(), 0..0)
+        self.begin_damage(self.extent.offsets.clone(), 0..0)
     }
 
     /// Returns the offsets of a damage that are needed: those from the log start offset on.
     pub(super) fn begin_damage(
         &mut self,
-        flushed: &FlushedLog,
         offsets: Range<Offset>,
         bytes: Range<u64>,
     ) -> Result<Range<Offset>, RepairError> {
         self.damaged = Some((offsets.start, bytes));
-        if offsets.end <= flushed.start {
-            self.cover(flushed, offsets.clone())?;
+        if offsets.end <= self.flushed.start {
+            self.cover(offsets.clone())?;
         }
-        Ok(offsets.start.max(flushed.start).min(offsets.end)..offsets.end)
+        Ok(offsets.start.max(self.flushed.start).min(offsets.end)..offsets.end)
     }
 
     /// Whether the segment is full, and `needed` are the offsets of missing segments after it. They get
@@ -102,28 +98,24 @@ impl RepairedSegment {
     /// Adds a batch of another replica.
     pub(super) fn add_copy(
         &mut self,
-        flushed: &FlushedLog,
         header: &BatchHeader,
         batch: Bytes,
     ) -> Result<(), RepairError> {
         if self.output.is_none() && self.extent.bytes.is_none() {
             self.offsets.start = self.offsets.start.min(header.base_offset);
         }
-        self.cover(flushed, self.offsets.end..header.base_offset.min(flushed.start))?;
+        self.cover(self.offsets.end..header.base_offset.min(self.flushed.start))?;
         if header.is_placeholder() {
-            self.keep_damaged_bytes(flushed)?;
+            self.keep_damaged_bytes()?;
         }
         self.add(header, batch)
     }
 
     /// Adds placeholders up to the end of `offsets`.
-    pub(super) fn cover(
-        &mut self,
-        flushed: &FlushedLog,
-        offsets: Range<Offset>,
-    ) -> Result<(), RepairError> {
-        let from = if offsets.start <= flushed.start { self.offsets.end } else { offsets.start };
-        for batch in placeholders::cover(flushed, from..offsets.end, &self.aborted) {
+    pub(super) fn cover(&mut self, offsets: Range<Offset>) -> Result<(), RepairError> {
+        let from =
+            if offsets.start <= self.flushed.start { self.offsets.end } else { offsets.start };
+        for batch in placeholders::cover(&self.flushed, from..offsets.end, &self.aborted) {
             let header = BatchHeader::of(&batch).map_err(|_| RepairError::NoCopy)?;
             self.add(&header, batch)?;
         }
@@ -148,11 +140,11 @@ impl RepairedSegment {
     }
 
     fn create(&self) -> Result<SegmentOutput, RepairError> {
-        let (log, dir, bytes) = (&self.log, &self.dir, self.extent.bytes.unwrap_or(0));
+        let (log, dir, bytes) = (&self.log, &self.flushed.dir, self.extent.bytes.unwrap_or(0));
         let shared = &log.shared;
         // With this lock, the directory belongs to this log and not to a new one of the same name.
         let _maintenance = shared.maintenance.write();
-        let now = log.flushed()?.filter(|now| now.generation == self.generation);
+        let now = log.flushed()?.filter(|now| now.continues(&self.flushed));
         shared.restore_dir(dir, log.partition, now.ok_or(RepairError::Changed)?.start)?;
         let free = shared.env.disk.free_bytes(dir).map_err(DiskError::io(dir))?;
         if free < bytes.saturating_add(shared.options.journal.free_bytes_floor) {
@@ -162,13 +154,13 @@ impl RepairedSegment {
     }
 
     /// Copies the bytes of the current damage to `<first offset>.damaged`, which nothing removes.
-    pub(super) fn keep_damaged_bytes(&mut self, flushed: &FlushedLog) -> Result<(), RepairError> {
+    pub(super) fn keep_damaged_bytes(&mut self) -> Result<(), RepairError> {
         let Some((offset, bytes)) = self.damaged.take().filter(|(_, bytes)| !bytes.is_empty())
         else {
             return Ok(());
         };
         self.output()?;
-        let path = path_of(&flushed.dir, offset, "damaged");
+        let path = path_of(&self.flushed.dir, offset, "damaged");
         let opened = self.log.shared.env.disk.open(&path, OpenMode::CREATE);
         let file = opened.map_err(DiskError::io(&path))?;
         for at in bytes.clone().step_by(READ_BYTES as usize) {
