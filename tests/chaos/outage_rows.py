@@ -29,6 +29,8 @@ class Outage:
     alert: str
     topic: str | None = None
     is_healthy: bool = False
+    # Whether the problem with the sentence is itself a consequence.
+    is_consequence: bool = False
     # Otherwise the event is readable only after the outage.
     has_event_log: bool = True
 
@@ -173,7 +175,7 @@ def hanging_transaction(cluster: OutageCluster) -> Steps:
     producer.flush(60)
     cluster.third.kill()
     cause = f"A hanging transaction stops read_committed consumers in 1 partition of node {leader}."
-    yield Outage(cluster.first, cause, "hanging_transaction", "ChronikLateTransactions", topic="orders")
+    yield Outage(cluster.first, cause, "hanging_transaction", "ChronikLateTransactions", topic="orders", is_consequence=True)
     cluster.third.start()
 
 

@@ -20,8 +20,8 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1] / "upgrade"))
 
-from rig import Failure, SetupError, Workspace, await_state  # noqa: E402
-from runner.suites import PYTHON, install_python  # noqa: E402
+from rig import Failure, SetupError, Workspace, await_state
+from runner.suites import PYTHON, install_python
 
 TARGET_S = 15
 DEADLINE_S = 60
@@ -46,7 +46,8 @@ def check_outage(outage: "Outage") -> dict[str, float]:
 
     def in_health() -> bool:
         code, problems = places.health(node)
-        causes = [one["cause"] or one["id"] for one in problems if cause in one["text"] and one["since_ms"]]
+        named = [one for one in problems if cause in one["text"] and one["since_ms"] and bool(one["cause"]) == outage.is_consequence]
+        causes = [one["cause"] or one["id"] for one in named]
         found = [one for one in problems if one["kind"] == outage.kind and (one["cause"] or one["id"]) in causes]
         has_topic = outage.topic is None or any(f"topic/{outage.topic}" in problem["objects"] for problem in found)
         return bool(found) and has_topic and code == (0 if outage.is_healthy else 10)
@@ -91,6 +92,7 @@ def check_end(outage: "Outage") -> None:
 
 def run_row(name: str, options: argparse.Namespace) -> str:
     row = ROWS[name]
+    began = time.monotonic()
     with Workspace(name, options.keep) as workspace:
         enter_private_network()
         with OutageCluster(workspace, row.settings) as cluster:
@@ -115,7 +117,7 @@ def run_row(name: str, options: argparse.Namespace) -> str:
             summary = ", ".join(f"{place} {seconds:.0f} s" for place, seconds in times.items())
             if cluster.panics() or (options.full and max(times.values()) > TARGET_S):
                 raise Failure(f"{summary}; panics: {cluster.panics()}")
-            return summary
+            return f"{summary}; the row took {time.monotonic() - began:.0f} s"
 
 
 def run_table(names: list[str], options: argparse.Namespace) -> int:

@@ -13,7 +13,8 @@ from nodes import Cluster, Node
 from runner.common import Failure
 from writer import TransactionWriter, Writer
 
-DAMAGE = re.compile(r"^.*((?i:damaged|corrupt|unreadable)|lossy=true|-stray| ERROR ).*", re.MULTILINE)
+# While the nodes start one after the other, the first ones report the problems of an incomplete cluster.
+DAMAGE = re.compile(r"^.*((?i:damaged|corrupt|unreadable)|lossy=true|-stray| ERROR (?!\S+::problems::)).*", re.MULTILINE)
 
 
 def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = True) -> None:

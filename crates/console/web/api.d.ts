@@ -122,9 +122,21 @@ disk_used_percent: Figure | null,
 disk_full_in_ms: number | null, size_bytes: Figure, };
 
 /**
- * A problem, with the page and the command that show more.
+ * A problem, with the page and the command that show more. Consequences follow their cause.
  */
-export type Problem = { severity: Severity, text: string, page: string | null, command: string | null, };
+export type Problem = { severity: Severity, text: string, page: string | null, command: string | null, 
+/**
+ * As in the metric `chronik_problems`; `null` for hints of the console.
+ */
+kind: string | null, 
+/**
+ * Whether the cluster is not healthy because of it.
+ */
+is_outage: boolean, is_consequence: boolean, since_ms: number | null, 
+/**
+ * The first of the affected topics.
+ */
+topics: Array<string>, topic_count: number, remedy: string | null, };
 
 export type Severity = "bad" | "warn";
 

@@ -142,6 +142,11 @@ impl Problem {
         self.kind == kind.name
     }
 
+    /// The ID of its cause, or else its own.
+    fn root(&self) -> String {
+        self.cause.as_ref().unwrap_or(&self.id).clone()
+    }
+
     fn affected_nodes(&self) -> impl Iterator<Item = BrokerId> {
         self.objects.iter().filter_map(|one| one.strip_prefix("node/")?.parse().ok().map(BrokerId))
     }

@@ -4,13 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use chronik_metadata::MetadataImage;
+use chronik_types::internal_topics::TRANSACTION_STATE;
 use chronik_types::{BrokerId, Timestamp};
 
 use super::kinds::{
-    DISK_FULL, DISK_STALLED, MIXED_VERSIONS, NETWORK_PARTITION, NO_QUORUM, NODE_DOWN, NODE_INACTIVE,
+    DISK_FULL, DISK_STALLED, HANGING_TRANSACTION, MIXED_VERSIONS, NETWORK_PARTITION, NO_QUORUM,
+    NODE_DOWN, NODE_INACTIVE,
 };
 use super::report::NodeReport;
-use super::{Problem, by_count, name_nodes, partitions};
+use super::{Problem, Severity, by_count, name_nodes, partitions};
 use crate::monitoring::metrics::image::MinIsr;
 use crate::mutations;
 
@@ -68,6 +70,7 @@ pub(super) fn diagnose(evidence: &Evidence<'_>) -> Vec<Problem> {
     for (problem, missing) in partitions::problems(evidence, &down, has_quorum) {
         found.push(Problem { cause: cause_among(&found, &missing), ..problem });
     }
+    blame_coordinators(&mut found);
     found.extend(mixed_versions(evidence));
     for problem in &mut found {
         let starts = evidence.reports().flat_map(|(_, report)| &report.starts);
@@ -168,6 +171,17 @@ fn inactive_nodes(
     (!nodes.is_empty()).then(|| problem.nodes(nodes))
 }
 
+/// Transactions wait while their coordinators cannot write. They must not be aborted then, because they can be committed.
+fn blame_coordinators(found: &mut [Problem]) {
+    let topic = format!("topic/{TRANSACTION_STATE}");
+    let is_blocking =
+        |one: &&Problem| one.severity() == Severity::Bad && one.objects.contains(&topic);
+    let cause = found.iter().find(is_blocking).map(Problem::root);
+    for problem in found.iter_mut().filter(|problem| problem.is(&HANGING_TRANSACTION)) {
+        problem.cause.clone_from(&cause);
+    }
+}
+
 fn mixed_versions(evidence: &Evidence<'_>) -> Option<Problem> {
     let mut versions: BTreeMap<&str, BTreeSet<BrokerId>> = BTreeMap::new();
     for (node, contact) in evidence.contacts {
@@ -192,7 +206,7 @@ fn cause_among(found: &[Problem], nodes: &BTreeSet<BrokerId>) -> Option<String> 
         let mut of_kind = found.iter().filter(|problem| problem.is(kind));
         of_kind.find(|problem| problem.affected_nodes().any(|node| nodes.contains(&node)))
     })?;
-    Some(cause.cause.as_ref().unwrap_or(&cause.id).clone())
+    Some(cause.root())
 }
 
 fn ordered(found: Vec<Problem>) -> Vec<Problem> {

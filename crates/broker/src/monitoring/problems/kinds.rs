@@ -66,7 +66,8 @@ kinds! {
     JOURNAL_BLOCKED: "journal_blocked", Warn,
         "The log output of the node names the partitions. See docs/cluster.md#a-full-journal.";
     HANGING_TRANSACTION: "hanging_transaction", Warn,
-        "Abort the transaction (docs/operations.md#hanging-transactions).";
+        "Abort the transaction (docs/operations.md#hanging-transactions).",
+        "chronik transaction list --hanging";
     CERTIFICATE_EXPIRING: "certificate_expiring", Notice,
         "Replace the key store. The node loads it within 10 seconds, without a restart.";
     CERTIFICATE_EXPIRED: "certificate_expired", Bad,

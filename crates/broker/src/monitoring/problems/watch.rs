@@ -13,7 +13,7 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use prost::Message as _;
 
-use super::announcement::Announcer;
+use super::announcement::{Announcement, Announcer};
 use super::diagnosis::{Contact, Evidence, Response, diagnose};
 use super::report::{NodeReport, Start};
 use super::{Problem, Severity, local, partitions};
@@ -82,12 +82,21 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         }
     };
     let announce = async {
-        let mut announcer = Announcer::default();
+        let (mut announcer, mut written) = (Announcer::default(), BTreeSet::new());
         loop {
             let problems = current(&broker).await;
             for change in announcer.changes(&problems, broker.env.clock.monotonic()) {
                 change.log();
-                if watch.last.lock().writes_events {
+                // The node that wrote the start also writes the end, even if another one has taken over.
+                let is_own = match &change {
+                    Announcement::Began(problem) if watch.last.lock().writes_events => {
+                        written.insert(problem.id.clone());
+                        true
+                    }
+                    Announcement::Began(_) => false,
+                    Announcement::Ended(problem) => written.remove(&problem.id),
+                };
+                if is_own {
                     broker.monitoring.event_log.add(broker.env.clock.wall(), change.event());
                 }
             }
