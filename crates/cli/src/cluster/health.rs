@@ -71,7 +71,12 @@ async fn check(context: &Context, args: &HealthArgs) -> Result<Health> {
     let mut summary = plural(problems.len(), "problem");
     // Otherwise the request could wait for a node that does not respond.
     if problems.is_empty() {
-        let Status { nodes, partitions, .. } = read(&client).await?;
+        let Status { nodes, partitions, term, .. } = read(&client).await?;
+        if term < 0 && args.wait.is_none() {
+            context.output.note(
+                "The metadata quorum was not checked: the cluster has none, or this user may not describe it.",
+            );
+        }
         summary = match args.nodes.filter(|expected| nodes.len() < *expected) {
             Some(expected) => {
                 problems.push(format!("only {} of {expected} nodes have joined", nodes.len()));

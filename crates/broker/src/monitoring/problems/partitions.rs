@@ -1,4 +1,4 @@
-//! Problems of partitions. A replica on a node that is down is missing, whatever the image says. Pure.
+//! Problems of partitions. A replica on a node that is down or fenced is missing, whatever the image says. Pure.
 
 use std::collections::BTreeSet;
 
@@ -29,6 +29,9 @@ pub(super) fn problems(
     down: &BTreeSet<BrokerId>,
     has_quorum: bool,
 ) -> Vec<(Problem, BTreeSet<BrokerId>)> {
+    // A partition with one replica keeps its leader when that is fenced.
+    let fenced = evidence.image.brokers().filter(|broker| broker.fenced).map(|broker| broker.id);
+    let down: BTreeSet<_> = fenced.chain(down.iter().copied()).collect();
     if evidence.is_in_sync && down.is_empty() {
         return Vec::new();
     }
