@@ -7,8 +7,7 @@ use chronik_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse
 use chronik_types::HostPort;
 
 use crate::{
-    Result,
-    problems::{self, Problem},
+    Result, problems,
     quorum::{self, Lag, MetadataRole, Quorum},
 };
 
@@ -112,9 +111,31 @@ pub async fn read_nodes(client: &Client, metadata: &Metadata) -> Result<Status> 
         quorum => quorum?,
     };
     let cluster = cluster.decode()?;
+    let problems = problems::reported(client).await?.unwrap_or_default();
+    let down = problems::down_nodes(&problems);
+    // The metadata cannot show these failures, because it does not change without a quorum.
+    let is_frozen = problems.iter().any(|problem| problem.kind == problems::NO_QUORUM);
+    let current = is_frozen.then(|| without_nodes(metadata, &down));
+    let metadata = current.as_ref().unwrap_or(metadata);
     let mut status = Status::new(&Responses { cluster, metadata, quorum });
-    status.correct(&problems::reported(client).await?.unwrap_or_default());
+    status.leader = status.leader.filter(|_| !is_frozen);
+    for node in &mut status.nodes {
+        node.is_down = down.contains(&node.id);
+        if is_frozen && node.metadata == Some(MetadataRole::Leader) {
+            node.metadata = Some(MetadataRole::Voter);
+        }
+    }
     Ok(status)
+}
+
+/// The metadata in which these nodes lead nothing and are not in sync.
+fn without_nodes(metadata: &Metadata, nodes: &[i32]) -> Metadata {
+    let mut metadata = metadata.clone();
+    for partition in metadata.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+        partition.leader = partition.leader.filter(|leader| !nodes.contains(leader));
+        partition.in_sync.retain(|node| !nodes.contains(node));
+    }
+    metadata
 }
 
 impl Status {
@@ -149,20 +170,6 @@ impl Status {
         let has_duty = |node: &Node| node.broker || node.controller || node.replicas > 0;
         status.nodes = nodes.into_values().filter(has_duty).collect();
         status
-    }
-
-    /// Adds what the metadata cannot show after the loss of the quorum.
-    fn correct(&mut self, problems: &[Problem]) {
-        let down = problems::down_nodes(problems);
-        for node in &mut self.nodes {
-            node.is_down = down.contains(&node.id);
-        }
-        if problems.iter().any(|problem| problem.kind == problems::NO_QUORUM) {
-            self.leader = None;
-            for node in self.nodes.iter_mut().filter(|node| node.controller) {
-                node.metadata = Some(MetadataRole::Voter);
-            }
-        }
     }
 
     fn add_partitions(&mut self, nodes: &mut BTreeMap<i32, Node>, metadata: &Metadata) {

@@ -59,7 +59,8 @@ function Frame() {
     const icon = /** @type {HTMLLinkElement | null} */ (document.querySelector("link[rel=icon]"));
     if (icon) icon.href = icon.href.replace(/favicon.*$/, problems > 0 ? "favicon-problem.svg" : "favicon.svg");
   }, [problems > 0]);
-  const incomplete = ALWAYS_COMPLETE.includes(route.page) ? null : (overview.value?.incomplete ?? null);
+  // The overview shows this sentence below its problems.
+  const incomplete = route.page === "overview" || ALWAYS_COMPLETE.includes(route.page) ? null : (overview.value?.incomplete ?? null);
   const outage = route.page !== "overview" && use(OutageLine, { problems: overview.value?.problems ?? [] });
   return [
     use(Header, {}),

@@ -16,7 +16,8 @@ fn a_cluster_without_a_quorum_is_not_healthy() {
     assert_eq!(health["problems"][0], "Nodes 2 and 3 do not respond.");
     let status = cluster.run_until("cluster status", "no leader");
     assert_eq!(status.matches(" active ").count(), 1, "{status}");
-    cluster.wait_for_log(1, "Nodes 2 and 3 do not respond. Start the node.");
+    assert!(!status.contains(" 0 without a leader"), "{status}");
+    cluster.wait_for_log(1, "Nodes 2 and 3 do not respond. Start the missing nodes.");
 
     let bundle = cluster.command("doctor --timeout 3s --bundle outage.tar.gz").output().unwrap();
     assert_eq!(bundle.status.code(), Some(10));

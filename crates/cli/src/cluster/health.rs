@@ -68,7 +68,8 @@ async fn check(context: &Context, args: &HealthArgs) -> Result<Health> {
     let details = problems::read(&client).await?;
     let unhealthy = details.iter().filter(|problem| problem.is_unhealthy());
     let mut problems: Vec<_> = unhealthy.map(|problem| problem.text.clone()).collect();
-    let mut summary = plural(problems.len(), "problem");
+    let causes = details.iter().filter(|one| one.is_unhealthy() && one.cause.is_none());
+    let mut summary = plural(causes.count(), "problem");
     // Otherwise the request could wait for a node that does not respond.
     if problems.is_empty() {
         let Status { nodes, partitions, term, .. } = read(&client).await?;

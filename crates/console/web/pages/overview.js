@@ -8,7 +8,7 @@ import { FirstRecord } from "../parts/first-record.js";
 import { Head, section } from "../parts/page.js";
 import { Problems } from "../parts/problems.js";
 import { Sparkline } from "../parts/sparkline.js";
-import { whenLoaded } from "../parts/states.js";
+import { Incomplete, whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { RowLink } from "../parts/text.js";
 import { rangeName, TimeRange } from "../parts/time-range.js";
@@ -34,6 +34,7 @@ export function Overview({ data }) {
     use(Head, { title: "Overview", state: data.value && stateOf(data.value), children: use(TimeRange, {}) }),
     whenLoaded(data, (cluster) => [
       cluster.problems.length > 0 && use(Problems, { problems: cluster.problems }),
+      use(Incomplete, { text: cluster.incomplete }),
       el("div", { class: "figures" }, figuresOf(cluster)),
       cluster.unmeasured_nodes.map((node) =>
         el("p", { key: node, class: "quiet" }, `Traffic and latency exclude node ${node}: it does not respond, or has an older version.`),

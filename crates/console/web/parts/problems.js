@@ -33,7 +33,7 @@ export function OutageLine({ problems }) {
 /** @param {Problem} cause @param {Problem[]} consequences */
 function outage(cause, consequences) {
   const isBad = [cause, ...consequences].some((problem) => problem.severity === "bad");
-  const since = cause.since_ms === null ? "" : ` since ${recent(cause.since_ms)}`;
+  const since = cause.since_ms === null ? "" : ` since ${recent(cause.since_ms).replace(/\.\d+$/, "")}`;
   return el(
     "section",
     { key: cause.text, class: `outage ${isBad ? "bad" : "warn"}`, "aria-label": isBad ? "Outage" : "Degraded" },

@@ -63,6 +63,10 @@ pub(super) fn diagnose(evidence: &Evidence<'_>) -> Vec<Problem> {
     if !has_quorum {
         let text = "The metadata quorum has no leader, so topics, leaders and in-sync replicas cannot change.";
         let cause = cause_among(&found, evidence.voters);
+        // A node cannot be replaced without a quorum.
+        for problem in found.iter_mut().filter(|problem| problem.is(&NODE_DOWN)) {
+            problem.remedy = format!("Start the missing nodes. {}", NO_QUORUM.remedy);
+        }
         found.push(Problem { cause, ..Problem::new(&NO_QUORUM, text.to_owned()) });
     }
     let inactive = inactive_nodes(evidence, &down, &found);

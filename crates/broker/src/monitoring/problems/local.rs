@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
-use chronik_types::{BrokerId, Timestamp};
+use chronik_types::{BrokerId, Timestamp, TopicPartition};
 
 use super::kinds::{
     CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED,
@@ -18,6 +18,10 @@ use crate::Broker;
 const WRITE_STALL: Duration = Duration::from_secs(5);
 /// The same for a needed flush, which takes seconds on a slow disk.
 const FLUSH_STALL: Duration = Duration::from_secs(30);
+/// Less free space is little for any node.
+const LITTLE_BYTES: u64 = 5 << 30;
+/// A node with more logs is not small, and their sizes would take long to read.
+const SMALL_NODE_LOGS: usize = 1_000;
 const HOUR_MS: i64 = 60 * 60 * 1_000;
 /// A certificate is reported in the last fifth of its validity, but not earlier than this before its end.
 const EXPIRY_NOTICE_MS: i64 = 30 * 24 * HOUR_MS;
@@ -61,9 +65,21 @@ fn disk_space(broker: &Broker) -> Option<Problem> {
         // A full disk stays so until it has a margin above the floor.
         let floor =
             if full.as_ref() == Some(directory) { u64::MAX } else { options.free_bytes_floor };
-        Some((free, space(options.node_id, directory, free, total, floor)?))
+        let problem = space(options.node_id, directory, free, total, floor)?;
+        (problem.is(&DISK_FULL) || is_little(broker, free)).then_some((free, problem))
     });
     problems.min_by_key(|(free, _)| *free).map(|(_, problem)| problem)
+}
+
+/// Whether `free` bytes are little for this node. A small node on a large disk that others have filled has enough.
+fn is_little(broker: &Broker, free: u64) -> bool {
+    let (logs, image) = (broker.storage.written_logs(), broker.committed.borrow().image.clone());
+    let size = |tp: &TopicPartition| {
+        Some(broker.storage.log_size(*tp, &image.topic(tp.topic_id)?.name).bytes)
+    };
+    free < LITTLE_BYTES
+        || logs.len() > SMALL_NODE_LOGS
+        || free < logs.iter().filter_map(size).sum::<u64>()
 }
 
 pub(super) fn space(
