@@ -13,6 +13,8 @@
 //!   entries that the old one acknowledged. A voter is replaced only while its old directory is
 //!   disconnected.
 //! - An observer becomes a voter only after it has caught up, and the last voter is never removed.
+//! - A voter is removed only if a majority of the others responds, and added only if it responds itself.
+//!   Otherwise the new membership could commit nothing, not even the change that undoes it.
 //!
 //! **Not here:** sending and receiving join requests (`join`).
 
@@ -48,6 +50,20 @@ pub enum MembershipError {
     /// The last voter cannot be removed.
     #[error("node {0} is the only voter and cannot be removed")]
     LastVoter(BrokerId),
+    /// Without this voter, the voters that respond are no majority.
+    #[error(
+        "without node {node}, no majority of the voters responds; first start or remove node {}",
+        .silent.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    )]
+    NoMajority {
+        /// The voter to remove.
+        node: BrokerId,
+        /// The other voters that do not respond.
+        silent: Vec<BrokerId>,
+    },
+    /// The observer that would become a voter does not respond.
+    #[error("node {0} does not respond; start it before it becomes a voter")]
+    NotResponding(BrokerId),
     /// A member with the same node id and another directory is connected.
     #[error(
         "a member with node id {0} and another directory is connected; check that node.id is unique"
@@ -106,12 +122,20 @@ impl MetadataNode {
         deadline: Monotonic,
     ) -> Result<(), MembershipError> {
         let known = self.member(node);
-        if known.is_some_and(|known| known.voter && known.member.directory == member.directory) {
+        let known = known.filter(|known| known.member.directory == member.directory);
+        if known.as_ref().is_some_and(|known| known.voter) {
             return Err(MembershipError::DuplicateVoter(node));
         }
         let change = async {
+            let has_same_endpoint =
+                known.is_some_and(|known| known.member.endpoint == member.endpoint);
+            if has_same_endpoint && self.wait_for_responses(&[node], 1).await.is_err() {
+                return Err(MembershipError::NotResponding(node));
+            }
             self.add_or_update(node, member, RequestedRole::Voter).await?;
-            while !self.promote_if_caught_up(node).await? {
+            while self.wait_for_responses(&[node], 1).await.is_err()
+                || !self.promote_if_caught_up(node).await?
+            {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
             Ok(())
@@ -134,9 +158,13 @@ impl MetadataNode {
             let known = self.member(node).filter(|known| known.voter);
             let known = known.filter(|known| known.member.directory == directory);
             let known = known.ok_or(MembershipError::NoSuchVoter(node))?;
-            if self.members().iter().filter(|member| member.voter).count() == 1 {
+            let voters = self.members().into_iter().filter(|member| member.voter);
+            let rest: Vec<_> = voters.map(|voter| voter.node_id).filter(|id| *id != node).collect();
+            if rest.is_empty() {
                 return Err(MembershipError::LastVoter(node));
             }
+            let responses = self.wait_for_responses(&rest, rest.len() / 2 + 1).await;
+            responses.map_err(|silent| MembershipError::NoMajority { node, silent })?;
             let member = Member { promotable: false, ..known.member };
             self.change(Changes::SetNodes(BTreeMap::from([(node_of(node), member)]))).await?;
             self.change(Changes::RemoveVoters(BTreeSet::from([node_of(node)]))).await
@@ -190,13 +218,44 @@ impl MetadataNode {
             return Ok(true);
         }
         let follower = self.followers().into_iter().find(|follower| follower.node_id == node);
-        let caught_up = follower
-            .is_some_and(|follower| follower.matched.is_some() && follower.lag < OBSERVER_MAX_LAG);
+        // A dead observer has no lag while the log is idle.
+        let caught_up = follower.is_some_and(|follower| {
+            follower.matched.is_some()
+                && follower.lag < OBSERVER_MAX_LAG
+                && follower.last_contact.is_some_and(|contact| contact < self.lease_time)
+        });
         if !known.member.promotable || !caught_up {
             return Ok(false);
         }
         self.change(Changes::AddVoterIds(BTreeSet::from([node_of(node)]))).await?;
         Ok(true)
+    }
+
+    /// Waits until `count` of these nodes have acknowledged a request that was sent after this call: an earlier one can
+    /// be from a node that has just ended. The error contains the nodes that have not.
+    async fn wait_for_responses(
+        &self,
+        nodes: &[BrokerId],
+        count: usize,
+    ) -> Result<(), Vec<BrokerId>> {
+        let mut waited = Duration::ZERO;
+        loop {
+            let mut silent = nodes.to_vec();
+            silent.retain(|id| *id != self.node_id);
+            for follower in self.followers() {
+                if follower.last_contact.is_some_and(|contact| contact < waited) {
+                    silent.retain(|id| *id != follower.node_id);
+                }
+            }
+            if nodes.len() - silent.len() >= count {
+                return Ok(());
+            }
+            if waited >= self.lease_time * 2 {
+                return Err(silent);
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+            waited += POLL_INTERVAL;
+        }
     }
 
     fn reject_if_connected(&self, known: &QuorumMember) -> Result<(), MembershipError> {

@@ -235,6 +235,34 @@ fn an_observer_can_replace_a_voter() {
 }
 
 #[test]
+fn voters_change_only_if_a_majority_responds_afterwards() {
+    let mut cluster = Cluster::started(17, 3, 1);
+    let leader = cluster.leader();
+    eventually("the observer is a member", || leader.members().len() == 4);
+    cluster.wait_until_caught_up();
+    let others: Vec<i32> = (1..=3).filter(|id| *id != cluster.leader_id()).collect();
+    let [dead, alive] = others[..] else { panic!("two others") };
+    cluster.host(dead).power_cut();
+    cluster.host(4).power_cut();
+    // The last responses of both are only milliseconds old.
+    let no_deadline = Monotonic(Duration::MAX);
+    let directory = cluster.host(alive).directory;
+    let host = cluster.host(4);
+    let member =
+        Member { directory: host.directory, endpoint: host.address.to_string(), promotable: false };
+    let removal = leader.remove_voter(BrokerId(alive), directory, no_deadline);
+    let addition = leader.add_voter(BrokerId(4), member, no_deadline);
+    let (removal, addition) = cluster.run(async { tokio::join!(removal, addition) });
+    let (node, silent) = (BrokerId(alive), vec![BrokerId(dead)]);
+    assert_eq!(removal, Err(MembershipError::NoMajority { node, silent }));
+    assert_eq!(addition, Err(MembershipError::NotResponding(BrokerId(4))));
+    let directory = cluster.host(dead).directory;
+    cluster.run(leader.remove_voter(BrokerId(dead), directory, no_deadline)).unwrap();
+    assert_eq!(voters(&leader).len(), 2);
+    cluster.run(Proposer::new(leader).propose_and_apply(1));
+}
+
+#[test]
 fn a_single_node_sends_heartbeats_to_a_member_that_joins_later() {
     let mut cluster = Cluster::new(9, 1, 1);
     cluster.host(1).start();

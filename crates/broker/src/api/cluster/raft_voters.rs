@@ -150,7 +150,9 @@ fn outcome_of(result: Result<(), MembershipError>) -> Outcome {
             ErrorCode::DuplicateVoter
         }
         MembershipError::NoSuchVoter(_) => ErrorCode::VoterNotFound,
-        MembershipError::LastVoter(_) => ErrorCode::InvalidRequest,
+        MembershipError::LastVoter(_)
+        | MembershipError::NoMajority { .. }
+        | MembershipError::NotResponding(_) => ErrorCode::InvalidRequest,
         MembershipError::TimedOut => ErrorCode::RequestTimedOut,
         MembershipError::Stopped(_) => ErrorCode::BrokerNotAvailable,
     };
