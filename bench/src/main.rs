@@ -17,6 +17,7 @@ mod floors;
 mod hand_overs;
 mod keyed;
 mod produce;
+mod rebalance_plan;
 mod reconnects;
 mod replicated;
 mod stats;
@@ -117,6 +118,8 @@ enum Command {
     Compaction(compaction::Load),
     /// Measure authorization decisions, without a broker.
     Authorization(authorization::Load),
+    /// Measure the time and the copies of rebalance plans, without a broker.
+    RebalancePlan(rebalance_plan::Load),
     /// Kill a node and measure the time until its clients are logged in at the others.
     Reconnects {
         #[arg(long, default_value = "127.0.0.1:9092")]
@@ -209,6 +212,7 @@ async fn run(command: Command) -> Result<(), Failed> {
         Command::Controller(load) => controller::run(load),
         Command::Compaction(load) => compaction::run(load).await,
         Command::Authorization(load) => authorization::run(load),
+        Command::RebalancePlan(load) => rebalance_plan::run(load),
         Command::Reconnects { bootstrap, load } => Ok(reconnects::run(bootstrap, load).await?),
         Command::Config { bootstrap, topic, key, value } => {
             cluster::set_config(bootstrap, topic.as_deref(), &key, &value).await
