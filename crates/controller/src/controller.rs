@@ -7,6 +7,7 @@ use chronik_metadata::{MetadataBatch, MetadataImage};
 use chronik_types::{BrokerId, Monotonic, Timestamp};
 
 use crate::acknowledged::acknowledged;
+use crate::auto_rebalance::AutoRebalance;
 use crate::durability::{Durability, Release, required};
 use crate::features::{AUTHORS_LEVEL, RECORD_VERSION};
 use crate::handlers::Handlers;
@@ -55,6 +56,7 @@ pub struct Controller {
     mutation_quotas: MutationQuotas,
     /// The time of the next leader balancing; `None` if it is disabled.
     balance_at: Option<Monotonic>,
+    auto_rebalance: AutoRebalance,
 }
 
 impl Controller {
@@ -72,6 +74,7 @@ impl Controller {
             topic_configs: TopicConfigs::default(),
             mutation_quotas: MutationQuotas::new(&options),
             balance_at: None,
+            auto_rebalance: AutoRebalance::default(),
             options,
         }
     }
@@ -126,6 +129,7 @@ impl Controller {
         self.committed = committed;
         self.sessions = Sessions::new(self.options.session_timeout, now);
         self.balance_at = self.options.balance_interval.map(|interval| now.after(interval));
+        self.auto_rebalance = AutoRebalance::new(now);
     }
 
     /// Sets the last contact with the previous quorum leader, right after the first activation in a
@@ -211,7 +215,7 @@ impl Controller {
         Ok(Outcome { response, release })
     }
 
-    /// Fences the brokers whose sessions have expired, and runs leader balancing when it is due. The
+    /// Fences the brokers whose sessions have expired, and balances leaders and replicas when it is due. The
     /// driver calls it at [`Self::next_deadline`]; earlier calls are harmless.
     pub fn on_deadline(&mut self, now: Monotonic) {
         let Some(proposals) = self.proposals.as_mut() else { return };
@@ -220,6 +224,9 @@ impl Controller {
         let mut update = MetadataUpdate::new(std::mem::take(&mut self.speculative));
         for broker in expired {
             broker_lifecycle::fence(&self.options, &mut update, broker);
+        }
+        if self.auto_rebalance.on_deadline(&self.options, &mut update, now) {
+            self.balance_at = self.balance_at.and(Some(now));
         }
         if let Some(interval) = self.options.balance_interval
             && self.balance_at.is_some_and(|at| at <= now)
@@ -256,7 +263,8 @@ impl Controller {
     pub fn next_deadline(&self) -> Option<Monotonic> {
         self.proposals.as_ref()?;
         let sessions = self.sessions.next_deadline(&self.speculative);
-        Some(self.balance_at.map_or(sessions, |balance| balance.min(sessions)))
+        let next = sessions.min(self.auto_rebalance.next_deadline());
+        Some(self.balance_at.map_or(next, |balance| balance.min(next)))
     }
 
     /// The next batch to propose, with the records of all requests since the previous batch; `None`

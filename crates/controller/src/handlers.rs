@@ -24,12 +24,14 @@ mod update_features;
 
 pub use allocate_producer_ids::AllocateProducerIds;
 pub use alter_client_quotas::{AlterClientQuotas, QuotaChanges};
+pub(crate) use alter_configs::record as config_record;
 pub use alter_configs::{
     AlterConfigs, AlterConfigsResult, ConfigChange, IncrementalAlterConfigs, ResourceName,
 };
 pub use alter_partition::{
     AlterPartition, AlterPartitionData, AlterPartitionResult, PartitionState,
 };
+pub(crate) use alter_partition_reassignments::handle as reassign_all;
 pub use alter_partition_reassignments::{
     AlterPartitionReassignments, ReassignPartition, ReassignResult,
 };

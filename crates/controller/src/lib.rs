@@ -52,6 +52,7 @@
 //! runtime); the records and their replay (`chronik-metadata`).
 
 mod acknowledged;
+mod auto_rebalance;
 mod balance;
 mod broker_lifecycle;
 mod config_rules;
@@ -79,6 +80,7 @@ mod testing;
 mod topic_configs;
 mod topic_name;
 
+pub use auto_rebalance::{REBALANCE_STATE, RebalanceState};
 pub use controller::{Controller, NotActive, Outcome};
 pub use durability::{Durability, LeaderGate, MetadataAcks, Release};
 pub use error::ApiError;

@@ -77,12 +77,21 @@ impl Options {
     /// The effective value of a numeric broker key, with the dynamic configuration in `image`.
     #[must_use]
     pub fn dynamic_number(&self, image: &MetadataImage, name: &str) -> Option<i64> {
+        match self.dynamic_value(image, name)? {
+            Value::Number(number) => Some(number),
+            _ => None,
+        }
+    }
+
+    /// The same for a boolean key.
+    pub(crate) fn dynamic_flag(&self, image: &MetadataImage, name: &str) -> bool {
+        self.dynamic_value(image, name) == Some(Value::Bool(true))
+    }
+
+    fn dynamic_value(&self, image: &MetadataImage, name: &str) -> Option<Value> {
         self.with_layers(image, &ConfigMap::new(), |layers| {
             let key = broker_key(name)?;
-            match key.parse(layers.broker_value(key).value.as_deref()?) {
-                Ok(Value::Number(number)) => Some(number),
-                Ok(_) | Err(_) => None,
-            }
+            key.parse(layers.broker_value(key).value.as_deref()?).ok()
         })
     }
 

@@ -38,7 +38,7 @@ pub(crate) enum Election {
 /// Topic configuration and features that affect elections.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TopicRules {
-    min_insync_replicas: usize,
+    pub(crate) min_insync_replicas: usize,
     pub(crate) unclean_election: bool,
     elr: bool,
 }

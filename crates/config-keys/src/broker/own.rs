@@ -12,6 +12,16 @@ broker_table! { OWN;
         "The number of metadata log entries between two snapshots; it limits the entries that a restart applies.";
     "leader.imbalance.per.broker.percentage": Int = Some("10"), AtLeast(0), ReadOnly,
         "The percentage of preferred leaderships of a broker that can be on other brokers before they are moved back.";
+    "auto.partition.rebalance.enable": Bool = Some("false"), Any, ClusterWide,
+        "Whether the controller moves replicas to a broker that was added, and replaces the replicas of a dead broker.";
+    "auto.partition.rebalance.delay.ms": Long = Some("60000"), AtLeast(0), ClusterWide,
+        "The time without a change of the active brokers after which the controller starts moves, so that several new brokers share one plan.";
+    "auto.partition.rebalance.dead.broker.ms": Long = Some("1800000"), AtLeast(-1), ClusterWide,
+        "The time after which the controller replaces the replicas of a broker that is not active; -1 means never.";
+    "auto.partition.rebalance.throttled.rate": Long = Some("100000000"), AtLeast(1), ClusterWide,
+        "The rate at which each broker receives the replicas that the controller moves, in bytes per second.";
+    "auto.partition.rebalance.state": String = None, OneOf(&["waiting", "moving", "partly-moving", "replacing"]), PerBroker,
+        "Set by the controller: the broker waits for its share of the replicas, is receiving all or a part of it, or is being replaced.";
     "super.users": String = Some(""), Any, ReadOnly,
         "The users with all rights, as User:NAME, separated by semicolons.";
     "allow.everyone.if.no.acl.found": Bool = Some("false"), Any, ReadOnly,

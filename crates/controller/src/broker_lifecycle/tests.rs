@@ -229,6 +229,20 @@ fn an_unregistered_broker_leads_no_partition() {
 }
 
 #[test]
+fn the_broker_with_the_last_in_sync_replica_cannot_be_unregistered() {
+    let mut cluster = Cluster::new_cluster(&[]);
+    cluster.start(2, None);
+    cluster.create_on(1, &[1, 2]);
+    // Broker 1 is the last in-sync replica, and then the last eligible one.
+    for fenced in [2, 1] {
+        cluster.fence(fenced);
+        let response = cluster.commit_request(Request::UnregisterBroker(BrokerId(1)));
+        let Response::UnregisterBroker(result) = response else { panic!() };
+        assert!(error_of(result).1.contains("last in-sync replica of partition t1-0."));
+    }
+}
+
+#[test]
 fn producer_id_blocks_do_not_overlap() {
     let mut cluster = Cluster::of(1);
     let request = AllocateProducerIds { broker_id: BrokerId(1), broker_epoch: BrokerEpoch(0) };

@@ -237,7 +237,7 @@ fn replace_configs(
     Ok(())
 }
 
-fn record(resource: &ConfigResource, name: &str, value: Option<&String>) -> Change {
+pub(crate) fn record(resource: &ConfigResource, name: &str, value: Option<&String>) -> Change {
     Change::Config(Config {
         resource_type: resource.wire_type().into(),
         resource_name: resource.wire_name(),

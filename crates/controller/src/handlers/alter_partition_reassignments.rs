@@ -51,7 +51,7 @@ pub struct ReassignResult {
 }
 
 /// Handles AlterPartitionReassignments.
-pub(super) fn handle(
+pub(crate) fn handle(
     options: &Options,
     update: &mut MetadataUpdate,
     request: &AlterPartitionReassignments,
@@ -124,15 +124,12 @@ impl Reassignment<'_> {
             only
         };
         let removing = only_in(current, target);
-        let adding = only_in(target, current);
+        // The copies of a reassignment in progress remain new replicas, which a cancellation removes.
+        let mut adding = only_in(target, current);
+        adding.extend(self.partition.adding_replicas());
+        adding.sort_unstable();
         let mut replicas = target.to_vec();
         replicas.extend(&removing);
-        // A list that would be empty keeps the replicas of the reassignment in progress.
-        let or = |new: Vec<BrokerId>, old: &[BrokerId]| {
-            if new.is_empty() { old.to_vec() } else { new }
-        };
-        let adding = or(adding, self.partition.adding_replicas());
-        let removing = or(removing, self.partition.removing_replicas());
         self.change(|change| change.election(Election::Online).replicas(replicas, adding, removing))
     }
 

@@ -6,6 +6,7 @@ use chronik_metadata::{
 };
 use chronik_types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, Monotonic, Uuid};
 
+use crate::auto_rebalance;
 use crate::broker_lifecycle::{DataLoss, end_earlier_incarnation};
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
@@ -56,6 +57,7 @@ pub(super) fn handle(
     check_directories(update.image(), id, &request.directories)?;
     check_features(update.image(), &request)?;
     let existing = update.image().broker(id).cloned();
+    let is_new = existing.is_none();
     let mut registration = BrokerRegistration {
         id,
         epoch: BrokerEpoch(update.image().next_broker_epoch()),
@@ -113,6 +115,9 @@ pub(super) fn handle(
     }
     let epoch = registration.epoch;
     update.push(Change::RegisterBroker(registration.to_record()));
+    if is_new {
+        auto_rebalance::on_new_broker(options, update, id);
+    }
     sessions.touch(id, epoch, now);
     Ok(epoch)
 }

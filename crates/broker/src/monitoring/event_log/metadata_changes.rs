@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_controller::{REBALANCE_STATE, RebalanceState};
 use chronik_metadata::{
     BrokerRegistration, ConfigMap, ConfigResource, MetadataDelta, MetadataImage, Partition,
     StorageHealth, Topic,
@@ -59,8 +60,15 @@ pub(super) fn events(
         }));
     }
     for resource in &delta.configs {
+        if let ConfigResource::Broker(id) = resource {
+            let states = (RebalanceState::of(old, *id), RebalanceState::of(new, *id));
+            events.extend(rebalance_change(*id, states).map(|event| (event, Vec::new())));
+        }
         // Values can be secret.
         let changed = changed_configs(&old.configs(resource), &new.configs(resource), false);
+        if changed.is_empty() {
+            continue;
+        }
         let (about, whose) = match resource {
             ConfigResource::Broker(id) => (node(*id), format!("Node {id}")),
             ConfigResource::Group(group) => (format!("group/{group}"), format!("Group {group}")),
@@ -118,13 +126,44 @@ fn node(id: BrokerId) -> String {
 /// The keys whose values differ, with the new values if they are not secret.
 fn changed_configs(old: &ConfigMap, new: &ConfigMap, with_values: bool) -> String {
     let keys: BTreeSet<_> = old.keys().chain(new.keys()).collect();
-    let changed = keys.into_iter().filter(|key| old.get(*key) != new.get(*key));
+    let changed =
+        keys.into_iter().filter(|key| old.get(*key) != new.get(*key) && *key != REBALANCE_STATE);
     let text = changed.map(|key| match new.get(key) {
-        Some(value) if with_values => format!("{key}={value}"),
+        // A list of throttled replicas can have thousands of elements.
+        Some(value) if with_values && !key.ends_with(".throttled.replicas") => {
+            format!("{key}={value}")
+        }
         Some(_) => key.clone(),
         None => format!("{key} has its default"),
     });
     text.collect::<Vec<_>>().join(", ")
+}
+
+/// The event for the old and the new part of a node in automatic moves.
+fn rebalance_change(
+    id: BrokerId,
+    states: (Option<RebalanceState>, Option<RebalanceState>),
+) -> Option<Event> {
+    use RebalanceState::{Moving, PartlyMoving, Replacing, Waiting};
+    let (severity, text) = match states {
+        (old, new) if old == new => return None,
+        (_, Some(Replacing)) => (
+            Severity::Warn,
+            format!(
+                "The controller replaces the replicas of node {id} because it has not been active for auto.partition.rebalance.dead.broker.ms."
+            ),
+        ),
+        (_, Some(Moving | PartlyMoving)) => (
+            // A minor event would stay in memory in a cluster without the topic of the events.
+            Severity::Warn,
+            format!("The controller moves replicas so that node {id} has its share."),
+        ),
+        (None, Some(Waiting)) => {
+            (Severity::Info, format!("Node {id} waits for its share of the replicas."))
+        }
+        _ => (Severity::Info, format!("The automatic moves for node {id} have ended.")),
+    };
+    Some(event(&[node(id)], severity, text))
 }
 
 fn node_change(
@@ -166,6 +205,8 @@ enum PartitionEvent {
     UncleanElection(BrokerId),
     Elected { leader: BrokerId, before: Option<BrokerId>, cause: Cause },
     ReturnedToInSyncSet(BrokerId),
+    ReplicaAdded(BrokerId),
+    ReplicaRemoved(BrokerId),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -200,6 +241,10 @@ fn partition_changes(
     }));
     let returned = new.isr.iter().filter(|id| !old.isr.contains(id));
     changes.extend(returned.map(|id| PartitionEvent::ReturnedToInSyncSet(*id)));
+    let added = new.replicas.iter().filter(|id| !old.replicas.contains(id));
+    changes.extend(added.map(|id| PartitionEvent::ReplicaAdded(*id)));
+    let removed = old.replicas.iter().filter(|id| !new.replicas.contains(id));
+    changes.extend(removed.map(|id| PartitionEvent::ReplicaRemoved(*id)));
     if new.recovering && !old.recovering {
         changes.push(PartitionEvent::UncleanElection(new.leader));
     } else if !new.has_leader() && old.has_leader() {
@@ -263,6 +308,14 @@ impl PartitionEvent {
                     format!("Node {id} caught up and is in the in-sync {sets} of {partitions}.");
                 (vec![id], Severity::Info, text)
             }
+            Self::ReplicaAdded(id) => {
+                (vec![id], Severity::Info, format!("Node {id} receives a replica of {partitions}."))
+            }
+            Self::ReplicaRemoved(id) => (
+                vec![id],
+                Severity::Info,
+                format!("Node {id} no longer has a replica of {partitions}."),
+            ),
             Self::Leaderless(id) => {
                 let text = format!(
                     "No node can lead {partitions} because node {id} is not active and no other node has all records."

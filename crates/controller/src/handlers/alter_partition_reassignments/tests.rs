@@ -142,3 +142,25 @@ fn invalid_reassignments_are_rejected() {
     assert_eq!(code(1, Some(&[1, 1][..])), ErrorCode::InvalidReplicaAssignment);
     assert_eq!(code(1, Some(&[1, 7][..])), ErrorCode::InvalidReplicaAssignment);
 }
+
+#[test]
+fn a_second_reassignment_removes_only_the_replicas_that_it_does_not_name() {
+    let mut cluster = Cluster::of(4);
+    let partition = cluster.create_on(1, &[1, 2]);
+    reassign(&mut cluster, 1, Some(&[3, 2]), true).unwrap();
+    reassign(&mut cluster, 1, Some(&[1, 2, 3]), true).unwrap();
+    assert_eq!(replicas_of(&cluster, partition), (vec![1, 2, 3], vec![3], vec![]));
+    reassign(&mut cluster, 1, Some(&[1, 4]), true).unwrap();
+    reassign(&mut cluster, 1, None, true).unwrap();
+    assert_eq!(replicas_of(&cluster, partition), (vec![1, 2], vec![], vec![]));
+}
+
+#[test]
+fn the_last_in_sync_replica_stays_until_another_one_is_in_sync() {
+    let mut cluster = Cluster::of(2);
+    let partition = cluster.create_on(1, &[1, 2]);
+    cluster.fence(2);
+    reassign(&mut cluster, 1, Some(&[2]), true).unwrap();
+    assert_eq!(replicas_of(&cluster, partition), (vec![2, 1], vec![], vec![1]));
+    assert_eq!(cluster.leader_state(partition), (1, 0, vec![1]));
+}
