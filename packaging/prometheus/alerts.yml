@@ -160,6 +160,15 @@ groups:
           description: >-
             Replace the key store; the node loads it without a restart.
 
+      - alert: ChronikUneven
+        expr: max by (job) (chronik_problems{kind="uneven"}) > 0
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: the nodes have different numbers of replicas"
+          description: >-
+            `chronik cluster rebalance` evens them out while clients continue to work.
+
       - alert: ChronikMixedVersions
         expr: max by (job) (chronik_problems{kind="mixed_versions"}) > 0
         for: 6h

@@ -14,6 +14,7 @@
 //! - A sentence does not depend on the node that computes it.
 
 mod announcement;
+mod balance;
 mod damaged_logs;
 mod diagnosis;
 pub(crate) mod kinds;

@@ -49,6 +49,8 @@ pub(super) struct Evidence<'e> {
     pub image: &'e MetadataImage,
     /// [`partitions::are_in_sync`] of `image`, which the caller keeps while the image does not change.
     pub is_in_sync: bool,
+    /// The problem of an uneven `image`, which the caller keeps likewise.
+    pub uneven: Option<&'e Problem>,
     pub min_isr: &'e MinIsr,
 }
 
@@ -75,6 +77,7 @@ pub(super) fn diagnose(evidence: &Evidence<'_>) -> Vec<Problem> {
         found.push(Problem { cause: cause_among(&found, &missing), ..problem });
     }
     blame_coordinators(&mut found);
+    found.extend(evidence.uneven.filter(|_| down.is_empty()).cloned());
     found.extend(mixed_versions(evidence));
     for problem in &mut found {
         let starts = evidence.reports().flat_map(|(_, report)| &report.starts);

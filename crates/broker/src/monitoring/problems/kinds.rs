@@ -72,6 +72,9 @@ kinds! {
         "Replace the key store. The node loads it within 10 seconds, without a restart.";
     CERTIFICATE_EXPIRED: "certificate_expired", Bad,
         "Replace the key store. The node loads it within 10 seconds, without a restart.";
+    UNEVEN: "uneven", Notice,
+        "Rebalance the cluster (docs/operations.md#balance-the-cluster), or remove the node if it was drained.",
+        "chronik cluster rebalance";
     MIXED_VERSIONS: "mixed_versions", Notice,
         "Upgrade the remaining nodes, one after the other, then run `chronik cluster finish-upgrade`.",
         "chronik cluster versions";

@@ -46,7 +46,8 @@ pub(super) fn problems(
                 &mut offline
             } else if is_waiting || in_sync < min_isr.min(partition.replicas.len()) {
                 &mut blocked
-            } else if in_sync < partition.replicas.len() {
+            } else if in_sync + partition.adding_replicas().len() < partition.replicas.len() {
+                // The new replicas of a move are additional ones.
                 &mut lacking
             } else {
                 continue;

@@ -54,6 +54,7 @@ fn list(
         voters: &contacts.keys().copied().collect(),
         image,
         is_in_sync: partitions::are_in_sync(image),
+        uneven: None,
         min_isr: &MinIsr::new(image, observer, &ConfigMap::new()),
     })
 }

@@ -16,7 +16,7 @@ use prost::Message as _;
 use super::announcement::{Announcement, Announcer};
 use super::diagnosis::{Contact, Evidence, Response, diagnose};
 use super::report::{NodeReport, Start};
-use super::{Problem, Severity, local, partitions};
+use super::{Problem, Severity, balance, local, partitions};
 use crate::Broker;
 use crate::control::{self, kind};
 use crate::monitoring::metrics::image::MinIsr;
@@ -49,6 +49,8 @@ struct Checker {
     responding: BTreeMap<BrokerId, (bool, Monotonic)>,
     /// The end of the last image, and whether its partitions are in sync.
     in_sync: Option<(Offset, bool)>,
+    /// The problem if that image is uneven.
+    uneven: Option<Problem>,
 }
 
 /// The result of a check.
@@ -203,6 +205,10 @@ impl Checker {
             let committed = broker.committed.borrow();
             (committed.image.clone(), committed.end())
         };
+        let min_isr = MinIsr::new(&image, me, &broker.options.static_configs);
+        if self.in_sync.is_none_or(|(known, _)| known != end) {
+            self.uneven = balance::uneven(&image, &min_isr);
+        }
         let is_in_sync = match self.in_sync {
             Some((known, is_in_sync)) if known == end => is_in_sync,
             _ => partitions::are_in_sync(&image),
@@ -215,7 +221,8 @@ impl Checker {
             voters: &voters,
             image: &image,
             is_in_sync,
-            min_isr: &MinIsr::new(&image, me, &broker.options.static_configs),
+            uneven: self.uneven.as_ref(),
+            min_isr: &min_isr,
         });
         Outcome { began, reached, silent, lease_holder, problems, writes_events }
     }
