@@ -475,6 +475,28 @@ async function manageQuotas(page) {
   await page.getByText("No quota exists").waitFor({ timeout: WAIT_MS });
 }
 
+test("a rebalance shows its plan and its progress, and is cancelled", async () => {
+  const { page, errors } = await openPage(browser, cluster.url);
+  await cluster.run(["topic", "create", "uneven", "-p", "6", "-r", "1", "-c", "min.insync.replicas=1"]);
+  await cluster.run(["partition", "move", "uneven", "--to", "1"]);
+  await cluster.run(["produce", "uneven"], `${"x".repeat(100_000)}\n`.repeat(300));
+  await page.goto("/nodes");
+  await page.getByRole("button", { name: "Rebalance" }).click({ timeout: WAIT_MS });
+  await page.getByText(/The plan copies \d+ replicas/).waitFor({ timeout: WAIT_MS });
+  await checkForms(page, "rebalance");
+  const command = /^chronik cluster rebalance --throttle 1kB/;
+  await complete(page, { fields: { Throttle: "1kB" }, command, action: "Start" });
+  await page.getByRole("progressbar").waitFor({ timeout: WAIT_MS });
+  await checkForms(page, "moves");
+  await page.getByRole("button", { name: "Cancel moves" }).click();
+  await complete(page, { fields: {}, command: /^chronik cluster rebalance --cancel/, action: "Cancel all moves" });
+  await page.getByRole("progressbar").waitFor({ state: "detached", timeout: WAIT_MS });
+  assert.doesNotMatch(await cluster.run(["topic", "describe", "uneven"]), /throttled/);
+  await cluster.run(["topic", "delete", "uneven", "--yes"]);
+  assert.deepEqual(errors, []);
+  await page.context().close();
+});
+
 test("a voter is removed, and a node is not drained without another broker", async () => {
   const { page, errors } = await openPage(browser, cluster.url);
   await page.goto("/nodes");

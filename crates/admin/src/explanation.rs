@@ -48,12 +48,42 @@ pub fn explain(error: Error) -> Explanation {
         Error::Rejected { about, rejection } => rejected(&about, &rejection),
         Error::Unsupported { .. } => Explanation::new(Cause::Other, error.to_string())
             .help("The cluster is older than this feature, or restricts it."),
+        Error::TimedOut { api, .. } | Error::Closed { api, .. } if is_change(api) => {
+            unknown_outcome(Cause::Unreachable, &error.to_string())
+        }
         Error::TimedOut { .. } | Error::Closed { .. } => {
             Explanation::new(Cause::Unreachable, error.to_string())
                 .help("`chronik cluster health` shows whether brokers are missing.")
         }
         error => Explanation::new(Cause::Other, error.to_string()),
     }
+}
+
+/// Whether requests of this API can change the cluster.
+fn is_change(api: &str) -> bool {
+    const VERBS: [&str; 13] = [
+        "Add",
+        "Alter",
+        "Create",
+        "Delete",
+        "Elect",
+        "Incremental",
+        "OffsetCommit",
+        "OffsetDelete",
+        "Produce",
+        "Remove",
+        "Unregister",
+        "Update",
+        "Write",
+    ];
+    VERBS.iter().any(|verb| api.starts_with(verb))
+}
+
+fn unknown_outcome(cause: Cause, message: &str) -> Explanation {
+    Explanation::new(cause, format!("{message}; the outcome is unknown")).help(
+        "A change can have taken effect, or still do so. Check the result before you repeat it. \
+         `chronik cluster health` shows whether nodes are missing.",
+    )
 }
 
 fn unreachable_cluster(errors: &[ConnectError]) -> Explanation {
@@ -143,6 +173,9 @@ fn rejected(about: &str, rejection: &Rejection) -> Explanation {
             "the group has members",
             Some("Stop its consumers first. `chronik group describe` shows them."),
         ),
+        ErrorCode::RequestTimedOut => {
+            return unknown_outcome(Cause::Other, &format!("{about}: {rejection}"));
+        }
         _ => {
             return Explanation::new(Cause::Other, format!("{about}: {rejection}"));
         }
@@ -158,6 +191,16 @@ mod tests {
     use chronik_types::HostPort;
 
     use super::*;
+
+    #[test]
+    fn a_change_without_a_response_has_an_unknown_outcome() {
+        let is_unknown = |error| explain(error).message.ends_with("; the outcome is unknown");
+        let (address, after) = (HostPort::parse("a:1").unwrap(), std::time::Duration::from_secs(1));
+        let timed_out = |api| Error::TimedOut { address: address.clone(), api, after };
+        assert!(is_unknown(timed_out("RemoveRaftVoter")) && !is_unknown(timed_out("Metadata")));
+        assert!(is_unknown(Error::Closed { address: address.clone(), api: "DeleteTopics" }));
+        assert!(is_unknown(Rejection::from(ErrorCode::RequestTimedOut).about("topic orders")));
+    }
 
     #[test]
     fn an_unresolvable_advertised_name_is_explained() {

@@ -6,6 +6,7 @@
 
 pub mod acls;
 pub mod command_line;
+pub mod elections;
 pub mod events;
 pub mod explanation;
 pub mod extent;
@@ -18,6 +19,7 @@ pub mod lag;
 pub mod measurements;
 pub mod membership;
 pub mod msgpack;
+pub mod placement;
 pub mod problems;
 pub mod quorum;
 pub mod quotas;
@@ -27,6 +29,7 @@ pub mod retention;
 pub mod settings;
 pub mod sizes;
 pub mod status;
+pub mod throttle;
 pub mod topics;
 pub mod transactions;
 pub mod units;

@@ -39,6 +39,8 @@ pub struct Member {
     pub log_end: Option<i64>,
     /// How far it is behind the leader.
     pub lag: Option<Lag>,
+    /// The time of its last contact with the leader, by the clock of the leader.
+    pub last_contact: Option<i64>,
 }
 
 /// Role in the metadata quorum.
@@ -113,6 +115,7 @@ impl Quorum {
             directory: state.replica_directory_id,
             role: if state.replica_id == quorum.leader_id { MetadataRole::Leader } else { role },
             log_end: known(state.log_end_offset),
+            last_contact: known(state.last_fetch_timestamp),
             lag: leader.and_then(|leader| lag(state, leader)),
         };
         let voters = quorum.current_voters.iter().map(|state| member(state, MetadataRole::Voter));

@@ -1,14 +1,18 @@
-//! Reassignments of replicas, and the plan that drains a node.
+//! Reassignments of replicas: their checks, start, progress and cancellation.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeSet, HashMap};
 
-use chronik_client::{Broker, Client, Metadata, PartitionName, Rejection, Topics};
+use chronik_client::{Client, Metadata, Partition, PartitionName, Rejection, Topics};
 use chronik_protocol::messages::{
     AlterPartitionReassignmentsRequest, ListPartitionReassignmentsRequest, ReassignablePartition,
     ReassignableTopic,
 };
 
-use crate::Result;
+use chronik_types::ErrorCode;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::{Result, settings, sizes};
 
 /// The partitions of one request. Clusters limit the size of a metadata change.
 const PARTITIONS_PER_REQUEST: usize = 1_000;
@@ -30,6 +34,61 @@ impl Reassignment {
     pub fn is_reduction(&self) -> bool {
         self.to.len() < self.from.len()
     }
+
+    /// The brokers that receive a copy.
+    pub fn copies(&self) -> impl Iterator<Item = i32> {
+        self.to.iter().copied().filter(|id| !self.from.contains(id))
+    }
+
+    /// Whether the partition has fewer replicas than its value in [`min_in_sync`]. It accepts records with `acks=all`, but
+    /// not while a new replica is being copied.
+    #[must_use]
+    pub fn has_fewer_replicas_than(&self, minimums: &HashMap<String, usize>) -> bool {
+        minimums.get(&*self.name.topic).is_some_and(|minimum| self.from.len() < *minimum)
+    }
+
+    /// The reason why this move could not end.
+    #[must_use]
+    pub fn obstacle(&self, metadata: &Metadata) -> Option<String> {
+        let is_active = |id: &i32| metadata.broker(*id).is_some();
+        let state = state(metadata, &self.name)?;
+        let is_complete = |id: &i32| state.in_sync.contains(id);
+        if let Some(id) = self.copies().find(|id| !is_active(id)) {
+            Some(format!("broker {id} is not active"))
+        } else if state.leader.is_none() && !self.to.iter().all(is_complete) {
+            Some("it has no leader from which to copy; start its last in-sync replica".to_owned())
+        } else if state.leader.is_some() && !self.to.iter().any(is_active) {
+            Some(
+                "this would remove its last in-sync replica, and the others are not active"
+                    .to_owned(),
+            )
+        } else {
+            None
+        }
+    }
+}
+
+/// The state of a partition.
+#[must_use]
+pub fn state<'m>(metadata: &'m Metadata, name: &PartitionName) -> Option<&'m Partition> {
+    metadata.topic(&name.topic)?.partitions.get(usize::try_from(name.partition).ok()?)
+}
+
+/// `min.insync.replicas` of the topics in which a partition has, or will have, few replicas.
+///
+/// # Errors
+/// See [`chronik_client::Error`].
+pub async fn min_in_sync(
+    client: &Client,
+    moves: &[Reassignment],
+) -> Result<HashMap<String, usize>> {
+    const KEY: &str = "min.insync.replicas";
+    let few = moves.iter().filter(|one| one.from.len() < 3 || one.is_reduction());
+    let names: BTreeSet<&str> = few.map(|one| &*one.name.topic).collect();
+    let topics = settings::of_topics(client, names, &[KEY]).await?.into_iter();
+    let minimum =
+        |(name, all): (_, Vec<_>)| Some((name, settings::value(&all, KEY)?.parse().ok()?));
+    Ok(topics.filter_map(minimum).collect())
 }
 
 /// The result for each partition.
@@ -43,12 +102,23 @@ pub async fn start(client: &Client, moves: &[Reassignment]) -> Result<Results> {
     alter(client, moves.iter().map(|one| (&one.name, Some(&one.to))).collect()).await
 }
 
-/// Cancels reassignments.
+/// Cancels reassignments, except those whose only in-sync replicas are new ones. The cluster would remove these if the
+/// topic allows unclean elections.
 ///
 /// # Errors
 /// See [`chronik_client::Error`].
-pub async fn cancel(client: &Client, partitions: &[PartitionName]) -> Result<Results> {
-    alter(client, partitions.iter().map(|name| (name, None)).collect()).await
+pub async fn cancel(client: &Client, moves: &[Reassignment]) -> Result<Results> {
+    let metadata = client.metadata(Topics::All).await?;
+    let (unsafe_moves, safe): (Vec<_>, Vec<_>) = moves.iter().partition(|one| {
+        state(&metadata, &one.name)
+            .is_some_and(|state| !one.from.iter().any(|id| state.in_sync.contains(id)))
+    });
+    let mut results = alter(client, safe.iter().map(|one| (&one.name, None)).collect()).await?;
+    let message = "none of its former replicas is in sync, so a cancellation could lose records";
+    let rejection =
+        Rejection { code: ErrorCode::InvalidReplicaAssignment, message: Some(message.to_owned()) };
+    results.extend(unsafe_moves.iter().map(|one| (one.name.clone(), Err(rejection.clone()))));
+    Ok(results)
 }
 
 async fn alter(
@@ -113,98 +183,46 @@ pub async fn ongoing(client: &Client) -> Result<HashMap<PartitionName, Reassignm
     Ok(ongoing)
 }
 
-/// The reassignments after which `node` has no replicas. Those in progress keep their destination. A partition that has
-/// a replica on every other active broker gets no replacement.
+/// The reassignments in progress, ordered by partition.
 ///
 /// # Errors
 /// See [`chronik_client::Error`].
-pub async fn plan_drain(client: &Client, node: i32) -> Result<Vec<Reassignment>> {
-    // In this order, a reassignment that ends meanwhile still has its destination.
-    let ongoing = ongoing(client).await?;
-    let metadata = client.metadata(Topics::All).await?;
-    Ok(drain(assignments(&metadata, ongoing), &metadata.brokers, node))
+pub async fn list(client: &Client) -> Result<Vec<Reassignment>> {
+    let mut moves: Vec<_> = ongoing(client).await?.into_values().collect();
+    moves.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(moves)
 }
 
-/// The replicas of all partitions, now and after the reassignments in progress.
-fn assignments(
-    metadata: &Metadata,
-    mut ongoing: HashMap<PartitionName, Reassignment>,
-) -> Vec<Reassignment> {
-    let mut all = Vec::new();
-    for topic in &metadata.topics {
-        for partition in &topic.partitions {
-            let name = PartitionName::new(topic.name.clone(), partition.index);
-            let (from, to) = (partition.replicas.clone(), partition.replicas.clone());
-            all.push(ongoing.remove(&name).unwrap_or(Reassignment { name, from, to }));
+/// The progress of moves.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct Transfer {
+    /// The partitions that move.
+    pub partitions: usize,
+    /// The bytes on their new replicas.
+    pub copied_bytes: u64,
+    /// The bytes that these will have.
+    pub total_bytes: u64,
+}
+
+/// Requests the progress of moves.
+///
+/// # Errors
+/// See [`chronik_client::Error`].
+pub async fn transfer(client: &Client, moves: &[Reassignment]) -> Result<Transfer> {
+    let mut transfer = Transfer { partitions: moves.len(), ..Transfer::default() };
+    if moves.is_empty() {
+        return Ok(transfer);
+    }
+    let sizes = sizes::of_replicas(client).await?;
+    for one in moves {
+        let size =
+            |id: i32| sizes.get(&(id, one.name.clone())).map_or(0, |size| size.unsigned_abs());
+        let full = one.from.iter().chain(&one.to).map(|id| size(*id)).max().unwrap_or(0);
+        for id in one.copies() {
+            transfer.copied_bytes = transfer.copied_bytes.saturating_add(size(id));
+            transfer.total_bytes = transfer.total_bytes.saturating_add(full);
         }
     }
-    all
-}
-
-/// Replaces `node` by the broker with the fewest replicas, if possible in a rack without a replica of the partition.
-fn drain(mut partitions: Vec<Reassignment>, brokers: &[Broker], node: i32) -> Vec<Reassignment> {
-    let mut replicas: BTreeMap<i32, usize> = BTreeMap::new();
-    for broker in partitions.iter().flat_map(|partition| &partition.to) {
-        *replicas.entry(*broker).or_default() += 1;
-    }
-    partitions.retain(|one| one.from.contains(&node) || one.to.contains(&node));
-    for Reassignment { to, .. } in &mut partitions {
-        let Some(position) = to.iter().position(|id| *id == node) else { continue };
-        to.remove(position);
-        let others = brokers.iter().filter(|broker| broker.id != node);
-        let (used, unused): (Vec<_>, Vec<_>) = others.partition(|broker| to.contains(&broker.id));
-        let replacement = unused.into_iter().min_by_key(|broker| {
-            let in_rack = used.iter().filter(|other| other.rack == broker.rack).count();
-            (in_rack, replicas.get(&broker.id).copied())
-        });
-        if let Some(broker) = replacement {
-            to.insert(position, broker.id);
-            *replicas.entry(broker.id).or_default() += 1;
-        }
-    }
-    partitions
-}
-
-#[cfg(test)]
-mod tests {
-    use chronik_types::HostPort;
-
-    use super::*;
-
-    /// The future replicas after node 1 is drained. Each letter of `racks` is a broker.
-    fn drained(racks: &str, partitions: &[(&[i32], &[i32])]) -> Vec<Vec<i32>> {
-        let broker = |(id, rack): (i32, char)| Broker {
-            id,
-            address: HostPort { host: String::new(), port: 0 },
-            rack: Some(rack.into()),
-        };
-        let brokers: Vec<_> = (1..).zip(racks.chars()).map(broker).collect();
-        let partitions = partitions.iter().map(|(from, to)| Reassignment {
-            name: PartitionName::new("t", 0),
-            from: from.to_vec(),
-            to: to.to_vec(),
-        });
-        drain(partitions.collect(), &brokers, 1).into_iter().map(|one| one.to).collect()
-    }
-
-    #[test]
-    fn replicas_move_to_the_emptiest_broker() {
-        let plan = drained("aaa", &[(&[2], &[2]), (&[1], &[1]), (&[1], &[1]), (&[1], &[1])]);
-        assert_eq!(plan, [[3], [2], [3]]);
-    }
-
-    #[test]
-    fn another_rack_has_precedence() {
-        assert_eq!(drained("abba", &[(&[4], &[4]), (&[1, 2], &[1, 2])]), [[4, 2]]);
-    }
-
-    #[test]
-    fn a_repeated_drain_adds_no_replicas() {
-        assert_eq!(drained("aaaa", &[(&[1, 2], &[4, 2])]), [[4, 2]]);
-    }
-
-    #[test]
-    fn a_partition_on_all_brokers_gets_no_replacement() {
-        assert_eq!(drained("aaa", &[(&[2, 1, 3], &[2, 1, 3])]), [[2, 3]]);
-    }
+    Ok(transfer)
 }

@@ -1,6 +1,6 @@
 //! Configuration of topics, brokers and groups in the cluster.
 
-use std::{fmt, str::FromStr};
+use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use chronik_client::{Client, Rejection};
 use chronik_protocol::messages::{
@@ -186,6 +186,70 @@ pub async fn describe_one(client: &Client, target: &Target) -> Result<Vec<Settin
     described.map_err(|rejection| rejection.about(target.to_string()))
 }
 
+/// The topics of one request about many.
+const TOPICS_PER_REQUEST: usize = 200;
+
+/// Keys with their new values; `None` restores the default.
+pub type Changes = Vec<(String, Option<String>)>;
+
+/// Requests some keys of many topics. Topics that were deleted or that the user cannot describe are left out.
+///
+/// # Errors
+/// See [`chronik_client::Error`].
+pub async fn of_topics(
+    client: &Client,
+    names: impl IntoIterator<Item = &str>,
+    keys: &[&str],
+) -> Result<BTreeMap<String, Vec<Setting>>> {
+    let names: Vec<String> = names.into_iter().map(str::to_owned).collect();
+    let mut found = BTreeMap::new();
+    for names in names.chunks(TOPICS_PER_REQUEST) {
+        let targets: Vec<_> = names.iter().cloned().map(Target::Topic).collect();
+        for (name, settings) in names.iter().zip(describe(client, &targets, Some(keys)).await?) {
+            found.extend(settings.ok().map(|settings| (name.clone(), settings)));
+        }
+    }
+    Ok(found)
+}
+
+/// Changes keys of many topics.
+///
+/// # Errors
+/// See [`chronik_client::Error`].
+pub async fn alter_topics(client: &Client, topics: &[(String, Changes)]) -> Result<()> {
+    for topics in topics.chunks(TOPICS_PER_REQUEST) {
+        let mut resources = Vec::new();
+        for (name, changes) in topics {
+            resources.push(altered_resource(&Target::Topic(name.clone()), changes));
+        }
+        let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+        for result in &client.call_controller(&request).await?.decode()?.responses {
+            Rejection::check(result.error_code, result.error_message.as_deref())
+                .map_err(|rejection| rejection.about(format!("topic {}", result.resource_name)))?;
+        }
+    }
+    Ok(())
+}
+
+fn altered_resource<'c>(
+    target: &Target,
+    changes: &'c [(String, Option<String>)],
+) -> IncrementalAlterConfigsResource<'c> {
+    const SET: i8 = 0;
+    const DELETE: i8 = 1;
+    let (resource_type, resource_name) = target.resource();
+    let configs = changes.iter().map(|(key, value)| IncrementalAlterConfigsAlterableConfig {
+        name: key.as_str().into(),
+        config_operation: if value.is_some() { SET } else { DELETE },
+        value: value.as_deref().map(Into::into),
+    });
+    IncrementalAlterConfigsResource {
+        resource_type,
+        resource_name: resource_name.into(),
+        configs: configs.collect(),
+    }
+}
+
 /// Changes keys; `None` restores the default.
 ///
 /// # Errors
@@ -196,19 +260,7 @@ pub async fn alter(
     changes: &[(String, Option<String>)],
     is_dry_run: bool,
 ) -> Result<()> {
-    const SET: i8 = 0;
-    const DELETE: i8 = 1;
-    let (resource_type, resource_name) = target.resource();
-    let configs = changes.iter().map(|(key, value)| IncrementalAlterConfigsAlterableConfig {
-        name: key.as_str().into(),
-        config_operation: if value.is_some() { SET } else { DELETE },
-        value: value.as_deref().map(Into::into),
-    });
-    let resource = IncrementalAlterConfigsResource {
-        resource_type,
-        resource_name: resource_name.into(),
-        configs: configs.collect(),
-    };
+    let resource = altered_resource(target, changes);
     let request =
         IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: is_dry_run };
     let reply = match target {

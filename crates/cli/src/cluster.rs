@@ -2,6 +2,7 @@
 
 mod drain;
 mod health;
+mod rebalance;
 mod remove;
 pub(crate) mod show;
 pub(crate) mod upgrade;
@@ -38,6 +39,8 @@ pub enum ClusterCommand {
         #[command(subcommand)]
         command: Option<voters::VotersCommand>,
     },
+    /// Even out replicas, leaders and bytes with the fewest moves
+    Rebalance(rebalance::RebalanceArgs),
     /// Move all replicas of a node to other brokers
     Drain(drain::DrainArgs),
     /// Remove a drained node from the cluster
@@ -75,6 +78,7 @@ pub(crate) async fn run(context: &Context, command: &ClusterCommand) -> Result<(
         ClusterCommand::Health(args) => health::run(context, args).await,
         ClusterCommand::Voters { command: None } => voters::list(context).await,
         ClusterCommand::Voters { command: Some(command) } => voters::change(context, command).await,
+        ClusterCommand::Rebalance(args) => rebalance::run(context, args).await,
         ClusterCommand::Drain(args) => drain::run(context, args).await,
         ClusterCommand::Remove(args) => remove::run(context, args).await,
         ClusterCommand::Versions => upgrade::show(context).await,

@@ -168,6 +168,12 @@ async fn change(
     options: &ChangeArgs,
 ) -> Result<()> {
     let before = settings::describe_one(client, target).await.unwrap_or_default();
+    // The cluster accepts the removal of any key. Only topics and groups list all their keys.
+    if !before.is_empty() && matches!(target, Target::Topic(_) | Target::Group(_)) {
+        for (key, _) in changes.iter().filter(|(_, new)| new.is_none()) {
+            find(&before, target, key)?;
+        }
+    }
     let old = |key: &str| {
         let setting = before.iter().find(|setting| setting.key == key);
         setting.and_then(|setting| setting.value.clone()).unwrap_or_else(|| "-".to_owned())

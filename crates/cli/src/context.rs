@@ -121,6 +121,11 @@ impl Context {
         self.ask(effect, word, is_confirmed)
     }
 
+    /// Whether the profile allows changes.
+    pub(crate) fn is_writable(&self) -> bool {
+        self.protection != Protection::ReadOnly
+    }
+
     fn check_writable(&self) -> Result<()> {
         let name = self.profile.as_deref().unwrap_or_default();
         match self.protection {

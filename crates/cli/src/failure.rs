@@ -7,6 +7,9 @@ use chronik_client::Error;
 
 use crate::exit::Exit;
 
+/// The number of failed objects that an error names.
+const LINES_MAX: usize = 50;
+
 /// The reason why a command ends early.
 #[derive(Debug)]
 pub struct Failure {
@@ -52,10 +55,23 @@ impl Failure {
             false => Exit::Failed,
         };
         let help = first.help.clone();
-        let lines: Vec<&str> = failures.iter().map(|failure| failure.message.as_str()).collect();
+        let mut lines: Vec<&str> =
+            failures.iter().map(|failure| failure.message.as_str()).collect();
         let failed = failures.len();
+        if failed > LINES_MAX {
+            lines.splice(LINES_MAX.., ["…"]);
+        }
         let message = format!("{failed} of {total} failed\n  {}", lines.join("\n  "));
         Err(Self { exit, message, help })
+    }
+
+    /// The failure of a command that has changed something before, if `has_changes`.
+    pub(crate) fn after_changes(self, has_changes: bool) -> Self {
+        if has_changes && self.exit != Exit::Done {
+            Self { exit: Exit::Partial, ..self }
+        } else {
+            self
+        }
     }
 
     /// Adds the next step.

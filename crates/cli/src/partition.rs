@@ -8,7 +8,7 @@ mod repair;
 
 use std::str::FromStr;
 
-use chronik_client::{Client, Partition, PartitionName, Topics};
+use chronik_client::{Client, Partition, PartitionName, Topic, Topics};
 use clap::Subcommand;
 
 use crate::{
@@ -16,6 +16,7 @@ use crate::{
     exit::Exit,
     failure::{Failure, Result},
     topic::require,
+    units::plural,
 };
 
 /// A command for partitions.
@@ -99,8 +100,20 @@ pub(crate) async fn find(
             }
         }
     }
-    match found.is_empty() && !parts.is_empty() {
-        true => Err(Failure::new(Exit::NotFound, "the topic has no such partition")),
-        false => Ok(found),
+    for part in parts {
+        if let (Some(index), Some(topic)) = (part.partition, metadata.topic(&part.topic)) {
+            require_partition(topic, index)?;
+        }
     }
+    Ok(found)
+}
+
+/// Fails if the topic has no partition with this index.
+pub(crate) fn require_partition(topic: &Topic, index: i32) -> Result<()> {
+    if topic.partitions.iter().any(|partition| partition.index == index) {
+        return Ok(());
+    }
+    let count = plural(topic.partitions.len(), "partition");
+    let text = format!("partition {index} does not exist; {} has {count}", topic.name);
+    Err(Failure::new(Exit::NotFound, text))
 }

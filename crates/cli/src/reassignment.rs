@@ -1,34 +1,202 @@
-//! Reassignments with a limit of the traffic and a progress bar, for `partition move` and `cluster drain`.
+//! Moves of replicas with their checks, a limit of the traffic and a progress bar, for all commands that move replicas.
 
-use std::{
-    collections::{BTreeSet, HashMap},
-    time::Duration,
+use std::time::Duration;
+
+use chronik_admin::{
+    reassignments::{self, Reassignment, Results},
+    throttle,
 };
-
-use chronik_admin::reassignments::{self, Reassignment, Results};
-use chronik_client::{Client, PartitionName};
+use chronik_client::{Client, PartitionName, Rejection, Topics};
 
 use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
     progress::ByteProgress,
-    settings::{self, Target},
-    sizes,
     topic::ids,
-    units::{bytes, parse_size, plural},
+    units::{bytes, plural},
 };
 
 /// Pause between two progress requests.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-const THROTTLE_KEYS: [&str; 2] =
-    ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
-const THROTTLED_KEYS: [&str; 2] =
-    ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
+/// The time without progress after which the user gets a hint.
+const STALL: Duration = Duration::from_secs(30);
+const CONTINUES: &str = "The same command shows the progress again. `chronik cluster rebalance --cancel` cancels all moves.";
 
-/// Parses `50MB` or `50MB/s`.
-pub(crate) fn parse_throttle(text: &str) -> Result<u64, String> {
-    parse_size(text.trim_end_matches("/s"))
+/// The moves of a command.
+pub(crate) struct Moves<'a> {
+    context: &'a Context,
+    client: &'a Client,
+    moves: Vec<Reassignment>,
+    /// The limit in bytes per second.
+    rate: Option<u64>,
+    /// One for each partition that was taken out of `moves`.
+    failures: Vec<Failure>,
+}
+
+impl<'a> Moves<'a> {
+    /// Moves that need no check.
+    pub fn new(
+        context: &'a Context,
+        client: &'a Client,
+        moves: Vec<Reassignment>,
+        rate: Option<u64>,
+    ) -> Self {
+        Self { context, client, moves, rate, failures: Vec::new() }
+    }
+
+    /// Sets aside the moves that could not end, and fails if no other is left.
+    pub async fn checked(
+        context: &'a Context,
+        client: &'a Client,
+        mut moves: Vec<Reassignment>,
+        rate: Option<u64>,
+    ) -> Result<Self> {
+        let metadata = client.metadata(Topics::All).await?;
+        let mut failures = Vec::new();
+        moves.retain(|one| {
+            let Some(obstacle) = one.obstacle(&metadata) else { return true };
+            let text = format!("{} cannot move: {obstacle}", one.name);
+            failures.push(Failure::new(Exit::ConditionNotMet, text));
+            false
+        });
+        if moves.is_empty() {
+            let total = failures.len();
+            Failure::summary(std::mem::take(&mut failures), total)?;
+        }
+        let minimums = reassignments::min_in_sync(client, &moves).await?;
+        let pauses = |one: &&Reassignment| {
+            one.has_fewer_replicas_than(&minimums) && one.copies().next().is_some()
+        };
+        if let count @ 1.. = moves.iter().filter(pauses).count() {
+            context.output.note(&format!(
+                "Records with acks=all are rejected in {} until the copies are in sync, because min.insync.replicas is \
+                 above the present number of replicas.",
+                plural(count, "partition")
+            ));
+        }
+        Ok(Self { context, client, moves, rate, failures })
+    }
+
+    /// One line for each partition.
+    pub fn plan(&self) -> String {
+        plan(&self.moves)
+    }
+
+    /// Such as `3 partitions`.
+    pub fn partitions(&self) -> String {
+        plural(self.moves.len(), "partition")
+    }
+
+    /// Fails if a partition does not move.
+    pub fn result(self) -> Result<()> {
+        let total = self.moves.len() + self.failures.len();
+        Failure::summary(self.failures, total)
+    }
+
+    /// Starts the moves. Fails if the cluster rejects all of them.
+    pub async fn start(mut self) -> Result<Self> {
+        if let Some(rate) = self.rate {
+            throttle::set(self.client, &self.moves, rate).await.map_err(|error| {
+                let failure = Failure::from(error);
+                let rate = bytes(i64::try_from(rate).unwrap_or(i64::MAX));
+                let message = format!("the limit of {rate}/s cannot be set: {}", failure.message);
+                Failure { message, ..failure }
+            })?;
+        }
+        let mut results = reassignments::start(self.client, &self.moves).await?;
+        results.retain(|(_, result)| result.is_err());
+        results.sort_by(|a, b| a.0.cmp(&b.0));
+        self.moves.retain(|one| results.binary_search_by(|(name, _)| name.cmp(&one.name)).is_err());
+        self.failures.extend(failures(results));
+        if self.moves.is_empty() {
+            end_throttle(self.context, self.client, self.rate.is_some()).await?;
+            let total = self.failures.len();
+            Failure::summary(std::mem::take(&mut self.failures), total)?;
+        }
+        Ok(self)
+    }
+
+    /// Shows the progress until the moves have ended or until Ctrl-C, removes their limit, and checks their result.
+    pub async fn complete(mut self) -> Result<()> {
+        if self.moves.is_empty() {
+            return self.result();
+        }
+        let waited = tokio::select! {
+            result = self.wait() => result,
+            _ = tokio::signal::ctrl_c() => Err(Failure::other("interrupted")),
+        };
+        waited.map_err(|failure| {
+            Failure::new(Exit::Partial, format!("{}; the moves continue", failure.message))
+                .help(CONTINUES)
+        })?;
+        let ended = async {
+            if self.rate.is_some() {
+                throttle::clear(self.client).await?;
+            }
+            self.set_aside_cancelled().await
+        };
+        ended.await.map_err(|failure| failure.after_changes(true))?;
+        let text = format!("Moved {}.", self.partitions());
+        report(self.context, &text)?;
+        self.result()
+    }
+
+    async fn wait(&self) -> Result<()> {
+        let clock = &self.context.env.clock;
+        let progress = ByteProgress::new(self.context, "Copying");
+        let (mut least, mut advanced, mut responded) =
+            (u64::MAX, Some(clock.monotonic()), clock.monotonic());
+        loop {
+            let begin = clock.monotonic();
+            match reassignments::ongoing(self.client).await {
+                Ok(ongoing) if !self.moves.iter().any(|one| ongoing.contains_key(&one.name)) => {
+                    return Ok(());
+                }
+                Ok(_) => responded = begin,
+                // Moves outlast the failure of a node.
+                Err(error) if error.is_retriable() && begin.since(responded) < STALL => {}
+                Err(error) => return Err(error.into()),
+            }
+            if let Ok(transfer) = reassignments::transfer(self.client, &self.moves).await {
+                progress.set(transfer.copied_bytes, transfer.total_bytes);
+                let missing = transfer.total_bytes.saturating_sub(transfer.copied_bytes);
+                if missing < least {
+                    (least, advanced) = (missing, Some(begin));
+                }
+            }
+            if advanced.take_if(|at| begin.since(*at) > STALL).is_some() {
+                self.context.output.note(
+                    "The copies do not catch up. A node with a replica can be down (`chronik cluster health`), or the \
+                     throttle is below the rate of new records.",
+                );
+            }
+            // The sizes of many partitions are expensive for the brokers.
+            tokio::time::sleep(CHECK_INTERVAL.max(clock.monotonic().since(begin) * 4)).await;
+        }
+    }
+
+    /// Counts the moves as failed that have ended with other replicas. A broker can show the result a little later than
+    /// the controller.
+    async fn set_aside_cancelled(&mut self) -> Result<()> {
+        const CHECKS: usize = 6;
+        for check in 1..=CHECKS {
+            let metadata = self.client.metadata(Topics::All).await?;
+            let differs = |one: &Reassignment| {
+                reassignments::state(&metadata, &one.name)
+                    .is_some_and(|state| state.replicas != one.to)
+            };
+            if check == CHECKS || !self.moves.iter().any(differs) {
+                let cancelled = self.moves.extract_if(.., |one| differs(one));
+                self.failures.extend(cancelled.map(|one| {
+                    Failure::other(format!("{}: the move was cancelled or replaced", one.name))
+                }));
+                break;
+            }
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+        Ok(())
+    }
 }
 
 /// One line for each partition.
@@ -38,102 +206,56 @@ pub(crate) fn plan(moves: &[Reassignment]) -> String {
     moves.iter().map(line).collect()
 }
 
-/// Starts the moves, with at most `rate` bytes per second.
-pub(crate) async fn start(
-    client: &Client,
-    moves: &[Reassignment],
-    rate: Option<u64>,
-) -> Result<()> {
-    if rate.is_some() {
-        throttle(client, moves, rate).await?;
+/// Prints a line that is a result for people, and no part of JSON.
+pub(crate) fn report(context: &Context, line: &str) -> Result<()> {
+    if context.output.is_for_people() {
+        return context.output.text(&format!("{line}\n"));
     }
-    check(reassignments::start(client, moves).await?)
+    context.output.note(line);
+    Ok(())
 }
 
-/// Fails if the cluster has rejected a partition.
-pub(crate) fn check(results: Results) -> Result<()> {
-    let total = results.len();
-    let failures = results.into_iter().filter_map(|(name, result)| {
-        result.err().map(|rejection| Failure::from(rejection.about(name.to_string())))
-    });
-    Failure::summary(failures.collect(), total)
+/// The partitions that the cluster has rejected.
+pub(crate) fn failures(results: Results) -> Vec<Failure> {
+    let failure = |(name, result): (PartitionName, Result<(), Rejection>)| {
+        Some(Failure::from(result.err()?.about(name.to_string())))
+    };
+    results.into_iter().filter_map(failure).collect()
 }
 
-/// Shows the progress until the moves are complete or until Ctrl-C, and removes the limit of complete moves.
-pub(crate) async fn complete(
+/// Removes the limit that an interrupted command has left, if `is_requested`.
+pub(crate) async fn end_throttle(
+    context: &Context,
+    client: &Client,
+    is_requested: bool,
+) -> Result<()> {
+    if is_requested && context.is_writable() && throttle::clear(client).await? {
+        context.output.note("Removed the throttle of earlier moves.");
+    }
+    Ok(())
+}
+
+/// Cancels moves that are in progress, and removes the limit after the last one.
+pub(crate) async fn cancel(
     context: &Context,
     client: &Client,
     moves: &[Reassignment],
-    rate: Option<u64>,
+    dry_run: bool,
+    yes: bool,
 ) -> Result<()> {
-    tokio::select! {
-        result = wait(context, client, moves) => result?,
-        _ = tokio::signal::ctrl_c() => {
-            context.output.note("The move continues. The same command shows its progress again.");
-            return Ok(());
-        }
+    if moves.is_empty() {
+        return Err(Failure::new(Exit::NotFound, "no move is in progress"));
     }
-    if rate.is_some() {
-        throttle(client, moves, None).await?;
+    let count = plural(moves.len(), "move");
+    if dry_run {
+        return report(context, &format!("{}Would cancel {count}.", plan(moves)));
     }
-    context.output.text(&format!("Moved {}.\n", plural(moves.len(), "partition")))
-}
-
-/// Waits until all replicas are in sync.
-async fn wait(context: &Context, client: &Client, moves: &[Reassignment]) -> Result<()> {
-    let progress = ByteProgress::new(context, "Copying");
-    loop {
-        let ongoing = reassignments::ongoing(client).await?;
-        if !moves.iter().any(|one| ongoing.contains_key(&one.name)) {
-            return Ok(());
-        }
-        let (done, total) = copied(&sizes::of_replicas(client).await?, moves);
-        progress.set(done, total);
-        tokio::time::sleep(CHECK_INTERVAL).await;
-    }
-}
-
-/// The bytes on the new replicas, and those that they will have.
-fn copied(sizes: &HashMap<(i32, PartitionName), i64>, moves: &[Reassignment]) -> (u64, u64) {
-    let mut done = 0;
-    let mut total = 0;
-    for Reassignment { name, from, to } in moves {
-        let size = |broker: i32| sizes.get(&(broker, name.clone())).copied().unwrap_or(0);
-        let full = from.iter().map(|broker| size(*broker)).max().unwrap_or(0);
-        for broker in to.iter().filter(|broker| !from.contains(broker)) {
-            done += size(*broker).min(full);
-            total += full;
-        }
-    }
-    (done.unsigned_abs(), total.unsigned_abs())
-}
-
-/// Sets the limit of the replication traffic for the moves, or removes it.
-async fn throttle(client: &Client, moves: &[Reassignment], rate: Option<u64>) -> Result<()> {
-    let mut brokers = BTreeSet::new();
-    let mut topics = BTreeSet::new();
-    for Reassignment { name, from, to } in moves {
-        brokers.extend(from.iter().chain(to).copied());
-        topics.insert(name.topic.to_string());
-    }
-    let value = rate.map(|rate| rate.to_string());
-    let changes = THROTTLE_KEYS.map(|key| (key.to_owned(), value.clone()));
-    for broker in brokers {
-        let altered = settings::alter(client, &Target::Broker(broker), &changes, false).await;
-        altered.map_err(|error| {
-            let rate = rate.map(|rate| bytes(i64::try_from(rate).unwrap_or(i64::MAX)));
-            let rate = rate.map(|rate| format!(" of {rate}/s")).unwrap_or_default();
-            Failure::new(
-                Exit::Failed,
-                format!("the limit{rate} cannot be set: {}", Failure::from(error).message),
-            )
-            .help("Without `--throttle`, the move uses the available bandwidth.")
-        })?;
-    }
-    let all = rate.map(|_| "*".to_owned());
-    let changes = THROTTLED_KEYS.map(|key| (key.to_owned(), all.clone()));
-    for topic in topics {
-        settings::alter(client, &Target::Topic(topic), &changes, false).await?;
-    }
-    Ok(())
+    context.confirm_change(&format!("Cancel {count}."), yes)?;
+    let failures = failures(reassignments::cancel(client, moves).await?);
+    report(
+        context,
+        &format!("Cancelled {}.", plural(moves.len().saturating_sub(failures.len()), "move")),
+    )?;
+    throttle::clear(client).await.map_err(|error| Failure::from(error).after_changes(true))?;
+    Failure::summary(failures, moves.len())
 }

@@ -6,6 +6,7 @@ mod create;
 mod delete;
 mod describe;
 mod list;
+mod replicas;
 mod select;
 mod trim;
 
@@ -27,7 +28,7 @@ pub enum TopicCommand {
     Create(create::CreateArgs),
     /// Show a topic with its changed settings and consumer groups
     Describe(describe::DescribeArgs),
-    /// Add partitions or change settings
+    /// Add partitions, or change the number of replicas or settings
     Alter(alter::AlterArgs),
     /// Create and change topics so that they match a file
     Apply(apply::ApplyArgs),

@@ -12,6 +12,7 @@ pub(crate) mod nodes;
 mod openapi;
 pub(crate) mod overview;
 mod quotas;
+mod rebalance;
 pub(crate) mod records;
 mod settings;
 pub(crate) mod topics;
@@ -66,6 +67,7 @@ pub(crate) fn router(sessions: Arc<Sessions>) -> Router {
         ("groups", groups::routes()),
         ("transactions", transactions::routes()),
         ("nodes", nodes::routes()),
+        ("rebalance", rebalance::routes()),
         ("settings", settings::routes()),
         ("events", events::routes()),
         ("acls", acls::routes()),

@@ -25,6 +25,7 @@ mod membership;
 mod monitoring;
 mod node_authentication;
 mod program;
+mod rebalance;
 mod records;
 mod repair;
 mod support;

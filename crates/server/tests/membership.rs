@@ -30,3 +30,41 @@ fn a_node_is_drained_and_removed_without_the_loss_of_records() {
     let records = cluster.run("consume single --all");
     assert!((0..3).all(|partition| records.contains(&format!("record-{partition}"))), "{records}");
 }
+
+#[test]
+fn changes_that_would_stop_the_quorum_or_lose_a_last_replica_are_refused() {
+    let mut cluster = Cluster::start("safe-changes", &[]);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create single -p 3 -r 1 --if-missing");
+    cluster.run("topic create double -p 1 -r 2 --if-missing");
+    cluster.run("partition move double:0 --to 1,3");
+    cluster.kill(3);
+    cluster.run_until("cluster status", "1 without a leader");
+    for (command, code, text) in [
+        ("cluster voters remove 2 --dry-run", 10, "first start or remove node 3"),
+        ("cluster voters remove 1", 10, "no majority of the voters responds"),
+        ("cluster voters remove 7 --dry-run", 10, "not a member"),
+        ("partition move double:0 --to 3 --dry-run", 10, "its last in-sync replica"),
+        ("partition move double --to 2", 2, "needs 2 replicas"),
+        ("partition move double:0 --to 1,7 --dry-run", 8, "no broker 7"),
+        ("partition move double:0 double:5 --to 1,2", 8, "partition 5 does not exist"),
+        ("topic alter double -r 1", 10, "min.insync.replicas=2"),
+        ("topic alter double -r 3", 10, "2 active brokers"),
+        ("topic trim double -p 5 --before end -y", 8, "partition 5 does not exist"),
+        ("config unset topic/double retention.mss", 8, "has no key"),
+        ("group forget billing --topic double -y", 8, "no committed offsets"),
+        ("cluster rebalance", 10, "node 3 has replicas but is not active"),
+        ("cluster drain 3 --reduce-replicas --dry-run", 9, "no leader from which to copy"),
+    ] {
+        let output = cluster.command(command).output().unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            output.status.code() == Some(code) && error.contains(text),
+            "{command}: {output:?}"
+        );
+    }
+    cluster.run("topic alter double -r 1 -c min.insync.replicas=1");
+    cluster.run_until("partition list double -f %{replicas}", "[1]");
+    cluster.run("cluster voters remove 3");
+    cluster.run("topic create afterwards --if-missing");
+}

@@ -1,6 +1,6 @@
 //! `chronik cluster drain`.
 
-use chronik_admin::reassignments;
+use chronik_admin::{placement::Placement, throttle};
 use clap::Args;
 
 use super::{Change, find};
@@ -8,7 +8,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
-    reassignment::{self, parse_throttle},
+    reassignment::{self, Moves},
     units::plural,
 };
 
@@ -21,7 +21,7 @@ pub struct DrainArgs {
     #[arg(long)]
     wait: bool,
     /// Limit the replication traffic of each broker per second, such as 50MB
-    #[arg(long, value_name = "SIZE", value_parser = parse_throttle, requires = "wait")]
+    #[arg(long, value_name = "SIZE", value_parser = throttle::parse, requires = "wait")]
     throttle: Option<u64>,
     /// Accept one replica less for partitions that already are on all other brokers
     #[arg(long)]
@@ -32,8 +32,9 @@ pub(super) async fn run(context: &Context, args: &DrainArgs) -> Result<()> {
     let Change { node, dry_run, yes } = args.change;
     let client = context.client().await?;
     find(&client, node).await?;
-    let moves = reassignments::plan_drain(&client, node).await?;
+    let moves = Placement::read(&client).await?.drain(node);
     if moves.is_empty() {
+        reassignment::end_throttle(context, &client, args.throttle.is_some() && !dry_run).await?;
         return context.output.text(&format!("Node {node} has no replicas.\n"));
     }
     let not_met = |text: String| Failure::new(Exit::ConditionNotMet, text);
@@ -47,16 +48,18 @@ pub(super) async fn run(context: &Context, args: &DrainArgs) -> Result<()> {
         let failure = not_met(format!("no broker can replace node {node} in {partitions}"));
         return Err(failure.help("Start another broker, or add `--reduce-replicas`."));
     }
+    let moves = Moves::checked(context, &client, moves, args.throttle).await?;
     if dry_run {
-        return context.output.text(&reassignment::plan(&moves));
+        context.output.text(&moves.plan())?;
+        return moves.result();
     }
-    let effect = format!("{} of node {node} to other brokers.", plural(moves.len(), "partition"));
+    let effect = format!("{} of node {node} to other brokers.", moves.partitions());
     context.confirm_change(&format!("Move {effect}"), yes)?;
-    reassignment::start(&client, &moves, args.throttle).await?;
+    let moves = moves.start().await?;
     context.output.text(&format!("Moving {effect}\n"))?;
     if args.wait {
-        return reassignment::complete(context, &client, &moves, args.throttle).await;
+        return moves.complete().await;
     }
     context.output.note("The same command with `--wait` shows the progress.");
-    Ok(())
+    moves.result()
 }

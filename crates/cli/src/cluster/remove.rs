@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use chronik_admin::membership;
+use chronik_admin::membership::{self, VoterChange};
 use chronik_client::{Client, Topics};
 use clap::Args;
 
-use super::{Change, find};
+use super::{Change, find, voters};
 use crate::{
     context::Context,
     exit::Exit,
@@ -32,6 +32,9 @@ pub(super) async fn run(context: &Context, args: &RemoveArgs) -> Result<()> {
     let client = context.client().await?;
     let node = find(&client, id).await?;
     check_drained(id, node.replicas)?;
+    if node.controller {
+        voters::check(&client, id, VoterChange::Remove).await?;
+    }
     let vote = if node.controller { " and its vote in the metadata quorum" } else { "" };
     if dry_run {
         return context.output.text(&format!("Would remove node {id}{vote}.\n"));
@@ -43,10 +46,13 @@ pub(super) async fn run(context: &Context, args: &RemoveArgs) -> Result<()> {
         context.output.text(&format!("Node {id} is no longer a voter.\n"))?;
     }
     if node.broker {
-        wait_until_stopped(context, &client, id, args.wait).await?;
-        // Topics can have been created meanwhile.
-        check_drained(id, find(&client, id).await?.replicas)?;
-        membership::unregister(&client, id).await?;
+        let removal = async {
+            wait_until_stopped(context, &client, id, args.wait).await?;
+            // Topics can have been created meanwhile.
+            check_drained(id, find(&client, id).await?.replicas)?;
+            Ok(membership::unregister(&client, id).await?)
+        };
+        removal.await.map_err(|failure: Failure| failure.after_changes(node.controller))?;
     }
     context.output.text(&format!("Removed node {id}.\n"))
 }

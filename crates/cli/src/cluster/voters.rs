@@ -1,10 +1,11 @@
 //! `chronik cluster voters`.
 
 use chronik_admin::{
-    membership::{self, Endpoint},
+    membership::{self, Endpoint, VoterChange},
     quorum::MetadataRole,
     status::Node,
 };
+use chronik_client::Client;
 use clap::Subcommand;
 use serde::Serialize;
 
@@ -12,7 +13,8 @@ use super::{Change, read};
 use crate::{
     columns::{Align, Cell, Column},
     context::Context,
-    failure::Result,
+    exit::Exit,
+    failure::{Failure, Result},
     units,
 };
 
@@ -70,15 +72,16 @@ pub(super) async fn list(context: &Context) -> Result<()> {
 }
 
 pub(super) async fn change(context: &Context, command: &VotersCommand) -> Result<()> {
-    let (&Change { node, dry_run, yes }, role) = match command {
-        VotersCommand::Add { change, .. } => (change, "a voter"),
-        VotersCommand::Remove(change) => (change, "an observer"),
+    let (&Change { node, dry_run, yes }, kind, role) = match command {
+        VotersCommand::Add { change, .. } => (change, VoterChange::Add, "a voter"),
+        VotersCommand::Remove(change) => (change, VoterChange::Remove, "an observer"),
     };
+    let client = context.client().await?;
+    check(&client, node, kind).await?;
     if dry_run {
         return context.output.text(&format!("Node {node} would become {role}.\n"));
     }
     context.confirm_change(&format!("Node {node} will become {role}."), yes)?;
-    let client = context.client().await?;
     match command {
         VotersCommand::Add { endpoint, .. } => {
             membership::add_voter(&client, node, endpoint).await?
@@ -86,4 +89,11 @@ pub(super) async fn change(context: &Context, command: &VotersCommand) -> Result
         VotersCommand::Remove(_) => membership::remove_voter(&client, node).await?,
     }
     context.output.text(&format!("Node {node} is {role}.\n"))
+}
+
+/// Fails if the change is not possible, or would stop the metadata quorum.
+pub(super) async fn check(client: &Client, node: i32, change: VoterChange) -> Result<()> {
+    let Some(obstacle) = membership::obstacle(client, node, change).await? else { return Ok(()) };
+    Err(Failure::new(Exit::ConditionNotMet, obstacle)
+        .help("Nothing was changed. `chronik cluster status` shows the voters."))
 }

@@ -31,7 +31,7 @@ pub(super) async fn check(client: &Client, down: &[i32], report: &mut Report<'_>
             "{} with one replica: the loss of a disk loses records",
             plural(single, "topic")
         );
-        report.warning(finding, "`chronik partition move TOPIC:0 --to 1,2,3` adds replicas.")?;
+        report.warning(finding, "`chronik topic alter TOPIC -r 3` adds replicas.")?;
     }
     let Some(broker) = metadata.brokers.iter().find(|broker| !down.contains(&broker.id)) else {
         return Ok(());

@@ -9,6 +9,7 @@ use clap::Args;
 
 use crate::{
     context::Context,
+    exit::Exit,
     failure::{Failure, Result},
     topic::find_one,
     units::plural,
@@ -80,6 +81,15 @@ pub(super) async fn forget(context: &Context, args: &ForgetArgs) -> Result<()> {
     let client = context.client().await?;
     let topic = find_one(&client, &args.topic).await?;
     let ForgetArgs { group, topic: name, .. } = args;
+    for (_, offsets) in client.committed_offsets(std::slice::from_ref(group)).await? {
+        let offsets = offsets.map_err(|rejection| rejection.about(format!("group {group}")))?;
+        if !offsets.keys().any(|partition| *partition.topic == **name) {
+            let text = format!("group {group} has no committed offsets for {name}");
+            return Err(
+                Failure::new(Exit::NotFound, text).help("`chronik group list` shows all groups.")
+            );
+        }
+    }
     let effect =
         format!("The committed offsets of group {group} for topic {name} will be deleted.");
     if args.dry_run {

@@ -106,6 +106,9 @@ pub(super) async fn run(context: &Context, args: &SeekArgs) -> Result<()> {
             groups::resolve(&client, to, &partitions, &committed).await?
         }
     };
+    if new.is_empty() {
+        return Err(Failure::new(Exit::NotFound, "the file has no offsets of these partitions"));
+    }
     let moves = groups::moves(&new, &committed);
     if args.dry_run {
         return context.output.rows(&COLUMNS, &moves);

@@ -1,21 +1,15 @@
 //! `chronik partition elect`.
 
-use chronik_client::Rejection;
-use chronik_protocol::messages::{ElectLeadersRequest, ElectLeadersTopicPartitions};
-use chronik_types::ErrorCode;
+use chronik_admin::elections::{self, Election};
 use clap::Args;
 
 use super::{TopicPart, find};
 use crate::{
     context::Context,
     failure::{Failure, Result},
+    reassignment,
     units::plural,
 };
-
-/// Election of the preferred leader.
-const PREFERRED: i8 = 0;
-/// Election of a replica that may lack records.
-const UNCLEAN: i8 = 1;
 
 /// Arguments of `partition elect`.
 #[derive(Args, Debug)]
@@ -42,7 +36,8 @@ pub(super) async fn run(context: &Context, args: &ElectArgs) -> Result<()> {
         false => state.leader != state.replicas.first().copied(),
     });
     if partitions.is_empty() {
-        return context.output.text("Every partition has its preferred leader.\n");
+        let leader = if args.unclean { "a leader" } else { "its preferred leader" };
+        return context.output.text(&format!("Every partition has {leader}.\n"));
     }
     let count = plural(partitions.len(), "partition");
     if args.dry_run {
@@ -57,36 +52,9 @@ pub(super) async fn run(context: &Context, args: &ElectArgs) -> Result<()> {
         }
         false => context.confirm_change(&format!("Elect leaders for {count}."), args.yes)?,
     }
-    let mut topics: Vec<ElectLeadersTopicPartitions<'_>> = Vec::new();
-    for (name, _) in &partitions {
-        match topics.last_mut().filter(|topic| *topic.topic == *name.topic) {
-            Some(topic) => topic.partitions.push(name.partition),
-            None => topics.push(ElectLeadersTopicPartitions {
-                topic: (&*name.topic).into(),
-                partitions: vec![name.partition],
-            }),
-        }
-    }
-    let request = ElectLeadersRequest {
-        election_type: if args.unclean { UNCLEAN } else { PREFERRED },
-        topic_partitions: Some(topics),
-        timeout_ms: client.timeout_ms(),
-    };
-    let reply = client.call_controller(&request).await?;
-    let response = reply.decode()?;
-    Rejection::check(response.error_code, None).map_err(|rejection| rejection.about("election"))?;
-    let mut failures = Vec::new();
-    for topic in &response.replica_election_results {
-        for result in &topic.partition_result {
-            match Rejection::check(result.error_code, result.error_message.as_deref()) {
-                Err(rejection) if rejection.code != ErrorCode::ElectionNotNeeded => {
-                    let about = format!("{}-{}", topic.topic, result.partition_id);
-                    failures.push(Failure::from(rejection.about(about)));
-                }
-                _ => {}
-            }
-        }
-    }
+    let names: Vec<_> = partitions.iter().map(|(name, _)| name.clone()).collect();
+    let election = if args.unclean { Election::Unclean } else { Election::Preferred };
+    let failures = reassignment::failures(elections::elect(&client, &names, election).await?);
     let elected = partitions.len() - failures.len();
     context.output.text(&format!("Elected leaders for {}.\n", plural(elected, "partition")))?;
     Failure::summary(failures, partitions.len())

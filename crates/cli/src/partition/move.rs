@@ -1,13 +1,19 @@
 //! `chronik partition move`.
 
-use chronik_admin::reassignments::{self, Reassignment};
+use chronik_admin::{
+    reassignments::{self, Reassignment},
+    throttle,
+};
+use chronik_client::{Client, Topics};
 use clap::Args;
 
 use super::{TopicPart, find};
 use crate::{
     context::Context,
-    failure::Result,
-    reassignment::{self, parse_throttle},
+    exit::Exit,
+    failure::{Failure, Result},
+    reassignment::{self, Moves},
+    units::plural,
 };
 
 /// Arguments of `partition move`.
@@ -17,7 +23,7 @@ pub struct MoveArgs {
     #[arg(required = true, value_name = "TOPIC[:PARTITION]")]
     topics: Vec<TopicPart>,
     /// Brokers that receive the replicas. A single partition gets a replica on each, the first as leader;
-    /// the partitions of a topic keep their number of replicas and are distributed
+    /// the partitions of a topic are distributed, and keep their number of replicas without `--replicas`
     #[arg(
         long,
         value_name = "BROKER,…",
@@ -25,11 +31,14 @@ pub struct MoveArgs {
         required_unless_present = "cancel"
     )]
     to: Vec<i32>,
+    /// New number of replicas of the partitions of a topic
+    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    replicas: Option<u16>,
     /// Limit the replication traffic of each broker per second, such as 50MB
-    #[arg(long, value_name = "SIZE", value_parser = parse_throttle)]
+    #[arg(long, value_name = "SIZE", value_parser = throttle::parse)]
     throttle: Option<u64>,
     /// Cancel moves that are in progress
-    #[arg(long, conflicts_with_all = ["to", "throttle"])]
+    #[arg(long, conflicts_with_all = ["to", "replicas", "throttle"])]
     cancel: bool,
     /// Only show the new replicas
     #[arg(long)]
@@ -42,34 +51,79 @@ pub struct MoveArgs {
 pub(super) async fn run(context: &Context, args: &MoveArgs) -> Result<()> {
     let client = context.client().await?;
     let partitions = find(&client, &args.topics).await?;
+    let mut ongoing = reassignments::ongoing(&client).await?;
     if args.cancel {
-        context.confirm_change("Cancel the moves.", args.yes)?;
-        let names: Vec<_> = partitions.into_iter().map(|(name, _)| name).collect();
-        reassignment::check(reassignments::cancel(&client, &names).await?)?;
-        return context.output.text("Cancelled.\n");
+        let moves: Vec<_> =
+            partitions.iter().filter_map(|(name, _)| ongoing.remove(name)).collect();
+        return reassignment::cancel(context, &client, &moves, args.dry_run, args.yes).await;
     }
-    let is_exact = args.topics.iter().all(|part| part.partition.is_some());
-    let mut moves = Vec::new();
+    check_brokers(&client, args).await?;
+    let (mut moves, mut kept) = (Vec::new(), None);
+    let mut unused = args.to.clone();
     for (name, state) in partitions {
-        let replicas = match is_exact {
-            true => args.to.clone(),
-            false => distribute(&args.to, name.partition, state.replicas.len()),
+        let (from, to) = (state.replicas.clone(), state.replicas);
+        let mut one = ongoing.remove(&name).unwrap_or(Reassignment { name, from, to });
+        let is_named = |part: &TopicPart| {
+            *part.topic == *one.name.topic && part.partition == Some(one.name.partition)
         };
-        if replicas != state.replicas {
-            moves.push(Reassignment { name, from: state.replicas, to: replicas });
+        let is_exact = args.topics.iter().any(is_named);
+        let count = if is_exact { args.to.len() } else { one.to.len() };
+        let count = args.replicas.map_or(count, usize::from);
+        if count > args.to.len() {
+            let (has, named) = (plural(count, "replica"), plural(args.to.len(), "broker"));
+            let failure =
+                Failure::usage(format!("{} needs {has}, but `--to` names {named}", one.name));
+            return Err(failure.help("Name more brokers, or set a lower number with `--replicas`."));
+        }
+        if count < args.to.len() && args.replicas.is_none() {
+            kept = Some(count);
+        }
+        let is_moving = one.from != one.to;
+        one.to = distribute(&args.to, if is_exact { 0 } else { one.name.partition }, count);
+        unused.retain(|id| !one.to.contains(id));
+        if is_moving || one.from != one.to {
+            moves.push(one);
         }
     }
-    let plan = reassignment::plan(&moves);
+    if let Some(count) = kept {
+        let text = format!("each partition keeps its {}", plural(count, "replica"));
+        let help =
+            format!("`--replicas {}` puts a replica on each of these brokers.", args.to.len());
+        if let (true, Some(id)) = (moves.is_empty(), unused.first()) {
+            let text = format!("broker {id} receives no replica, because {text}");
+            return Err(Failure::new(Exit::ConditionNotMet, text).help(help));
+        }
+        context.output.note(&format!("No replicas are added: {text}. {help}"));
+    }
     if moves.is_empty() {
+        reassignment::end_throttle(context, &client, args.throttle.is_some() && !args.dry_run)
+            .await?;
         return context.output.text("All replicas are there already.\n");
     }
+    let moves = Moves::checked(context, &client, moves, args.throttle).await?;
+    let plan = moves.plan();
     if args.dry_run {
-        return context.output.text(&plan);
+        context.output.text(&plan)?;
+        return moves.result();
     }
     context.confirm_change(plan.trim_end(), args.yes)?;
-    reassignment::start(&client, &moves, args.throttle).await?;
+    let moves = moves.start().await?;
     context.output.text(&plan)?;
-    reassignment::complete(context, &client, &moves, args.throttle).await
+    moves.complete().await
+}
+
+async fn check_brokers(client: &Client, args: &MoveArgs) -> Result<()> {
+    let is_repeated = |id: &&i32| args.to.iter().filter(|other| other == id).count() > 1;
+    if let Some(id) = args.to.iter().find(is_repeated) {
+        return Err(Failure::usage(format!("`--to` names broker {id} twice")));
+    }
+    let metadata = client.metadata(Topics::None).await?;
+    let nodes = chronik_admin::status::read_nodes(client, &metadata).await?.nodes;
+    match args.to.iter().find(|id| !nodes.iter().any(|node| node.broker && node.id == **id)) {
+        Some(id) => Err(Failure::new(Exit::NotFound, format!("the cluster has no broker {id}"))
+            .help("`chronik cluster status` shows all nodes.")),
+        None => Ok(()),
+    }
 }
 
 /// The replicas of one partition of a topic: consecutive brokers, starting at another one for each partition.

@@ -1,9 +1,10 @@
 //! `chronik topic alter`.
 
-use chronik_admin::topics::add_partitions;
+use chronik_admin::{throttle, topics::add_partitions};
+use chronik_client::{Client, Topic};
 use clap::Args;
 
-use super::select::Selection;
+use super::{replicas, select::Selection};
 use crate::{
     context::Context,
     failure::{Failure, Result},
@@ -19,8 +20,14 @@ pub struct AlterArgs {
     /// New number of partitions; existing keys can then belong to other partitions
     #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
+    /// New number of replicas; the command shows the progress until the new ones are in sync
+    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    replicas: Option<u16>,
+    /// Limit the replication traffic of each broker per second, such as 50MB
+    #[arg(long, value_name = "SIZE", value_parser = throttle::parse, requires = "replicas")]
+    throttle: Option<u64>,
     /// Set a configuration key, such as retention.ms=3600000; can be repeated
-    #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = parse_assignment, required_unless_present = "partitions")]
+    #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = parse_assignment, required_unless_present_any = ["partitions", "replicas"])]
     configs: Vec<(String, String)>,
     /// Check the request without changing topics
     #[arg(long)]
@@ -39,33 +46,69 @@ pub(super) async fn run(context: &Context, args: &AlterArgs) -> Result<()> {
             let now = plural(topic.partitions.len(), "partition");
             plan.push(format!("{}: {now} -> {count}", topic.name));
         }
+        if let Some(count) = args.replicas {
+            plan.push(format!(
+                "{}: {} -> {count}",
+                topic.name,
+                plural(replicas::count(topic), "replica")
+            ));
+        }
         plan.extend(
             args.configs.iter().map(|(key, value)| format!("{}: {key}={value}", topic.name)),
         );
     }
+    let mut moves = None;
+    if let Some(count) = args.replicas {
+        // Copies take long, so the other changes are checked before them. They are made afterwards, because a higher
+        // min.insync.replicas needs the new replicas.
+        alter_all(&client, &topics, args, true).await?;
+        let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
+        let request = replicas::Request {
+            topics: &names,
+            count: count.into(),
+            configs: &args.configs,
+            throttle: args.throttle,
+        };
+        moves = Some(replicas::plan(context, &client, request).await?);
+    }
     if !args.dry_run {
         context.confirm_change(&plan.join("\n"), args.yes)?;
     }
-    let mut failures = Vec::new();
-    for topic in &topics {
-        let target = Target::Topic(topic.name.to_string());
-        let changes: Vec<_> =
-            args.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect();
+    let has_moved = moves.is_some() && !args.dry_run;
+    match moves {
+        Some(moves) if args.dry_run => moves.result()?,
+        Some(moves) => moves.start().await?.complete().await?,
+        None => {}
+    }
+    let altered = alter_all(&client, &topics, args, args.dry_run).await;
+    altered.map_err(|failure| failure.after_changes(has_moved))?;
+    let prefix = if args.dry_run { "Would change " } else { "Changed " };
+    context.output.text(&plan.iter().map(|line| format!("{prefix}{line}\n")).collect::<String>())
+}
+
+/// Adds the partitions and changes the settings.
+async fn alter_all(
+    client: &Client,
+    topics: &[Topic],
+    args: &AlterArgs,
+    dry_run: bool,
+) -> Result<()> {
+    let changes: Vec<_> =
+        args.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect();
+    let (mut failures, mut has_changes) = (Vec::new(), false);
+    for topic in topics {
         let altered = async {
             if let Some(count) = args.partitions {
-                add_partitions(&client, &topic.name, count, args.dry_run).await?;
+                add_partitions(client, &topic.name, count, dry_run).await?;
+                has_changes = !dry_run;
             }
+            let target = Target::Topic(topic.name.to_string());
             match changes.is_empty() {
                 true => Ok(()),
-                false => settings::alter(&client, &target, &changes, args.dry_run).await,
+                false => settings::alter(client, &target, &changes, dry_run).await,
             }
         };
         failures.extend(altered.await.err().map(Failure::from));
     }
-    if failures.is_empty() {
-        let prefix = if args.dry_run { "Would change " } else { "Changed " };
-        let lines: String = plan.iter().map(|line| format!("{prefix}{line}\n")).collect();
-        context.output.text(&lines)?;
-    }
-    Failure::summary(failures, topics.len())
+    Failure::summary(failures, topics.len()).map_err(|failure| failure.after_changes(has_changes))
 }

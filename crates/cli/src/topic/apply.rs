@@ -11,6 +11,7 @@ use chronik_client::{Client, Error, Topic, Topics};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
+use super::replicas;
 use crate::{
     context::Context,
     exit::Exit,
@@ -92,6 +93,11 @@ enum Change {
         old: usize,
         new: i32,
     },
+    SetReplicas {
+        topic: String,
+        old: usize,
+        new: usize,
+    },
     Set {
         topic: String,
         key: String,
@@ -116,6 +122,9 @@ impl fmt::Display for Change {
             Self::AddPartitions { topic, old, new } => {
                 write!(f, "{warn}~ {topic}{warn:#} partitions {old} -> {new}")
             }
+            Self::SetReplicas { topic, old, new } => {
+                write!(f, "{warn}~ {topic}{warn:#} replicas {old} -> {new}")
+            }
             Self::Set { topic, key, old, new } => {
                 let text =
                     |value: &Option<String>| value.clone().unwrap_or_else(|| "default".to_owned());
@@ -136,8 +145,11 @@ pub(super) async fn run(context: &Context, args: &ApplyArgs) -> Result<()> {
         existing.iter().filter(named).map(|topic| Target::Topic(topic.name.to_string())).collect();
     let described = settings::describe(&client, &targets, None).await?;
     let names = existing.iter().filter(named).map(|topic| topic.name.to_string());
-    let settings: BTreeMap<String, Vec<Setting>> =
-        names.zip(described).map(|(name, settings)| (name, settings.unwrap_or_default())).collect();
+    let mut settings = BTreeMap::new();
+    for (name, described) in names.zip(described) {
+        let found = described.map_err(|rejection| rejection.about(format!("topic {name}")))?;
+        settings.insert(name, found);
+    }
     let changes = compare(&wanted, &existing, &settings, args.prune)?;
     if changes.is_empty() {
         context.output.note("No differences.");
@@ -160,7 +172,7 @@ pub(super) async fn run(context: &Context, args: &ApplyArgs) -> Result<()> {
     let total = changes.len();
     let mut failures = Vec::new();
     for change in changes {
-        failures.extend(apply(&client, change).await.err().map(Failure::from));
+        failures.extend(apply(context, &client, &wanted, change).await.err());
     }
     if failures.is_empty() {
         context.output.note("Applied.");
@@ -177,6 +189,9 @@ fn read(context: &Context, args: &ApplyArgs) -> Result<Vec<WantedTopic>> {
     let file: WantedFile =
         serde_saphyr::from_str(&text).map_err(|error| invalid(error.to_string()))?;
     let mut names = BTreeSet::new();
+    if let Some(topic) = file.topics.iter().find(|topic| topic.replicas == Some(0)) {
+        return Err(invalid(format!("topic {} needs at least one replica", topic.name)));
+    }
     match file.topics.iter().find(|topic| !names.insert(&topic.name)) {
         Some(topic) => Err(invalid(format!("topic {} occurs twice", topic.name))),
         None => Ok(file.topics),
@@ -199,6 +214,15 @@ fn compare(
             changes.push(Change::Create { topic: name.clone(), partitions, replicas, config });
             continue;
         };
+        if let Some(new) = want.replicas.and_then(|new| usize::try_from(new).ok())
+            && topic.partitions.iter().any(|partition| partition.replicas.len() != new)
+        {
+            changes.push(Change::SetReplicas {
+                topic: name.clone(),
+                old: replicas::count(topic),
+                new,
+            });
+        }
         let old = topic.partitions.len();
         match want.partitions {
             Some(new) if usize::try_from(new).unwrap_or(0) < old => {
@@ -245,8 +269,24 @@ fn compare_settings(want: &WantedTopic, current: &[Setting], prune: bool) -> Vec
     changes
 }
 
-async fn apply(client: &Client, change: Change) -> Result<(), Error> {
-    match change {
+async fn apply(
+    context: &Context,
+    client: &Client,
+    wanted: &[WantedTopic],
+    change: Change,
+) -> Result<()> {
+    let applied: Result<(), Error> = match change {
+        Change::SetReplicas { topic, new, .. } => {
+            let want = wanted.iter().find(|want| want.name == topic);
+            let configs = want.map(WantedTopic::settings).unwrap_or_default();
+            let request = replicas::Request {
+                topics: &[&topic],
+                count: new,
+                configs: &configs,
+                throttle: None,
+            };
+            return replicas::plan(context, client, request).await?.start().await?.complete().await;
+        }
         Change::Create { topic, partitions, replicas, config } => {
             let topic = NewTopic { name: topic, partitions, replicas, configs: config };
             create_topic(client, topic).await
@@ -261,7 +301,8 @@ async fn apply(client: &Client, change: Change) -> Result<(), Error> {
             let results = delete_topics(client, &[topic]).await?;
             results.into_iter().try_for_each(|(_, result)| result)
         }
-    }
+    };
+    Ok(applied?)
 }
 
 #[cfg(test)]
@@ -314,6 +355,10 @@ mod tests {
             shown("topics: [{name: a, partitions: 2, config: {retention.ms: 5}}]", false)
                 .unwrap()
                 .is_empty()
+        );
+        assert_eq!(
+            shown("topics: [{name: a, replicas: 3}]", false).unwrap(),
+            ["~ a replicas 1 -> 3"]
         );
         let pruned = ["~ a retention.ms 5 -> default", "- b"];
         assert_eq!(shown("topics: [{name: a}]", true).unwrap(), pruned);

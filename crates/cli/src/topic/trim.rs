@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use chronik_admin::topics;
-use chronik_client::{Isolation, PartitionName, Position};
+use chronik_client::{Isolation, PartitionName, Position, Rejection};
+use chronik_types::ErrorCode;
 use clap::Args;
 
 use super::select::find_one;
@@ -11,7 +12,9 @@ use crate::{
     context::Context,
     extent,
     failure::{Failure, Result},
+    partition::require_partition,
     position::Place,
+    reassignment,
     units::plural,
 };
 
@@ -38,9 +41,15 @@ pub struct TrimArgs {
 pub(super) async fn run(context: &Context, args: &TrimArgs) -> Result<()> {
     let client = context.client().await?;
     let topic = find_one(&client, &args.name).await?;
+    args.partitions.iter().try_for_each(|index| require_partition(&topic, *index))?;
     let mut partitions = extent::partitions(&topic);
     partitions.retain(|one| args.partitions.is_empty() || args.partitions.contains(&one.partition));
     let extents = extent::read(&client, &partitions, Isolation::ReadUncommitted).await?;
+    let offline = extents.iter().filter(|(_, extent)| extent.end.is_none());
+    let without_leader = |(name, _): (&PartitionName, _)| {
+        Failure::from(Rejection::from(ErrorCode::LeaderNotAvailable).about(name.to_string()))
+    };
+    let mut failures: Vec<_> = offline.map(without_leader).collect();
     let mut ends: BTreeMap<PartitionName, i64> =
         extents.iter().filter_map(|(name, extent)| Some((name.clone(), extent.end?))).collect();
     match &args.before {
@@ -72,27 +81,27 @@ pub(super) async fn run(context: &Context, args: &TrimArgs) -> Result<()> {
     let records: i64 = ends.iter().map(|(partition, end)| end - start(partition)).sum();
     let records = plural(usize::try_from(records).unwrap_or(0), "record");
     if ends.is_empty() {
+        Failure::summary(failures, partitions.len())?;
         return context
             .output
             .text(&format!("{} has no records before that position.\n", args.name));
     }
     let parts = plural(ends.len(), "partition");
     if args.dry_run {
-        return context.output.text(&format!("Would delete {records} from {parts}.\n"));
+        context.output.text(&format!("Would delete {records} from {parts}.\n"))?;
+        return Failure::summary(failures, partitions.len());
     }
     let effect = format!(
         "The oldest {records} of topic {} will be deleted from {parts}. This cannot be undone.",
         args.name
     );
     context.confirm_loss(&effect, &args.name, args.yes)?;
-    let total = ends.len();
+    let total = ends.len() + failures.len();
     let results = topics::trim(&client, ends.into_iter().collect()).await?;
-    let failures = results.into_iter().filter_map(|(partition, result)| {
-        Some(Failure::from(result.err()?.about(partition.to_string())))
-    });
-    let failures: Vec<_> = failures.collect();
-    if failures.is_empty() {
+    let rejected = reassignment::failures(results);
+    if rejected.is_empty() {
         context.output.text(&format!("Deleted {records} from {parts}.\n"))?;
     }
+    failures.extend(rejected);
     Failure::summary(failures, total)
 }

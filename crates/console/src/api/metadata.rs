@@ -5,7 +5,7 @@ use axum::{
     extract::{Path, Query},
 };
 use chronik_admin::{
-    membership::{self, Endpoint},
+    membership::{self, Endpoint, VoterChange},
     quorum::{self, Member, MetadataRole},
 };
 use serde::{Deserialize, Serialize};
@@ -135,7 +135,11 @@ async fn add_voter(
 /// Removes a voter from the metadata quorum.
 #[utoipa::path(delete, path = "/metadata/voters/{node}", responses((status = OK, body = Done)))]
 async fn remove_voter(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<Done>> {
-    membership::remove_voter(view.client().await?, node).await?;
+    let client = view.client().await?;
+    if let Some(obstacle) = membership::obstacle(client, node, VoterChange::Remove).await? {
+        return Err(ApiError::invalid(obstacle));
+    }
+    membership::remove_voter(client, node).await?;
     view.changed().await;
     Ok(DONE)
 }

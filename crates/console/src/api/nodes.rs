@@ -1,7 +1,10 @@
 //! Nodes of the cluster.
 
 use axum::{Extension, Json, extract::Path};
-use chronik_admin::reassignments::{self, Reassignment};
+use chronik_admin::{
+    placement::Placement,
+    reassignments::{self, Reassignment},
+};
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -78,7 +81,7 @@ pub(crate) struct Drain {
 /// Shows the effect of draining a node.
 #[utoipa::path(get, path = "/nodes/{node}/drain", responses((status = OK, body = Drain)))]
 async fn plan_drain(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<Drain>> {
-    let moves = reassignments::plan_drain(view.client().await?, node).await?;
+    let moves = Placement::read(view.client().await?).await?.drain(node);
     let without_replacement = moves.iter().filter(|one| one.is_reduction()).count();
     Ok(Json(Drain { partitions: moves.len(), without_replacement }))
 }
@@ -87,7 +90,16 @@ async fn plan_drain(Extension(view): Caller, Path(node): Path<i32>) -> Result<Js
 #[utoipa::path(post, path = "/nodes/{node}/drain", responses((status = OK, body = Done)))]
 async fn drain(Extension(view): Caller, Path(node): Path<i32>) -> Result<Json<Done>> {
     let client = view.client().await?;
-    let moves = reassignments::plan_drain(client, node).await?;
+    let placement = Placement::read(client).await?;
+    let moves = placement.drain(node);
+    for one in &moves {
+        if let Some(obstacle) = one.obstacle(&placement.metadata) {
+            let error = ApiError::invalid(format!("{} cannot move: {obstacle}", one.name));
+            return Err(
+                error.hint(format!("`chronik cluster drain {node}` moves the other partitions."))
+            );
+        }
+    }
     if moves.iter().any(Reassignment::is_reduction) {
         let error =
             ApiError::invalid(format!("no broker can replace node {node} in all partitions"));

@@ -5,12 +5,14 @@ import { el, use } from "../lib/element.js";
 import { writable } from "../lib/session.js";
 import { bytes, count, duration, latency, plural, UNKNOWN } from "../lib/units.js";
 import { DrainNode } from "../dialogs/drain-node.js";
+import { Rebalance } from "../dialogs/rebalance.js";
 import { openDialog } from "../parts/dialog.js";
 import { Head } from "../parts/page.js";
 import { whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { RowLink } from "../parts/text.js";
 import { Clients } from "./nodes/clients.js";
+import { Moves } from "./nodes/moves.js";
 
 /** @typedef {import("../api").NodeRow} NodeRow */
 
@@ -40,11 +42,17 @@ export function Nodes() {
   const inactive = data.value?.filter((node) => !node.active).length ?? 0;
   const state =
     inactive > 0 ? el("span", { class: "bad" }, `${plural(inactive, "node")} without response.`) : "All nodes are active.";
+  const canRebalance = writable.value && (data.value?.length ?? 0) > 1;
   return [
-    use(Head, { title: "Nodes", state: data.value && state }),
+    use(Head, { title: "Nodes", state: data.value && state, children: canRebalance && rebalanceButton() }),
+    use(Moves, {}),
     whenLoaded(data, (rows) => table({ label: "Nodes", columns: columns(times.value?.disks ?? []), rows, id: (row) => row.node })),
     use(Clients, {}),
   ];
+}
+
+function rebalanceButton() {
+  return el("button", { onClick: () => openDialog(Rebalance, {}) }, "Rebalance");
 }
 
 /** @param {NodeRow} row */

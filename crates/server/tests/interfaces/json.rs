@@ -42,6 +42,7 @@ const HEALTHY: &[Sample] = &[
     ("acl list", "ann"),
     ("bench produce orders --rate 100 --for 300ms --warm-up 0s", "p50"),
     ("cluster health", ""),
+    ("cluster rebalance --dry-run", "after"),
     ("cluster status", ""),
     ("cluster versions", "supported"),
     ("cluster voters", ""),

@@ -127,7 +127,7 @@ pub struct Cluster {
     pub directory: Directory,
     /// The ports for clients and for other nodes.
     pub ports: Vec<(u16, u16)>,
-    pub nodes: [Option<Child>; 3],
+    pub nodes: Vec<Option<Child>>,
 }
 
 impl Cluster {
@@ -143,7 +143,7 @@ impl Cluster {
         let ports = reserved.chunks(2).map(|pair| (port(&pair[0]), port(&pair[1]))).collect();
         drop(reserved);
         let mut cluster =
-            Self { directory: Directory::new(name), ports, nodes: [None, None, None] };
+            Self { directory: Directory::new(name), ports, nodes: vec![None, None, None] };
         for (id, settings) in (1..).zip(settings) {
             cluster.start_node(id, settings);
         }
@@ -153,7 +153,7 @@ impl Cluster {
 
     pub fn start_node(&mut self, id: usize, settings: &[&str]) {
         let voters: Vec<_> = (1..)
-            .zip(&self.ports)
+            .zip(self.ports.iter().take(3))
             .map(|(id, (_, port))| format!("{id}@127.0.0.1:{port}"))
             .collect();
         let (client, controller) = self.ports[id - 1];
@@ -177,6 +177,16 @@ impl Cluster {
             .stderr(log)
             .spawn();
         self.nodes[id - 1] = Some(process.unwrap());
+    }
+
+    /// Starts another node, which is only a broker.
+    pub fn add_broker(&mut self) {
+        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        self.ports.push((port, 0));
+        self.nodes.push(None);
+        let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{port}");
+        self.start_node(self.nodes.len(), &["process.roles=broker", &listeners]);
+        self.run(&format!("cluster health --nodes {} --wait 40s", self.nodes.len()));
     }
 
     pub fn kill(&mut self, id: usize) {
@@ -262,6 +272,6 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        (1..=3).for_each(|id| self.kill(id));
+        (1..=self.nodes.len()).for_each(|id| self.kill(id));
     }
 }

@@ -1,0 +1,66 @@
+//! Changes of the number of replicas, for `topic alter` and `topic apply`.
+
+use chronik_admin::{placement::Placement, reassignments};
+use chronik_client::{Client, Topic};
+
+use crate::{
+    context::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+    reassignment::Moves,
+    units::plural,
+};
+
+const MIN_IN_SYNC: &str = "min.insync.replicas";
+
+/// A new number of replicas.
+pub(super) struct Request<'a> {
+    pub topics: &'a [&'a str],
+    pub count: usize,
+    /// The settings that the same command changes.
+    pub configs: &'a [(String, String)],
+    pub throttle: Option<u64>,
+}
+
+/// The lowest number of replicas of a partition.
+pub(super) fn count(topic: &Topic) -> usize {
+    topic.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(0)
+}
+
+/// The moves for a request. Fails if there are too few brokers, or if fewer copies than required would remain.
+pub(super) async fn plan<'a>(
+    context: &'a Context,
+    client: &'a Client,
+    request: Request<'_>,
+) -> Result<Moves<'a>> {
+    let Request { topics, count, configs, throttle } = request;
+    let not_met = |text: String| Failure::new(Exit::ConditionNotMet, text);
+    let placement = Placement::read(client).await?;
+    let moves = placement.resize(topics, count);
+    let brokers = placement.metadata.brokers.len();
+    let has_fewer = |name: &&str| {
+        placement.metadata.topic(name).is_some_and(|topic| self::count(topic) < count)
+    };
+    if count > brokers && topics.iter().any(has_fewer) {
+        let text = format!(
+            "{count} replicas need as many brokers, but the cluster has {}",
+            plural(brokers, "active broker")
+        );
+        return Err(not_met(text).help("`chronik cluster status` shows all nodes."));
+    }
+    let minimums = reassignments::min_in_sync(client, &moves).await?;
+    let requested = configs.iter().rfind(|(key, _)| key == MIN_IN_SYNC);
+    let requested = requested.and_then(|(_, value)| value.parse().ok());
+    for one in moves.iter().filter(|one| one.is_reduction()) {
+        let topic = &*one.name.topic;
+        let minimum = requested.or(minimums.get(topic).copied());
+        if let Some(minimum) = minimum.filter(|minimum| *minimum > count) {
+            let text =
+                format!("{topic} would have fewer replicas than its {MIN_IN_SYNC}={minimum}");
+            return Err(not_met(text).help(format!(
+                "Also set {MIN_IN_SYNC}={count} to accept fewer copies of each record."
+            )));
+        }
+    }
+    Moves::checked(context, client, moves, throttle).await
+}

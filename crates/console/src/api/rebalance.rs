@@ -1,0 +1,112 @@
+//! Rebalancing: the plan, its start, and the progress and cancellation of all moves.
+
+use std::time::Duration;
+
+use axum::{Extension, Json};
+use chronik_admin::{
+    elections,
+    placement::{Placement, RebalancePlan},
+    reassignments::{self, Transfer},
+    throttle,
+};
+use chronik_client::{Client, Error};
+use serde::Deserialize;
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use super::{Caller, DONE, Done};
+use crate::failure::{ApiError, Result, check};
+
+/// Pause between two checks whether the moves have ended.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The number of failed checks in a row after which the end of a rebalance is left to the user.
+const FAILURES_MAX: usize = 600;
+
+pub(crate) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(plan, start)).routes(routes!(progress, cancel))
+}
+
+/// Shows the effect of a rebalance.
+#[utoipa::path(get, path = "/rebalance", responses((status = OK, body = RebalancePlan)))]
+async fn plan(Extension(view): Caller) -> Result<Json<RebalancePlan>> {
+    Ok(Json(read_plan(view.client().await?).await?))
+}
+
+async fn read_plan(client: &Client) -> Result<RebalancePlan> {
+    let is_moving = !reassignments::ongoing(client).await?.is_empty();
+    let placement = Placement::read(client).await?;
+    // The console shares its threads with the broker.
+    let plan = tokio::task::spawn_blocking(move || placement.rebalance()).await;
+    let mut plan = plan.map_err(|error| ApiError::invalid(format!("no plan was made: {error}")))?;
+    if is_moving {
+        plan.obstacle = Some("other moves are in progress".to_owned());
+    }
+    Ok(plan)
+}
+
+#[derive(Debug, Deserialize, ToSchema)]
+struct NewRebalance {
+    /// The limit of the replication traffic of each broker per second, such as `50MB`; 100 MB by default.
+    throttle: Option<String>,
+}
+
+/// Starts a rebalance.
+#[utoipa::path(post, path = "/rebalance", responses((status = OK, body = Done)))]
+async fn start(Extension(view): Caller, Json(request): Json<NewRebalance>) -> Result<Json<Done>> {
+    let rate = request.throttle.as_deref().map_or(Ok(throttle::REBALANCE_RATE), throttle::parse);
+    let rate = rate.map_err(|reason| ApiError::invalid(format!("throttle: {reason}")))?;
+    let client = view.client().await?;
+    let plan = read_plan(client).await?;
+    if let Some(obstacle) = plan.obstacle {
+        return Err(ApiError::invalid(obstacle));
+    }
+    let started = async {
+        throttle::set(client, &plan.moves, rate).await?;
+        reassignments::start(client, &plan.moves).await
+    };
+    let started = started.await;
+    // Also after an error, because some moves can have started.
+    tokio::spawn(complete(client.clone()));
+    check(started?)?;
+    view.changed().await;
+    Ok(DONE)
+}
+
+/// Removes the throttle and elects the new leaders when the moves have ended, also if the page is closed.
+async fn complete(client: Client) {
+    let attempt = async || -> Result<bool, Error> {
+        if !reassignments::ongoing(&client).await?.is_empty() {
+            return Ok(false);
+        }
+        throttle::clear(&client).await?;
+        elections::elect_preferred(&client).await?;
+        Ok(true)
+    };
+    let mut failures = 0;
+    while failures < FAILURES_MAX {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        match attempt().await {
+            Ok(true) => return,
+            Ok(false) => failures = 0,
+            Err(_) => failures += 1,
+        }
+    }
+}
+
+/// Shows the progress of all moves of replicas.
+#[utoipa::path(get, path = "/moves", responses((status = OK, body = Transfer)))]
+async fn progress(Extension(view): Caller) -> Result<Json<Transfer>> {
+    let client = view.client().await?;
+    Ok(Json(reassignments::transfer(client, &reassignments::list(client).await?).await?))
+}
+
+/// Cancels all moves of replicas.
+#[utoipa::path(delete, path = "/moves", responses((status = OK, body = Done)))]
+async fn cancel(Extension(view): Caller) -> Result<Json<Done>> {
+    let client = view.client().await?;
+    let results = reassignments::cancel(client, &reassignments::list(client).await?).await?;
+    throttle::clear(client).await?;
+    view.changed().await;
+    check(results)?;
+    Ok(DONE)
+}

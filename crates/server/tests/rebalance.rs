@@ -1,0 +1,112 @@
+//! A fourth node receives its share: by `cluster rebalance`, and automatically.
+
+use std::{
+    collections::BTreeSet,
+    io::Write,
+    process::Stdio,
+    thread::sleep,
+    time::{Duration, Instant},
+};
+
+use serde_json::Value;
+
+use crate::program::Cluster;
+
+/// Whether the nodes differ by at most one replica, and by at most one leader.
+fn is_even(cluster: &Cluster) -> bool {
+    let plan: Value =
+        serde_json::from_str(&cluster.run("cluster rebalance --dry-run -f json")).unwrap();
+    let nodes = plan["nodes"].as_array().unwrap();
+    let differs = |field: &str| {
+        let counts = nodes.iter().map(|node| node["before"][field].as_u64().unwrap());
+        counts.clone().max().unwrap() - counts.min().unwrap() > 1
+    };
+    nodes.len() == 4 && !differs("replicas") && !differs("leaders")
+}
+
+fn wait_until(what: &str, is_reached: impl Fn() -> bool) {
+    let started = Instant::now();
+    while !is_reached() {
+        assert!(started.elapsed() < Duration::from_secs(60), "{what}");
+        sleep(Duration::from_millis(100));
+    }
+}
+
+fn is_throttled(cluster: &Cluster) -> bool {
+    cluster.run("topic describe orders").contains("throttled")
+}
+
+/// Produces numbered records during `work`. Returns their number; all were acknowledged.
+fn under_load(cluster: &Cluster, work: impl FnOnce() + Send) -> usize {
+    let mut producer = cluster.command("produce orders -q --timeout 40s");
+    let mut producer = producer.stdin(Stdio::piped()).spawn().unwrap();
+    let (mut input, mut count) = (producer.stdin.take().unwrap(), 0);
+    std::thread::scope(|scope| {
+        let work = scope.spawn(work);
+        while !work.is_finished() {
+            writeln!(input, "record-{count}").unwrap();
+            count += 1;
+            sleep(Duration::from_millis(5));
+        }
+    });
+    drop(input);
+    assert!(producer.wait().unwrap().success());
+    count
+}
+
+#[test]
+fn a_fourth_node_receives_its_share_under_load() {
+    let mut cluster = Cluster::start("rebalance", &[]);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create orders -p 8 -r 1 --if-missing");
+    cluster.run("topic alter orders -r 3");
+    cluster.run_until("partition list orders:7 -f %{in_sync}", ",");
+    let old = format!("{}\n", "x".repeat(50_000)).repeat(400);
+    std::fs::write(cluster.directory.0.join("old"), old).unwrap();
+    cluster.run("produce orders --file old");
+    cluster.add_broker();
+    cluster.run_until("cluster health", "chronik cluster rebalance");
+    assert!(cluster.run("cluster rebalance --dry-run").contains("The plan copies"));
+
+    let produced = under_load(&cluster, || {
+        let mut slow = cluster.command("cluster rebalance --throttle 1kB");
+        let slow = slow.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+        cluster.run_until("cluster rebalance --cancel --dry-run", "orders-");
+        assert!(is_throttled(&cluster));
+        cluster.run_until("cluster rebalance --cancel", "Cancelled");
+        let slow = slow.wait_with_output().unwrap();
+        assert!(
+            !slow.status.success()
+                && String::from_utf8_lossy(&slow.stderr).contains("was cancelled")
+        );
+        assert!(!is_even(&cluster) && !is_throttled(&cluster));
+
+        let output = cluster.try_run("cluster rebalance --throttle 50MB").unwrap();
+        assert!(output.ends_with("The cluster is balanced.\n"), "{output}");
+    });
+    wait_until("an even cluster", || is_even(&cluster) && !is_throttled(&cluster));
+    assert!(!cluster.run("cluster health").contains("uneven"));
+    let records = cluster.run("consume orders --all");
+    let new: Vec<_> = records.lines().filter(|line| line.contains("record-")).collect();
+    assert_eq!((new.len(), BTreeSet::from_iter(&new).len()), (produced, produced));
+    assert_eq!(records.lines().count(), produced + 400);
+}
+
+#[test]
+fn the_controller_fills_a_new_node_and_replaces_a_dead_one() {
+    let mut cluster = Cluster::start("auto-rebalance", &[]);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create orders -p 8 -r 3 --if-missing");
+    cluster.run("produce orders before");
+    let key = "auto.partition.rebalance";
+    cluster.run(&format!("config set cluster {key}.enable=true {key}.delay.ms=0"));
+    cluster.add_broker();
+    cluster.run_until("events", "The automatic moves for node 4 have ended.");
+    wait_until("an even cluster", || is_even(&cluster) && !is_throttled(&cluster));
+    cluster.kill(4);
+    cluster.run(&format!("config set cluster {key}.dead.broker.ms=1000"));
+    cluster.run_until("events", "The controller replaces the replicas of node 4");
+    cluster.run_until("cluster remove 4", "Removed node 4.");
+    cluster.run_until("cluster health --wait 40s", "3 nodes");
+    assert!(cluster.run("consume orders --all").contains("before"));
+}
