@@ -14,6 +14,9 @@ use crate::{
     units::bytes,
 };
 
+/// A broker with less free space receives no replicas: the default of `journal.free.bytes.floor`.
+const FREE_BYTES_MIN: i64 = 256 << 20;
+
 /// The replicas of a cluster.
 pub struct Placement {
     /// The active brokers, and all topics.
@@ -131,6 +134,12 @@ impl Placement {
         Self { metadata, assignments, partitions, free_bytes: HashMap::new() }
     }
 
+    /// Whether a broker can receive replicas.
+    #[must_use]
+    pub fn has_space(&self, broker: i32) -> bool {
+        self.free_bytes.get(&broker).is_none_or(|free| *free >= FREE_BYTES_MIN)
+    }
+
     /// The assignments of all partitions after a plan.
     fn plan(
         &self,
@@ -144,8 +153,11 @@ impl Placement {
             .brokers
             .iter()
             .filter(|one| leaving.as_ref().is_none_or(|leaving| leaving.id != one.id));
-        let active =
-            others.map(|one| Broker { id: one.id, rack: one.rack.clone(), state: State::Active });
+        let active = others.map(|one| Broker {
+            id: one.id,
+            rack: one.rack.clone(),
+            state: if self.has_space(one.id) { State::Active } else { State::Absent },
+        });
         let brokers: Vec<_> = active.chain(leaving.clone()).collect();
         let mut assignments = self.assignments.clone();
         for one in chronik_planner::plan(&brokers, partitions, goal) {
@@ -233,8 +245,13 @@ impl Placement {
                 "node {node} has replicas but is not active; start it, or move them with `chronik cluster drain {node}`"
             ));
         }
+        if !self.has_space(node) {
+            return Some(format!(
+                "the disk of node {node} is full; free some space, or use `chronik cluster drain {node}`"
+            ));
+        }
         let (growth, free) = (share.after.bytes - share.before.bytes, *self.free_bytes.get(&node)?);
-        (growth > free).then(|| {
+        (growth > free - FREE_BYTES_MIN).then(|| {
             format!(
                 "node {node} would receive {}, but has only {} free",
                 bytes(growth),

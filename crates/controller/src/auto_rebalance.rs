@@ -178,7 +178,7 @@ fn finish(update: &mut MetadataUpdate) -> bool {
     true
 }
 
-/// Gives the waiting brokers their share, when nothing else moves and all brokers with replicas are active.
+/// Gives the waiting brokers their share, when nothing else moves and all brokers with replicas are active and have space.
 fn fill(options: &Options, update: &mut MetadataUpdate) {
     let image = update.image();
     let is_waiting = |id: &BrokerId| {
@@ -195,7 +195,7 @@ fn fill(options: &Options, update: &mut MetadataUpdate) {
         }
         used.extend(partition.replicas.iter().copied());
     }
-    if !used.iter().all(|id| image.is_active(*id)) {
+    if !used.iter().all(|id| image.accepts_records(*id)) {
         return;
     }
     let state = |id| if used.contains(&id) { State::Active } else { State::Absent };
@@ -211,7 +211,7 @@ fn fill(options: &Options, update: &mut MetadataUpdate) {
 
 fn replace(options: &Options, update: &mut MetadataUpdate, dead: &BTreeSet<BrokerId>) {
     let image = update.image().clone();
-    let state = |id| match image.is_active(id) {
+    let state = |id| match image.accepts_records(id) {
         true => State::Active,
         false if dead.contains(&id) => State::Leaving,
         false => State::Absent,

@@ -37,13 +37,14 @@ pub(super) async fn plan<'a>(
     let not_met = |text: String| Failure::new(Exit::ConditionNotMet, text);
     let placement = Placement::read(client).await?;
     let moves = placement.resize(topics, count);
-    let brokers = placement.metadata.brokers.len();
+    let brokers =
+        placement.metadata.brokers.iter().filter(|one| placement.has_space(one.id)).count();
     let has_fewer = |name: &&str| {
         placement.metadata.topic(name).is_some_and(|topic| self::count(topic) < count)
     };
     if count > brokers && topics.iter().any(has_fewer) {
         let text = format!(
-            "{count} replicas need as many brokers, but the cluster has {}",
+            "{count} replicas need as many brokers, but the cluster has {} with free space",
             plural(brokers, "active broker")
         );
         return Err(not_met(text).help("`chronik cluster status` shows all nodes."));
