@@ -21,6 +21,7 @@ mod failures;
 mod health;
 mod identity_provider;
 mod interfaces;
+mod journal;
 mod membership;
 mod monitoring;
 mod node_authentication;
