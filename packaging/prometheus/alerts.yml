@@ -169,6 +169,15 @@ groups:
           description: >-
             `chronik cluster rebalance` evens them out while clients continue to work.
 
+      - alert: ChronikOverriddenSetting
+        expr: max by (job) (chronik_problems{kind="overridden_setting"}) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a stored value overrides the configuration of the nodes"
+          description: >-
+            `chronik cluster health` names the key and the command that stores the configured value.
+
       - alert: ChronikMixedVersions
         expr: max by (job) (chronik_problems{kind="mixed_versions"}) > 0
         for: 6h

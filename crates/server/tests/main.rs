@@ -25,6 +25,7 @@ mod journal;
 mod membership;
 mod monitoring;
 mod node_authentication;
+mod overridden_settings;
 mod program;
 mod rebalance;
 mod records;

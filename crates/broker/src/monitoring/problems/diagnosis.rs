@@ -60,7 +60,9 @@ pub(super) fn diagnose(evidence: &Evidence<'_>) -> Vec<Problem> {
     let down: BTreeSet<_> = evidence.contacts.keys().copied().filter(is_down).collect();
     let mut found = Vec::from_iter(nodes_down(&down));
     found.extend(network_partition(evidence, &down));
-    found.extend(evidence.reports().flat_map(|(_, report)| report.faults.clone()));
+    let mut reported = BTreeSet::new();
+    let faults = evidence.reports().flat_map(|(_, report)| &report.faults);
+    found.extend(faults.filter(|fault| reported.insert(&fault.id)).cloned());
     let has_quorum = has_quorum(evidence);
     if !has_quorum {
         let text = "The metadata quorum has no leader, so topics, leaders and in-sync replicas cannot change.";

@@ -75,6 +75,9 @@ kinds! {
     UNEVEN: "uneven", Notice,
         "Rebalance the cluster (docs/operations.md#balance-the-cluster), or remove the node if it was drained.",
         "chronik cluster rebalance";
+    OVERRIDDEN_SETTING: "overridden_setting", Notice,
+        "Store the configured value with this command. If the stored one is intended, correct the configuration \
+         of all nodes.";
     MIXED_VERSIONS: "mixed_versions", Notice,
         "Upgrade the remaining nodes, one after the other, then run `chronik cluster finish-upgrade`.",
         "chronik cluster versions";

@@ -5,11 +5,12 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
+use chronik_controller::{OverriddenSetting, StoredIn, overridden_settings};
 use chronik_types::{BrokerId, Timestamp, TopicPartition};
 
 use super::kinds::{
     CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED,
-    HANGING_TRANSACTION, JOURNAL_BLOCKED,
+    HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING,
 };
 use super::{Problem, by_count};
 use crate::Broker;
@@ -41,6 +42,8 @@ pub(super) fn measured(broker: &Broker) -> Vec<Problem> {
     let mut faults = Vec::from_iter(disk_space(broker));
     faults.extend(blocked_journal(broker));
     faults.extend(hanging_transactions(broker));
+    let image = broker.committed.borrow().image.clone();
+    faults.extend(overridden_settings(&broker.options.controller(), &image).iter().map(overridden));
     faults
 }
 
@@ -98,6 +101,24 @@ pub(super) fn space(
     let text = format!("{disk} has less than 10 % of its space left.");
     let is_low = free - floor < total.saturating_sub(floor) / 10;
     is_low.then(|| Problem::of_node(&DISK_NEARLY_FULL, node, text))
+}
+
+/// The problem does not name the node, so that nodes with the same configuration report the same one.
+fn overridden(setting: &OverriddenSetting) -> Problem {
+    let OverriddenSetting { key, configured, stored, place } = *setting;
+    let (owner, command) = match place {
+        StoredIn::Cluster => ("the cluster", format!("config set cluster {key}={configured}")),
+        StoredIn::Replicas(topic) => (topic, format!("topic alter {topic} -r {configured}")),
+        StoredIn::MinIsr(topic) => {
+            (topic, format!("config set topic/{topic} min.insync.replicas={configured}"))
+        }
+    };
+    let text = format!(
+        "The configuration has {key}={configured}, but {owner} uses the stored value {stored}."
+    );
+    let problem =
+        Problem::new(&OVERRIDDEN_SETTING, text).subject(format_args!("{owner}/{key}={configured}"));
+    Problem { command: Some(format!("chronik {command}")), ..problem }
 }
 
 fn blocked_journal(broker: &Broker) -> Option<Problem> {

@@ -1,0 +1,77 @@
+//! Values that the cluster has stored by itself, and that differ from the configuration of a node.
+//!
+//! A cluster stores `min.insync.replicas` at its creation, and limits internal topics to the brokers of that time.
+//! A node that first ran alone would otherwise keep one copy of everything, unnoticed.
+
+use chronik_metadata::{ConfigResource, MetadataImage};
+use chronik_types::internal_topics::{AUDIT, CONSUMER_OFFSETS, HISTORY, TRANSACTION_STATE};
+
+use crate::config_rules::MIN_INSYNC_REPLICAS;
+use crate::options::Options;
+
+/// A key whose configured value is not in force.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OverriddenSetting {
+    /// The broker key.
+    pub key: &'static str,
+    /// Its value in the configuration of the node.
+    pub configured: i64,
+    /// The value in force.
+    pub stored: i64,
+    /// The place of the stored value.
+    pub place: StoredIn,
+}
+
+/// The place of a value that the cluster has stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StoredIn {
+    /// The dynamic configuration of all brokers.
+    Cluster,
+    /// The number of replicas of this topic.
+    Replicas(&'static str),
+    /// `min.insync.replicas` of this topic.
+    MinIsr(&'static str),
+}
+
+/// The overridden keys of the node with `options`. Internal topics count only if the cluster has enough brokers.
+#[must_use]
+pub fn overridden_settings(options: &Options, image: &MetadataImage) -> Vec<OverriddenSetting> {
+    let setting = |key, stored, place| OverriddenSetting {
+        key,
+        configured: options.number(key),
+        stored,
+        place,
+    };
+    let number = |text: Option<&String>| text?.trim().parse::<i64>().ok();
+    let count = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
+    let mut found = Vec::new();
+    if options.static_config.contains_key(MIN_INSYNC_REPLICAS) {
+        let stored = number(image.configs(&ConfigResource::DefaultBroker).get(MIN_INSYNC_REPLICAS));
+        let stored = stored.map(|stored| setting(MIN_INSYNC_REPLICAS, stored, StoredIn::Cluster));
+        found.extend(stored.filter(|one| one.stored != one.configured));
+    }
+    let is_too_low = |one: &OverriddenSetting, possible| {
+        one.stored < one.configured && one.configured <= possible
+    };
+    for (name, key) in [
+        (CONSUMER_OFFSETS, "offsets.topic.replication.factor"),
+        (TRANSACTION_STATE, "transaction.state.log.replication.factor"),
+        (AUDIT, "offsets.topic.replication.factor"),
+        (HISTORY, "offsets.topic.replication.factor"),
+    ] {
+        let Some(topic) = image.topic_named(name) else { continue };
+        let partitions = (0..).map_while(|index| topic.partitions.get(index));
+        let replicas =
+            count(partitions.map(|partition| partition.replicas.len()).min().unwrap_or(0));
+        let factor = Some(setting(key, replicas, StoredIn::Replicas(name)));
+        found.extend(factor.filter(|one| is_too_low(one, count(image.brokers().count()))));
+        if name == TRANSACTION_STATE {
+            let stored = number(topic.configs.get(MIN_INSYNC_REPLICAS));
+            let stored = stored.map(|stored| {
+                setting("transaction.state.log.min.isr", stored, StoredIn::MinIsr(name))
+            });
+            found.extend(stored.filter(|one| is_too_low(one, replicas)));
+        }
+    }
+    found
+}

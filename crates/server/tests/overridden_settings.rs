@@ -1,0 +1,40 @@
+//! Values that a cluster has stored by itself, and configurations that change later.
+
+use serde_json::Value;
+
+use crate::program::Cluster;
+
+#[test]
+fn stored_values_that_override_the_configuration_are_reported_with_their_remedy() {
+    let alone = [
+        "min.insync.replicas=1",
+        "offsets.topic.replication.factor=1",
+        "offsets.topic.num.partitions=2",
+    ];
+    let mut cluster = Cluster::start("overridden", &alone);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create orders -p 1 -r 3 --if-missing");
+    cluster.run("produce orders one");
+    cluster.run("group seek billing --topic orders --to start --yes");
+    assert!(!cluster.run("cluster health").contains("stored value"));
+
+    (1..=3).for_each(|id| cluster.kill(id));
+    (1..=3).for_each(|id| cluster.start_node(id, &[]));
+    let sentence =
+        "The configuration has min.insync.replicas=2, but the cluster uses the stored value 1.";
+    let health = cluster.run_until("cluster health", sentence);
+    assert_eq!(health.matches(sentence).count(), 1, "{health}");
+    cluster.run_until("cluster health", "__consumer_offsets uses the stored value 1");
+
+    cluster.run("config set cluster min.insync.replicas=2");
+    cluster.run("topic alter __consumer_offsets -r 3 --yes");
+    let is_reported = |key: &str| {
+        let health: Value =
+            serde_json::from_str(&cluster.run("cluster health --format json")).unwrap();
+        health["details"].to_string().contains(key)
+    };
+    let started = std::time::Instant::now();
+    while is_reported("min.insync.replicas=2") || is_reported("__consumer_offsets uses") {
+        assert!(started.elapsed().as_secs() < 40, "the remedies have not ended the problems");
+    }
+}
