@@ -33,6 +33,15 @@ class Environment:
         node.kill()
         return f"killed node {node.number} (ready again after {node.start():.1f} s)"
 
+    def kill_all_nodes(self):
+        """Kills all nodes and starts them again."""
+        self.broker.kill()
+        for node in self.broker.nodes:
+            node.launch()
+        for node in self.broker.nodes:
+            node.await_ready()
+        return "killed all nodes"
+
 
 def outcome(test, environment):
     """Runs the test: a module with this name."""
@@ -69,7 +78,8 @@ def run_target(target, options):
 
 def main(options):
     print(f"seed {options.seed}", flush=True)
-    programs.install()
+    if options.test != ["restarts"]:
+        programs.install()
     failed = sum(run_target(target, options) for target in options.target)
     print(f"{len(options.target) * len(options.test) - failed} passed, {failed} failed")
     return 1 if failed else 0

@@ -43,8 +43,11 @@ const AUTHORIZATION: Stage = suite("authorization", "tests/differential/run --se
 const CLIENTS: Stage = suite("clients", "tests/clients/run --target chronik", &["clients"]);
 const CLUSTER: Stage = suite("cluster", "tests/cluster/check.sh", &["programs", "clients"]);
 const SECURE: Stage = suite("secure", "tests/cluster/secure.sh", &["programs"]);
-const TRANSACTIONS: Stage =
-    suite("transactions", "tests/transactions/run --test bank --test streams", &["clients"]);
+const TRANSACTIONS: Stage = suite(
+    "transactions",
+    "tests/transactions/run --test bank --test restarts --test streams",
+    &["clients"],
+);
 const RELEASES: Stage = suite("releases", "tests/upgrade/run --fixtures", &["programs", "clients"]);
 const CONSOLE: Stage = suite("console", "tests/console/run", &["console"]);
 const CHAOS: Stage = suite("chaos", "tests/chaos/run", &["programs", "clients"]);

@@ -19,7 +19,7 @@ use crate::authentication::token_keys::ProviderKeys;
 use crate::controller::ControllerHandle;
 use crate::coordinator::{GroupCoordinator, MarkerSender, RunningClock, TransactionCoordinator};
 use crate::fetch_sessions::FetchSessions;
-use crate::lost_brokers::LostBrokers;
+use crate::librdkafka::LostBrokers;
 use crate::monitoring::Monitoring;
 use crate::monitoring::metrics::Metrics;
 use crate::mutations;
@@ -113,7 +113,7 @@ impl Broker {
             marker_sender: MarkerSender::default(),
             fetch_sessions: Mutex::new(FetchSessions::new(options.fetch_session_slots)),
             producer_ids: ProducerIds::default(),
-            lost_brokers: LostBrokers::new(options.node_id),
+            lost_brokers: LostBrokers::new(options.node_id, env.clock.monotonic()),
             reader: LogReader::default(),
             repairs: Repairs::default(),
             scram_sessions: ScramSessions::default(),

@@ -26,7 +26,7 @@ mod coordinator;
 mod fetch_sessions;
 #[doc(hidden)]
 pub mod fuzzing;
-mod lost_brokers;
+mod librdkafka;
 mod monitoring;
 mod mutations;
 mod node;

@@ -64,6 +64,8 @@ pub struct Connection {
     principal: OnceLock<Principal>,
     /// The time in milliseconds for which the connection task must not read; 0 if it has started to wait.
     throttle_ms: AtomicU64,
+    /// The time of [`Self::set_idle_timeout`] in milliseconds; 0 for none.
+    idle_timeout_ms: AtomicU64,
     close_request: AtomicU8,
     /// The reason of the first close request.
     close_reason: OnceLock<CloseReason>,
@@ -98,6 +100,7 @@ impl Connection {
             software: OnceLock::new(),
             principal: OnceLock::new(),
             throttle_ms: AtomicU64::new(0),
+            idle_timeout_ms: AtomicU64::new(0),
             close_request: AtomicU8::new(CloseRequest::None as u8),
             close_reason: OnceLock::new(),
             waker: AtomicWaker::new(),
@@ -144,6 +147,18 @@ impl Connection {
             return None;
         }
         Some(Duration::from_millis(self.throttle_ms.swap(0, Ordering::Relaxed)))
+    }
+
+    /// Sets or removes a shorter timeout than `connections.max.idle.ms`. The service calls it while it handles a request
+    /// or completes a response.
+    pub fn set_idle_timeout(&self, time: Option<Duration>) {
+        let time = u64::try_from(time.unwrap_or_default().as_millis()).unwrap_or(u64::MAX);
+        self.idle_timeout_ms.store(time, Ordering::Relaxed);
+    }
+
+    pub(crate) fn idle_timeout(&self) -> Option<Duration> {
+        let time = self.idle_timeout_ms.load(Ordering::Relaxed);
+        (time != 0).then(|| Duration::from_millis(time))
     }
 
     /// Stops reading requests, and closes the connection after the responses in flight are sent.
@@ -264,7 +279,7 @@ close_reasons! {
     PeerClosed = "peer_closed",
     /// A read or write failed.
     PeerReset = "peer_reset",
-    /// No traffic for `connections.max.idle.ms`.
+    /// No traffic for `connections.max.idle.ms`, or for the time that the service has set.
     Idle = "idle",
     /// A request frame had an invalid length.
     FrameLength = "frame_length",

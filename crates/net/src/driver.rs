@@ -162,6 +162,8 @@ struct Driver<'c, S: ?Sized, Io> {
     read_status: ReadStatus,
     /// The end of the time in which no requests are read, because the client has exceeded a quota.
     throttled: Option<Pin<Box<Sleep>>>,
+    /// The end of the time of [`Connection::set_idle_timeout`], while the connection is idle.
+    idle_end: Option<Pin<Box<Sleep>>>,
     /// Received and sent bytes that the metrics already include.
     reported_bytes: (u64, u64),
     timeouts: ConnectionTimeouts,
@@ -202,6 +204,7 @@ impl<'c, S: Service + ?Sized, Io: AsyncRead + AsyncWrite + Unpin> Driver<'c, S, 
             writer: ResponseWriter::default(),
             read_status: ReadStatus::Pending,
             throttled: None,
+            idle_end: None,
             reported_bytes: (0, 0),
             timeouts,
             timer: Box::pin(sleep(tick_interval)),
@@ -224,6 +227,9 @@ impl<'c, S: Service + ?Sized, Io: AsyncRead + AsyncWrite + Unpin> Driver<'c, S, 
                 return Poll::Ready(DriverExit::HandOver(hello));
             }
             self.queue_ready_responses(cx);
+            if self.is_idle_for_too_long(cx) {
+                self.drain(CloseReason::Idle);
+            }
             if let Poll::Ready(Err(error)) = self.writer.poll_flush(cx, &mut self.io) {
                 tracing::debug!(connection = ?self.connection, %error, "write failed");
                 self.disconnect();
@@ -278,6 +284,7 @@ impl<'c, S: Service + ?Sized, Io: AsyncRead + AsyncWrite + Unpin> Driver<'c, S, 
                 return ReadStatus::Pending;
             }
             add(&self.metrics.requests, 1);
+            self.idle_end = None;
             self.call = Some(self.service.call(self.connection, frame));
         }
     }
@@ -296,6 +303,17 @@ impl<'c, S: Service + ?Sized, Io: AsyncRead + AsyncWrite + Unpin> Driver<'c, S, 
             self.throttled = None;
         }
         self.throttled.is_some()
+    }
+
+    /// Whether the time of [`Connection::set_idle_timeout`] has passed since the last response.
+    fn is_idle_for_too_long(&mut self, cx: &mut Context<'_>) -> bool {
+        let Some(time) = self.connection.idle_timeout() else { return false };
+        let activity = self.activity();
+        if activity.in_flight || activity.paused || activity.mid_frame {
+            self.idle_end = None;
+            return false;
+        }
+        self.idle_end.get_or_insert_with(|| Box::pin(sleep(time))).as_mut().poll(cx).is_ready()
     }
 
     /// Whether the login is complete, which ends its stage.

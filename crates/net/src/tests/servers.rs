@@ -184,6 +184,20 @@ async fn throttled_connection_is_not_read_for_that_time() {
 }
 
 #[tokio::test]
+async fn idle_timeout_of_the_service_outlasts_requests_and_spares_those_in_flight() {
+    let server = TestServer::start(Options::default()).await;
+    let (mut waiting, mut silent) = (server.connect().await, server.connect().await);
+    send(&mut waiting, &[(Behavior::ShortIdleTimeout, 1), (Behavior::DeferredEcho, 2)]).await;
+    expect_ids(&mut waiting, &[1]).await;
+    send(&mut silent, &[(Behavior::ShortIdleTimeout, 3), (Behavior::Echo, 4)]).await;
+    expect_ids(&mut silent, &[3, 4]).await;
+    assert_eq!(silent.read(&mut [0]).await.unwrap(), 0);
+    send(&mut waiting, &[(Behavior::Echo, 5)]).await;
+    server.service.release(2);
+    expect_ids(&mut waiting, &[2, 5]).await;
+}
+
+#[tokio::test]
 async fn shutdown_finishes_requests_in_flight() {
     let server = TestServer::start(Options::default()).await;
     let mut client = server.connect().await;

@@ -50,6 +50,8 @@ pub enum Behavior {
     LargeResponse,
     /// Echo immediately, and throttle the connection for [`THROTTLE`].
     Throttle,
+    /// Echo immediately, and set the idle timeout to [`THROTTLE`].
+    ShortIdleTimeout,
 }
 
 /// The bytes of a request with length prefix.
@@ -149,6 +151,10 @@ impl Service for TestService {
                 }
                 key if key == Behavior::Throttle as i16 => {
                     connection.throttle(THROTTLE);
+                    ServiceResponse::Ready(echo)
+                }
+                key if key == Behavior::ShortIdleTimeout as i16 => {
+                    connection.set_idle_timeout(Some(THROTTLE));
                     ServiceResponse::Ready(echo)
                 }
                 key if key == Behavior::LargeResponse as i16 => {

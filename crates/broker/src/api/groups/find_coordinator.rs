@@ -81,6 +81,11 @@ async fn find<'r>(ctx: &RequestContext, key_type: i8, key: Cow<'r, str>) -> Coor
             error_code: ErrorCode::None.code(),
             error_message: Some("".into()),
         },
-        None => error(key, ErrorCode::CoordinatorNotAvailable, None),
+        None => {
+            if key_type == GROUP {
+                crate::librdkafka::wake_if_stuck(&ctx.connection);
+            }
+            error(key, ErrorCode::CoordinatorNotAvailable, None)
+        }
     }
 }

@@ -155,6 +155,9 @@ pub(crate) async fn offsets(
     Deferred::Response(async move {
         let added = completed(&ctx, submitted).await;
         let added = added.and_then(|results| results.into_iter().collect::<Result<Vec<()>, _>>());
+        if added.is_ok() {
+            crate::librdkafka::wake_if_stuck(&ctx.connection);
+        }
         let error_code = client_code(&added, ctx.version, FENCED_FROM);
         AddOffsetsToTxnResponse { error_code, ..Default::default() }
     })

@@ -21,6 +21,7 @@ pub(crate) async fn handle(
     ctx: &RequestContext,
     request: EndTxnRequest<'_>,
 ) -> Deferred<impl Future<Output = EndTxnResponse> + Send + use<>> {
+    crate::librdkafka::cancel_wake(&ctx.connection);
     let submitted = submit(ctx, &request).await;
     let ctx = ctx.clone();
     Deferred::Response(async move {

@@ -1,0 +1,101 @@
+//! Workarounds for librdkafka, whose transactions can wait forever for a group coordinator.
+//!
+//! To commit offsets in a transaction, librdkafka sends AddOffsetsToTxn and then TxnOffsetCommit. The second request
+//! ignores its timeout (confluentinc/librdkafka#5456), and is attempted again only when one of the client's connections
+//! opens or closes. No such event follows in two cases:
+//! - The cached coordinator is a broker that the client has deleted (confluentinc/librdkafka#5511). It deletes a broker
+//!   that disappears from the metadata, and all brokers when it bootstraps again after it has lost all of them.
+//! - FindCoordinator has failed three times.
+//!
+//! [`wake_if_stuck`] causes the event. [`LostBrokers`] makes it rarely necessary.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use chronik_net::{ClientSoftware, Connection};
+use chronik_types::{BrokerId, Monotonic};
+use parking_lot::Mutex;
+
+/// Kafka's default of `broker.session.timeout.ms`.
+const LISTED_FOR: Duration = Duration::from_secs(9);
+
+/// librdkafka searches for a coordinator at most once a second, so it would ignore an earlier event.
+const STUCK_AFTER: Duration = Duration::from_secs(3);
+
+/// If the client is librdkafka, closes the connection as soon as it is idle. For responses after which the client can be
+/// stuck. Further requests do not show that it is not: it still sends the records of the transaction. A client that
+/// only pauses connects again.
+pub(crate) fn wake_if_stuck(connection: &Connection) {
+    if connection.software().is_some_and(is_librdkafka) {
+        connection.set_idle_timeout(Some(STUCK_AFTER));
+    }
+}
+
+/// Ends the effect of [`wake_if_stuck`], because the client ends its transaction.
+pub(crate) fn cancel_wake(connection: &Connection) {
+    connection.set_idle_timeout(None);
+}
+
+/// Fenced brokers that librdkafka still sees in the metadata.
+///
+/// Kafka lists a lost broker until its session times out. This cluster detects the loss earlier, but lists the broker
+/// as long: usually it is back by then. The broker that responds is always listed, because librdkafka can fail to
+/// connect again after a response without brokers.
+pub(crate) struct LostBrokers {
+    own: BrokerId,
+    /// The start of this node. It counts as the time of earlier losses.
+    started: Monotonic,
+    lost_at: Mutex<BTreeMap<BrokerId, Monotonic>>,
+}
+
+impl LostBrokers {
+    pub fn new(own: BrokerId, started: Monotonic) -> Self {
+        Self { own, started, lost_at: Mutex::default() }
+    }
+
+    /// An active broker was fenced.
+    pub fn add(&self, broker: BrokerId, now: Monotonic) {
+        self.lost_at.lock().insert(broker, now);
+    }
+
+    /// Whether `client` must see a fenced broker.
+    pub fn is_listed(
+        &self,
+        broker: BrokerId,
+        client: Option<&ClientSoftware>,
+        now: Monotonic,
+    ) -> bool {
+        let lost_at = self.lost_at.lock().get(&broker).copied().unwrap_or(self.started);
+        let is_recent = now.since(lost_at) < LISTED_FOR;
+        (is_recent || broker == self.own) && client.is_some_and(is_librdkafka)
+    }
+}
+
+/// Confluent's clients for Python, Go and .NET have names of their own.
+fn is_librdkafka(client: &ClientSoftware) -> bool {
+    client.name.contains("rdkafka") || client.name.starts_with("confluent-kafka")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_librdkafka_sees_a_lost_broker_and_only_for_a_time() {
+        let at = |seconds| Monotonic(Duration::from_secs(seconds));
+        let client = |name: &str| ClientSoftware { name: name.to_owned(), version: String::new() };
+        let (lost, other, own) = (BrokerId(1), BrokerId(2), BrokerId(3));
+        let brokers = LostBrokers::new(own, at(50));
+        brokers.add(lost, at(100));
+        for name in ["librdkafka", "confluent-kafka-python"] {
+            let client = client(name);
+            assert!(brokers.is_listed(lost, Some(&client), at(108)));
+            assert!(!brokers.is_listed(lost, Some(&client), at(109)));
+            assert!(brokers.is_listed(own, Some(&client), at(100)));
+            assert!(brokers.is_listed(other, Some(&client), at(58)));
+            assert!(!brokers.is_listed(other, Some(&client), at(100)));
+        }
+        assert!(!brokers.is_listed(lost, Some(&client("apache-kafka-java")), at(100)));
+        assert!(!brokers.is_listed(lost, None, at(100)));
+    }
+}
