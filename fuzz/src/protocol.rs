@@ -65,8 +65,8 @@ pub fn batches(mut data: &[u8]) {
 fn walk(data: &[u8]) {
     for found in batch::batches(data) {
         let Ok((header, bytes)) = found else { return };
-        let _ = (batch::verify_crc(bytes), batch::find_max_timestamp(bytes));
-        let _ = batch::find_timestamp(bytes, Timestamp(NOW), header.base_offset);
+        let _ = (batch::verify_crc(bytes), batch::find_max_timestamp(bytes, usize::MAX));
+        let _ = batch::find_timestamp(bytes, Timestamp(NOW), header.base_offset, usize::MAX);
         let Ok(records) = batch::records(bytes, DECOMPRESSED_MAX) else { continue };
         for record in &records {
             let Ok(record) = record else { break };

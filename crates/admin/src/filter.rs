@@ -1,7 +1,6 @@
 //! Filters in the language of jq, for records and their values.
-
-mod budget;
-mod restriction;
+//!
+//! A filter can loop forever, exhaust the memory or panic. A server must run it in a process of its own.
 
 use std::fmt;
 
@@ -13,7 +12,6 @@ use jaq_core::{
 };
 use jaq_json::{Map, Val, ValR, read};
 
-pub use self::restriction::RestrictedFilter;
 use crate::{json, msgpack};
 
 type Data = data::JustLut<Val>;
@@ -33,22 +31,12 @@ impl Filter {
     /// # Errors
     /// The program is invalid.
     pub fn compile(code: &str) -> Result<Self, String> {
-        Self::compile_with(Vec::new(), code)
-    }
-
-    fn compile_with<'s>(
-        definitions: Vec<parse::Def<&'s str>>,
-        code: &'s str,
-    ) -> Result<Self, String> {
-        let standard: Vec<parse::Def<&'static str>> =
-            jaq_core::defs().chain(jaq_std::defs()).chain(jaq_json::defs()).collect();
-        let mut defs: Vec<parse::Def<&'s str>> = standard;
-        defs.extend(definitions);
+        let defs = jaq_core::defs().chain(jaq_std::defs()).chain(jaq_json::defs());
         let funs = jaq_core::funs().chain(jaq_std::funs()).chain(jaq_json::funs());
         // The first function with a name applies. jaq's own `fromjson` has no depth limit.
         let run: jaq_core::RunPtr<Data> = |input| native::bome(from_json(&input.1));
         let limited = native::run::<Data>(("fromjson", native::v(0), run));
-        let funs = std::iter::once(limited).chain(funs).chain(budget::functions());
+        let funs = std::iter::once(limited).chain(funs);
         let arena = Arena::default();
         let loaded = Loader::new(defs).load(&arena, File { code, path: () });
         let modules = loaded.map_err(|errors| {
@@ -161,7 +149,7 @@ mod tests {
 
     use super::*;
 
-    pub(super) fn record(value: &str) -> ConsumedRecord {
+    fn record(value: &str) -> ConsumedRecord {
         let header = RecordHeader { key: "type".into(), value: Some("order".into()) };
         let record = Record {
             value: Some(value.to_owned().into()),

@@ -478,6 +478,8 @@ fn options(id: i32, replica_lag_time_max: Duration, cached_bytes_max: usize) -> 
         journal_recycle: true,
         journal_direct_io: true,
         decompressed_batch_max_bytes: 64 << 20,
+        decompression: chronik_env::DecompressionBudget::new(128 << 20),
+        producers_per_partition_max: 100_000,
         key_map_bytes_max: 1 << 20,
         open_files_max: 100,
         unflushed_bytes_max: 64 << 20,

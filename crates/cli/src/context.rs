@@ -67,6 +67,7 @@ impl Context {
         let timeout = properties.get("request.timeout.ms");
         let timeout = timeout.and_then(|text| parse_duration(&format!("{text}ms")).ok());
         let connection = ConnectionOptions {
+            decompression: None,
             client_id: properties.get("client.id").map_or(CLIENT_ID, String::as_str).to_owned(),
             timeout: global.timeout.or(timeout).unwrap_or(DEFAULT_TIMEOUT),
             security: security::resolve(&env, &properties)?,

@@ -122,6 +122,11 @@ impl Client {
         &self.cluster.env
     }
 
+    /// See [`ConnectionOptions::decompression`].
+    pub(crate) fn decompression(&self) -> Option<Arc<chronik_env::DecompressionBudget>> {
+        self.cluster.connection.lock().decompression.clone()
+    }
+
     /// The time limit of an operation.
     #[must_use]
     pub fn timeout(&self) -> Duration {

@@ -20,6 +20,7 @@ use std::{
 };
 
 use bytes::{Bytes, BytesMut};
+use chronik_env::DecompressionBudget;
 use chronik_env::net::{TcpStream, lookup_host};
 use chronik_protocol::{
     codec::{DecodeError, Request, Versioned},
@@ -59,13 +60,20 @@ pub struct ConnectionOptions {
     pub timeout: Duration,
     /// Encryption and login.
     pub security: Security,
+    /// The budget for fetched batches, in a process that has other work than this client.
+    pub decompression: Option<Arc<DecompressionBudget>>,
 }
 
 impl ConnectionOptions {
     /// Settings for listeners without TLS and SASL.
     #[must_use]
     pub fn new(client_id: &str, timeout: Duration) -> Self {
-        Self { client_id: client_id.to_owned(), timeout, security: Security::default() }
+        Self {
+            client_id: client_id.to_owned(),
+            timeout,
+            security: Security::default(),
+            decompression: None,
+        }
     }
 }
 

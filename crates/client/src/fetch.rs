@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use chronik_env::DecompressionBudget;
+use chronik_protocol::batch::{BatchError, batches};
 use chronik_protocol::messages::{FetchPartition, FetchPartitionData, FetchRequest, FetchTopic};
 use chronik_types::ErrorCode;
 
@@ -11,7 +13,7 @@ use crate::{
     metadata::PartitionName,
     offsets::{Isolation, Position},
     reader::ReadOptions,
-    record::{ConsumedRecord, extract},
+    record::{ConsumedRecord, DECOMPRESSED_BYTES_MAX, extract},
 };
 
 /// The last version of Fetch that identifies topics by name.
@@ -20,6 +22,8 @@ const BY_NAME: i16 = 12;
 const RESPONSE_BYTES: i32 = 16 << 20;
 /// Limit of the decompressed records of a response, except for the last one. The rest is fetched again.
 const EXTRACTED_BYTES_MAX: usize = 128 << 20;
+/// The same in a process that has other work.
+const SHARED_EXTRACTED_BYTES_MAX: usize = 64 << 20;
 /// The smallest share of one partition, so that many partitions are not read in tiny parts.
 const PARTITION_BYTES_MIN: i32 = 16 << 10;
 
@@ -61,7 +65,9 @@ pub(crate) async fn fetch(
         .map_err(|rejection| rejection.about(format!("broker {leader}")))?;
     let offsets: BTreeMap<&PartitionName, i64> =
         offsets.iter().map(|(partition, offset)| (partition, *offset)).collect();
-    let mut bytes_left = EXTRACTED_BYTES_MAX;
+    let budget = client.decompression();
+    let mut bytes_left =
+        if budget.is_some() { SHARED_EXTRACTED_BYTES_MAX } else { EXTRACTED_BYTES_MAX };
     let mut fetched = Vec::new();
     for topic in &response.responses {
         let name: Arc<str> = (*topic.topic).into();
@@ -69,7 +75,17 @@ pub(crate) async fn fetch(
             let partition = PartitionName::new(Arc::clone(&name), data.partition_index);
             let Some(from) = offsets.get(&partition).copied() else { continue };
             let found = match Rejection::check(data.error_code, None) {
-                Ok(()) => read(&partition, from, data, options.isolation, &mut bytes_left)?,
+                Ok(()) => {
+                    read(
+                        &partition,
+                        from,
+                        data,
+                        options.isolation,
+                        &mut bytes_left,
+                        budget.as_deref(),
+                    )
+                    .await?
+                }
                 Err(rejection) if rejection.code == ErrorCode::OffsetOutOfRange => {
                     nearest(client, &partition, from).await?
                 }
@@ -114,12 +130,13 @@ fn request(
     }
 }
 
-fn read(
+async fn read(
     partition: &PartitionName,
     from: i64,
     data: &FetchPartitionData<'_>,
     isolation: Isolation,
     bytes_left: &mut usize,
+    budget: Option<&DecompressionBudget>,
 ) -> Result<Found, Error> {
     let aborted = data.aborted_transactions.as_deref().unwrap_or_default();
     let chronik_protocol::codec::Records::Borrowed(bytes) = data.records else {
@@ -129,8 +146,29 @@ fn read(
             end_offset: data.high_watermark,
         });
     };
-    let extracted = extract(partition, from, bytes, aborted, bytes_left).map_err(|error| {
-        Error::Corrupt { partition: partition.clone(), offset: from, reason: error.to_string() }
+    let is_compressed = || batches(bytes).flatten().any(|(header, _)| header.is_compressed());
+    let extracted = match budget.filter(|_| *bytes_left > 0 && is_compressed()) {
+        None => extract(partition, from, bytes, aborted, bytes_left, DECOMPRESSED_BYTES_MAX),
+        Some(budget) => {
+            let (name, copy, aborted, left) =
+                (partition.clone(), bytes.to_vec(), aborted.to_vec(), *bytes_left);
+            let work = move |limit| {
+                let mut left = left;
+                Ok((extract(&name, from, &copy, &aborted, &mut left, limit)?, left))
+            };
+            let is_over_limit =
+                |result: &Result<_, _>| result.as_ref().is_err_and(BatchError::is_over_limit);
+            let result = budget.run(bytes.len(), DECOMPRESSED_BYTES_MAX, work, is_over_limit).await;
+            result.map(|(extracted, left)| {
+                *bytes_left = left;
+                extracted
+            })
+        }
+    };
+    let extracted = extracted.map_err(|error| Error::Corrupt {
+        partition: partition.clone(),
+        offset: from,
+        reason: error.to_string(),
     })?;
     let end_offset = match isolation {
         Isolation::ReadCommitted if data.last_stable_offset >= 0 => data.last_stable_offset,

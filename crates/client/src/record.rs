@@ -1,10 +1,13 @@
 //! Records, and their extraction from fetched batches.
 
-use std::collections::HashSet;
+use std::{collections::HashSet, sync::Arc};
 
 use bytes::Bytes;
 use chronik_protocol::{
-    batch::{BatchError, BatchHeader, ControlRecordType, Header, RecordRef, batches, records},
+    batch::{
+        BatchError, BatchHeader, BatchRecords, ControlRecordType, Header, RecordRef, batches,
+        records,
+    },
     compression::DecompressError,
     messages::AbortedTransaction,
 };
@@ -13,9 +16,11 @@ use chronik_types::{ProducerId, Timestamp};
 use crate::metadata::PartitionName;
 
 /// Limit of a decompressed batch.
-const DECOMPRESSED_BYTES_MAX: usize = 1 << 30;
+pub(crate) const DECOMPRESSED_BYTES_MAX: usize = 1 << 30;
 /// Limit of the list of headers of a record, if less memory is left. An empty header grows from 2 to 64 bytes.
 const HEADER_LIST_BYTES_MAX: usize = 64 << 20;
+/// The decompressed size of a batch from which a content that fills most of it is not copied.
+const SHARED_BYTES_MIN: usize = 4 << 20;
 
 /// A record that is produced or consumed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -78,13 +83,14 @@ pub(crate) struct Extracted {
 
 /// Extracts the records from `from` on. Control records are skipped, and also the records of aborted
 /// transactions, which the broker lists for readers of committed records. The memory of the records is
-/// subtracted from `bytes_left`, and the extraction ends when that is 0.
+/// subtracted from `bytes_left`, and the extraction ends when that is 0. `batch_bytes_max` limits the decompression of each batch.
 pub(crate) fn extract(
     partition: &PartitionName,
     from: i64,
     bytes: &[u8],
     aborted: &[AbortedTransaction],
     bytes_left: &mut usize,
+    batch_bytes_max: usize,
 ) -> Result<Extracted, BatchError> {
     let mut aborted: Vec<_> = aborted.iter().collect();
     aborted.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
@@ -100,13 +106,20 @@ pub(crate) fn extract(
             aborted_producers.insert(ProducerId(begun.producer_id));
         }
         if header.attributes.is_control() {
-            if is_abort_marker(batch)? {
+            if is_abort_marker(batch, batch_bytes_max)? {
                 aborted_producers.remove(&header.producer_id);
             }
         } else if !(header.attributes.is_transactional()
             && aborted_producers.contains(&header.producer_id))
-            && let Some(rest) =
-                append(&mut extracted.records, partition, from, &header, batch, bytes_left)?
+            && let Some(rest) = append(
+                &mut extracted.records,
+                partition,
+                from,
+                &header,
+                batch,
+                bytes_left,
+                batch_bytes_max,
+            )?
         {
             extracted.next_offset = rest;
             break;
@@ -124,11 +137,20 @@ fn append(
     header: &BatchHeader,
     batch: &[u8],
     bytes_left: &mut usize,
+    batch_bytes_max: usize,
 ) -> Result<Option<i64>, BatchError> {
     // A batch can begin before the fetch offset.
     let count = usize::try_from(header.record_count).unwrap_or(0).min(batch.len());
     all.reserve(count);
-    for record in &records(batch, DECOMPRESSED_BYTES_MAX)? {
+    let decoded = records(batch, batch_bytes_max)?;
+    let large;
+    let (records, shared) = if header.is_compressed() && decoded.bytes().len() >= SHARED_BYTES_MIN {
+        large = Arc::new(decoded.into_owned());
+        (&*large, Some(Bytes::from_owner(SharedRecords(Arc::clone(&large)))))
+    } else {
+        (&decoded, None)
+    };
+    for record in records {
         let record = record?;
         if record.offset.0 >= from {
             if *bytes_left == 0 {
@@ -139,8 +161,11 @@ fn append(
                 return Err(DecompressError::TooLarge { limit }.into());
             }
             let partition = partition.clone();
-            let consumed =
-                ConsumedRecord { partition, offset: record.offset.0, record: copy(&record) };
+            let consumed = ConsumedRecord {
+                partition,
+                offset: record.offset.0,
+                record: copy(&record, shared.as_ref()),
+            };
             *bytes_left = bytes_left.saturating_sub(consumed.memory_bytes());
             all.push(consumed);
         }
@@ -148,21 +173,33 @@ fn append(
     Ok(None)
 }
 
-fn is_abort_marker(batch: &[u8]) -> Result<bool, BatchError> {
-    let markers = records(batch, DECOMPRESSED_BYTES_MAX)?;
+fn is_abort_marker(batch: &[u8], batch_bytes_max: usize) -> Result<bool, BatchError> {
+    let markers = records(batch, batch_bytes_max)?;
     let key = markers.iter().next().transpose()?.and_then(|marker| marker.key);
     Ok(key.and_then(ControlRecordType::from_key) == Some(ControlRecordType::Abort))
 }
 
-fn copy(record: &RecordRef<'_>) -> Record {
-    let headers = record.headers.map(|header| RecordHeader {
-        key: Bytes::copy_from_slice(header.key),
-        value: header.value.map(Bytes::copy_from_slice),
-    });
+struct SharedRecords(Arc<BatchRecords<'static>>);
+
+impl AsRef<[u8]> for SharedRecords {
+    fn as_ref(&self) -> &[u8] {
+        self.0.bytes()
+    }
+}
+
+/// `shared` contains the record, if its batch is large.
+fn copy(record: &RecordRef<'_>, shared: Option<&Bytes>) -> Record {
+    let content = |part: &[u8]| match shared {
+        Some(shared) if part.len() > shared.len() / 2 => shared.slice_ref(part),
+        _ => Bytes::copy_from_slice(part),
+    };
+    let headers = record
+        .headers
+        .map(|header| RecordHeader { key: content(header.key), value: header.value.map(content) });
     Record {
         timestamp: record.timestamp,
-        key: record.key.map(Bytes::copy_from_slice),
-        value: record.value.map(Bytes::copy_from_slice),
+        key: record.key.map(content),
+        value: record.value.map(content),
         headers: headers.collect(),
     }
 }
@@ -214,7 +251,8 @@ mod tests {
         ];
         let aborted = [AbortedTransaction { producer_id: 1, first_offset: 0 }];
         let partition = PartitionName::new("t", 0);
-        let extracted = extract(&partition, 0, &bytes.concat(), &aborted, &mut 9_999).unwrap();
+        let extracted =
+            extract(&partition, 0, &bytes.concat(), &aborted, &mut 9_999, usize::MAX).unwrap();
         let expected = ["committed", "without transaction", "committed later"];
         assert_eq!(values(&extracted), expected.map(str::as_bytes));
         assert_eq!(extracted.next_offset, 7);
@@ -224,12 +262,14 @@ mod tests {
     fn records_before_the_fetch_offset_are_skipped() {
         let bytes = [batch(10, -1, false, &["a", "b", "c"]), batch(13, -1, false, &["d"])].concat();
         let partition = PartitionName::new("t", 0);
-        let extracted = extract(&partition, 12, &bytes, &[], &mut 9_999).unwrap();
+        let extracted = extract(&partition, 12, &bytes, &[], &mut 9_999, usize::MAX).unwrap();
         assert_eq!(values(&extracted), [b"c", b"d"]);
         assert_eq!(extracted.next_offset, 14);
-        let partial = extract(&partition, 12, &bytes[..bytes.len() - 1], &[], &mut 9_999).unwrap();
+        let partial =
+            extract(&partition, 12, &bytes[..bytes.len() - 1], &[], &mut 9_999, usize::MAX)
+                .unwrap();
         assert_eq!((values(&partial), partial.next_offset), (vec![&b"c"[..]], 13));
-        let nothing = extract(&partition, 12, &[], &[], &mut 9_999).unwrap();
+        let nothing = extract(&partition, 12, &[], &[], &mut 9_999, usize::MAX).unwrap();
         assert_eq!((nothing.records.len(), nothing.next_offset), (0, 12));
     }
 
@@ -239,9 +279,9 @@ mod tests {
         let partition = PartitionName::new("t", 0);
         for from in 0..2 {
             let mut left = 1;
-            let one = extract(&partition, from, &bytes, &[], &mut left).unwrap();
+            let one = extract(&partition, from, &bytes, &[], &mut left, usize::MAX).unwrap();
             assert_eq!((one.records.len(), one.next_offset), (1, from + 1));
-            let nothing = extract(&partition, from, &bytes, &[], &mut left).unwrap();
+            let nothing = extract(&partition, from, &bytes, &[], &mut left, usize::MAX).unwrap();
             assert_eq!((nothing.records.len(), nothing.next_offset), (0, from));
         }
     }

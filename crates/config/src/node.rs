@@ -81,6 +81,8 @@ pub struct NodeConfig {
     pub fetch_session_slots: usize,
     /// `producer.id.expiration.ms`.
     pub producer_id_expiration: Duration,
+    /// `producer.id.max.count.per.partition`.
+    pub producers_per_partition_max: usize,
     /// `log.cleaner.enable`.
     pub compaction: bool,
     /// `log.retention.check.interval.ms`.
@@ -179,6 +181,8 @@ pub struct Memory {
     pub cached_bytes: usize,
     /// `memory.decompressed.batch.max.bytes`.
     pub decompressed_batch_max_bytes: usize,
+    /// `memory.decompressed.bytes`.
+    pub decompressed_bytes: usize,
     /// Limit for `log.cleaner.dedupe.buffer.size`: an eighth of the machine's memory.
     pub key_map_bytes_max: usize,
 }
@@ -213,6 +217,8 @@ pub struct Groups {
     pub initial_rebalance_delay: Duration,
     /// `group.max.size`.
     pub members_max: usize,
+    /// `group.max.count`.
+    pub groups_max: usize,
     /// `offset.metadata.max.bytes`.
     pub offset_metadata_max: usize,
     /// `offsets.retention.minutes`.
@@ -228,6 +234,8 @@ pub struct Transactions {
     pub timeout_max: Duration,
     /// `transactional.id.expiration.ms`.
     pub id_expiration: Duration,
+    /// `transactional.id.max.count`.
+    pub ids_max: usize,
     /// `transaction.remove.expired.transaction.cleanup.interval.ms`.
     pub id_expiration_check_interval: Duration,
 }
@@ -319,6 +327,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         fetch_max_bytes: values.size("fetch.max.bytes"),
         fetch_session_slots: values.size("max.incremental.fetch.session.cache.slots"),
         producer_id_expiration: values.millis("producer.id.expiration.ms"),
+        producers_per_partition_max: values.size("producer.id.max.count.per.partition"),
         compaction: values.flag("log.cleaner.enable"),
         retention_check_interval: values.millis("log.retention.check.interval.ms"),
         open_files_max: values.size("log.open.files.max"),
@@ -417,6 +426,7 @@ fn memory(values: &mut Values<'_>, machine_bytes: u64) -> Memory {
     const MIB: u64 = 1 << 20;
     let request = (machine_bytes / 16).clamp(32 * MIB, 1024 * MIB);
     let unflushed = (machine_bytes / 8).clamp(64 * MIB, 256 * MIB);
+    let decompressed = (machine_bytes / 32).clamp(128 * MIB, 2048 * MIB);
     let queued = u64::try_from(values.number("queued.max.request.bytes")).ok().filter(|n| *n > 0);
     let mut limit = |key: &'static str, default: u64| {
         let bytes = values.set_number(key).unwrap_or(default);
@@ -426,6 +436,7 @@ fn memory(values: &mut Values<'_>, machine_bytes: u64) -> Memory {
     Memory {
         request_bytes: limit("memory.request.bytes", queued.unwrap_or(request)),
         unflushed_bytes: limit("memory.unflushed.bytes", unflushed),
+        decompressed_bytes: limit("memory.decompressed.bytes", decompressed),
         cached_bytes: values.size("memory.cached.bytes"),
         decompressed_batch_max_bytes: values.size("memory.decompressed.batch.max.bytes"),
         key_map_bytes_max: usize::try_from(machine_bytes / 8).unwrap_or(usize::MAX),
@@ -460,6 +471,7 @@ fn groups(values: &mut Values<'_>) -> Groups {
         session_timeout_max: values.millis("group.max.session.timeout.ms"),
         initial_rebalance_delay: values.millis("group.initial.rebalance.delay.ms"),
         members_max: values.size("group.max.size"),
+        groups_max: values.size("group.max.count"),
         offset_metadata_max: values.size("offset.metadata.max.bytes"),
         offsets_retention: Duration::from_secs(minutes * 60),
         offsets_retention_check_interval: values.millis("offsets.retention.check.interval.ms"),
@@ -476,6 +488,7 @@ fn transactions(values: &mut Values<'_>) -> Transactions {
     Transactions {
         timeout_max: values.millis("transaction.max.timeout.ms"),
         id_expiration: values.millis("transactional.id.expiration.ms"),
+        ids_max: values.size("transactional.id.max.count"),
         id_expiration_check_interval: values.millis(check_interval),
     }
 }

@@ -53,6 +53,7 @@ pub use chronik_admin::measurements;
 pub use failure::ApiError;
 pub use own_node::{NodeResponse, OwnNode};
 pub use provider::IdentityProvider;
+pub use search::run_filter_process;
 pub use traffic::NodeTraffic;
 
 /// Settings of a console.

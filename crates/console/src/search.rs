@@ -4,20 +4,23 @@
 //! end or from its start, and merges the matches by time. The ranges that remain are the cursor of the next step.
 
 mod cursor;
+mod filter_process;
 mod matches;
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use chronik_admin::filter::RestrictedFilter;
 use chronik_client::{
     Client, ConsumedRecord, Fetched, PartitionName, Range, ReadOptions, Reader, partition_of_key,
 };
-use chronik_env::{Clock, blocking};
+use chronik_env::Clock;
 use chronik_types::Monotonic;
-use tokio::{sync::Semaphore, time::timeout};
+use tokio::time::timeout;
 
 pub(crate) use self::cursor::{Cursor, Part};
+pub(crate) use self::filter_process::FilterProcess;
+pub use self::filter_process::run_filter_process;
+pub(crate) use self::matches::Match;
 use self::matches::Matches;
 use crate::failure::{ApiError, Result};
 
@@ -40,19 +43,16 @@ pub(crate) const CONTENT_BYTES_MAX: usize = 4 << 10;
 /// The average size of records, if it is unknown, and the largest one that is assumed.
 const RECORD_BYTES: (i64, i64) = (1_000, 1 << 20);
 
-/// Limit of the running filters of all users. A filter continues after its request is cancelled.
-static FILTERS: Semaphore = Semaphore::const_new(2);
-
 /// The records that a search returns.
 #[derive(Default)]
 pub(crate) struct Selector {
     pub key: Option<Bytes>,
-    pub filter: Option<Arc<RestrictedFilter>>,
+    pub filter: Option<FilterProcess>,
 }
 
 /// The result of a step.
 pub(crate) struct Found {
-    pub records: Vec<ConsumedRecord>,
+    pub records: Vec<Match>,
     /// The part that is not searched yet.
     pub rest: Cursor,
 }
@@ -63,7 +63,7 @@ pub(crate) async fn search(
     client: &Client,
     topic: &str,
     mut cursor: Cursor,
-    selector: &Selector,
+    mut selector: Selector,
     limit: usize,
     topic_bytes: Option<i64>,
     partitions: usize,
@@ -85,7 +85,8 @@ pub(crate) async fn search(
         if parts.is_empty() {
             break;
         }
-        let complete = read(client, topic, &parts, selector, &mut budget, &mut matches).await?;
+        let complete =
+            read(client, topic, &parts, &mut selector, &mut budget, &mut matches).await?;
         for part in parts.iter().filter(|part| !complete.contains(&part.partition)) {
             cursor.give_back(part);
         }
@@ -124,7 +125,7 @@ async fn read(
     client: &Client,
     topic: &str,
     parts: &[Part],
-    selector: &Selector,
+    selector: &mut Selector,
     budget: &mut Budget<'_>,
     matches: &mut Matches,
 ) -> Result<Vec<i32>> {
@@ -139,7 +140,7 @@ async fn read(
         parts.iter().map(range).collect(),
         ReadOptions::default(),
     );
-    let mut found: HashMap<i32, Vec<ConsumedRecord>> = HashMap::new();
+    let mut found: HashMap<i32, Vec<Match>> = HashMap::new();
     let mut complete = Vec::new();
     let mut bytes_left = MATCHES_BYTES_MAX;
     loop {
@@ -162,8 +163,9 @@ async fn read(
         let partition = match fetched {
             Some(Fetched::Records { partition, records, .. }) => {
                 budget.bytes = budget.bytes.saturating_sub(memory_bytes(&records));
-                let selected = select(client, records, selector, budget.deadline).await?;
-                let left = bytes_left.checked_sub(memory_bytes(&selected));
+                let selected = select(records, selector, budget).await?;
+                let kept = selected.iter().map(|found| found.consumed.memory_bytes());
+                let left = bytes_left.checked_sub(kept.sum());
                 bytes_left = left.ok_or_else(|| exceeded("the matching records are too large"))?;
                 found.entry(partition.partition).or_default().extend(selected);
                 partition
@@ -183,41 +185,22 @@ async fn read(
     Ok(complete)
 }
 
-/// The selected records. Filters run on threads for blocking work.
+/// The selected records.
 async fn select(
-    client: &Client,
     mut records: Vec<ConsumedRecord>,
-    selector: &Selector,
-    step_deadline: Monotonic,
-) -> Result<Vec<ConsumedRecord>> {
+    selector: &mut Selector,
+    budget: &Budget<'_>,
+) -> Result<Vec<Match>> {
     if let Some(key) = &selector.key {
         records.retain(|record| record.record.key.as_ref() == Some(key));
     }
-    let Some(filter) = selector.filter.clone() else { return Ok(records) };
-    let clock = Arc::clone(&client.env().clock);
-    let deadline = step_deadline.after(STEP_TIMEOUT_MAX - STEP_TIMEOUT);
-    let permit = FILTERS.acquire().await;
-    blocking(move || {
-        let _permit = permit;
-        let mut selected = Vec::new();
-        for record in records {
-            if deadline.since(clock.monotonic()).is_zero() {
-                return Err(exceeded("the filter takes too long"));
-            }
-            match filter.matches(&record) {
-                Some(true) => selected.push(record),
-                Some(false) => {}
-                None => {
-                    let ConsumedRecord { partition, offset, .. } = record;
-                    let text =
-                        format!("the filter exceeds its limits at {partition} offset {offset}");
-                    return Err(exceeded(&text));
-                }
-            }
-        }
-        Ok(selected)
-    })
-    .await
+    if let Some(filter) = &mut selector.filter {
+        let deadline = budget.deadline.after(STEP_TIMEOUT_MAX - STEP_TIMEOUT);
+        let retained =
+            timeout(deadline.since(budget.clock.monotonic()), filter.retain(&mut records));
+        retained.await.map_err(|_| exceeded("the filter takes too long"))??;
+    }
+    Ok(records.into_iter().map(Match::from).collect())
 }
 
 fn exceeded(text: &str) -> ApiError {

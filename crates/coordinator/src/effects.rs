@@ -23,6 +23,8 @@ pub struct Effects {
     pub markers: Vec<TransactionMarkers>,
     /// Groups whose rebalance is complete.
     pub rebalances: Vec<Rebalance>,
+    /// Whether a new group or transactional ID was refused, because the shard has its share of them.
+    pub is_full: bool,
     /// The condition for sending the responses and markers.
     pub release: Release,
 }

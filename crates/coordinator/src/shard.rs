@@ -25,6 +25,9 @@ pub trait Shard: Sized + Send + 'static {
     /// The internal topic that holds the records.
     const TOPIC: &'static str;
 
+    /// The configuration key that limits the number of groups or transactional IDs.
+    const LIMIT_KEY: &'static str;
+
     /// Creates a shard without state, in [`Phase::Loading`].
     fn new(config: Self::Config) -> Self;
 
@@ -87,6 +90,11 @@ pub trait Shard: Sized + Send + 'static {
     /// Stops the shard after a change of the partition leader: rejects all waiting requests and drops the
     /// state.
     fn resign(&mut self) -> Effects;
+}
+
+/// The part of a limit for the cluster that applies to one shard of this topic.
+pub(crate) fn share_of(limit: usize, image: &MetadataImage, topic: &str) -> usize {
+    limit.div_ceil(image.topic_named(topic).map_or(1, |topic| topic.partitions.len().max(1)))
 }
 
 /// The phase of a shard.

@@ -18,8 +18,10 @@
 //! (`journal` and `log`).
 
 mod blocking;
+mod child;
 mod clock;
 pub mod conformance;
+mod decompression;
 mod disk;
 pub mod http;
 mod io_wake;
@@ -33,7 +35,9 @@ mod sim;
 use std::sync::Arc;
 
 pub use blocking::{background, blocking};
+pub use child::{Child, ChildKind};
 pub use clock::{Clock, ManualClock, RealClock, SimClock};
+pub use decompression::DecompressionBudget;
 pub use disk::{
     DIRECT_ALIGNMENT, DirEntry, Disk, DiskFile, DiskLock, FileAccess, NAME_BYTES_MAX, OpenMode,
 };

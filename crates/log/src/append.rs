@@ -177,6 +177,11 @@ impl Log {
             return Ok(None);
         }
         let now = self.shared.env.clock.wall().0;
+        let loaded = state.written.as_mut().and_then(|written| written.producers.loaded_mut());
+        if let (Some(producers), AppendOrigin::Client) = (loaded, append.origin) {
+            let count_max = self.shared.options.producers_per_log_max;
+            producers.make_room(append.header.producer_id, now, count_max)?;
+        }
         state.check_producer(append, now)
     }
 

@@ -26,8 +26,8 @@ pub struct Options {
     pub unsynced_bytes_max: usize,
     /// Limit for open segment and index files.
     pub open_files_max: usize,
-    /// Limit for the idempotent producers of one log. Above it, the state of the producers that
-    /// have been idle for longest is removed.
+    /// Limit for the idempotent producers of one log. At the limit, a leader accepts new ones only in place of idle
+    /// ones. Above it, the state of the producers that have been idle for longest is removed.
     pub producers_per_log_max: usize,
 }
 

@@ -184,6 +184,14 @@ impl LogError {
 /// A batch was not appended. Nothing has been written.
 #[derive(Debug, thiserror::Error)]
 pub enum AppendError {
+    /// The producer is new, and the log has its maximum number of active producers.
+    #[error(
+        "the partition has {count_max} active producers (producer.id.max.count.per.partition); reuse producers instead of creating one for each record"
+    )]
+    TooManyProducers {
+        /// The limit.
+        count_max: usize,
+    },
     /// The sequence number is neither the next one nor that of a recent batch.
     #[error("out of order sequence number {found} of producer {producer_id}, expected {expected}")]
     OutOfOrderSequence {

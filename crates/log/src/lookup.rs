@@ -34,7 +34,7 @@ enum TimestampQuery {
 
 /// A lookup by timestamp. It can read files and decompress a batch, so the caller must run it where
 /// blocking is allowed.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct TimestampLookup {
     log: Arc<Log>,
     matches: TimestampQuery,
@@ -47,9 +47,17 @@ impl TimestampLookup {
     /// # Errors
     /// See [`ReadError`].
     pub fn run(self) -> Result<Option<TimestampAndOffset>, ReadError> {
+        self.run_within(usize::MAX)
+    }
+
+    /// The same, but decompresses at most `bytes_max` of a batch.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn run_within(&self, bytes_max: usize) -> Result<Option<TimestampAndOffset>, ReadError> {
         retry_changed(&self.log, || match self.matches {
-            TimestampQuery::AtOrAfter(target) => self.log.find_time(target, self.end),
-            TimestampQuery::Max => self.log.find_max_record(self.end),
+            TimestampQuery::AtOrAfter(target) => self.log.find_time(target, self.end, bytes_max),
+            TimestampQuery::Max => self.log.find_max_record(self.end, bytes_max),
         })
     }
 }
@@ -79,6 +87,7 @@ impl Log {
         self: &Arc<Self>,
         target: i64,
         end: Offset,
+        bytes_max: usize,
     ) -> Result<Option<TimestampAndOffset>, ReadError> {
         let start = self.start();
         let mut tail_from = start;
@@ -91,7 +100,8 @@ impl Log {
                 }
                 let mut from = view.offset_before_time(viewed, target)?.max(start);
                 while let Some((header, batch)) = view.find(viewed, from, can_match)? {
-                    if let Some(found) = first_record_at(&batch, start, target, &header)? {
+                    if let Some(found) = first_record_at(&batch, start, target, &header, bytes_max)?
+                    {
                         return self.check_unchanged(&view, Some(found).filter(|r| r.offset < end));
                     }
                     from = header.next_offset();
@@ -104,7 +114,7 @@ impl Log {
         let batches = self.tail_batches(tail_from, end, matches)?;
         for bytes in batches {
             let header = BatchHeader::parse(&bytes).map_err(|_| ReadError::Changed)?;
-            if let Some(found) = first_record_at(&bytes, start, target, &header)? {
+            if let Some(found) = first_record_at(&bytes, start, target, &header, bytes_max)? {
                 return Ok(Some(found).filter(|record| record.offset < end));
             }
         }
@@ -114,6 +124,7 @@ impl Log {
     fn find_max_record(
         self: &Arc<Self>,
         end: Offset,
+        bytes_max: usize,
     ) -> Result<Option<TimestampAndOffset>, ReadError> {
         let start = self.start();
         let mut tail_from = start;
@@ -157,7 +168,8 @@ impl Log {
         }
         let Some((_, batch)) = best else { return Ok(None) };
         let header = BatchHeader::parse(&batch).map_err(|_| ReadError::Changed)?;
-        let found = find_max_timestamp(&batch).map_err(unreadable(header.base_offset))?;
+        let found =
+            find_max_timestamp(&batch, bytes_max).map_err(unreadable(header.base_offset))?;
         let epoch = header.leader_epoch;
         Ok(found.map(|(offset, timestamp)| TimestampAndOffset { offset, timestamp, epoch }))
     }
@@ -215,9 +227,10 @@ fn first_record_at(
     start: Offset,
     target: i64,
     header: &BatchHeader,
+    bytes_max: usize,
 ) -> Result<Option<TimestampAndOffset>, ReadError> {
-    let found =
-        find_timestamp(batch, Timestamp(target), start).map_err(unreadable(header.base_offset))?;
+    let found = find_timestamp(batch, Timestamp(target), start, bytes_max)
+        .map_err(unreadable(header.base_offset))?;
     let epoch = header.leader_epoch;
     Ok(found.map(|(offset, timestamp)| TimestampAndOffset { offset, timestamp, epoch }))
 }

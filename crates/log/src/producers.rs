@@ -23,6 +23,11 @@ use crate::mutations;
 
 /// Maximum number of batches in flight per producer (`max.in.flight.requests.per.connection`).
 pub(crate) const BATCHES_KEPT: usize = 5;
+/// After this idle time a producer can be forgotten for a new one. Clients retry a batch for at most five minutes by
+/// default.
+const REPLACEABLE_AFTER_MS: i64 = 300_000;
+/// The time between two searches for such producers.
+const SEARCH_INTERVAL_MS: u64 = 1_000;
 
 /// The sequence numbers and offsets of a producer's batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -144,6 +149,8 @@ pub(crate) struct Producers {
     by_id: BTreeMap<i64, ProducerEntry>,
     /// First offset and producer ID of each open transaction.
     open: BTreeSet<(Offset, i64)>,
+    /// The time of the last search for producers that can be replaced.
+    searched_at: i64,
 }
 
 impl Producers {
@@ -374,6 +381,29 @@ impl Producers {
     pub(crate) fn expire_one(&mut self, id: ProducerId, now: i64, expiration_ms: i64) {
         if self.by_id.get(&id.0).is_some_and(|producer| producer.expired(now, expiration_ms)) {
             self.by_id.remove(&id.0);
+        }
+    }
+
+    /// Checks that the producer is known or that there are fewer than `count_max`, if necessary without the idle ones.
+    ///
+    /// # Errors
+    /// If the state of an active producer would have to be removed. Its retries would be stored as duplicates.
+    pub(crate) fn make_room(
+        &mut self,
+        id: ProducerId,
+        now: i64,
+        count_max: usize,
+    ) -> Result<(), AppendError> {
+        if self.by_id.len() < count_max || self.contains(id) {
+            return Ok(());
+        }
+        if now.abs_diff(self.searched_at) >= SEARCH_INTERVAL_MS {
+            self.searched_at = now;
+            self.expire(now, REPLACEABLE_AFTER_MS);
+        }
+        match self.by_id.len() < count_max {
+            true => Ok(()),
+            false => Err(AppendError::TooManyProducers { count_max }),
         }
     }
 

@@ -91,6 +91,19 @@ pub struct BatchRules {
     pub max_record_bytes: usize,
 }
 
+impl BatchRules {
+    /// The maximum length of the decompressed records of a batch that can be stored.
+    #[must_use]
+    pub fn decompression_limit(&self) -> usize {
+        match self.compression {
+            TopicCompression::Fixed { codec: CompressionType::None, .. } => {
+                self.max_decompressed_bytes.min(self.max_message_bytes)
+            }
+            _ => self.max_decompressed_bytes,
+        }
+    }
+}
+
 /// A validated batch, ready for the assignment of offset and leader epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ValidBatch {
@@ -125,6 +138,8 @@ pub struct InvalidBatch {
     pub record_errors: Vec<RejectedRecord>,
     /// Whether the batch was rejected in step 1, before the checks of the partition log.
     pub before_log: bool,
+    /// Whether the records exceed [`BatchRules::decompression_limit`].
+    pub is_over_limit: bool,
 }
 
 /// The maximum number of rejected records in a response. Limits the response to a malformed request.
@@ -137,11 +152,23 @@ pub const MAX_RECORD_ERRORS: usize = 100;
 /// # Errors
 /// [`InvalidBatch`]; a single invalid record rejects the batch.
 pub fn validate_batch(mut bytes: BytesMut, rules: &BatchRules) -> Result<ValidBatch, InvalidBatch> {
-    let batch_bytes = framing::only_batch(&bytes, rules).map_err(InvalidBatch::before_log)?;
-    framing::check_base_offset(&bytes, rules)?;
+    take_valid_batch(&mut bytes, rules)
+}
+
+/// Like [`validate_batch`]. A batch that exceeds the decompression limit stays in `bytes`, for an attempt with a
+/// higher one.
+///
+/// # Errors
+/// [`InvalidBatch`].
+pub fn take_valid_batch(
+    bytes: &mut BytesMut,
+    rules: &BatchRules,
+) -> Result<ValidBatch, InvalidBatch> {
+    let batch_bytes = framing::only_batch(bytes, rules).map_err(InvalidBatch::before_log)?;
+    framing::check_base_offset(bytes, rules)?;
     bytes.truncate(batch_bytes);
     framing::check_size(batch_bytes, rules)?;
-    let header = framing::check_bytes(&bytes)?;
+    let header = framing::check_bytes(bytes)?;
     let codec = header.attributes.compression_type().map_err(|error| {
         InvalidBatch::new(ErrorCode::UnsupportedCompressionType, error.to_string())
     })?;
@@ -163,7 +190,13 @@ pub fn validate_batch(mut bytes: BytesMut, rules: &BatchRules) -> Result<ValidBa
 
 impl InvalidBatch {
     fn new(error: ErrorCode, message: impl Into<Cow<'static, str>>) -> Self {
-        Self { error, message: message.into(), record_errors: Vec::new(), before_log: false }
+        Self {
+            error,
+            message: message.into(),
+            record_errors: Vec::new(),
+            before_log: false,
+            is_over_limit: false,
+        }
     }
 
     fn before_log(self) -> Self {
@@ -180,6 +213,6 @@ impl From<BatchError> for InvalidBatch {
             BatchError::UnknownCompressionType(_) => ErrorCode::UnsupportedCompressionType,
             _ => ErrorCode::InvalidRecord,
         };
-        Self::new(code, error.to_string())
+        Self { is_over_limit: error.is_over_limit(), ..Self::new(code, error.to_string()) }
     }
 }

@@ -14,9 +14,9 @@ use chronik_client::{ClientTls, ConnectionOptions, TlsSettings};
 use chronik_config::{
     AdminUsers, ConsoleMode, HostPort, Listener, NodeConfig, OidcClient, Store, Tls,
 };
-pub(crate) use chronik_console::Console;
+pub(crate) use chronik_console::{Console, run_filter_process};
 use chronik_console::{IdentityProvider, Options};
-use chronik_env::Env;
+use chronik_env::{DecompressionBudget, Env};
 use chronik_net::ListenerInfo;
 use chronik_security::{
     key_store::{StoreContents, parse_store},
@@ -39,6 +39,7 @@ pub(crate) fn of_node(
     config: &NodeConfig,
     bound: &[Arc<ListenerInfo>],
     node: &Arc<RwLock<Option<Node>>>,
+    decompression: &Arc<DecompressionBudget>,
 ) -> Option<Console> {
     if config.console == ConsoleMode::Off {
         return None;
@@ -59,7 +60,7 @@ pub(crate) fn of_node(
         let (listener, bound) = accepting.min_by_key(|(listener, _)| listener.tls.is_some())?;
         identity_provider(env, client, listener, bound)
     });
-    let options = Options {
+    let mut options = Options {
         client: client_of(env, listener, bound),
         own_address: Some(own_address(bound)),
         login: needs_login.then(|| mechanisms(listener).collect()),
@@ -68,6 +69,10 @@ pub(crate) fn of_node(
         warnings: warnings(config),
         own_node: Some(Arc::new(NodeData::new(node))),
     };
+    let of_provider = options.provider.iter_mut().map(|provider| &mut provider.client);
+    for client in of_provider.chain([&mut options.client]) {
+        client.connection.decompression = Some(Arc::clone(decompression));
+    }
     Some(Console::new(env.clone(), options))
 }
 

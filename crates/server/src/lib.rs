@@ -51,6 +51,9 @@ pub use running::{Running, StartError};
 pub fn main() -> std::process::ExitCode {
     use chronik_cli::{Cli, Command};
 
+    if let Some(exit) = console::run_filter_process() {
+        return exit;
+    }
     let (global, command) = Cli::from_process();
     let exit = match &command {
         Command::Start(node) => start::run(node),

@@ -7,7 +7,7 @@ use chronik_broker::Node;
 #[cfg(feature = "cli")]
 use chronik_cli::{ConsoleArgs, Failure, Global};
 use chronik_config::NodeConfig;
-use chronik_env::Env;
+use chronik_env::{DecompressionBudget, Env};
 use chronik_net::ListenerInfo;
 use tokio::sync::RwLock;
 
@@ -29,6 +29,7 @@ pub(crate) fn of_node(
     _: &NodeConfig,
     _: &[Arc<ListenerInfo>],
     _: &Arc<RwLock<Option<Node>>>,
+    _: &Arc<DecompressionBudget>,
 ) -> Option<Console> {
     None
 }
@@ -36,4 +37,9 @@ pub(crate) fn of_node(
 #[cfg(feature = "cli")]
 pub(crate) async fn run(_: &Global, _: &ConsoleArgs) -> Result<(), Failure> {
     Err(Failure::other("this program was built without the console"))
+}
+
+#[cfg(feature = "cli")]
+pub(crate) fn run_filter_process() -> Option<std::process::ExitCode> {
+    None
 }

@@ -108,6 +108,7 @@ pub(crate) fn broker(
     config: &NodeConfig,
     server: &Server,
     open_files: usize,
+    decompression: Arc<chronik_env::DecompressionBudget>,
 ) -> chronik_broker::Options {
     let bound = server.listeners();
     let listeners = || config.listeners.iter().zip(&bound);
@@ -144,6 +145,7 @@ pub(crate) fn broker(
         journal_recycle: config.journal.recycle,
         journal_direct_io: config.journal.direct_io,
         decompressed_batch_max_bytes: config.memory.decompressed_batch_max_bytes,
+        decompression,
         key_map_bytes_max: config.memory.key_map_bytes_max,
         open_files_max: segment_files(config, open_files),
         unflushed_bytes_max: config.memory.unflushed_bytes,
@@ -163,6 +165,7 @@ pub(crate) fn broker(
         fetch_session_slots: config.fetch_session_slots,
         producer_id_expiration_ms: i64::try_from(config.producer_id_expiration.as_millis())
             .unwrap_or(i64::MAX),
+        producers_per_partition_max: config.producers_per_partition_max,
         compaction: config.compaction,
         retention_check: config.retention_check_interval,
         groups: groups(config),
@@ -188,6 +191,7 @@ fn groups(config: &NodeConfig) -> GroupCoordinatorConfig {
         session_timeout_max: groups.session_timeout_max,
         initial_rebalance_delay: groups.initial_rebalance_delay,
         group_members_max: groups.members_max,
+        groups_max: groups.groups_max,
         offset_metadata_max: groups.offset_metadata_max,
         offsets_retention: groups.offsets_retention,
         offsets_retention_check_interval: groups.offsets_retention_check_interval,
@@ -200,6 +204,7 @@ fn transactions(config: &NodeConfig) -> TransactionCoordinatorConfig {
     TransactionCoordinatorConfig {
         timeout_max: transactions.timeout_max,
         id_expiration: transactions.id_expiration,
+        ids_max: transactions.ids_max,
         id_expiration_check_interval: transactions.id_expiration_check_interval,
         ..TransactionCoordinatorConfig::default()
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use chronik_broker::{Node, Starting};
 use chronik_config::NodeConfig;
-use chronik_env::Env;
+use chronik_env::{DecompressionBudget, Env};
 use chronik_net::{ListenerInfo, Server, TlsAcceptor};
 use tokio::{
     sync::{RwLock, oneshot},
@@ -62,17 +62,19 @@ impl Running {
     ) -> Result<Self, StartError> {
         let server = Server::bind(options::net(config, open_files), &env).await?;
         let node = Arc::new(RwLock::new(None));
+        let decompression = DecompressionBudget::new(config.memory.decompressed_bytes);
         if let (Some(admin), Some(level)) = (&config.admin_listener, level.clone()) {
             let tls = admin.tls.clone().map(|tls| TlsAcceptor::load(tls, Arc::clone(&env.disk)));
             let listener = http::bind(&admin.host, admin.port).await?;
-            let console = console::of_node(&env, config, &server.listeners(), &node);
+            let console =
+                console::of_node(&env, config, &server.listeners(), &node, &decompression);
             let state =
                 Admin { node: Arc::clone(&node), level, serves_metrics: admin.serves_metrics };
             let routes = http::routes(state, admin.users, console);
             http::start(listener, tls.transpose()?, routes, admin.users);
         }
         let listeners = server.listeners();
-        let mut options = options::broker(config, &server, open_files);
+        let mut options = options::broker(config, &server, open_files, decompression);
         let quorum = &mut options.cluster.quorum;
         if quorum.voters.is_empty() {
             quorum.voters = quorum_discovery::voters(&env, &quorum.bootstrap_servers).await;

@@ -1,5 +1,7 @@
 //! API of the web console, at a real node.
 
+mod limits;
+
 use std::{
     io::{BufRead, BufReader, Read, Write},
     net::{TcpListener, TcpStream},
@@ -44,11 +46,14 @@ impl Response {
 
 impl Browser {
     pub fn start(name: &str, settings: &[&str]) -> Self {
-        let directory = Directory::new(name);
+        Self::start_in(Directory::new(name), limits::program(), settings)
+    }
+
+    fn start_in(directory: Directory, program: &std::path::Path, settings: &[&str]) -> Self {
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let admin = format!("admin.listener=127.0.0.1:{port}");
         let settings = [&["listeners=PLAINTEXT://127.0.0.1:0", &admin], settings].concat();
-        let node = Node::start_with(&directory.0.join("data"), &settings);
+        let node = Node::start_program(program, &directory.0.join("data"), &settings);
         Self { node, port, cookie: String::new(), directory }
     }
 
@@ -237,8 +242,6 @@ fn contents_of_records_are_exact() {
     assert_eq!(select("filter=.value.id==9007199254740993")[0]["value"], row(0)["value"]);
     assert_eq!(select("filter=.value.id==9007199254740992"), json!([]));
     assert_eq!(select("key=k3").as_array().unwrap().len(), 1);
-    let endless = browser.send("GET", "/topics/t/records?filter=last(repeat(1))", &Value::Null);
-    assert_eq!(endless.status, 400, "{}", endless.json());
 }
 
 #[test]

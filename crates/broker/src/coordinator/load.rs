@@ -5,7 +5,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_coordinator::{Phase, ReplayError, Shard};
 use chronik_log::ReadLimit;
-use chronik_protocol::batch::{self, BatchHeader, EndTransactionMarker, TransactionResult};
+use chronik_protocol::batch::{
+    self, BatchError, BatchRecords, EndTransactionMarker, TransactionResult,
+};
 
 use crate::Broker;
 use crate::coordinator::shard_driver::ShardDriver;
@@ -16,8 +18,9 @@ const LOAD_WAIT_TIMEOUT: Duration = Duration::from_millis(200);
 pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The maximum size of one read.
 const READ_BYTES: usize = 1 << 20;
-/// The maximum decompressed size of a batch.
-const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
+/// The maximum decompressed size of a batch: the highest value of `memory.decompressed.batch.max.bytes`, so that a shard
+/// loads after a change of that key.
+const DECOMPRESSED_BYTES_MAX: usize = i32::MAX as usize;
 
 impl<S: Shard> ShardDriver<S> {
     /// Waits until the shard is loaded, but not longer than [`LOAD_WAIT_TIMEOUT`]. Returns whether it is.
@@ -53,51 +56,59 @@ pub(super) async fn replay_log<S: Shard>(
         if fetched.next_offset <= at {
             return Err(format!("no records at offset {at}, before the end {end}"));
         }
-        let mut state = driver.state.lock().await;
-        if state.shard.phase() != Phase::Loading {
-            return Err("another broker leads the partition".to_owned());
-        }
         for chunk in &fetched.chunks {
-            replay_chunk(&mut state.shard, chunk)?;
+            for item in batch::batches(chunk) {
+                let (header, bytes) = item.map_err(|e| e.to_string())?;
+                let records = match header.is_compressed() {
+                    true => decompress(broker, chunk.slice_ref(bytes)).await,
+                    false => batch::records(bytes, 0),
+                };
+                let records = records.map_err(|e| e.to_string())?;
+                let mut state = driver.state.lock().await;
+                if state.shard.phase() != Phase::Loading {
+                    return Err("another broker leads the partition".to_owned());
+                }
+                match header.attributes.is_control() {
+                    true => replay_marker(&mut state.shard, &records)?,
+                    false => replay_records(&mut state.shard, &records)?,
+                }
+            }
         }
         at = fetched.next_offset;
     }
     Ok(())
 }
 
-fn replay_chunk<S: Shard>(shard: &mut S, chunk: &Bytes) -> Result<(), String> {
-    for item in batch::batches(chunk) {
-        let (header, bytes) = item.map_err(|e| e.to_string())?;
-        if header.attributes.is_control() {
-            replay_marker(shard, &header, bytes)?;
-            continue;
-        }
-        let producer = header.attributes.is_transactional().then_some(header.producer_id);
-        let records = batch::records(bytes, DECOMPRESSED_BYTES_MAX).map_err(|e| e.to_string())?;
-        for record in records.iter() {
-            let record = record.map_err(|e| e.to_string())?;
-            let key = record.key.ok_or("record without a key")?;
-            let value = record.value.map(Bytes::copy_from_slice);
-            match shard.replay(record.offset, producer, key, value.as_ref()) {
-                Ok(()) => {}
-                // The record was written by a later version or for another group protocol.
-                Err(error @ ReplayError::UnknownType { .. }) => {
-                    let offset = record.offset;
-                    tracing::info!(topic = S::TOPIC, %offset, %error, "coordinator record skipped");
-                }
-                Err(error) => return Err(format!("offset {}: {error}", record.offset)),
+async fn decompress(broker: &Broker, bytes: Bytes) -> Result<BatchRecords<'static>, BatchError> {
+    let length = bytes.len();
+    let work = move |limit| batch::records(&bytes, limit).map(BatchRecords::into_owned);
+    let is_over_limit =
+        |result: &Result<_, _>| result.as_ref().is_err_and(BatchError::is_over_limit);
+    broker.options.decompression.run(length, DECOMPRESSED_BYTES_MAX, work, is_over_limit).await
+}
+
+fn replay_records<S: Shard>(shard: &mut S, records: &BatchRecords<'_>) -> Result<(), String> {
+    let header = records.header();
+    let producer = header.attributes.is_transactional().then_some(header.producer_id);
+    for record in records.iter() {
+        let record = record.map_err(|e| e.to_string())?;
+        let key = record.key.ok_or("record without a key")?;
+        let value = record.value.map(Bytes::copy_from_slice);
+        match shard.replay(record.offset, producer, key, value.as_ref()) {
+            Ok(()) => {}
+            // The record was written by a later version or for another group protocol.
+            Err(error @ ReplayError::UnknownType { .. }) => {
+                let offset = record.offset;
+                tracing::info!(topic = S::TOPIC, %offset, %error, "coordinator record skipped");
             }
+            Err(error) => return Err(format!("offset {}: {error}", record.offset)),
         }
     }
     Ok(())
 }
 
-fn replay_marker<S: Shard>(
-    shard: &mut S,
-    header: &BatchHeader,
-    bytes: &[u8],
-) -> Result<(), String> {
-    let records = batch::records(bytes, bytes.len()).map_err(|e| e.to_string())?;
+fn replay_marker<S: Shard>(shard: &mut S, records: &BatchRecords<'_>) -> Result<(), String> {
+    let header = records.header();
     for record in records.iter() {
         let record = record.map_err(|e| e.to_string())?;
         let parts = record.key.zip(record.value);

@@ -21,6 +21,7 @@ use crate::coordinator::load;
 use crate::coordinator::marker_queue::ShardTerm;
 use crate::coordinator::marker_sender::MarkerSender;
 use crate::coordinator::running_clock::RunningClock;
+use crate::monitoring::metrics::limits;
 use crate::mutations;
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
@@ -111,6 +112,9 @@ impl<S: Shard> ShardDriver<S> {
             }
             shard.handle(ctx, id, request, client)
         });
+        if effects.is_full {
+            limits::refused(broker, S::LIMIT_KEY, &self.partition);
+        }
         if effects.records.is_empty() {
             self.apply(broker, &mut state, effects).await;
             return receiver;

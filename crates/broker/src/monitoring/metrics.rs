@@ -6,6 +6,7 @@ mod cluster;
 pub(crate) mod disk_times;
 pub(crate) mod groups;
 pub(crate) mod image;
+pub(crate) mod limits;
 mod measured;
 pub(crate) mod phases;
 mod problems;
@@ -90,6 +91,7 @@ pub(crate) struct Metrics {
     pub traffic: Arc<TrafficCounters>,
     pub cluster: ClusterMetrics,
     pub repair: RepairMetrics,
+    limits: Arc<limits::Refusals>,
     pub produced_bytes: Counter,
     pub fetched_bytes: Counter,
     throttled: Family<QuotaLabel, Counter>,
@@ -114,6 +116,7 @@ impl Metrics {
             traffic: Arc::default(),
             cluster: ClusterMetrics::register(&mut root),
             repair: RepairMetrics::register(root.sub_registry_with_prefix(PREFIX)),
+            limits: Arc::default(),
             produced_bytes: Counter::default(),
             fetched_bytes: Counter::default(),
             throttled: Family::default(),
@@ -189,6 +192,7 @@ pub(crate) fn register_collectors(root: &mut Registry, broker: &Arc<Broker>) {
             counted: Mutex::default(),
         }),
     );
+    limits::register(root, broker);
     register(root, Box::new(StorageMetrics { storage: broker.storage.clone() }));
     register(root, Box::new(ReplicationMetrics(Arc::downgrade(broker))));
     register(root, Box::new(TransactionMetrics(Arc::downgrade(broker))));

@@ -107,8 +107,10 @@ async fn run(broker: Arc<Broker>, mut compaction: Compaction) {
     loop {
         let started = clock.monotonic();
         let steps = if is_busy { 1 } else { STEPS_WHILE_IDLE };
-        let stepped = chronik_env::background(move || (work(&mut compaction, steps), compaction));
-        let (step, returned) = stepped.await;
+        let bytes_max = broker.options.decompressed_batch_max_bytes;
+        let stepping = move || (work(&mut compaction, steps), compaction);
+        let (step, returned) =
+            broker.options.decompression.run_in_background(bytes_max, stepping).await;
         compaction = returned;
         let settings = CleanerSettings::read(&broker);
         let pause = match step {

@@ -9,6 +9,7 @@ use chronik_config::{Authorizer, BootstrapUser, Cluster, NodeAuthentication, Sas
 use chronik_config_keys::ConfigMap;
 use chronik_coordinator::group::GroupCoordinatorConfig;
 use chronik_coordinator::transaction::TransactionCoordinatorConfig;
+use chronik_env::DecompressionBudget;
 use chronik_net::{Certificates, Limits};
 use chronik_peer::TlsClient;
 use chronik_raft::ElectionTimeouts;
@@ -79,6 +80,8 @@ pub struct Options {
     pub journal_direct_io: bool,
     /// Maximum size of the decompressed records of a batch.
     pub decompressed_batch_max_bytes: usize,
+    /// `memory.decompressed.bytes`. The console of the node uses the same budget.
+    pub decompression: Arc<DecompressionBudget>,
     /// Limit for `log.cleaner.dedupe.buffer.size`, which depends on the memory of the machine.
     pub key_map_bytes_max: usize,
     /// Maximum number of open segment and index files.
@@ -107,6 +110,8 @@ pub struct Options {
     pub fetch_session_slots: usize,
     /// `producer.id.expiration.ms`.
     pub producer_id_expiration_ms: i64,
+    /// `producer.id.max.count.per.partition`.
+    pub producers_per_partition_max: usize,
     /// `log.cleaner.enable`.
     pub compaction: bool,
     /// `log.retention.check.interval.ms`.

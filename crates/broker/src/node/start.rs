@@ -406,6 +406,7 @@ fn storage_options(
     storage.unflushed_bytes_max = options.unflushed_bytes_max;
     storage.cached_bytes_max = options.cached_bytes_max;
     storage.open_files_max = options.open_files_max;
+    storage.producers_per_log_max = options.producers_per_partition_max;
     // Acknowledgements must not wait for the data directories if the journal has a faster disk.
     if options.journal_dir.is_none() {
         storage.direct_write_bytes = (options.journal_file_bytes / DIRECT_WRITES_PER_FILE) as usize;

@@ -53,6 +53,7 @@ pub(crate) fn append_error(error: &AppendError) -> RequestError {
         // After this code, clients abort the transaction and continue with a new epoch.
         AppendError::SequenceOfEndedTransaction { .. } => ErrorCode::UnknownProducerId,
         AppendError::InvalidProducerEpoch { .. } => ErrorCode::InvalidProducerEpoch,
+        AppendError::TooManyProducers { .. } => ErrorCode::PolicyViolation,
         AppendError::InvalidTxnState => ErrorCode::InvalidTxnState,
         // Clients retry this code without a new search for the leader.
         AppendError::UnverifiedTransaction => ErrorCode::NotEnoughReplicas,

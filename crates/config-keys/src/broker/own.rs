@@ -88,6 +88,14 @@ broker_table! { OWN;
         "Memory for recent records that are already in segment files; older records are read through the page cache.";
     "memory.decompressed.batch.max.bytes": Int = Some("104857600"), AtLeast(1048576), ReadOnly,
         "The maximum decompressed size of a batch.";
+    "memory.decompressed.bytes": Long = None, AtLeast(1048576), ReadOnly,
+        "The decompressed bytes on which a node works at a time; further batches wait. Default: 1/32 of the machine's memory, between 128 MiB and 2 GiB.";
+    "group.max.count": Int = Some("1000000"), AtLeast(1), ReadOnly,
+        "The maximum number of groups in the cluster. Each partition of __consumer_offsets accepts new groups up to an equal share.";
+    "transactional.id.max.count": Int = Some("10000000"), AtLeast(1), ReadOnly,
+        "The maximum number of transactional IDs in the cluster. Each partition of __transaction_state accepts new IDs up to an equal share.";
+    "producer.id.max.count.per.partition": Int = Some("100000"), AtLeast(1), ReadOnly,
+        "The maximum number of idempotent and transactional producers of a partition. At the limit, those that were idle for five minutes are forgotten, or new ones are refused.";
     "audit.enable": Bool = Some("false"), Any, ReadOnly,
         "Write logins, denied requests and administrative changes to the topic __chronik_audit.";
     "log.open.files.max": Int = Some("4096"), AtLeast(16), ReadOnly,

@@ -1,7 +1,5 @@
 //! Records of a topic: search, whole records, and new ones.
 
-use std::sync::Arc;
-
 use axum::{
     Extension, Json,
     extract::{Path, Query},
@@ -13,7 +11,7 @@ use axum::{
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use chronik_admin::{extent, filter::RestrictedFilter, msgpack};
+use chronik_admin::{extent, msgpack};
 use chronik_client::{
     Client, ConsumedRecord, Fetched, Isolation, PartitionName, Partitioner, Position, Producer,
     ProducerOptions, Range, ReadOptions, Reader, Record, RecordHeader, Rejection, Topics,
@@ -27,7 +25,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use super::Caller;
 use crate::{
     failure::{ApiError, Result},
-    search::{self, Cursor, Part, Selector},
+    search::{self, Cursor, FilterProcess, Match, Part, Selector},
     view::View,
 };
 
@@ -131,6 +129,16 @@ fn row(consumed: &ConsumedRecord, max: usize, headers_max: usize) -> RecordRow {
     }
 }
 
+fn listed_row(found: &Match) -> RecordRow {
+    let mut row = row(&found.consumed, CONTENT_BYTES_MAX, HEADERS_MAX);
+    let contents = [&mut row.key, &mut row.value];
+    for (content, removed) in contents.into_iter().zip(found.removed_bytes) {
+        content.iter_mut().for_each(|content| content.size += removed);
+        row.size += removed;
+    }
+    row
+}
+
 pub(crate) fn routes() -> OpenApiRouter {
     OpenApiRouter::new().routes(routes!(list, produce)).routes(routes!(describe))
 }
@@ -171,12 +179,6 @@ async fn list(
     Query(query): Query<Search>,
 ) -> Result<Json<Records>> {
     let client = view.client().await?;
-    let text = query.filter.as_deref().map(str::trim).filter(|text| !text.is_empty());
-    let invalid = |reason| ApiError::invalid(format!("invalid filter: {reason}"));
-    let filter = text.map(RestrictedFilter::compile).transpose().map_err(invalid)?;
-    let key = query.key.as_ref().filter(|key| !key.is_empty());
-    let selector =
-        Selector { key: key.map(|key| key.clone().into()), filter: filter.map(Arc::new) };
     let metadata = client.metadata(Topics::Named(&[&topic])).await?;
     let known = metadata.topic(&topic).map_or(Err(ErrorCode::UnknownTopicOrPartition), |found| {
         if found.error.is_error() { Err(found.error) } else { Ok(found) }
@@ -191,18 +193,20 @@ async fn list(
         }
     };
     let _permit = view.searches.acquire().await;
+    let filter = match query.filter.as_deref().map(str::trim).filter(|text| !text.is_empty()) {
+        Some(text) => Some(FilterProcess::start(text).await?),
+        None => None,
+    };
+    let key = query.key.as_ref().filter(|key| !key.is_empty());
+    let selector = Selector { key: key.map(|key| key.clone().into()), filter };
     let limit = query.limit.unwrap_or(ROWS).clamp(1, ROWS_MAX);
     let bytes = view.size_bytes(&topic);
     let partitions = known.partitions.len();
     let reader = view.reading_client().await?;
-    let found = search::search(reader, &topic, cursor, &selector, limit, bytes, partitions).await?;
+    let found = search::search(reader, &topic, cursor, selector, limit, bytes, partitions).await?;
     let left = found.rest.left();
     Ok(Json(Records {
-        rows: found
-            .records
-            .iter()
-            .map(|record| row(record, CONTENT_BYTES_MAX, HEADERS_MAX))
-            .collect(),
+        rows: found.records.iter().map(listed_row).collect(),
         scanned: found.rest.total - left,
         total: found.rest.total,
         cursor: (left > 0).then(|| found.rest.to_string()),

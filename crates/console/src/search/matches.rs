@@ -2,15 +2,36 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use bytes::Bytes;
 use chronik_client::ConsumedRecord;
 
-use super::size;
+use super::{CONTENT_BYTES_MAX, size};
+
+/// A matching record. Of a long key or value it has one byte more than a list shows.
+pub(crate) struct Match {
+    pub consumed: ConsumedRecord,
+    /// The missing bytes of key and value.
+    pub removed_bytes: [usize; 2],
+}
+
+impl From<ConsumedRecord> for Match {
+    fn from(mut consumed: ConsumedRecord) -> Self {
+        let shorten = |content: &mut Option<Bytes>| {
+            let bytes = content.as_mut()?;
+            let kept = Bytes::copy_from_slice(bytes.get(..=CONTENT_BYTES_MAX)?);
+            Some(std::mem::replace(bytes, kept).len() - bytes.len())
+        };
+        let contents = [&mut consumed.record.key, &mut consumed.record.value];
+        let removed_bytes = contents.map(|content| shorten(content).unwrap_or(0));
+        Self { consumed, removed_bytes }
+    }
+}
 
 /// The matching records of each partition, in the order of the search.
 pub(super) struct Matches {
     is_newest_first: bool,
     limit: usize,
-    partitions: BTreeMap<i32, VecDeque<ConsumedRecord>>,
+    partitions: BTreeMap<i32, VecDeque<Match>>,
     /// The first offset that did not fit, by partition.
     surplus: BTreeMap<i32, i64>,
 }
@@ -25,7 +46,7 @@ impl Matches {
     }
 
     /// Adds matches of the next part of a partition, ordered by offset.
-    pub fn add(&mut self, partition: i32, mut records: Vec<ConsumedRecord>) {
+    pub fn add(&mut self, partition: i32, mut records: Vec<Match>) {
         if self.is_newest_first {
             records.reverse();
         }
@@ -37,18 +58,18 @@ impl Matches {
             kept.push_back(record);
         }
         if let Some(record) = records.next() {
-            self.surplus.entry(partition).or_insert(record.offset);
+            self.surplus.entry(partition).or_insert(record.consumed.offset);
         }
     }
 
     /// The first records by time, until their number or their size reaches the limit. Also returns the first offset
     /// that is left in each partition.
-    pub fn merge(mut self, bytes_max: usize) -> (Vec<ConsumedRecord>, BTreeMap<i32, i64>) {
-        let mut merged: Vec<ConsumedRecord> = Vec::new();
+    pub fn merge(mut self, bytes_max: usize) -> (Vec<Match>, BTreeMap<i32, i64>) {
+        let mut merged: Vec<Match> = Vec::new();
         let mut bytes = 0;
         while merged.len() < self.limit && bytes < bytes_max {
             let first =
-                |records: &VecDeque<ConsumedRecord>| Some(records.front()?.record.timestamp);
+                |records: &VecDeque<Match>| Some(records.front()?.consumed.record.timestamp);
             let firsts =
                 self.partitions.iter().filter_map(|(id, records)| Some((first(records)?, *id)));
             let next = if self.is_newest_first { firsts.max() } else { firsts.min() };
@@ -57,13 +78,13 @@ impl Matches {
             else {
                 break;
             };
-            bytes += size(&record).min(super::CONTENT_BYTES_MAX);
+            bytes += size(&record.consumed).min(CONTENT_BYTES_MAX);
             merged.push(record);
         }
         let mut left = self.surplus;
         for (partition, records) in self.partitions {
             if let Some(record) = records.front() {
-                left.insert(partition, record.offset);
+                left.insert(partition, record.consumed.offset);
             }
         }
         (merged, left)
@@ -77,17 +98,20 @@ mod tests {
 
     use super::*;
 
-    fn records(partition: i32, all: &[(i64, i64)]) -> Vec<ConsumedRecord> {
+    fn records(partition: i32, all: &[(i64, i64)]) -> Vec<Match> {
         let record = |(offset, time): &(i64, i64)| ConsumedRecord {
             partition: PartitionName::new("t", partition),
             offset: *offset,
             record: Record { timestamp: Timestamp(*time), ..Record::default() },
         };
-        all.iter().map(record).collect()
+        all.iter().map(record).map(Match::from).collect()
     }
 
-    fn offsets(records: &[ConsumedRecord]) -> Vec<(i32, i64)> {
-        records.iter().map(|record| (record.partition.partition, record.offset)).collect()
+    fn offsets(records: &[Match]) -> Vec<(i32, i64)> {
+        records
+            .iter()
+            .map(|record| (record.consumed.partition.partition, record.consumed.offset))
+            .collect()
     }
 
     #[test]

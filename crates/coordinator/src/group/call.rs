@@ -4,14 +4,17 @@ use std::time::Duration;
 
 use chronik_metadata::MetadataImage;
 use chronik_protocol::messages::{JoinGroupResponse, SyncGroupResponse};
+use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{ErrorCode, Offset};
 
 use super::classic_group::Group;
 use super::deadline::Timer;
 use super::member::{Member, WaitingRequest};
 use super::rebalance_report::RebalanceCause;
+use super::shard::Groups;
 use super::undo::Undo;
 use super::{GroupCoordinatorConfig, GroupId, MemberId, rebalance, record};
+use crate::shard::share_of;
 use crate::timers::Timers;
 use crate::{Effects, Now, Record, Release, RequestId, Response};
 
@@ -77,10 +80,14 @@ impl Call<'_> {
     }
 
     /// A new empty group. The expiry timer removes it if no member joins.
-    pub(super) fn new_group(&mut self, id: &str) -> Group {
+    pub(super) fn new_group(&mut self, id: &str, groups: &Groups) -> Result<Group, ErrorCode> {
+        if groups.len() >= share_of(self.config.groups_max, self.image, CONSUMER_OFFSETS) {
+            self.effects.is_full = true;
+            return Err(ErrorCode::PolicyViolation);
+        }
         let group = Group::new(id.into(), Some(self.now.wall));
         self.schedule_expiry_check(&group);
-        group
+        Ok(group)
     }
 
     /// Schedules a check for expired offsets within the check interval.

@@ -14,6 +14,8 @@ pub struct GroupCoordinatorConfig {
     pub initial_rebalance_delay: Duration,
     /// `group.max.size`: the maximum number of members.
     pub group_members_max: usize,
+    /// `group.max.count`: the maximum number of groups in all shards. Kafka has no such limit.
+    pub groups_max: usize,
     /// The time after which a new member is removed if it still waits for its first response. In Kafka,
     /// this is a constant.
     pub new_member_join_timeout: Duration,
@@ -36,6 +38,7 @@ impl Default for GroupCoordinatorConfig {
             session_timeout_max: Duration::from_secs(1800),
             initial_rebalance_delay: Duration::from_secs(3),
             group_members_max: i32::MAX as usize,
+            groups_max: 1_000_000,
             new_member_join_timeout: Duration::from_secs(300),
             offset_metadata_max: 4096,
             offsets_retention: Duration::from_secs(7 * 24 * 3600),

@@ -111,7 +111,8 @@ fn validate(
         return error(ErrorCode::UnknownMemberId);
     }
     // Check this before the group is stored, so that a rejected request leaves no empty group.
-    let mut group = call.new_group(&request.group_id);
+    let created = call.new_group(&request.group_id, groups);
+    let mut group = created.map_err(|code| JoinError(code, String::new()))?;
     if !group.supports(&join.parameters) {
         call.timers.cancel(Timer::Expiry(GroupId::clone(&group.id)));
         return error(ErrorCode::InconsistentGroupProtocol);

@@ -116,7 +116,8 @@ fn validate<'g>(
             return Err(unknown_group);
         }
         // A simple group: its consumers assign partitions themselves and only commit offsets.
-        groups.insert(request.group_id.as_ref().into(), call.new_group(&request.group_id));
+        let group = call.new_group(&request.group_id, groups)?;
+        groups.insert(request.group_id.as_ref().into(), group);
     }
     let group = groups.get_mut(&*request.group_id).ok_or(ErrorCode::GroupIdNotFound)?;
     validate_member(group, request, call.effects.transaction.is_some())?;

@@ -42,6 +42,7 @@ impl Shard for GroupShard {
     type Config = GroupCoordinatorConfig;
 
     const TOPIC: &'static str = CONSUMER_OFFSETS;
+    const LIMIT_KEY: &'static str = "group.max.count";
 
     fn new(config: GroupCoordinatorConfig) -> Self {
         Self {

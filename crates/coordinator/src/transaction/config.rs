@@ -9,6 +9,8 @@ pub struct TransactionCoordinatorConfig {
     pub timeout_max: Duration,
     /// `transactional.id.expiration.ms`: the time after which an unused transactional ID is removed.
     pub id_expiration: Duration,
+    /// `transactional.id.max.count`: the maximum number of transactional IDs in all shards. Kafka has no such limit.
+    pub ids_max: usize,
     /// `transaction.remove.expired.transaction.cleanup.interval.ms`: the time between two checks for
     /// unused transactional IDs.
     pub id_expiration_check_interval: Duration,
@@ -27,6 +29,7 @@ impl Default for TransactionCoordinatorConfig {
         Self {
             timeout_max: Duration::from_secs(900),
             id_expiration: Duration::from_secs(7 * 24 * 3600),
+            ids_max: 10_000_000,
             id_expiration_check_interval: Duration::from_secs(3600),
             wait_max: Duration::from_secs(1),
             waiting_max: 100,

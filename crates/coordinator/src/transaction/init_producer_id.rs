@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use chronik_types::internal_topics::TRANSACTION_STATE;
 use chronik_types::{ErrorCode, ProducerId, TransactionProtocol};
 
 use super::call::Call;
@@ -9,6 +10,7 @@ use super::partition_set::PartitionSet;
 use super::state::{State, StoredTransaction};
 use super::waiting::ProducerRequest;
 use super::{ProducerIdentity, Rejection, TransactionalId};
+use crate::shard::share_of;
 
 /// An InitProducerId request with a transactional ID.
 #[derive(Clone, Debug)]
@@ -37,6 +39,11 @@ impl ProducerRequest for InitProducerId {
             return Some(Err(ErrorCode::InvalidTransactionTimeout.into()));
         }
         let Some(stored) = call.stored(&self.transactional_id) else {
+            let share = share_of(call.config.ids_max, call.ctx.image, TRANSACTION_STATE);
+            if call.transactions.len() >= share {
+                call.effects.is_full = true;
+                return Some(Err(ErrorCode::PolicyViolation.into()));
+            }
             return Some(Ok(self.assign(call, ProducerIdentity::first(self.new_id))));
         };
         let (state, current, previous) = (stored.state, stored.producer, stored.previous);

@@ -32,6 +32,7 @@ impl Shard for TransactionShard {
     type Config = TransactionCoordinatorConfig;
 
     const TOPIC: &'static str = TRANSACTION_STATE;
+    const LIMIT_KEY: &'static str = "transactional.id.max.count";
 
     fn new(config: TransactionCoordinatorConfig) -> Self {
         Self {

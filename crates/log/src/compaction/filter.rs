@@ -20,7 +20,7 @@ use chronik_types::{Offset, ProducerId};
 
 use crate::compaction::aborted::AbortedRange;
 use crate::compaction::producers::ProducerBatches;
-use crate::compaction::round::CompactionRound;
+use crate::compaction::round::{CompactionRound, excess_bytes};
 use crate::mutations;
 
 /// The part of a batch that remains.
@@ -49,6 +49,8 @@ pub(crate) struct FilterProgress {
     unfinished: BTreeSet<ProducerId>,
     /// The offset after the last tombstone or marker that was removed.
     pub(crate) purged_end: Offset,
+    /// The [`excess_bytes`] that no step has counted yet.
+    pub(crate) excess_bytes: u64,
 }
 
 impl FilterProgress {
@@ -120,6 +122,7 @@ impl BatchFilter {
         batch: &[u8],
     ) -> Result<Remainder, RebuildError> {
         let records = records(batch, self.decompressed_bytes_max)?;
+        progress.excess_bytes += excess_bytes(batch, &records);
         let header = records.header();
         let can_purge = self.can_purge(header);
         let (mut retained, mut has_tombstones) = (Vec::new(), false);

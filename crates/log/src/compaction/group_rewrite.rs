@@ -91,6 +91,7 @@ impl GroupRewrite {
             let mut compacted = Vec::new();
             let mut emit = |batch| compacted.push(batch);
             let changed = rewriter.push(&header, &batch, self.source.aborted(), &mut emit);
+            *bytes += std::mem::take(&mut rewriter.progress.excess_bytes);
             let is_changed = changed.map_err(CompactionError::unreadable(&header))?;
             match &mut self.output {
                 Some(output) => {

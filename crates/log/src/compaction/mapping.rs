@@ -59,6 +59,7 @@ impl Mapping {
             }
             let bytes_max = candidate.options.decompressed_batch_bytes_max;
             let added = self.round.add(&header, &batch, self.source.aborted(), bytes_max);
+            *bytes += std::mem::take(&mut self.round.excess_bytes);
             if !added.map_err(CompactionError::unreadable(&header))? {
                 let is_empty = self.round.end == self.dirty_from;
                 let records = usize::try_from(header.record_count).unwrap_or(0);

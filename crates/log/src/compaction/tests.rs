@@ -5,6 +5,7 @@
 //! every start offset.
 
 mod crashes;
+mod decompression;
 pub(crate) mod disk_log;
 pub(crate) mod generated;
 pub(crate) mod memory_log;

@@ -344,6 +344,20 @@ fn open_transactions_never_expire() {
 }
 
 #[test]
+fn new_producer_at_the_limit_replaces_only_an_idle_one_without_transaction() {
+    let mut producers = Producers::default();
+    let (idempotent, new) = (ProducerId(8), ProducerId(9));
+    let mut builder = BatchBuilder::new().producer(idempotent, ProducerEpoch(0), 0);
+    builder.append(Timestamp(1), None, None, &[]).unwrap();
+    producers.apply(&valid(builder.build().unwrap()).header, None, 1);
+    producers.apply(&record(0, 0).header, None, 1);
+    assert!(producers.make_room(new, 299_000, 2).is_err());
+    assert!(producers.make_room(idempotent, 299_000, 2).is_ok());
+    assert!(producers.make_room(new, 301_000, 2).is_ok());
+    assert!(producers.contains(PRODUCER) && !producers.contains(idempotent));
+}
+
+#[test]
 fn limit_on_producers_does_not_remove_open_transactions() {
     let mut producers = Producers::default();
     producers.apply(&record(0, 0).header, None, 1);

@@ -175,6 +175,14 @@ pub enum BatchError {
     Decompress(#[from] DecompressError),
 }
 
+impl BatchError {
+    /// Whether the records exceed the limit for their decompression.
+    #[must_use]
+    pub fn is_over_limit(&self) -> bool {
+        matches!(self, Self::Decompress(DecompressError::TooLarge { .. }))
+    }
+}
+
 /// The header of a record batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchHeader {
@@ -205,6 +213,12 @@ pub struct BatchHeader {
 }
 
 impl BatchHeader {
+    /// Whether the records are compressed.
+    #[must_use]
+    pub fn is_compressed(&self) -> bool {
+        self.attributes.compression_type() != Ok(CompressionType::None)
+    }
+
     /// Reads the header at the start of `bytes`, which can contain less than the full batch.
     ///
     /// # Errors

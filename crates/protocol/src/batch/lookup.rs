@@ -1,6 +1,6 @@
 //! Timestamp lookup in a batch, for ListOffsets.
 //!
-//! Compressed batches are decompressed incrementally, without keeping the records.
+//! Compressed batches are decompressed incrementally, without keeping the records, up to `max_decompressed_bytes`.
 
 use chronik_types::{Offset, Timestamp};
 
@@ -18,6 +18,7 @@ pub fn find_timestamp(
     batch: &[u8],
     target: Timestamp,
     from: Offset,
+    max_decompressed_bytes: usize,
 ) -> Result<Option<(Offset, Timestamp)>, BatchError> {
     let header = BatchHeader::of(batch)?;
     // The max timestamp is correct, because it was validated at the append.
@@ -25,7 +26,7 @@ pub fn find_timestamp(
         return Ok(None);
     }
     let mut found = None;
-    for_each(batch, &header, |offset, timestamp| {
+    for_each(batch, &header, max_decompressed_bytes, |offset, timestamp| {
         if offset >= from && timestamp >= target {
             found = Some((offset, timestamp));
         }
@@ -38,10 +39,13 @@ pub fn find_timestamp(
 ///
 /// # Errors
 /// [`BatchError`] if the batch is malformed. Bytes after the found record are not checked.
-pub fn find_max_timestamp(batch: &[u8]) -> Result<Option<(Offset, Timestamp)>, BatchError> {
+pub fn find_max_timestamp(
+    batch: &[u8],
+    max_decompressed_bytes: usize,
+) -> Result<Option<(Offset, Timestamp)>, BatchError> {
     let header = BatchHeader::of(batch)?;
     let mut greatest: Option<(Offset, Timestamp)> = None;
-    for_each(batch, &header, |offset, timestamp| {
+    for_each(batch, &header, max_decompressed_bytes, |offset, timestamp| {
         if greatest.is_none_or(|(_, max)| timestamp > max) {
             greatest = Some((offset, timestamp));
         }
@@ -55,6 +59,7 @@ pub fn find_max_timestamp(batch: &[u8]) -> Result<Option<(Offset, Timestamp)>, B
 fn for_each(
     batch: &[u8],
     header: &BatchHeader,
+    max_decompressed_bytes: usize,
     visit: impl FnMut(Offset, Timestamp) -> bool,
 ) -> Result<(), BatchError> {
     if header.record_count == 0 {
@@ -64,8 +69,9 @@ fn for_each(
     let stored = batch.get(HEADER_BYTES..).unwrap_or_default();
     match header.attributes.compression_type()? {
         CompressionType::None => scan(&mut SliceSource::new(stored), header, visit),
-        // No limit is needed: the length was validated at the append, and memory is limited by the window.
-        codec => scan(&mut StreamSource::new(codec, stored, usize::MAX)?, header, visit),
+        codec => {
+            scan(&mut StreamSource::new(codec, stored, max_decompressed_bytes)?, header, visit)
+        }
     }
 }
 

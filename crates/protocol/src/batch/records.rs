@@ -39,8 +39,15 @@ pub fn records(
 
 impl BatchRecords<'_> {
     /// The encoded records, without compression.
-    pub(super) fn bytes(&self) -> &[u8] {
+    #[must_use]
+    pub fn bytes(&self) -> &[u8] {
         &self.bytes
+    }
+
+    /// The same records, independent of the batch. Copies only records that were not compressed.
+    #[must_use]
+    pub fn into_owned(self) -> BatchRecords<'static> {
+        BatchRecords { header: self.header, bytes: Cow::Owned(self.bytes.into_owned()) }
     }
 
     /// The header of the batch.

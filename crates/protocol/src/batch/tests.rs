@@ -202,9 +202,9 @@ fn append_time_applies_to_all_records() {
     let batch = builder.build().unwrap();
     assert!(read_all(&batch).unwrap().iter().all(|(_, record)| record.timestamp == 777));
     let first = Some((Offset(0), Timestamp(777)));
-    assert_eq!(find_max_timestamp(&batch).unwrap(), first);
-    assert_eq!(find_timestamp(&batch, Timestamp(777), Offset(0)).unwrap(), first);
-    assert_eq!(find_timestamp(&batch, Timestamp(778), Offset(0)).unwrap(), None);
+    assert_eq!(find_max_timestamp(&batch, usize::MAX).unwrap(), first);
+    assert_eq!(find_timestamp(&batch, Timestamp(777), Offset(0), usize::MAX).unwrap(), first);
+    assert_eq!(find_timestamp(&batch, Timestamp(778), Offset(0), usize::MAX).unwrap(), None);
 }
 
 #[test]
@@ -215,8 +215,8 @@ fn lookup_returns_the_first_of_equal_timestamps() {
     }
     let batch = builder.build().unwrap();
     let second = Some((Offset(8), Timestamp(3)));
-    assert_eq!(find_max_timestamp(&batch).unwrap(), second);
-    assert_eq!(find_timestamp(&batch, Timestamp(2), Offset(0)).unwrap(), second);
+    assert_eq!(find_max_timestamp(&batch, usize::MAX).unwrap(), second);
+    assert_eq!(find_timestamp(&batch, Timestamp(2), Offset(0), usize::MAX).unwrap(), second);
 }
 
 #[test]
@@ -239,7 +239,7 @@ fn batches_can_have_offset_gaps_or_no_records() {
         empty[21..23].copy_from_slice(&attributes.to_be_bytes());
         empty[57..61].copy_from_slice(&0i32.to_be_bytes());
         assert_eq!(read_all(&empty), Ok(vec![]));
-        assert_eq!(find_max_timestamp(&empty), Ok(None));
+        assert_eq!(find_max_timestamp(&empty, usize::MAX), Ok(None));
     }
     assert_eq!(BatchBuilder::new().build().unwrap_err(), BuildError::Empty);
 }
@@ -454,11 +454,11 @@ proptest! {
             .iter()
             .find(|(offset, record)| offset.0 >= from && record.timestamp >= target)
             .map(|(offset, record)| (*offset, Timestamp(record.timestamp)));
-        prop_assert_eq!(find_timestamp(&batch, Timestamp(target), Offset(from)).unwrap(), expected);
+        prop_assert_eq!(find_timestamp(&batch, Timestamp(target), Offset(from), usize::MAX).unwrap(), expected);
         let greatest = all.iter().map(|(_, r)| r.timestamp).max().unwrap();
         let expected = all.iter().find(|(_, r)| r.timestamp == greatest).unwrap().0;
         let expected = Some((expected, Timestamp(greatest)));
-        prop_assert_eq!(find_max_timestamp(&batch).unwrap(), expected);
+        prop_assert_eq!(find_max_timestamp(&batch, usize::MAX).unwrap(), expected);
     }
 
     #[test]
@@ -505,7 +505,7 @@ proptest! {
         batch[21..23].copy_from_slice(&attributes.to_be_bytes());
         batch[57..61].copy_from_slice(&count.to_be_bytes());
         let _ = read_all(&batch);
-        let _ = find_max_timestamp(&batch);
-        let _ = find_timestamp(&batch, Timestamp(0), Offset(0));
+        let _ = find_max_timestamp(&batch, usize::MAX);
+        let _ = find_timestamp(&batch, Timestamp(0), Offset(0), usize::MAX);
     }
 }

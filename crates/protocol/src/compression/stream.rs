@@ -10,6 +10,10 @@ const ZSTD_WINDOW_LOG_MAX: u32 = 27;
 
 /// The initial buffer size of [`decompress`].
 const INITIAL_BYTES: usize = 32 * 1024;
+/// Up to this size the buffer of [`decompress`] doubles. Then it grows in steps of this size.
+const STEP_BYTES: usize = 4 << 20;
+/// The capacity of a buffer that exceeds [`STEP_BYTES`], so that it is not moved. Unused capacity takes no memory.
+const LARGE_CAPACITY: usize = 128 << 20;
 
 /// Decompresses data incrementally, up to a limit.
 pub struct Decompressor<'a> {
@@ -104,8 +108,12 @@ pub fn decompress(
     let mut filled = 0;
     loop {
         if filled == out.len() {
-            // The buffer doubles, so that its size follows the decompressed length.
-            out.resize(filled.saturating_mul(2).max(INITIAL_BYTES), 0);
+            // One byte more than the limit shows that it is exceeded.
+            let left = (max_bytes - filled).saturating_add(1);
+            if filled == STEP_BYTES {
+                out.reserve_exact(left.min(LARGE_CAPACITY));
+            }
+            out.resize(filled + filled.clamp(INITIAL_BYTES, STEP_BYTES).min(left), 0);
         }
         let count = source.read(out.get_mut(filled..).unwrap_or_default())?;
         if count == 0 {

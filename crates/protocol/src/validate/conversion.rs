@@ -13,7 +13,7 @@ use crate::varint::{read_varint, read_varlong, varint_bytes, write_varint};
 
 /// Checks the records of a batch with a valid header, and converts the batch if necessary.
 pub(super) fn to_stored_form(
-    batch: BytesMut,
+    batch: &mut BytesMut,
     header: BatchHeader,
     codec: CompressionType,
     rules: &BatchRules,
@@ -24,12 +24,12 @@ pub(super) fn to_stored_form(
         let summary = match codec {
             CompressionType::None => check_records(&mut SliceSource::new(stored), &header, rules)?,
             _ => {
-                let bound = rules.max_decompressed_bytes;
+                let bound = rules.decompression_limit();
                 check_records(&mut StreamSource::new(codec, stored, bound)?, &header, rules)?
             }
         };
         if summary.consecutive {
-            return Ok(in_place(batch, header, &summary, rules));
+            return Ok(in_place(std::mem::take(batch), header, &summary, rules));
         }
         let plain = decompressed_records(codec, stored, rules)?;
         let renumbered = renumber(plain.as_deref().unwrap_or(stored), header.record_count)?;
@@ -44,6 +44,9 @@ pub(super) fn to_stored_form(
     let plain = decompressed_records(codec, stored, rules)?;
     let plain = plain.as_deref().unwrap_or(stored);
     let summary = check_records(&mut SliceSource::new(plain), &header, rules)?;
+    if summary.consecutive && target == CompressionType::None {
+        return Ok(rebuild(header, &summary, rules, target, plain));
+    }
     let records = if summary.consecutive {
         compress(target, level, plain).map_err(compression_error)?
     } else {
@@ -77,7 +80,7 @@ fn decompressed_records(
     match codec {
         CompressionType::None => Ok(None),
         _ => Ok(Some(
-            decompress(codec, stored, rules.max_decompressed_bytes).map_err(BatchError::from)?,
+            decompress(codec, stored, rules.decompression_limit()).map_err(BatchError::from)?,
         )),
     }
 }

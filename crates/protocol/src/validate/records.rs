@@ -8,7 +8,6 @@ use super::{BatchRules, InvalidBatch, MAX_RECORD_ERRORS, RejectedRecord};
 use crate::batch::{
     BatchError, BatchHeader, RecordError, RecordSource, ScannedRecord, TimestampType, scan_record,
 };
-use crate::compression::CompressionType;
 
 /// The first Produce version with record errors in the response (KIP-467).
 const RECORD_ERRORS_VERSION_MIN: i16 = 8;
@@ -32,7 +31,7 @@ pub(super) fn check_records(
 ) -> Result<RecordSummary, InvalidBatch> {
     let mut summary = RecordSummary { max_timestamp: -1, index_of_max: -1, consecutive: true };
     let mut rejected = RejectedRecords::default();
-    let is_compressed = header.attributes.compression_type() != Ok(CompressionType::None);
+    let is_compressed = header.is_compressed();
     for index in 0..header.record_count {
         let record = scan_record(source)?;
         if is_compressed && record.bytes > rules.max_record_bytes {
@@ -130,7 +129,7 @@ impl RejectedRecords {
         } else {
             (ErrorCode::InvalidRecord, "missing key")
         };
-        let message = Cow::Owned(format!("{} records rejected: {reason}", self.count));
-        Err(InvalidBatch { error, message, record_errors: self.listed, before_log: false })
+        let message = format!("{} records rejected: {reason}", self.count);
+        Err(InvalidBatch { record_errors: self.listed, ..InvalidBatch::new(error, message) })
     }
 }

@@ -79,7 +79,11 @@ impl Node {
     }
 
     pub fn start_with(data: &Path, settings: &[&str]) -> Self {
-        let mut process = Command::new(env!("CARGO_BIN_EXE_chronik"))
+        Self::start_program(Path::new(env!("CARGO_BIN_EXE_chronik")), data, settings)
+    }
+
+    pub fn start_program(program: &Path, data: &Path, settings: &[&str]) -> Self {
+        let mut process = Command::new(program)
             .env_clear()
             .args(["start", "--override", "group.initial.rebalance.delay.ms=0"])
             .args(settings.iter().flat_map(|setting| ["--override", setting]))
@@ -93,6 +97,11 @@ impl Node {
         BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
         let address = line.trim_end().rsplit_once("://").unwrap().1.to_owned();
         Self { process, address }
+    }
+
+    /// The ID of the process.
+    pub fn id(&self) -> u32 {
+        self.process.id()
     }
 
     /// Runs a command in bash, where `chronik` uses this node.

@@ -11,6 +11,7 @@
 mod response;
 #[cfg(test)]
 pub(crate) mod tests;
+mod validation;
 mod verification;
 
 use std::borrow::Cow;
@@ -22,17 +23,16 @@ use std::time::Duration;
 use bytes::BytesMut;
 use chronik_log::{AppendOrigin, AppendPermit};
 use chronik_net::RequestFrame;
-use chronik_protocol::batch::BatchHeader;
 use chronik_protocol::codec::Records;
-use chronik_protocol::compression::CompressionType;
 use chronik_protocol::messages::{ProduceRequest, ProduceResponse};
-use chronik_protocol::validate::{self, ValidBatch};
+use chronik_protocol::validate::ValidBatch;
 use chronik_security::acl::Operation;
 use chronik_security::quota::Quota;
 use chronik_types::{Acks, ErrorCode, Monotonic, TopicId, TopicPartition};
 
 use crate::Broker;
 use crate::monitoring::audit::Kind;
+use crate::monitoring::metrics::limits;
 use crate::monitoring::metrics::phases::Phase;
 use crate::mutations;
 use crate::partition::Partition;
@@ -237,7 +237,7 @@ async fn append(
     if acks == Acks::All && partition.is_under_min_isr() {
         return Err(RequestError::from(ErrorCode::NotEnoughReplicas).into());
     }
-    let valid = validate(ctx, &partition, batch).await?;
+    let valid = validation::validate(ctx, &partition, batch).await?;
     let needs_id = valid.header.attributes.is_transactional();
     if needs_id && !is_transactional && !mutations::ignore_transactional_flag() {
         ctx.audit_denial();
@@ -249,50 +249,14 @@ async fn append(
     let permit = ctx.broker.admit_client(bytes, deadline).await;
     ctx.phase_ended(Phase::Queue);
     let mut permit = permit.map_err(RequestError::from)?;
-    let appended = append_valid(acks, partition, valid, &mut permit)?;
+    let appended = append_valid(&ctx.broker, acks, partition, valid, &mut permit)?;
     ctx.broker.monitoring.metrics.produced_bytes.inc_by(bytes as u64);
     ctx.broker.monitoring.metrics.traffic.produced(&appended.partition, bytes as u64, records);
     Ok(appended)
 }
 
-/// Validates a batch. Large compressed batches are validated on the blocking pool, because they must be
-/// decompressed.
-async fn validate(
-    ctx: &RequestContext,
-    partition: &Partition,
-    batch: BytesMut,
-) -> Result<ValidBatch, RejectedAppend> {
-    let settings = partition.settings();
-    let now = ctx.broker.env.clock.wall();
-    let version = ctx.version;
-    let validate = move |batch| validate::validate_batch(batch, &settings.rules(now, version));
-    let validated = if is_costly(&batch) {
-        chronik_env::blocking(move || validate(batch)).await
-    } else {
-        validate(batch)
-    };
-    validated.map_err(|invalid| {
-        let before_log = invalid.before_log;
-        let records = invalid.record_errors.into_iter().map(|r| (r.batch_index, r.message));
-        let error = RequestError {
-            code: invalid.error,
-            message: Some(invalid.message),
-            records: records.collect(),
-        };
-        if before_log { error.into() } else { RejectedAppend::by_log(error, partition) }
-    })
-}
-
-/// Whether the validation of a batch is too expensive for an async worker thread.
-fn is_costly(batch: &[u8]) -> bool {
-    const LARGE: usize = 16 << 10;
-    let compressed = BatchHeader::parse(batch).is_ok_and(|header| {
-        header.attributes.compression_type().is_ok_and(|codec| codec != CompressionType::None)
-    });
-    compressed && batch.len() > LARGE
-}
-
 fn append_valid(
+    broker: &Broker,
     acks: Acks,
     partition: Arc<Partition>,
     batch: ValidBatch,
@@ -300,6 +264,11 @@ fn append_valid(
 ) -> Result<Appended, RejectedAppend> {
     let appended = partition
         .append(permit, batch, AppendOrigin::Client)
+        .inspect_err(|error| {
+            if error.code == ErrorCode::PolicyViolation {
+                limits::refused(broker, limits::PRODUCERS_KEY, &partition);
+            }
+        })
         .map_err(|error| RejectedAppend::by_log(error, &partition))?;
     let end = appended.last_offset.next();
     Ok(Appended {

@@ -1,0 +1,189 @@
+//! Filter process: runs the jq filter of one search, so that no filter can end or stall a node.
+//!
+//! | the console sends | the process responds |
+//! |---|---|
+//! | the filter | the error of its compilation, or null |
+//! | a number of records, and the records | one byte for each: 1 if it matches |
+//!
+//! Numbers have 8 bytes. Other fields have their length first, or -1 for null. Both sides are the same program, so the
+//! encoding has no version.
+
+use std::{
+    io::{self, Read, Write as _},
+    process::ExitCode,
+};
+
+use axum::http::StatusCode;
+use bytes::Bytes;
+use chronik_admin::filter::Filter;
+use chronik_client::{ConsumedRecord, PartitionName, Record, RecordHeader};
+use chronik_env::{Child, ChildKind};
+use chronik_types::Timestamp;
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _, BufWriter},
+    net::UnixStream,
+    sync::{Semaphore, SemaphorePermit},
+    time::timeout,
+};
+
+use super::{STEP_TIMEOUT_MAX, exceeded};
+use crate::failure::{ApiError, Result};
+
+const KIND: ChildKind =
+    ChildKind { name: "chronik-filter", memory_bytes: 256 << 20, cpu_time: STEP_TIMEOUT_MAX };
+/// Limit of the processes of all users.
+const PROCESSES_MAX: usize = 4;
+/// The records in one message.
+const RECORDS_PER_MESSAGE: usize = 256;
+/// Limit of the error of a compilation, which can repeat the filter many times.
+const REASON_CHARS_MAX: usize = 1_000;
+const BUFFER_BYTES: usize = 64 << 10;
+
+static PROCESSES: Semaphore = Semaphore::const_new(PROCESSES_MAX);
+
+/// A process with a compiled filter. It is killed when this is dropped.
+pub(crate) struct FilterProcess {
+    connection: BufWriter<UnixStream>,
+    _child: Child,
+    _permit: SemaphorePermit<'static>,
+}
+
+impl FilterProcess {
+    /// Starts a process, if necessary after the end of another one.
+    pub async fn start(code: &str) -> Result<Self> {
+        let unavailable = |text| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text);
+        let Ok(Ok(permit)) = timeout(STEP_TIMEOUT_MAX, PROCESSES.acquire()).await else {
+            let text = format!("{PROCESSES_MAX} other searches with a filter are running");
+            return Err(unavailable(text).hint("Try again, or use `chronik consume --filter`."));
+        };
+        let (child, connection) = KIND.spawn().await.map_err(|error| {
+            unavailable(format!("the process for the filter cannot start: {error}"))
+                .hint("It needs /proc, and a limit of processes that is not reached.")
+        })?;
+        let connection = BufWriter::with_capacity(BUFFER_BYTES, connection);
+        let mut process = Self { connection, _child: child, _permit: permit };
+        match timeout(STEP_TIMEOUT_MAX, process.compile(code)).await {
+            Ok(Ok(None)) => Ok(process),
+            Ok(Ok(Some(reason))) => Err(ApiError::invalid(format!("invalid filter: {reason}"))),
+            Ok(Err(_)) | Err(_) => Err(exceeded("the filter is too large or nested too deeply")),
+        }
+    }
+
+    /// Removes the records that do not match, or that the filter does not fit.
+    pub async fn retain(&mut self, records: &mut Vec<ConsumedRecord>) -> Result<()> {
+        let mut matches = Vec::with_capacity(records.len());
+        for part in records.chunks(RECORDS_PER_MESSAGE) {
+            matches.extend(self.evaluate(part).await.map_err(|_| ended_at(part))?);
+        }
+        let mut matches = matches.into_iter();
+        records.retain(|_| matches.next() == Some(1));
+        Ok(())
+    }
+
+    async fn compile(&mut self, code: &str) -> io::Result<Option<String>> {
+        self.send(Some(code.as_bytes())).await?;
+        self.connection.flush().await?;
+        let Ok(length) = u64::try_from(self.connection.read_i64().await?) else { return Ok(None) };
+        let mut reason = String::new();
+        (&mut self.connection).take(length).read_to_string(&mut reason).await?;
+        Ok(Some(reason))
+    }
+
+    async fn evaluate(&mut self, records: &[ConsumedRecord]) -> io::Result<Vec<u8>> {
+        self.connection.write_i64(records.len() as i64).await?;
+        for ConsumedRecord { partition, offset, record } in records {
+            let headers = record.headers.len() as i64;
+            for number in [partition.partition.into(), *offset, record.timestamp.0, headers] {
+                self.connection.write_i64(number).await?;
+            }
+            self.send(Some(partition.topic.as_bytes())).await?;
+            self.send(record.key.as_deref()).await?;
+            self.send(record.value.as_deref()).await?;
+            for header in &record.headers {
+                self.send(Some(&header.key)).await?;
+                self.send(header.value.as_deref()).await?;
+            }
+        }
+        self.connection.flush().await?;
+        let mut matches = vec![0; records.len()];
+        self.connection.read_exact(&mut matches).await?;
+        Ok(matches)
+    }
+
+    async fn send(&mut self, bytes: Option<&[u8]>) -> io::Result<()> {
+        self.connection.write_i64(bytes.map_or(-1, |bytes| bytes.len() as i64)).await?;
+        self.connection.write_all(bytes.unwrap_or_default()).await
+    }
+}
+
+/// The error for a process that has ended while it evaluated these records.
+fn ended_at(records: &[ConsumedRecord]) -> ApiError {
+    let place = match records {
+        [one] => format!(" at {} offset {}", one.partition, one.offset),
+        [first, .., last] => {
+            format!(" at {} offsets {} to {}", first.partition, first.offset, last.offset)
+        }
+        [] => String::new(),
+    };
+    let (memory, time) = (KIND.memory_bytes >> 20, KIND.cpu_time.as_secs());
+    exceeded(&format!("the filter has crashed, or needs more than {memory} MiB or {time} s{place}"))
+}
+
+/// Evaluates a filter if a console has started this process for that; otherwise returns `None`. A program with a
+/// console calls this first.
+#[must_use]
+pub fn run_filter_process() -> Option<ExitCode> {
+    KIND.is_this_process().then(|| serve().map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS))
+}
+
+fn serve() -> io::Result<()> {
+    let connection = KIND.enter()?;
+    let (mut input, mut output) =
+        (io::BufReader::with_capacity(BUFFER_BYTES, &connection), &connection);
+    let filter = match Filter::compile(&read_text(&mut input)?) {
+        Ok(filter) => filter,
+        Err(reason) => {
+            let reason: String = reason.chars().take(REASON_CHARS_MAX).collect();
+            output.write_all(&(reason.len() as i64).to_be_bytes())?;
+            return output.write_all(reason.as_bytes());
+        }
+    };
+    output.write_all(&(-1_i64).to_be_bytes())?;
+    loop {
+        let mut matches = Vec::new();
+        for _ in 0..read_number(&mut input)? {
+            matches.push(u8::from(filter.matches(&read_record(&mut input)?) == Ok(true)));
+        }
+        output.write_all(&matches)?;
+    }
+}
+
+fn read_record(input: &mut impl Read) -> io::Result<ConsumedRecord> {
+    let partition = i32::try_from(read_number(input)?).map_err(io::Error::other)?;
+    let (offset, timestamp) = (read_number(input)?, Timestamp(read_number(input)?));
+    let header_count = read_number(input)?;
+    let partition = PartitionName::new(read_text(input)?, partition);
+    let (key, value) = (read_bytes(input)?, read_bytes(input)?);
+    let header = |_| {
+        Ok(RecordHeader { key: read_bytes(input)?.unwrap_or_default(), value: read_bytes(input)? })
+    };
+    let headers = (0..header_count).map(header).collect::<io::Result<_>>()?;
+    Ok(ConsumedRecord { partition, offset, record: Record { timestamp, key, value, headers } })
+}
+
+fn read_number(input: &mut impl Read) -> io::Result<i64> {
+    let mut bytes = [0; 8];
+    input.read_exact(&mut bytes)?;
+    Ok(i64::from_be_bytes(bytes))
+}
+
+fn read_bytes(input: &mut impl Read) -> io::Result<Option<Bytes>> {
+    let Ok(length) = usize::try_from(read_number(input)?) else { return Ok(None) };
+    let mut bytes = vec![0; length];
+    input.read_exact(&mut bytes)?;
+    Ok(Some(bytes.into()))
+}
+
+fn read_text(input: &mut impl Read) -> io::Result<String> {
+    Ok(String::from_utf8_lossy(&read_bytes(input)?.unwrap_or_default()).into_owned())
+}
