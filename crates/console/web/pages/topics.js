@@ -31,9 +31,9 @@ const COLUMNS = [
     from: 720,
     cell: (row) => use(Sparkline, { series: row.history, label: "Records in, last hour", format: rate }),
   },
-  { title: "GROUPS", width: 76, number: true, from: 1100, cell: (row) => count(row.groups) },
-  { title: "LARGEST LAG", width: 196, from: 720, sort: "lag", largestFirst: true, cell: largestLag },
-  { title: "RETENTION", width: 104, from: 1100, cell: retention },
+  { title: "GROUPS", width: 76, number: true, from: 1400, cell: (row) => count(row.groups) },
+  { title: "LARGEST LAG", width: 196, from: 1100, sort: "lag", largestFirst: true, cell: largestLag },
+  { title: "RETENTION", width: 104, from: 1400, cell: retention },
 ];
 
 export function Topics() {

@@ -13,7 +13,7 @@ import { visibleRows } from "../lib/window.js";
  *   width?: number | string,
  *   number?: boolean,
  *   code?: boolean,
- *   from?: 720 | 1100,
+ *   from?: 720 | 1100 | 1400,
  *   sort?: string,
  *   largestFirst?: boolean,
  * }} Column `from`: minimum width of the window in which the column is visible; `sort`: name for the API,
