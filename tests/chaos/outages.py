@@ -105,19 +105,22 @@ def run_row(name: str, options: argparse.Namespace) -> str:
             await_state("the event log", lambda: "group/billing" in places.run(cluster.first, "events").stdout, DEADLINE_S, 0.3)
             cluster.chronik("cluster", "health", "--wait", f"{DEADLINE_S}s")
             steps = row.steps(cluster)
+            ready = time.monotonic()
             outage = next(steps)
             try:
                 times = check_outage(outage)
                 during = places.scrape(outage.observer)
                 next(steps, None)
+                ended = time.monotonic()
                 check_end(outage)
+                cleared = time.monotonic()
             except Failure as failure:
                 raise Failure(f"{failure}\n{places.run(outage.observer, 'cluster', 'health').stdout}") from None
             places.check_alert(outage.alert, during, places.scrape(outage.observer), workspace.dir)
             summary = ", ".join(f"{place} {seconds:.0f} s" for place, seconds in times.items())
             if cluster.panics() or (options.full and max(times.values()) > TARGET_S):
                 raise Failure(f"{summary}; panics: {cluster.panics()}")
-            return f"{summary}; the row took {time.monotonic() - began:.0f} s"
+            return f"{summary}; setup {ready - began:.0f} s, clear after {cleared - ended:.0f} s, in all {time.monotonic() - began:.0f} s"
 
 
 def run_table(names: list[str], options: argparse.Namespace) -> int:

@@ -205,7 +205,13 @@ fn mixed_versions(evidence: &Evidence<'_>) -> Option<Problem> {
         versions.iter().map(|(version, nodes)| format!("{version} on {}", name_nodes(nodes)));
     let text =
         format!("The nodes run different versions: {}.", parts.collect::<Vec<_>>().join("; "));
-    (versions.len() > 1).then(|| Problem::new(&MIXED_VERSIONS, text))
+    let numbers = |version: &str| -> Vec<u32> {
+        version.split('.').map(|part| part.parse().unwrap_or(0)).collect()
+    };
+    let newest = versions.keys().copied().max_by_key(|version| numbers(version))?;
+    versions.remove(newest);
+    let outdated: BTreeSet<_> = versions.into_values().flatten().collect();
+    (!outdated.is_empty()).then(|| Problem::new(&MIXED_VERSIONS, text).nodes(outdated))
 }
 
 /// The ID of the problem that explains why one of `nodes` does not do its work.

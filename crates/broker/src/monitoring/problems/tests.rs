@@ -102,13 +102,14 @@ fn old_checks_of_other_nodes_do_not_blame_the_network() {
 }
 
 #[test]
-fn an_older_leader_counts_while_a_majority_responds() {
+fn an_older_leader_counts_without_a_report() {
     let with_older_leader = |third| {
         let mut contacts = contacts([None, Some(follower(&[])), third]);
         contacts.get_mut(&BrokerId(1)).unwrap().response = Response::Older;
         list(2, &contacts, &MetadataImage::default())
     };
     let problems = with_older_leader(Some(follower(&[])));
+    assert_eq!(problems[0].objects, ["node/1"]);
     let expected = "The nodes run different versions: 1.0 on nodes 2 and 3; an earlier one without health reports on node 1.";
     assert_eq!(
         (texts(&problems), problems[0].severity()),
