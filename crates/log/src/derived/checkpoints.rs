@@ -58,14 +58,22 @@ impl Log {
     /// Returns the number of damaged files.
     pub(super) fn check_checkpoints(&self, view: &SegmentView) -> Result<usize, ReadError> {
         let (shared, dir) = (&self.shared, view.dir());
-        let _maintenance = self.lock_files(view)?;
-        let rebuilt = check_partition_metadata(shared, dir, self.partition.topic_id)?;
-        let text = {
+        let topic = self.partition.topic_id;
+        let epochs = || {
             let state = self.lock();
             checkpoint::leader_epochs(&state.epochs.up_to(state.flushed_end()))
         };
         let path = dir.join(LEADER_EPOCHS);
-        let stored = shared.read_derived(&path);
+        let metadata = shared.read_derived(&dir.join(PARTITION_METADATA));
+        // Intact files are checked without the lock, so that the scrubber does not delay flushes.
+        if metadata == checkpoint::partition_metadata(topic).as_bytes()
+            && shared.read_derived(&path) == epochs().as_bytes()
+        {
+            return Ok(0);
+        }
+        let _maintenance = self.lock_files(view)?;
+        let rebuilt = check_partition_metadata(shared, dir, topic)?;
+        let (stored, text) = (shared.read_derived(&path), epochs());
         if stored == text.as_bytes() {
             return Ok(rebuilt);
         }
