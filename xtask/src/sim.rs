@@ -22,6 +22,7 @@ const USAGE: &str = "usage: cargo xtask sim [what] [options]
   --nodes N        number of nodes, instead of the one that follows from the seed
   --mutation NAME  switch on a mutation
   --calm           no faults
+  --damage         also damaged files and full disks, with three nodes
   --minutes M      then run new seeds until M minutes after the start
   --jobs N         number of parallel runs (default: number of cores)";
 
@@ -66,7 +67,7 @@ fn options(words: &[String]) -> Result<Options, String> {
             "--detect" => options.detect = Some(value()?),
             "--minutes" => options.minutes = Some(number(value()?)?),
             "--jobs" => options.jobs = usize::try_from(number(value()?)?).ok(),
-            "--trace" | "--debug" | "--calm" => {
+            "--trace" | "--debug" | "--calm" | "--damage" => {
                 options.run_arguments.push(word.clone());
             }
             "--nodes" | "--mutation" => options.run_arguments.extend([word.clone(), value()?]),

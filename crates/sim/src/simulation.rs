@@ -5,6 +5,7 @@ mod chance;
 mod checks;
 mod client;
 mod cluster;
+mod damage;
 mod faults;
 mod history;
 mod mutations;

@@ -3,7 +3,7 @@
 use super::mutations;
 
 const USAGE: &str =
-    "usage: chronik-sim --seed N [--trace] [--debug] [--quiet] [--calm] [--nodes N] [--mutation NAME]
+    "usage: chronik-sim --seed N [--trace] [--debug] [--quiet] [--calm] [--damage] [--nodes N] [--mutation NAME]
        chronik-sim --list-mutations";
 
 pub enum Command {
@@ -23,6 +23,8 @@ pub struct Args {
     pub quiet: bool,
     /// Run without faults.
     pub calm: bool,
+    /// Also damage files and fill disks.
+    pub damage: bool,
     /// Number of nodes, instead of the one that follows from the seed.
     pub nodes: Option<u64>,
     /// The mutation that is switched on.
@@ -44,6 +46,7 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
             "--trace" => args.trace = true,
             "--debug" => args.debug = true,
             "--quiet" => args.quiet = true,
+            "--damage" => args.damage = true,
             "--calm" => args.calm = true,
             "--mutation" => {
                 let name = words.next().unwrap_or_default();
@@ -56,5 +59,8 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
         }
     }
     args.seed = seed.ok_or(USAGE)?;
+    if args.damage && args.nodes.is_some_and(|nodes| nodes != 3) {
+        return Err("--damage needs three nodes".to_owned());
+    }
     Ok(Command::Run(args))
 }

@@ -86,4 +86,9 @@ table! {
     keep_one_header: "compaction retains the last batch of each producer only";
     swap_without_decision: "compaction replaces segments before the `.swap` file is durable";
     compact_active_segment: "compaction covers the active segment";
+    retention_trusts_index: "retention takes the maximum timestamp of a segment from its time index, without a check";
+    ignore_segment_gaps: "a read continues in the next segment if records are missing before it";
+    repair_above_high_watermark: "a repair copies records that are not committed";
+    discard_whole_replica: "a repair needs all records from another replica, not only the damaged ones";
+    repair_range_of_compacted_log: "a repair mixes the records of replicas that have removed different tombstones";
 }

@@ -3,10 +3,11 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use chronik_env::{DiskLatency, Rng};
+use chronik_env::{CrashKind, DiskLatency, Rng};
 use chronik_types::{Acks, TransactionProtocol};
 
 use super::args::Args;
+use super::damage;
 use super::faults::{self, Fault, Script};
 use super::history::NodeId;
 use super::node::{CLIENT_PORT, CONTROLLER_PORT, host_name};
@@ -37,6 +38,8 @@ pub struct Plan {
     /// Duration of the phase with faults.
     pub chaos: Duration,
     pub sizes: Sizes,
+    /// Whether files are damaged and disks are filled.
+    pub has_damage: bool,
     settings: String,
 }
 
@@ -112,6 +115,41 @@ pub fn between(rng: &Rng, from: u64, to: u64) -> u64 {
 
 impl Plan {
     pub fn of(args: &Args) -> Self {
+        match args.damage {
+            true => Self::drawn(&Args { nodes: Some(3), ..args.clone() }).with_damage(args.seed),
+            false => Self::drawn(args),
+        }
+    }
+
+    /// Adapts the plan, so that most records are in small segments, which are read and checked often.
+    fn with_damage(mut self, seed: u64) -> Self {
+        let rng = Rng::from_seed(seed).fork("plan with damage");
+        self.has_damage = true;
+        // A lost disk could have the only intact copy of a record.
+        self.script.retain(|(_, fault)| !matches!(fault, Fault::Wipe { .. }));
+        for _ in 0..rng.below(4) {
+            let at = Duration::from_millis(rng.below(self.chaos.as_millis() as u64));
+            let (nodes, kind) = (vec![between(&rng, 1, 3)], CrashKind::Process);
+            self.script.push((at, Fault::Crash { nodes: nodes.clone(), kind }));
+            self.script.push((at + Duration::from_secs(2), Fault::Start { nodes }));
+        }
+        self.script.sort_by_key(|(at, _)| *at);
+        for topic in self.topics.iter_mut().filter(|topic| !topic.is_compacted()) {
+            topic.configs.push(("segment.ms", between(&rng, 500, 3_000).to_string()));
+        }
+        self.sizes.unflushed_bytes = between(&rng, 100_000, 200_000) as usize;
+        self.sizes.cached_bytes = 0;
+        let floor = format!("floor={}", damage::FREE_BYTES_FLOOR);
+        self.settings = self.settings.replace("floor=0", &floor);
+        let _ = write!(
+            self.settings,
+            "\nmin.insync.replicas=2\nlog.retention.check.interval.ms=300\nlog.scrub.interval.ms={}",
+            between(&rng, 2_000, 15_000)
+        );
+        self
+    }
+
+    fn drawn(args: &Args) -> Self {
         let rng = Rng::from_seed(args.seed).fork("plan");
         let nodes = args.nodes.unwrap_or_else(|| match rng.fork("nodes").below(8) {
             0 | 1 => 1,
@@ -175,6 +213,7 @@ impl Plan {
             script,
             chaos,
             sizes: sizes(&rng),
+            has_damage: false,
             settings: settings(&rng, nodes, fast_path),
         }
     }

@@ -11,7 +11,7 @@ mod setup;
 mod transactions;
 mod voters;
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -44,6 +44,8 @@ pub struct Stage {
     pub phase: Cell<Phase>,
     /// Whether all nodes are up, after the last fault.
     pub all_up: Cell<bool>,
+    /// Damage that the cluster has not repaired yet.
+    pub unrepaired: RefCell<Option<String>>,
     pub plan: Plan,
     pub history: Rc<History>,
 }

@@ -1,6 +1,6 @@
 //! Simulated environment: machines, network and time, and the execution of the fault script.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::fmt;
 use std::rc::Rc;
@@ -13,6 +13,7 @@ use turmoil::{Builder, Sim};
 
 use super::args::Args;
 use super::checks;
+use super::damage;
 use super::faults::{Fault, Host};
 use super::history::{History, NodeId};
 use super::node::{self, Machine, State, host_name};
@@ -43,6 +44,7 @@ fn required_counts(plan: &Plan) -> Vec<(&'static str, u64)> {
         ("seen", 20),
         ("topics", 1),
         ("elected", 1),
+        ("damaged_files", u64::from(plan.has_damage)),
         ("transactions", plan.transactional.len().min(1) as u64),
         ("crashed", crashes.min(3) / 2),
         ("started", plan.nodes + crashes.min(3) / 2),
@@ -126,7 +128,14 @@ impl World<'_> {
         }
         let history = Rc::new(History::default());
         let (phase, all_up) = (Cell::new(Phase::Setup), Cell::new(false));
-        let stage = Rc::new(Stage { phase, all_up, plan, history });
+        let unrepaired = RefCell::new(plan.has_damage.then(|| "files are damaged".to_owned()));
+        let stage = Rc::new(Stage { phase, all_up, unrepaired, plan, history });
+        if stage.plan.has_damage {
+            let (stage, machines, rng) = (Rc::clone(&stage), machines.clone(), rng.fork("damage"));
+            sim.host("damage", move || {
+                damage::run(Rc::clone(&stage), machines.clone(), rng.clone())
+            });
+        }
         for host in 0..stage.plan.client_hosts {
             let (stage, rng) = (Rc::clone(&stage), rng.fork(&format!("clients {host}")));
             sim.host(format!("clients-{host}"), move || {

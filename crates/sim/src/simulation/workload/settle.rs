@@ -48,6 +48,7 @@ pub async fn run(stage: &Rc<Stage>, rng: &Rng) {
 /// Whether every partition accepts records while all its replicas are in sync.
 async fn converge(stage: &Stage, cluster: &mut Cluster) -> Result<(), String> {
     check_metadata(stage, cluster).await?;
+    stage.unrepaired.borrow().clone().map_or(Ok(()), Err)?;
     for tp in all_partitions(cluster) {
         probe(stage, cluster, tp).await?;
     }
