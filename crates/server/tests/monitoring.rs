@@ -59,6 +59,12 @@ fn a_scrape_has_the_lag_the_traffic_the_disk_and_the_process() {
     shell(&browser, "chronik group seek billing --to end --yes");
     let seconds = r#"chronik_group_lag_seconds{group="billing",topic="orders"} 0.0"#;
     scrape(&browser, &[&format!("{lag} 0"), seconds]);
+
+    // An unread marker must not become older until the alert fires.
+    crate::transactions::begin(&browser.node, "payments", 0);
+    shell(&browser, "chronik transaction abort payments --yes");
+    shell(&browser, "chronik group seek billing --to 4 --yes");
+    scrape(&browser, &[&format!("{lag} 1"), seconds]);
 }
 
 #[test]

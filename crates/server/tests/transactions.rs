@@ -32,7 +32,7 @@ async fn until_accepted<T>(attempt: impl AsyncFn() -> (i16, T)) -> T {
 }
 
 /// Leaves a transaction open in `orders-0`, with a record of this age in minutes.
-fn begin(node: &Node, id: &str, age: i64) {
+pub fn begin(node: &Node, id: &str, age: i64) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let (env, connection) = (Env::real(), ConnectionOptions::new("test", TIMEOUT));
