@@ -833,6 +833,90 @@ partitions: number,
 without_replacement: number, };
 
 /**
+ * The effect of a rebalance.
+ */
+export type RebalancePlan = { 
+/**
+ * The partitions whose replicas or preferred leader change.
+ */
+partitions: number, 
+/**
+ * The replicas that are copied.
+ */
+copies: number, 
+/**
+ * Their size.
+ */
+copied_bytes: number, 
+/**
+ * The partitions that get another leader.
+ */
+leader_changes: number, 
+/**
+ * The share of each node.
+ */
+nodes: Array<NodeShare>, 
+/**
+ * The reason why the rebalance cannot start.
+ */
+obstacle: string | null, };
+
+/**
+ * The share of a node before and after a rebalance.
+ */
+export type NodeShare = { 
+/**
+ * The ID.
+ */
+node: number, 
+/**
+ * The location.
+ */
+rack: string | null, 
+/**
+ * The share now.
+ */
+before: Share, 
+/**
+ * The share afterwards.
+ */
+after: Share, };
+
+/**
+ * The load of a node.
+ */
+export type Share = { 
+/**
+ * The number of replicas.
+ */
+replicas: number, 
+/**
+ * The number of partitions that it leads.
+ */
+leaders: number, 
+/**
+ * The size of the replicas.
+ */
+bytes: number, };
+
+/**
+ * The progress of moves.
+ */
+export type Transfer = { 
+/**
+ * The partitions that move.
+ */
+partitions: number, 
+/**
+ * The bytes on their new replicas.
+ */
+copied_bytes: number, 
+/**
+ * The bytes that these will have.
+ */
+total_bytes: number, };
+
+/**
  * The clients of all nodes.
  */
 export type Clients = { 
