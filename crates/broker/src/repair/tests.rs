@@ -4,16 +4,22 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use chronik_controller::{
+    FeatureUpdate, OPERATIONS_LEVEL, RECORD_VERSION, Request, Response, TransferLeadership,
+    UpdateFeatures,
+};
 use chronik_env::{Disk as _, DiskFault, OpenMode};
 use chronik_protocol::batch::batches;
 use chronik_protocol::codec::Records;
 use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::{FetchPartition, FetchRequest, FetchTopic};
 use chronik_types::{BrokerId, ErrorCode, Offset, TopicPartition};
+use tokio::time::Instant;
 
 use super::Obstacle;
+use super::progress_file::Pass;
 use crate::Broker;
 use crate::testing::{Cluster, append, content, eventually, replicated, send};
 
@@ -205,5 +211,68 @@ async fn damage_ends_with_its_topic() {
     test.cluster.delete_topic("t");
     test.cluster.broker(1).repairs.retry(test.cluster.broker(1), test.tp);
     eventually("no damage", || test.damage_on(1).is_empty()).await;
+    test.cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_damaged_record_that_only_the_leader_has_is_truncated() {
+    let mut test = Test::start(&[1, 2]).await;
+    let (former, tp) = (Arc::clone(test.cluster.broker(1)), test.tp);
+    test.cluster.close_listener(1).await;
+    let end = append(&former, tp, "record").unwrap();
+    let log = former.storage.log(tp).unwrap();
+    eventually("a durable record", || log.durable_end() == end).await;
+    former.storage.flush_all().unwrap();
+    test.damage(1, RECORDS as u64);
+    test.cluster.reopen_listener(1).await;
+    eventually("the truncation", || log.end() == Offset(RECORDS)).await;
+    assert_eq!(test.cluster.state(tp).leader, BrokerId(2));
+    eventually("no damage", || test.damage_on(1).is_empty()).await;
+    assert!(content(&log) == test.content);
+    test.cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_the_current_leader_transfers_and_only_to_an_in_sync_replica() {
+    let cluster = Cluster::start(3, Duration::from_secs(300)).await;
+    let tp = TopicPartition { topic_id: cluster.create_topic("t", 1, &[1, 2, 3]), partition: 0 };
+    cluster.fence(3);
+    let leader_epoch = cluster.state(tp).leader_epoch;
+    let transfer = |from, to| {
+        let (broker_id, to) = (BrokerId(from), BrokerId(to));
+        let broker_epoch = cluster.controller.image().broker(broker_id).unwrap().epoch;
+        let TopicPartition { topic_id, partition } = tp;
+        let request =
+            TransferLeadership { broker_id, broker_epoch, topic_id, partition, leader_epoch, to };
+        match cluster.controller.handle(Request::TransferLeadership(request)) {
+            Response::TransferLeadership(result) => result.map_err(|error| error.code),
+            other => panic!("{other:?}"),
+        }
+    };
+    assert_eq!(transfer(1, 3), Err(ErrorCode::IneligibleReplica));
+    assert_eq!(transfer(2, 2), Err(ErrorCode::FencedLeaderEpoch));
+    assert_eq!(transfer(1, 2), Ok(()));
+    assert_eq!(transfer(1, 2), Err(ErrorCode::FencedLeaderEpoch));
+    assert_eq!(cluster.state(tp).leader, BrokerId(2));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_scrubber_continues_its_pass_after_a_restart() {
+    let mut test = Test::start(&[1, 2]).await;
+    let name = RECORD_VERSION.to_owned();
+    let updates = vec![FeatureUpdate { name, level: OPERATIONS_LEVEL, upgrade_type: 1 }];
+    let upgrade = UpdateFeatures { updates, validate_only: false };
+    test.cluster.controller.handle(Request::UpdateFeatures(upgrade));
+    let broker = Arc::clone(test.cluster.broker(2));
+    let started = Some(broker.env.clock.wall());
+    *broker.repairs.progress.pass.lock() = Pass { started, next: Some((test.tp, Offset::ZERO)) };
+    broker.repairs.progress.save(&broker).await;
+    test.damage(2, 5);
+    test.cluster.power_cut(2).await;
+    test.cluster.start_node(2).await;
+    test.becomes_intact(2).await;
+    let pass = &test.cluster.broker(2).repairs.progress.pass;
+    eventually("the end of the pass", || *pass.lock() == Pass { started, next: None }).await;
     test.cluster.stop().await;
 }
