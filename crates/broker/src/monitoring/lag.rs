@@ -84,8 +84,10 @@ impl LagMeter {
         let image = broker.committed.borrow().image.clone();
         let positions = broker.groups.positions(&image).await;
         let mut by_leader: BTreeMap<BrokerId, BTreeSet<Position>> = BTreeMap::new();
+        // A fenced broker remains the leader of partitions with one replica.
+        let can_respond = |leader| image.broker(leader).is_some_and(|broker| !broker.fenced);
         for GroupPosition { tp, offset, .. } in &positions {
-            if let Some(state) = image.partition(*tp).filter(|state| state.has_leader()) {
+            if let Some(state) = image.partition(*tp).filter(|state| can_respond(state.leader)) {
                 by_leader.entry(state.leader).or_default().insert((*tp, *offset));
             }
         }
