@@ -299,6 +299,8 @@ impl<S: Shard> ShardDriver<S> {
         let appended = self.partition.append(&mut permit, batch, origin);
         let appended = appended.map_err(|error| match error.code {
             ErrorCode::NotLeaderOrFollower => AppendFailure::NotLeader,
+            // The log is being repaired. Clients do not retry this code from a coordinator.
+            ErrorCode::KafkaStorageError => AppendFailure::Unavailable,
             code => AppendFailure::Rejected(code),
         })?;
         if !appended.duplicate {
