@@ -17,6 +17,7 @@ from rig import HERE, Failure, LoopDisk, SetupError
 CYCLES = {"quick": 4, "default": 20, "full": 100}
 # Each kind of fault once, or three times.
 CLUSTER_CYCLES = {"default": len(clusterfaults.KINDS), "full": 3 * len(clusterfaults.KINDS)}
+DAMAGES = {"default": 100, "full": 1000}
 # The exit code of a test that this machine cannot run.
 CANNOT_RUN = 3
 # Files whose skipped syncs the test must detect.
@@ -104,6 +105,8 @@ def tests(level):
     yield f"{cycles} times kill -9", lambda options: kill(options, cycles)
     if cluster_cycles := CLUSTER_CYCLES.get(level):
         yield f"{cluster_cycles} faults of a cluster of three", lambda options: cluster(options, "clusterfaults.py", "--cycles", cluster_cycles)
+    if damages := DAMAGES.get(level):
+        yield f"{damages} damaged files in a cluster of three", lambda options: cluster(options, "damage.py", "--damages", damages)
     for name in diskfaults.TESTS:
         if level == "full" or name not in diskfaults.WITH_CLUSTER:
             yield name.replace("_", " "), disk(name)

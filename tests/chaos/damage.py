@@ -1,0 +1,201 @@
+"""Random damage to the files of three nodes under load: every record is read correctly, and the replicas become equal.
+
+    damage.py [--damages N] [--only KIND] [--seed S] [--keep]
+
+Each round damages files of all kinds on all nodes, of which one can be stopped. Each record stays intact on one replica; one replica of a
+compacted log stays intact as a whole. The next round begins when the cluster has repaired everything.
+"""
+
+import argparse
+import contextlib
+import random
+import subprocess
+import sys
+import time
+import urllib.request
+from collections import Counter
+from pathlib import Path
+
+from brokers import Chronik
+from damaged_files import HOW, KINDS, Damages, Log
+from hosts import enter_private_network
+from numbered_load import COMPACTED, PARTITIONS, TOPICS, Load
+from outage_rows import cli
+from powercut import SMALL_JOURNAL
+from rig import Failure, Late, NotStarted, SetupError, Workspace, await_state
+from runner.process import free_ports
+
+DAMAGES_PER_ROUND = 50
+# Each round reads all records, so a long run uses several clusters.
+DAMAGES_PER_CLUSTER = 200
+REPAIR_TIMEOUT_S = 120
+# The time in which only clients and the scrubber find damage. The scrubber has a low priority, so on a busy machine it can take minutes.
+VERIFY_AFTER_S = 2
+SETTINGS = SMALL_JOURNAL | {
+    "default.replication.factor": "3", "min.insync.replicas": "2", "offsets.topic.replication.factor": "3", "offsets.topic.num.partitions": "1",
+    "transaction.state.log.replication.factor": "3", "transaction.state.log.num.partitions": "1", "broker.session.timeout.ms": "9000",
+    # Consumers read from the files, and retention, compaction and scrubbing use them all the time. No record is old enough to be deleted.
+    "memory.cached.bytes": "0", "log.roll.ms": "1500", "log.index.interval.bytes": "512", "log.retention.check.interval.ms": "1000",
+    "log.cleaner.backoff.ms": "500", "log.scrub.interval.ms": "10000",
+}
+LOGS = {f"{topic}-{number}": topic == COMPACTED for topic, number in PARTITIONS} | {"__transaction_state-0": True}
+
+
+class Cluster:
+    """Three nodes on the loopback interface."""
+
+    def __init__(self, folder: Path) -> None:
+        ports = dict(enumerate(free_ports(3), 1))
+        self.nodes = []
+        for number, port in ports.items():
+            node = Chronik(folder / f"node{number}", folder / f"data{number}", SETTINGS)
+            node.overrides |= {
+                "node.id": str(number), "process.roles": "broker,controller", "controller.listener.names": "CONTROLLER",
+                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
+                "listeners": f"PLAINTEXT://{node.bootstrap},CONTROLLER://127.0.0.1:{port}",
+                "controller.quorum.voters": ",".join(f"{n}@127.0.0.1:{p}" for n, p in ports.items()),
+            }
+            self.nodes.append(node)
+        self.bootstrap = ",".join(node.bootstrap for node in self.nodes)
+
+    def start(self) -> None:
+        from confluent_kafka.admin import AdminClient, NewTopic
+        for node in self.nodes:
+            node.launch()
+        for node in self.nodes:
+            node.await_ready()
+        self.admin = AdminClient({"bootstrap.servers": self.bootstrap, "log_level": 0})
+        await_state("three brokers", lambda: len(self.admin.list_topics(timeout=30).brokers) == 3, 60, every_s=0.1)
+        topics = [NewTopic(name, count, 3, config={"cleanup.policy": "compact"} if name == COMPACTED else {}) for name, count in TOPICS.items()]
+        for created in self.admin.create_topics(topics, operation_timeout=60).values():
+            created.result(timeout=60)
+
+    def logs(self) -> list[Log]:
+        return [Log(name, [node.data / name for node in self.nodes], compacted) for name, compacted in LOGS.items()]
+
+    def flush(self) -> None:
+        for node in self.nodes:
+            if not node.alive():
+                raise Failure(f"a node has exited:\n{node.tail()}")
+            try:
+                node.flush()
+            except OSError:
+                continue  # A log cannot be flushed while its last segment is damaged.
+
+    def verify(self) -> None:
+        """Scrubs now. The files show the result."""
+        command = [cli(), "-b", self.bootstrap, "partition", "verify", *TOPICS, "__transaction_state"]
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            subprocess.run(command, check=False, capture_output=True, timeout=REPAIR_TIMEOUT_S / 4)
+
+    def out_of_sync(self) -> list[str]:
+        topics = self.admin.list_topics(timeout=30).topics.values()
+        return [f"{t.topic}-{p.id} has the in-sync replicas {p.isrs}" for t in topics for p in t.partitions.values() if len(p.isrs) < 3]
+
+    def rebuilt_files(self) -> int:
+        """The sum of the metric since the last start of each node."""
+        total = 0
+        for node in self.nodes:
+            with urllib.request.urlopen(f"http://127.0.0.1:{node.other_port}/metrics", timeout=30) as response:
+                total += sum(int(line.split()[1]) for line in response if line.startswith(b"chronik_rebuilt_files_total"))
+        return total
+
+
+def await_repair(cluster: Cluster, load: Load, damages: Damages) -> None:
+    """Waits until no damage is left, and the replicas are equal and in sync."""
+    ends = {log.name: log.flushed_end(max) for log in cluster.logs()}
+    left: list[str] = []
+    began = time.monotonic()
+
+    def is_repaired() -> bool:
+        load.check()
+        if time.monotonic() > began + VERIFY_AFTER_S:
+            cluster.verify()
+        cluster.flush()
+        left[:] = damages.remaining() + [why for log in cluster.logs() for why in log.differences(ends[log.name])] + cluster.out_of_sync()
+        return not left
+    try:
+        await_state("the repair", is_repaired, REPAIR_TIMEOUT_S, every_s=0.5)
+    except Late as late:
+        raise Failure("\n".join([str(late), *left, "after these damages:", *map(str, damages.done)])) from None
+
+
+def run(cluster: Cluster, load: Load, count: int, kinds: list[str], rng: random.Random) -> Counter[tuple[str, str]]:
+    """Returns the number of damages by kind of file and of damage."""
+    def has_segments() -> bool:
+        load.check()
+        cluster.flush()
+        return all(log.has_closed_segments() for log in cluster.logs())
+    await_state("closed segments of each log", has_segments, 60, every_s=0.5)
+    done: Counter[tuple[str, str]] = Counter()
+    rounds = 0
+    while done.total() < count:
+        damages = Damages(cluster.logs(), rng)
+        # Some damage is found when a log is opened.
+        stopped = rng.choice(cluster.nodes) if rounds % 2 else None
+        if stopped and rng.random() < 0.5:
+            stopped.kill()
+        elif stopped:
+            stopped.stop()
+        for _ in range(min(DAMAGES_PER_ROUND, count - done.total())):
+            damages.add(rng.choice(kinds), rng.choice(HOW))
+        if stopped:
+            stopped.start()
+        done.update((damage.kind, damage.how) for damage in damages.done)
+        began = time.monotonic()
+        await_repair(cluster, load, damages)
+        repaired = time.monotonic()
+        load.await_complete_read()
+        rounds += 1
+        print(f"{done.total()} damages; repaired in {repaired - began:.1f} s, read in {time.monotonic() - repaired:.1f} s", flush=True)
+    records = load.finish()
+    await_repair(cluster, load, Damages(cluster.logs(), rng))
+    if panics := [line for node in cluster.nodes for line in node.panics()]:
+        raise Failure("\n".join(panics))
+    rebuilt = cluster.rebuilt_files()
+    if not rebuilt and set(kinds) != {".log"}:
+        raise Failure("no node reports a rebuilt file")
+    print(f"{records} records were read correctly, and the replicas are equal", flush=True)
+    return done
+
+
+def run_cluster(count: int, kinds: list[str], rng: random.Random, keep: bool) -> Counter[tuple[str, str]]:
+    with Workspace("damage", keep) as workspace:
+        cluster = Cluster(workspace.dir)
+        try:
+            cluster.start()
+            with Load(cluster.bootstrap) as load:
+                return run(cluster, load, count, kinds, rng)
+        finally:
+            for node in cluster.nodes:
+                node.kill()
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(formatter_class=argparse.RawDescriptionHelpFormatter, description=__doc__)
+    parser.add_argument("--damages", type=int, default=1000)
+    parser.add_argument("--only", action="append", metavar="KIND", choices=KINDS, help="only this kind of file; may be repeated")
+    parser.add_argument("--seed", type=int, default=time.time_ns() % 10**6)
+    parser.add_argument("--keep", action="store_true", help="keep logs and data")
+    options = parser.parse_args()
+    print(f"seed {options.seed}", flush=True)
+    try:
+        enter_private_network()
+        # Two of five damages are in records.
+        kinds, rng = options.only or [*KINDS, *[".log"] * 4], random.Random(options.seed)
+        done: Counter[tuple[str, str]] = Counter()
+        while done.total() < options.damages:
+            done += run_cluster(min(DAMAGES_PER_CLUSTER, options.damages - done.total()), kinds, rng, options.keep)
+        for kind in dict.fromkeys(kinds):
+            print(f"{kind}: " + ", ".join(f"{done[kind, how]} {how}" for how in HOW))
+    except (Failure, NotStarted) as failure:
+        print(f"FAILED: {failure}")
+        return 1
+    except SetupError as missing:
+        print(f"not run: {missing}")
+        return 3
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
