@@ -12,8 +12,8 @@ from rig import command
 
 ALERTS = Path(__file__).resolve().parents[2] / "packaging/prometheus/alerts.yml"
 TIMEOUT_S = 30
-# Longer than the delay of each alert.
-OUTAGE_MINUTES = 400
+# Longer than the delay of each alert. promtool evaluates once per hour, because each evaluation is slow.
+OUTAGE_HOURS = 7
 
 
 def run(node: Node, *arguments: str) -> subprocess.CompletedProcess[str]:
@@ -58,12 +58,13 @@ def check_alert(alert: str, during: dict[str, float], after: dict[str, float], f
     """The alert fires while the scrape `during` lasts, and ends with the scrape `after`."""
     firing = f'count(ALERTS{{alertname="{alert}",alertstate="firing"}})'
     series = [
-        {"series": name.replace("{", '{job="chronik",', 1), "values": f"{value:g}x{OUTAGE_MINUTES} {after[name]:g}x5"} for name, value in during.items()
+        {"series": name.replace("{", '{job="chronik",', 1), "values": f"{value:g}x{OUTAGE_HOURS} {after[name]:g}"} for name, value in during.items()
     ]
     checks = [
-        {"expr": firing, "eval_time": f"{OUTAGE_MINUTES}m", "exp_samples": [{"labels": "{}", "value": 1}]},
-        {"expr": firing, "eval_time": f"{OUTAGE_MINUTES + 5}m", "exp_samples": []},
+        {"expr": firing, "eval_time": f"{OUTAGE_HOURS}h", "exp_samples": [{"labels": "{}", "value": 1}]},
+        {"expr": firing, "eval_time": f"{OUTAGE_HOURS + 1}h", "exp_samples": []},
     ]
     test = folder / "alerts-test.yml"
-    test.write_text(json.dumps({"rule_files": [str(ALERTS)], "tests": [{"interval": "1m", "input_series": series, "promql_expr_test": checks}]}))
+    tests = [{"interval": "1h", "input_series": series, "promql_expr_test": checks}]
+    test.write_text(json.dumps({"rule_files": [str(ALERTS)], "evaluation_interval": "1h", "tests": tests}))
     command("promtool", "test", "rules", test)
