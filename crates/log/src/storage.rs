@@ -356,7 +356,8 @@ impl Storage {
     pub fn written_logs(&self) -> Vec<TopicPartition> {
         let registry = self.shared.registry.read();
         let written = registry.by_id.values().map(|log| log.partition);
-        let mut partitions: Vec<_> = registry.unopened.keys().copied().chain(written).collect();
+        let earlier = registry.unopened.keys().chain(&registry.recovering).copied();
+        let mut partitions: Vec<_> = earlier.chain(written).collect();
         partitions.sort_unstable();
         partitions.dedup();
         partitions

@@ -451,7 +451,9 @@ fn recovered_log_is_written_while_it_is_opened() {
     let storage = test.storage.clone();
     let (report, reports) = std::sync::mpsc::channel();
     disk.set_hook(move |_| {
-        report.send((storage.has_log(partition(2)), storage.is_written(partition(2)))).unwrap();
+        let is_listed = storage.written_logs().contains(&partition(2));
+        let is_written = storage.is_written(partition(2)) && is_listed;
+        report.send((storage.has_log(partition(2)), is_written)).unwrap();
         DiskFault::None
     });
     open_log(&test.storage, partition(2));
