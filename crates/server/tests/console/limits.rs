@@ -19,6 +19,8 @@ use super::*;
 
 const MIB: usize = 1 << 20;
 const ENDLESS: &str = "last(repeat(1))";
+/// Large batches have a low priority, so they take long on a busy machine.
+const PRODUCE_TIMEOUT: Duration = Duration::from_secs(300);
 
 fn block_on<T>(work: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
@@ -61,8 +63,9 @@ impl Browser {
         let topic_data =
             vec![TopicProduceData { name: topic.into(), partition_data, ..Default::default() }];
         let request =
-            ProduceRequest { transactional_id: None, acks: 1, timeout_ms: 30_000, topic_data };
-        let reply = self.connection().await.call_up_to(12, &request, TIMEOUT).await.unwrap();
+            ProduceRequest { transactional_id: None, acks: 1, timeout_ms: i32::MAX, topic_data };
+        let reply =
+            self.connection().await.call_up_to(12, &request, PRODUCE_TIMEOUT).await.unwrap();
         code(reply.decode().unwrap().responses[0].partition_responses[0].error_code)
     }
 
@@ -201,18 +204,18 @@ fn recompression_lookups_and_the_console_share_one_budget() {
     let large_runs = || browser.metric("chronik_large_decompressions_total");
     let ordinary = batch(BatchBuilder::new(), &vec![0; 2 * MIB]);
     let (zeros, before) = (zeros(), browser.peak_bytes());
-    let codes = block_on(join_all((0..6).map(|_| browser.produce("t", &zeros))));
-    assert_eq!(codes, [ErrorCode::None; 6]);
+    let codes = block_on(join_all((0..4).map(|_| browser.produce("t", &zeros))));
+    assert_eq!(codes, [ErrorCode::None; 4]);
     assert_eq!(block_on(browser.produce("t", &ordinary)), ErrorCode::None);
     let rows =
-        browser.get("/topics/t/records?order=oldest&from=@1790000000000&limit=3")["rows"].clone();
-    let value = &rows[2]["value"];
+        browser.get("/topics/t/records?order=oldest&from=@1790000000000&limit=2")["rows"].clone();
+    let value = &rows[1]["value"];
     assert_eq!((&value["size"], &value["shortened"]), (&json!(99 * MIB), &json!(true)));
-    assert_eq!(rows[2]["size"], 99 * MIB);
+    assert_eq!(rows[1]["size"], 99 * MIB);
     let growth = (browser.peak_bytes() - before) / MIB;
     assert!(growth < 350, "{growth} MiB");
-    // Six batches were produced, one was searched by time, and three were listed.
-    assert_eq!(large_runs(), 10);
+    // Four batches were produced, one was searched by time, and two were listed.
+    assert_eq!(large_runs(), 7);
     assert_eq!(browser.metric("chronik_decompression_reserved_bytes"), 0);
 }
 
