@@ -115,18 +115,17 @@ class Cycles:
 
     def healed(self, workload):
         """Waits until every worker has completed an operation. Returns whether all did."""
-        self.history.event("healed")
-        before = workload.counts()
+        healed = self.history.event("healed")
 
         def all_got_on():
             if dead := workload.dead():
                 raise Failure(f"workers ended: {dead}")
-            return all(count > before[key] for key, count in workload.counts().items())
+            return not workload.stuck_since(healed)
 
         try:
             await_state("progress of every worker", all_got_on, self.plan.recovery_timeout_s)
         except Late:
-            stuck = [f"worker {w}{' on ' + p if p else ''}" for (w, p), count in workload.counts().items() if count == before[w, p]]
+            stuck = workload.stuck_since(healed)
             self.faults.append(f"no progress within {self.plan.recovery_timeout_s} s: {', '.join(stuck)}")
             if self.plan.must_recover:
                 raise Failure(f"{self.faults[-1]}\n{self.broker.tail()}") from None

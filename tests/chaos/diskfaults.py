@@ -59,12 +59,11 @@ class Session:
         self.progress()
 
     def progress(self):
-        self.history.event("healed")
-        before = self.workload.counts()
+        healed = self.history.event("healed")
 
         def got_on():
             require(not self.workload.dead(), f"workers ended: {self.workload.dead()}")
-            return all(count > before[key] for key, count in self.workload.counts().items())
+            return not self.workload.stuck_since(healed)
         await_state("progress of every worker", got_on, PROGRESS_TIMEOUT_S)
 
     def fault(self, kind):

@@ -54,7 +54,10 @@ class Writer:
         self.file = open(path, "a", buffering=1 << 16, encoding="ascii")
 
     def event(self, e, **fields):
-        self.file.write(json.dumps({"e": e, "t": now(), **fields}, separators=(",", ":")) + "\n")
+        """Records an event and returns its time."""
+        t = now()
+        self.file.write(json.dumps({"e": e, "t": t, **fields}, separators=(",", ":")) + "\n")
+        return t
 
     def flush(self):
         self.file.flush()

@@ -45,7 +45,7 @@ COMMON = {"reconnect.backoff.ms": 20, "reconnect.backoff.max.ms": 200, "socket.t
 
 
 class Control:
-    """State shared between driver and workers: stop flag and operation counters by worker and partition."""
+    """State shared between driver and workers: stop flag and time of the latest operation by worker and partition."""
 
     def __init__(self, workers):
         context = multiprocessing.get_context("spawn")
@@ -54,10 +54,10 @@ class Control:
             for p in worker.partitions:
                 self.slots[worker.number, p] = len(self.slots)
         self.stopping = context.Event()
-        self.counts = context.Array("Q", len(self.slots), lock=False)
+        self.latest = context.Array("Q", len(self.slots), lock=False)
 
-    def done(self, number, partition, by=1):
-        self.counts[self.slots[number, partition]] += by
+    def done(self, number, partition, t):
+        self.latest[self.slots[number, partition]] = t
 
 
 class Run:
@@ -172,8 +172,8 @@ class Producer:
         self.outstanding -= 1
         if error is None:
             offset = message.offset()
-            self.run.event("ack", id=record, o=offset if offset is not None and offset >= 0 else None)
-            self.run.control.done(self.worker.number, p)
+            t = self.run.event("ack", id=record, o=offset if offset is not None and offset >= 0 else None)
+            self.run.control.done(self.worker.number, p, t)
         elif error.name() in self.worker.refusals:
             self.run.event("fail", id=record, error=error.name())
         else:
@@ -226,8 +226,9 @@ class Reader:
                 lost_place = True
         for p, (offsets, ids, bad) in by_partition.items():
             more = {"bad": bad} if bad else {}
-            self.run.event("poll", b=began, w=self.worker.number, s=self.name(p), p=p, o=offsets, i=ids, **more)
-            self.run.control.done(self.worker.number, p, len(offsets))
+            t = self.run.event("poll", b=began, w=self.worker.number, s=self.name(p), p=p, o=offsets, i=ids, **more)
+            if offsets:
+                self.run.control.done(self.worker.number, p, t)
         if lost_place:
             self.begin_again()
         return by_partition
@@ -358,8 +359,8 @@ class Watcher(Reader):
                 except KafkaException as error:
                     self.run.event("unlisted", b=began, w=self.worker.number, p=p, error=str(error))
                     break
-                self.run.event("list", b=began, w=self.worker.number, p=p, end=listed.offset, epoch=listed.leader_epoch)
-                self.run.control.done(self.worker.number, p)
+                t = self.run.event("list", b=began, w=self.worker.number, p=p, end=listed.offset, epoch=listed.leader_epoch)
+                self.run.control.done(self.worker.number, p, t)
             time.sleep(self.EVERY_S)
 
 
@@ -397,14 +398,14 @@ class Workload:
         for process in self.processes:
             process.start()
 
-    def counts(self):
-        """Operation counters: {(worker, partition): n}. Group members are counted together, because they share the partitions."""
-        counts = {}
+    def stuck_since(self, t):
+        """The workers without an operation after `t`: producers by partition, and readers as a whole, because they can share partitions."""
+        latest = {}
         for worker in self.workers:
             for p in worker.partitions:
-                key = (worker.number, p if worker.kind == "producer" else None)
-                counts[key] = counts.get(key, 0) + self.control.counts[self.control.slots[worker.number, p]]
-        return counts
+                name = f"worker {worker.number}" + (f" on {p}" if worker.kind == "producer" else "")
+                latest[name] = max(latest.get(name, 0), self.control.latest[self.control.slots[worker.number, p]])
+        return [name for name, at in latest.items() if at <= t]
 
     def dead(self):
         return [process.name for process in self.processes if process.exitcode is not None]
