@@ -68,6 +68,12 @@ const SOAK: Lane = &[
         120,
         "cargo xtask sim --detect acknowledge_before_high_watermark,activate_early,resume_term,lead_unregistered",
     ),
+    Stage::new("sim-damage", 60, "cargo xtask sim --seeds 1..201 --damage"),
+    Stage::new(
+        "damage-mutations",
+        60,
+        "cargo xtask sim --damage --detect retention_trusts_index,ignore_segment_gaps",
+    ),
     suite("cluster-clients", "tests/clients/run --target cluster", &["clients"]),
     Stage::new("upgrade", 60, "tests/upgrade/run").needs(&["clients"]),
     Stage::new("chaos-full", 180, "tests/chaos/run --full").needs(&["programs", "clients"]),
