@@ -379,7 +379,7 @@ async fn a_check_of_replicas_needs_alter_and_skipping_records_also_delete() {
     .await;
     let (report, skip) = (DescribeLogDirsRequest::REPORT, DescribeLogDirsRequest::SKIP);
     let actions = [report, DescribeLogDirsRequest::VERIFY, DescribeLogDirsRequest::REPAIR, skip];
-    for (user, allowed) in [("nobody", 0), ("viewer", 1), ("operator", 3), ("owner", 4)] {
+    for (user, allowed) in [("stranger", 0), ("viewer", 1), ("operator", 3), ("owner", 4)] {
         for (index, damage_action) in actions.into_iter().enumerate() {
             let topic = DescribableLogDirTopic { topic: "open".into(), partitions: vec![0] };
             let topics = Some(vec![topic]);

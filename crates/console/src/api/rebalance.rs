@@ -36,8 +36,7 @@ async fn read_plan(client: &Client) -> Result<RebalancePlan> {
     let is_moving = !reassignments::ongoing(client).await?.is_empty();
     let placement = Placement::read(client).await?;
     // The console shares its threads with the broker.
-    let plan = tokio::task::spawn_blocking(move || placement.rebalance()).await;
-    let mut plan = plan.map_err(|error| ApiError::invalid(format!("no plan was made: {error}")))?;
+    let mut plan = chronik_env::blocking(move || placement.rebalance()).await;
     if is_moving {
         plan.obstacle = Some("other moves are in progress".to_owned());
     }

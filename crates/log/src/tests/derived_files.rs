@@ -155,8 +155,7 @@ fn scrub(test: &TestStorage) -> usize {
 
 #[test]
 fn damaged_derived_files_change_no_result_and_are_rebuilt() {
-    let seeds = std::env::var("SEEDS").map_or(6, |seeds| seeds.parse().unwrap());
-    for seed in 0..seeds {
+    for seed in 0..6 {
         // Damage while the log is open or closed, with or without later appends.
         let (restarts, appends) = (seed % 3 != 0, seed % 2 * 20);
         let continued = |mut test: TestStorage| {
