@@ -15,7 +15,7 @@ fn stored_values_that_override_the_configuration_are_reported_with_their_remedy(
     cluster.run("cluster health --nodes 3 --wait 40s");
     cluster.run("topic create orders -p 1 -r 3 --if-missing");
     cluster.run("produce orders one");
-    cluster.run("consume orders -g billing --all");
+    cluster.run("group seek billing --topic orders --to start --yes");
     assert!(!cluster.run("cluster health").contains("stored value"));
 
     (1..=3).for_each(|id| cluster.kill(id));
@@ -27,7 +27,7 @@ fn stored_values_that_override_the_configuration_are_reported_with_their_remedy(
     cluster.run_until("cluster health", "__consumer_offsets uses the stored value 1");
 
     cluster.run("config set cluster min.insync.replicas=2");
-    cluster.run("topic alter __consumer_offsets -r 3");
+    cluster.run("topic alter __consumer_offsets -r 3 --yes");
     let is_reported = |key: &str| {
         let health: Value =
             serde_json::from_str(&cluster.run("cluster health --format json")).unwrap();

@@ -391,3 +391,20 @@ async fn a_check_of_replicas_needs_alter_and_skipping_records_also_delete() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_move_to_another_directory_needs_alter() {
+    let cluster =
+        cluster(&["viewer Describe cluster kafka-cluster", "operator Alter cluster kafka-cluster"])
+            .await;
+    let topics = vec![AlterReplicaLogDirTopic { name: "open".into(), partitions: vec![0] }];
+    let request = AlterReplicaLogDirsRequest {
+        dirs: vec![AlterReplicaLogDir { path: "/nowhere".into(), topics }],
+    };
+    for (user, expected) in
+        [("viewer", CLUSTER_DENIED), ("operator", ErrorCode::LogDirNotFound.code())]
+    {
+        let response = ask(&cluster, user, 2, &request).await;
+        assert_eq!(response.results[0].partitions[0].error_code, expected, "{user}");
+    }
+}
