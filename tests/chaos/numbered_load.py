@@ -3,7 +3,7 @@
 import threading
 import time
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Self
 
 from payload import pack, unpack
 from rig import Failure, Late, await_state
@@ -30,7 +30,7 @@ class Load:
         self.writers = [self.thread(self.produce), self.thread(self.transact)]
         self.readers = [self.thread(self.consume, partition) for partition in PARTITIONS]
 
-    def __enter__(self) -> "Load":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -42,7 +42,7 @@ class Load:
         def run() -> None:
             try:
                 work(*arguments)
-            except Exception as error:
+            except Exception as error:  # noqa: BLE001 - `check` reports it in the main thread
                 self.failures.append(f"{work.__name__}{arguments}: {error!r}")
         thread = threading.Thread(target=run, daemon=True)
         thread.start()

@@ -8,9 +8,8 @@ import threading
 import time
 from collections.abc import Callable
 
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
-
 import clients
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from runner.common import Failure, Late, await_state
 from suite import Environment
 
