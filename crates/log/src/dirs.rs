@@ -24,6 +24,14 @@ pub(crate) const DELETE_SUFFIX: &str = "-delete";
 /// Suffix of directories of orphaned logs.
 pub(crate) const STRAY_SUFFIX: &str = "-stray";
 
+/// Removes a file, which can be missing.
+pub(crate) fn remove_file(env: &Env, path: &Path) -> Result<(), DiskError> {
+    match env.disk.remove_file(path).map_err(DiskError::io(path)) {
+        Err(error) if error.is_not_found() => Ok(()),
+        removed => removed,
+    }
+}
+
 struct DataDir {
     path: PathBuf,
     logs: usize,

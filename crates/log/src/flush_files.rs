@@ -174,10 +174,8 @@ impl<'s> FlushFiles<'s> {
     fn remove_stale(&mut self, dir: &Arc<Path>, names: &BTreeSet<String>) -> Result<(), DiskError> {
         for name in names {
             let path = dir.join(name);
-            match self.shared.env.disk.remove_file(&path).map_err(DiskError::io(&path)) {
-                Err(error) if !error.is_not_found() => return Err(error),
-                _ => self.shared.files.forget(&path),
-            }
+            crate::dirs::remove_file(&self.shared.env, &path)?;
+            self.shared.files.forget(&path);
         }
         self.dirs.insert(dir.to_path_buf());
         Ok(())

@@ -300,10 +300,8 @@ impl SharedStorage {
     fn remove_files(&self, dir: &Path, names: &BTreeSet<String>) -> Result<(), DiskError> {
         for name in names {
             let path = dir.join(name);
-            match self.env.disk.remove_file(&path).map_err(DiskError::io(&path)) {
-                Err(error) if !error.is_not_found() => return Err(error),
-                _ => self.files.forget(&path),
-            }
+            crate::dirs::remove_file(&self.env, &path)?;
+            self.files.forget(&path);
         }
         self.sync_dir(dir)
     }

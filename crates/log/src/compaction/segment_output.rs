@@ -13,6 +13,7 @@ use chronik_types::Offset;
 use crate::compaction::rewriter::CompactedBatch;
 use crate::compaction::swap::temporary_path;
 use crate::config::LogConfig;
+use crate::dirs::remove_file;
 use crate::error::DiskError;
 use crate::segment::active::{ActiveSegment, SegmentWrite};
 use crate::segment::{SEGMENT_SUFFIXES, Segment};
@@ -41,14 +42,9 @@ impl SegmentOutput {
         let create = |suffix| {
             let path = temporary_path(dir, base, suffix);
             // Left by an earlier attempt.
-            match env.disk.remove_file(&path) {
-                Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                    return Err(DiskError::io(&path)(error));
-                }
-                _ => {}
-            }
+            remove_file(env, &path)?;
             let file = env.disk.open(&path, OpenMode::CREATE_NEW).map_err(DiskError::io(&path))?;
-            Ok((path, file))
+            Ok::<_, DiskError>((path, file))
         };
         let [log, index, time_index, txn_index] = SEGMENT_SUFFIXES;
         let files = [create(log)?, create(index)?, create(time_index)?, create(txn_index)?];

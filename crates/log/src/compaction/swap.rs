@@ -22,6 +22,7 @@ use std::path::{Path, PathBuf};
 use chronik_env::{DirEntry, Env, OpenMode};
 use chronik_types::Offset;
 
+use crate::dirs::remove_file;
 use crate::error::DiskError;
 use crate::segment::{SEGMENT_SUFFIXES, file_name, parse_file_name, path_of};
 
@@ -67,8 +68,7 @@ pub(crate) fn complete(env: &Env, dir: &Path, base: Offset, end: Offset) -> Resu
         let is_of_segment = SEGMENT_SUFFIXES.contains(&suffix) && (base..end).contains(&offset);
         // The indexes of the first segment were replaced.
         if is_of_segment && (offset > base || suffix == "log") {
-            let path = dir.join(name);
-            disk.remove_file(&path).map_err(DiskError::io(&path))?;
+            remove_file(env, &dir.join(name))?;
         }
     }
     disk.sync_dir(dir).map_err(DiskError::io(dir))?;
@@ -89,7 +89,7 @@ pub(crate) fn replace_all(env: &Env, dir: &Path) -> Result<(), DiskError> {
         }
     }
     disk.sync_dir(dir).map_err(DiskError::io(dir))?;
-    disk.remove_file(&decision).map_err(DiskError::io(&decision))?;
+    remove_file(env, &decision)?;
     disk.sync_dir(dir).map_err(DiskError::io(dir))
 }
 
@@ -123,8 +123,7 @@ pub(crate) fn remove_temporary(env: &Env, dir: &Path) -> Result<(), DiskError> {
         return Ok(());
     }
     for entry in entries.iter().filter(|entry| entry.name.ends_with(TEMPORARY)) {
-        let path = dir.join(&entry.name);
-        env.disk.remove_file(&path).map_err(DiskError::io(&path))?;
+        remove_file(env, &dir.join(&entry.name))?;
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Tests of the files of a compaction: crashes at every disk call, truncations and resets.
 
-use chronik_env::{Clock as _, CrashKind, Rng, SimDisk};
+use chronik_env::{Clock as _, CrashKind, DiskCallKind, DiskFault, Rng, SimDisk};
 use chronik_journal::LogId;
 use chronik_types::{LeaderEpoch, Offset, Purged};
 
@@ -84,6 +84,19 @@ fn compaction_merges_segments_and_keeps_the_content() {
     let reopened = disk_log.crash(CrashKind::PowerCut).unwrap();
     check_content(3, &generated, &reopened).unwrap();
     assert!(reopened.log.position().compacted_end > Offset::ZERO, "it is journaled");
+}
+
+#[test]
+fn a_segment_that_disappears_during_its_replacement_does_not_stop_the_storage() {
+    const ENOENT: i32 = 2;
+    let (generated, mut disk_log) = prepared(3);
+    disk_log.disk.set_hook(|call| {
+        let is_first = call.path.ends_with("00000000000000000000.log");
+        let is_gone = is_first && call.kind == DiskCallKind::Remove;
+        if is_gone { DiskFault::Fail(ENOENT) } else { DiskFault::None }
+    });
+    assert!(disk_log.compact().unwrap() > 0);
+    check_content(3, &generated, &disk_log).unwrap();
 }
 
 #[test]
