@@ -178,7 +178,8 @@ pub trait Disk: Send + Sync {
     /// `WouldBlock` when the lock is held already.
     fn lock_exclusive(&self, path: &Path) -> io::Result<Box<dyn DiskLock>>;
 
-    /// Reads a whole file of at most `bytes_max` bytes.
+    /// Reads a whole file of at most `bytes_max` bytes. On the real disk it can be a pipe; later calls
+    /// return the content that the first call received.
     ///
     /// # Errors
     ///

@@ -3,6 +3,7 @@
 mod direct;
 mod file;
 mod uncached;
+mod whole_file;
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -105,6 +106,10 @@ impl Disk for RealDisk {
             OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive)?;
         Ok(Box::new(RealLock { _file: file }))
+    }
+
+    fn read(&self, path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
+        whole_file::read(path, bytes_max)
     }
 }
 
