@@ -8,10 +8,9 @@ use std::path::Path;
 
 use chronik_env::Disk;
 
-use crate::UnreadableConfig;
+use crate::{ConfigFile, UnreadableConfig};
 
 const DIRECTORY: &str = "/etc/kafka/secrets";
-const FILE_BYTES_MAX: u64 = 64 * 1024;
 
 /// The variables that name a file, and the variables with its path.
 const LOCATIONS: [(&str, &str); 2] = [
@@ -38,20 +37,11 @@ pub(crate) fn resolve(
             *value = path.display().to_string();
             *variable = (*location).to_owned();
         } else if let Some((_, password)) = PASSWORDS.iter().find(named) {
-            *value = read(disk, &path)?;
+            ConfigFile::read(disk, &path)?.text.trim_end_matches(['\r', '\n']).clone_into(value);
             *variable = (*password).to_owned();
         }
     }
     Ok(())
-}
-
-/// The content of a file without the line breaks at its end.
-fn read(disk: &dyn Disk, path: &Path) -> Result<String, UnreadableConfig> {
-    let bytes = disk.read(path, FILE_BYTES_MAX);
-    let bytes = bytes.map_err(|error| UnreadableConfig::Io { path: path.to_path_buf(), error })?;
-    let text = String::from_utf8(bytes);
-    let text = text.map_err(|_| UnreadableConfig::NotText { path: path.to_path_buf() })?;
-    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
 }
 
 #[cfg(test)]

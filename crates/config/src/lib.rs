@@ -21,7 +21,7 @@ mod credential_files;
 mod environment;
 mod error;
 mod node;
-mod properties;
+pub mod properties;
 mod providers;
 mod show;
 mod sources;

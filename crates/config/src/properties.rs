@@ -1,4 +1,4 @@
-//! Parser for `server.properties`: the syntax of Java's `Properties`, in UTF-8.
+//! Parser for the properties files of brokers and clients: the syntax of Java's `Properties`.
 //!
 //! An odd number of backslashes at the end of a line continues it on the next line; `#` and `!` start
 //! comments; a key ends at the first `=`, `:` or blank without a backslash before it.
@@ -7,46 +7,71 @@ use std::{iter::Peekable, str::Chars};
 
 /// One `key=value`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Entry {
-    pub(crate) key: String,
-    pub(crate) value: String,
+pub struct Entry {
+    /// The key, without escapes.
+    pub key: String,
+    /// The value, without escapes; blanks at its end are kept.
+    pub value: String,
     /// Its first line, starting with 1.
-    pub(crate) line: usize,
+    pub line: usize,
 }
 
 /// A line with a syntax error.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct SyntaxError {
-    pub(crate) line: usize,
-    pub(crate) reason: String,
+pub struct SyntaxError {
+    /// Its number, starting with 1.
+    pub line: usize,
+    /// The reason.
+    pub reason: String,
 }
 
 /// All entries, in order; a key can occur more than once.
-pub(crate) fn parse(text: &str) -> Vec<Result<Entry, SyntaxError>> {
-    logical_lines(text).into_iter().map(|(line, text)| entry(line, &text)).collect()
+#[must_use]
+pub fn parse(bytes: &[u8]) -> Vec<Result<Entry, SyntaxError>> {
+    logical_lines(&decode(bytes)).into_iter().map(|(line, text)| entry(line, &text)).collect()
 }
 
+/// The text of a file, without a byte order mark. The file is in UTF-16, or each of its lines is in UTF-8 or, if it
+/// is not valid as that, in ISO-8859-1. Java reads all lines as ISO-8859-1, which garbles the UTF-8 of most editors.
+#[must_use]
+pub fn decode(bytes: &[u8]) -> String {
+    let utf16 = |unit: fn([u8; 2]) -> u16| {
+        let (pairs, _) = bytes.as_chunks();
+        String::from_utf16_lossy(&pairs.iter().copied().map(unit).collect::<Vec<_>>())
+    };
+    let line = |line: &[u8]| match str::from_utf8(line) {
+        Ok(text) => text.to_owned(),
+        Err(_) => line.iter().copied().map(char::from).collect(),
+    };
+    let text = match bytes {
+        [0xff, 0xfe, ..] | [1..0x80, 0, ..] => utf16(u16::from_le_bytes),
+        [0xfe, 0xff, ..] | [0, 1..0x80, ..] => utf16(u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => {
+            rest.split_inclusive(|byte| matches!(byte, b'\n' | b'\r')).map(line).collect()
+        }
+    };
+    text.trim_start_matches(BYTE_ORDER_MARK).to_owned()
+}
+
+const BYTE_ORDER_MARK: char = '\u{feff}';
 const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
 
 /// The lines with entries, with continuation lines joined, and the number of their first line.
 fn logical_lines(text: &str) -> Vec<(usize, String)> {
-    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
-    let mut lines = (1..).zip(text.split('\n'));
-    let mut found = Vec::new();
-    while let Some((number, line)) = lines.next() {
-        let line = line.trim_start_matches(BLANKS);
-        if line.is_empty() || line.starts_with(['#', '!']) {
-            continue;
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
+    let mut found: Vec<(usize, String)> = Vec::new();
+    let mut continues = false;
+    for (number, line) in (1..).zip(text.split('\n')) {
+        // Concatenated files have a mark at the start of each part.
+        let line = line.trim_start_matches(BYTE_ORDER_MARK).trim_start_matches(BLANKS);
+        let continued = line.strip_suffix('\\').filter(|_| ends_in_continuation(line));
+        let part = continued.unwrap_or(line);
+        match found.last_mut() {
+            Some((_, logical)) if continues => logical.push_str(part),
+            _ if part.is_empty() || part.starts_with(['#', '!']) => continue,
+            _ => found.push((number, part.to_owned())),
         }
-        let mut logical = line.to_owned();
-        while ends_in_continuation(&logical) {
-            logical.pop();
-            match lines.next() {
-                Some((_, more)) => logical.push_str(more.trim_start_matches(BLANKS)),
-                None => break,
-            }
-        }
-        found.push((number, logical));
+        continues = continued.is_some();
     }
     found
 }
@@ -127,7 +152,7 @@ mod tests {
     use super::*;
 
     fn pairs(text: &str) -> Vec<(String, String, usize)> {
-        let entries = parse(text).into_iter().map(Result::unwrap);
+        let entries = parse(text.as_bytes()).into_iter().map(Result::unwrap);
         entries.map(|entry| (entry.key, entry.value, entry.line)).collect()
     }
 
@@ -166,7 +191,38 @@ mod tests {
     fn escapes_are_those_of_java_properties() {
         assert_eq!(one(r"k=\t\n\r\f\q\u0041\u00e9\ud83d\ude00").1, "\t\n\r\u{c}qAé😀");
         for bad in [r"k=\u12", r"k=\uzzzz", r"k=\ud83d", r"k=\ud83d\u0041", r"k=\ude00"] {
-            assert!(parse(bad).remove(0).is_err(), "{bad}");
+            assert!(parse(bad.as_bytes()).remove(0).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_line_with_only_a_backslash_is_no_entry() {
+        assert_eq!(pairs("\\\n\n\\\n# c\na=1\\\n\nb=2\\"), pairs("\n\n\n\na=1\n\nb=2"));
+    }
+
+    #[test]
+    fn all_usual_encodings_give_the_same_entries() {
+        let text = "# Größe\r\nk=pä\\\r\n  ß\r\n";
+        let utf16 = |text: &str, bytes: fn(u16) -> [u8; 2]| -> Vec<u8> {
+            text.encode_utf16().flat_map(bytes).collect()
+        };
+        let latin1 =
+            |text: &str| text.chars().map(|c| u8::try_from(c).unwrap()).collect::<Vec<_>>();
+        let marked = format!("\u{feff}{text}");
+        for bytes in [
+            text.as_bytes().to_vec(),
+            marked.as_bytes().to_vec(),
+            latin1(text),
+            [b"\xef\xbb\xbf".to_vec(), latin1(text)].concat(),
+            [latin1("# Größe\n"), "k=päß".into()].concat(),
+            "# first file\n\u{feff}k=päß".into(),
+            utf16(&marked, u16::to_le_bytes),
+            utf16(&marked, u16::to_be_bytes),
+            utf16(text, u16::to_le_bytes),
+            utf16(text, u16::to_be_bytes),
+        ] {
+            let expected = Entry { key: "k".into(), value: "päß".into(), line: 2 };
+            assert_eq!(parse(&bytes), [Ok(expected)], "{bytes:?}");
         }
     }
 
@@ -184,9 +240,9 @@ mod tests {
         }
 
         #[test]
-        fn arbitrary_text_is_parsed_or_rejected(text in any::<String>()) {
-            let lines = text.split(['\n', '\r']).count();
-            prop_assert!(parse(&text).len() <= lines);
+        fn arbitrary_bytes_are_parsed_or_rejected(bytes in any::<Vec<u8>>()) {
+            let lines = bytes.split(|byte| b"\n\r".contains(byte)).count();
+            prop_assert!(parse(&bytes).len() <= lines);
         }
     }
 }

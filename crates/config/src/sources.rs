@@ -36,7 +36,7 @@ pub enum UnreadableConfig {
         error: io::Error,
     },
     /// The file is not a text file.
-    #[error("{path} is not UTF-8 text; correct the path in `--config` or in the environment")]
+    #[error("{path} is not a text file; correct the path in `--config` or in the environment")]
     NotText {
         /// The path as given.
         path: PathBuf,
@@ -51,8 +51,10 @@ impl ConfigFile {
     pub fn read(disk: &dyn Disk, path: &Path) -> Result<Self, UnreadableConfig> {
         let io = |error| UnreadableConfig::Io { path: path.to_owned(), error };
         let bytes = disk.read(path, FILE_BYTES_MAX).map_err(io)?;
-        let text = String::from_utf8(bytes).ok();
-        let text = text.ok_or_else(|| UnreadableConfig::NotText { path: path.to_owned() })?;
+        let text = properties::decode(&bytes);
+        if text.contains('\0') {
+            return Err(UnreadableConfig::NotText { path: path.to_owned() });
+        }
         Ok(Self { path: path.to_owned(), text })
     }
 }
@@ -158,7 +160,7 @@ pub(crate) fn settings(
         }
     };
     if let Some(file) = &sources.file {
-        for entry in properties::parse(&file.text) {
+        for entry in properties::parse(file.text.as_bytes()) {
             let origin = |line| Origin::File { path: file.path.clone(), line };
             match entry {
                 Ok(entry) => set(entry.key, entry.value, origin(entry.line), errors),
