@@ -56,7 +56,7 @@ impl Journal {
     ///
     /// # Panics
     ///
-    /// When the records are larger than half a journal file, or a batch without a CRC is larger
+    /// When the records are larger than their limit, or a batch without a CRC is larger
     /// than 4 GiB: no reservation is granted for such records.
     pub fn submit(
         &self,
@@ -75,7 +75,7 @@ impl Journal {
         }
         assert!(
             bytes as u64 <= self.shared.submission_bytes_max(),
-            "a submission of {bytes} bytes does not fit in half a journal file"
+            "a submission of {bytes} bytes is too large for the journal"
         );
         let content = SubmissionContent::Records(records);
         self.shared.submit(class, log, content, reservation.into_cost())

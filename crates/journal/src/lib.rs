@@ -62,7 +62,7 @@ pub use durations::Durations;
 pub use inspect::{InspectItem, clear_lossy, inspect, skip_damage};
 pub use journal::Journal;
 pub use open::{JournalOpenError, OpenedJournal, RecoveredJournal, open};
-pub use options::JournalOptions;
+pub use options::{JournalOptions, submission_bytes_max};
 pub use record::{FlushRecord, JournalRecord, LogId, Lsn};
 pub use replay::RecoveredLog;
 pub use reservation::{Reservation, ReserveError, WriteClass};

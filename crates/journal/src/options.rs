@@ -18,7 +18,7 @@ pub struct JournalOptions {
     pub node_id: BrokerId,
     /// The data directory that owns the journal.
     pub directory_id: DirectoryId,
-    /// Bytes of a file: 64 KiB to 1 GiB, a multiple of 4 KiB. A submission must fit in half a file.
+    /// Bytes of a file: 64 KiB to 1 GiB, a multiple of 4 KiB. A larger submission gets a larger file.
     pub file_bytes: u32,
     /// Bytes of the first file. Each further file is four times as large, up to `file_bytes`, so
     /// that the first start does not have to write a whole file of zeros.
@@ -42,6 +42,13 @@ pub struct JournalOptions {
     pub direct: bool,
     /// Whether new files have the newest format, which the previous release does not read.
     pub newest_format: bool,
+}
+
+/// The size limit of a submission to a journal of `max_bytes`. Flushes keep half of the journal free, of which the
+/// reserve takes at most a half, so a submission of this size is always admitted in the end.
+#[must_use]
+pub fn submission_bytes_max(max_bytes: u64) -> u64 {
+    (max_bytes / 4).min(1 << 30)
 }
 
 impl JournalOptions {

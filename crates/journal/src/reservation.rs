@@ -37,8 +37,8 @@ pub enum ReserveError {
     /// The filesystem's free space is below the limit, or a write waits for space. Temporary.
     #[error("the disk is full")]
     DiskFull,
-    /// Larger than half a journal file. Permanent.
-    #[error("larger than half a journal file; see journal.file.bytes")]
+    /// Larger than [`crate::submission_bytes_max`]. Permanent.
+    #[error("larger than a quarter of the journal; see journal.max.bytes")]
     TooLarge,
     /// The journal has stopped. Permanent.
     #[error("the journal has stopped")]
@@ -151,7 +151,7 @@ impl JournalShared {
 
     /// The size limit of a submission.
     pub fn submission_bytes_max(&self) -> u64 {
-        u64::from(self.options.file_bytes / 2)
+        crate::submission_bytes_max(self.options.max_bytes)
     }
 
     /// Whether the filesystem's free space is below the limit; cached for

@@ -121,7 +121,7 @@ pub enum AdmitError {
     #[error("the free disk space is below journal.free.bytes.floor")]
     DiskFull,
     /// The batches exceed the largest journal record.
-    #[error("batches of {bytes} bytes exceed the largest journal record; see journal.file.bytes")]
+    #[error("batches of {bytes} bytes exceed a quarter of the journal; see journal.max.bytes")]
     TooLarge {
         /// The requested size.
         bytes: usize,

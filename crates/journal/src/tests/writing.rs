@@ -335,7 +335,33 @@ fn reservation_can_be_released_in_parts_or_whole() {
     assert!(journal.stats().queue_bytes < reserved);
     drop(whole);
     assert_eq!(journal.stats().queue_bytes, 0);
-    assert_eq!(journal.try_reserve(WriteClass::Client, 40_000).err(), Some(ReserveError::TooLarge));
+    assert_eq!(journal.try_reserve(WriteClass::Client, 70_000).err(), Some(ReserveError::TooLarge));
+}
+
+#[test]
+fn batches_larger_than_a_file_are_recovered_and_their_files_are_removed() {
+    let mut test = TestJournal::new(1);
+    test.options.max_bytes = 1 << 20;
+    test.reopen(CrashKind::PowerCut);
+    let log = test.new_log();
+    for offset in 0..20 {
+        let large = batch(offset, 200_000);
+        let reservation = test.journal().try_reserve(WriteClass::Client, large.len()).unwrap();
+        test.journal().submit(reservation, WriteClass::Client, log, vec![append(offset, large)]);
+        test.step();
+        if offset < 19 {
+            let lsn = test.reports.lock().groups.last().unwrap().lsn;
+            test.submit(log, vec![flushed(lsn, offset + 1)]);
+            test.step();
+        }
+    }
+    let files = test.disk.read_dir(&test.options.dir).unwrap();
+    assert!(files.iter().map(|file| file.len).sum::<u64>() <= 1 << 20, "{files:?}");
+    let recovered = test.reopen(CrashKind::PowerCut);
+    let [(_, JournalRecord::Append { batch: last, .. })] = &recovered.logs[&log].records[..] else {
+        panic!("not one append")
+    };
+    assert!(*last == batch(19, 200_000));
 }
 
 #[test]
