@@ -19,6 +19,7 @@
 #![cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only the commands use some parts"))]
 
 mod access;
+mod cgroup;
 #[cfg(feature = "cli")]
 mod config_command;
 #[cfg_attr(not(feature = "console"), path = "no_console.rs")]

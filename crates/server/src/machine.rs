@@ -1,22 +1,17 @@
 //! Properties of this machine: memory, host name, limit of open files.
 
-use std::path::Path;
-
 use chronik_config::Machine;
-use chronik_env::{Disk, OpenMode};
+use chronik_env::Disk;
 use rustix::{
     process::{Resource, Rlimit, getrlimit, setrlimit},
     system::{sysinfo, uname},
 };
 
-/// Memory limit of the control group of this process.
-const CGROUP_LIMIT: &str = "/sys/fs/cgroup/memory.max";
-
 /// The properties that configuration defaults depend on.
 pub(crate) fn detect(disk: &dyn Disk) -> Machine {
     let info = sysinfo();
     let total = (info.totalram as u64).saturating_mul(u64::from(info.mem_unit));
-    let memory_bytes = cgroup_limit(disk).map_or(total, |limit| limit.min(total));
+    let memory_bytes = crate::cgroup::memory_limit(disk).map_or(total, |limit| limit.min(total));
     let host_name = uname().nodename().to_str().ok().map(str::to_owned);
     let host_name = host_name.filter(|name| !name.is_empty());
     Machine { memory_bytes, host_name, new_secret: new_secret() }
@@ -30,13 +25,6 @@ fn new_secret() -> String {
         return "$(openssl rand -hex 32)".to_owned();
     }
     secret.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-fn cgroup_limit(disk: &dyn Disk) -> Option<u64> {
-    let file = disk.open(Path::new(CGROUP_LIMIT), OpenMode::READ).ok()?;
-    let mut buffer = [0; 32];
-    let length = file.read_at(&mut buffer, 0).ok()?;
-    std::str::from_utf8(buffer.get(..length)?).ok()?.trim().parse().ok()
 }
 
 /// Raises the limit of open files of this process to its maximum. Returns the new limit.
