@@ -6,6 +6,7 @@ mod connection_faults;
 
 use std::io;
 use std::net::SocketAddr;
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 #[cfg(not(chronik_sim))]
@@ -27,6 +28,71 @@ pub struct Keepalive {
     pub interval: Duration,
     /// Time without an acknowledgement of sent data after which the connection is closed.
     pub user_timeout: Duration,
+}
+
+/// Options of a listening socket. Its connections inherit the sizes of the buffers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ListenOptions {
+    /// The number of connections that can wait to be accepted.
+    pub backlog: i32,
+    /// The size of the receive buffer; without one, the operating system adapts it.
+    pub receive_buffer_bytes: Option<NonZeroUsize>,
+    /// The same for the send buffer.
+    pub send_buffer_bytes: Option<NonZeroUsize>,
+}
+
+impl Default for ListenOptions {
+    fn default() -> Self {
+        Self { backlog: 1024, receive_buffer_bytes: None, send_buffer_bytes: None }
+    }
+}
+
+/// Binds a listening socket. As in Java, both `0.0.0.0` and `::` accept IPv4 and, if the machine has it, IPv6.
+///
+/// # Errors
+///
+/// The error of the operating system.
+#[cfg(not(chronik_sim))]
+#[expect(clippy::unused_async, reason = "same signature as in a simulation")]
+pub async fn listen(address: SocketAddr, options: ListenOptions) -> io::Result<TcpListener> {
+    use std::net::{Ipv4Addr, Ipv6Addr};
+
+    use socket2::{Domain, Socket, Type};
+
+    let bind = |address: SocketAddr| {
+        let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
+        if address.is_ipv6() {
+            socket.set_only_v6(false)?;
+        }
+        socket.set_reuse_address(true)?;
+        socket.set_nonblocking(true)?;
+        // Before `listen`, because the handshake of a connection fixes the scale of its window.
+        if let Some(bytes) = options.receive_buffer_bytes {
+            socket.set_recv_buffer_size(bytes.get())?;
+        }
+        if let Some(bytes) = options.send_buffer_bytes {
+            socket.set_send_buffer_size(bytes.get())?;
+        }
+        socket.bind(&address.into())?;
+        socket.listen(options.backlog)?;
+        TcpListener::from_std(socket.into())
+    };
+    if !address.ip().is_unspecified() {
+        return bind(address);
+    }
+    let port = address.port();
+    bind((Ipv6Addr::UNSPECIFIED, port).into())
+        .or_else(|_| bind((Ipv4Addr::UNSPECIFIED, port).into()))
+}
+
+/// Binds a simulated socket, which has no options.
+///
+/// # Errors
+///
+/// The address is in use.
+#[cfg(chronik_sim)]
+pub async fn listen(address: SocketAddr, _options: ListenOptions) -> io::Result<TcpListener> {
+    TcpListener::bind(address).await
 }
 
 /// Opens a TCP connection.
@@ -86,3 +152,21 @@ pub fn configure(stream: &TcpStream, keepalive: Keepalive) {
 /// Does nothing: a simulated connection has no options, and timeouts detect a lost peer.
 #[cfg(chronik_sim)]
 pub fn configure(_stream: &TcpStream, _keepalive: Keepalive) {}
+
+#[cfg(all(test, not(chronik_sim)))]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn connections_have_the_buffers_of_their_listener() {
+        let [receive_buffer_bytes, send_buffer_bytes] = [10_000, 30_000].map(NonZeroUsize::new);
+        let options = ListenOptions { backlog: 5, receive_buffer_bytes, send_buffer_bytes };
+        let listener = listen(([127, 0, 0, 1], 0).into(), options).await.unwrap();
+        let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (accepted, _) = listener.accept().await.unwrap();
+        let socket = socket2::SockRef::from(&accepted);
+        // Linux doubles the sizes.
+        assert!((10_000..=20_000).contains(&socket.recv_buffer_size().unwrap()));
+        assert!((30_000..=60_000).contains(&socket.send_buffer_size().unwrap()));
+    }
+}

@@ -2,14 +2,14 @@
 
 use std::{
     io,
-    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{Ipv6Addr, SocketAddr},
     sync::Arc,
     time::Duration,
 };
 
 use chronik_env::{
     Env,
-    net::{self, Keepalive, TcpListener, TcpStream},
+    net::{self, Keepalive, ListenOptions, TcpListener, TcpStream},
 };
 
 use crate::{ListenerInfo, ListenerOptions, server::BindError, tls::TlsListener};
@@ -33,7 +33,11 @@ pub(crate) struct Listener {
 
 impl Listener {
     /// Loads the TLS settings, and binds the first address of the host that can be bound.
-    pub(crate) async fn bind(options: &ListenerOptions, env: &Env) -> Result<Self, BindError> {
+    pub(crate) async fn bind(
+        options: &ListenerOptions,
+        sockets: ListenOptions,
+        env: &Env,
+    ) -> Result<Self, BindError> {
         let load = |tls| {
             let (nodes, disk) = (options.nodes.clone(), Arc::clone(&env.disk));
             TlsListener::load(Arc::clone(tls), nodes, disk).map(Arc::new)
@@ -42,8 +46,8 @@ impl Listener {
         let tls = tls.map_err(|error| BindError::tls(options, error))?;
         let mut first_error = None;
         for address in addresses(options).await? {
-            match TcpListener::bind(address).await {
-                Ok(socket) => return Self::bound(options, socket, tls),
+            match net::listen(address, sockets).await {
+                Ok(socket) => return Self::bound(options, address, socket, tls),
                 Err(error) => first_error = first_error.or(Some(BindError::new(options, error))),
             }
         }
@@ -52,10 +56,12 @@ impl Listener {
 
     fn bound(
         options: &ListenerOptions,
+        mut address: SocketAddr,
         socket: TcpListener,
         tls: Option<Arc<TlsListener>>,
     ) -> Result<Self, BindError> {
-        let address = socket.local_addr().map_err(|error| BindError::new(options, error))?;
+        let bound = socket.local_addr().map_err(|error| BindError::new(options, error))?;
+        address.set_port(bound.port());
         let advertised_port = match options.advertised_port {
             0 => address.port(),
             port => port,
@@ -81,7 +87,9 @@ impl Listener {
         let mut backoff = ACCEPT_BACKOFF_MIN;
         loop {
             match self.socket.accept().await {
-                Ok((stream, peer)) => {
+                Ok((stream, mut peer)) => {
+                    // A socket for both versions reports IPv4 clients as `::ffff:a.b.c.d`.
+                    peer.set_ip(peer.ip().to_canonical());
                     backoff = ACCEPT_BACKOFF_MIN;
                     on_connection(stream, peer).await;
                 }
@@ -99,9 +107,7 @@ impl Listener {
 async fn addresses(options: &ListenerOptions) -> Result<Vec<SocketAddr>, BindError> {
     let port = options.port;
     if options.host.is_empty() {
-        // The IPv6 socket also accepts IPv4 clients; the IPv4 socket is for machines without IPv6.
-        let (v6, v4) = (Ipv6Addr::UNSPECIFIED, Ipv4Addr::UNSPECIFIED);
-        return Ok(vec![(v6, port).into(), (v4, port).into()]);
+        return Ok(vec![(Ipv6Addr::UNSPECIFIED, port).into()]);
     }
     let host = options.host.trim_start_matches('[').trim_end_matches(']');
     let found = net::lookup_host(host, port).await;

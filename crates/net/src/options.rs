@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use chronik_config::{ConnectionLimits, Tls};
+use chronik_env::net::ListenOptions;
 use chronik_security::quota::Windows;
 
 /// A listener, from `listeners` and `advertised.listeners`.
@@ -37,6 +38,8 @@ pub struct ListenerOptions {
 pub struct Options {
     /// The listeners; at least one.
     pub listeners: Vec<ListenerOptions>,
+    /// The options of their sockets.
+    pub sockets: ListenOptions,
     /// `socket.request.max.bytes`: the maximum length of a request.
     pub socket_request_max_bytes: usize,
     /// The initial limits of connections; without effect on listeners for other nodes.
@@ -86,6 +89,7 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             listeners: Vec::new(),
+            sockets: ListenOptions::default(),
             socket_request_max_bytes: 100 * 1024 * 1024,
             limits: ConnectionLimits::default(),
             connections_possible: usize::MAX,

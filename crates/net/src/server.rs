@@ -169,7 +169,7 @@ impl Server {
     pub async fn bind(options: Options, env: &Env) -> Result<Self, BindError> {
         let mut listeners = Vec::new();
         for listener in &options.listeners {
-            listeners.push(Listener::bind(listener, env).await?);
+            listeners.push(Listener::bind(listener, options.sockets, env).await?);
         }
         let (threads, limit) = (options.handshake_threads, options.handshake_timeout);
         let is_secured = |of: &&ListenerOptions| of.tls.is_some() || of.sasl;

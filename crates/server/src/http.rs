@@ -29,6 +29,7 @@ use axum::{
 };
 use chronik_broker::Node;
 use chronik_config::AdminUsers;
+use chronik_env::net::{ListenOptions, listen};
 use chronik_net::TlsAcceptor;
 use prometheus_client::encoding::text;
 use tokio::{net::TcpListener, runtime::Builder, sync::RwLock};
@@ -62,8 +63,12 @@ pub struct AdminBindError {
 
 /// Binds the admin listener.
 pub(crate) async fn bind(host: &str, port: u16) -> Result<net::TcpListener, AdminBindError> {
-    let address = if host.is_empty() { "0.0.0.0" } else { host };
-    let bound = TcpListener::bind((address, port)).await.and_then(TcpListener::into_std);
+    let bound = if ["", "0.0.0.0", "::"].contains(&host) {
+        listen((net::Ipv6Addr::UNSPECIFIED, port).into(), ListenOptions::default()).await
+    } else {
+        TcpListener::bind((host, port)).await
+    };
+    let bound = bound.and_then(TcpListener::into_std);
     bound.map_err(|error| AdminBindError { host: host.to_owned(), port, error })
 }
 

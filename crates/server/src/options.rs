@@ -27,6 +27,7 @@ pub(crate) fn net(config: &NodeConfig, open_files: usize) -> chronik_net::Option
             .iter()
             .map(|of| listener(of, &config.node_authentication))
             .collect(),
+        sockets: network.sockets,
         socket_request_max_bytes: network.request_max_bytes,
         limits: config.connection_limits(),
         connections_possible: for_connections,

@@ -228,6 +228,19 @@ async fn shutdown_closes_connections_after_the_drain_timeout() {
 }
 
 #[tokio::test]
+async fn wildcard_listeners_accept_both_versions_of_ip() {
+    let has_ipv6 = TcpListener::bind("[::1]:0").await.is_ok();
+    for host in ["", "0.0.0.0", "::"] {
+        let listeners = vec![ListenerOptions { host: host.into(), ..listener("A") }];
+        let options = Options { listeners, ..Options::default() };
+        let server = Server::bind(options, &Env::real()).await.unwrap();
+        let port = server.listeners()[0].address.port();
+        TcpStream::connect(("127.0.0.1", port)).await.unwrap();
+        assert_eq!(TcpStream::connect(("::1", port)).await.is_ok(), has_ipv6, "{host}");
+    }
+}
+
+#[tokio::test]
 async fn bind_errors_are_distinguished() {
     let other = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let in_use = ListenerOptions { port: other.local_addr().unwrap().port(), ..listener("A") };
