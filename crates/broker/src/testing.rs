@@ -446,7 +446,7 @@ fn options(id: i32, replica_lag_time_max: Duration, cached_bytes_max: usize) -> 
         cluster: ClusterOptions {
             roles: Roles { broker: true, controller: true },
             quorum: Quorum::default(),
-            inter_broker_listener: None,
+            new_id: None,
             election_timeout: Duration::from_secs(1),
             leader_ack_max_lag: Duration::from_secs(1),
             snapshot_every: 20_000,
@@ -454,7 +454,6 @@ fn options(id: i32, replica_lag_time_max: Duration, cached_bytes_max: usize) -> 
             session_timeout: Duration::from_secs(3_600),
             replica_lag_time_max,
             controlled_shutdown: false,
-            leader_rebalance: None,
             rack_aware_fetch: true,
         },
         endpoints: vec![],

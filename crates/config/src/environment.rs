@@ -1,13 +1,15 @@
-//! Configuration from `KAFKA_*` variables, with the names of Kafka's official image.
+//! Configuration from `KAFKA_*` variables, with the names of Kafka's official image and of Bitnami's.
 //!
-//! The key is the name without `KAFKA_`, in lower case, with `-` for `___`, `_` for `__` and `.` for `_`.
+//! The key is the name without `KAFKA_` or `KAFKA_CFG_`, in lower case, with `-` for `___`, `_` for `__` and `.` for
+//! `_`.
 
 use std::path::Path;
+
+use chronik_config_keys::broker_key;
 
 /// Variables of Kafka's scripts and images that are not configuration keys.
 const NOT_KEYS: [&str; 16] = [
     "KAFKA_CFG_FILE",
-    "KAFKA_CLUSTER_ID",
     "KAFKA_DEBUG",
     "KAFKA_GC_LOG_OPTS",
     "KAFKA_HEAP_OPTS",
@@ -21,19 +23,45 @@ const NOT_KEYS: [&str; 16] = [
     "KAFKA_LOG4J_ROOT_LOGLEVEL",
     "KAFKA_OPTS",
     "KAFKA_SECURITY_PROTOCOL",
+    "KAFKA_TOOLS_LOG4J_LOGLEVEL",
     "KAFKA_VERSION",
 ];
 
+const BITNAMI: &str = "KAFKA_CFG_";
+
+/// Names of listeners and mechanisms that are often written with single underscores.
+const COMPOUND_NAMES: [(&str, &str); 4] = [
+    ("listener.name.sasl.ssl.", "listener.name.sasl_ssl."),
+    ("listener.name.sasl.plaintext.", "listener.name.sasl_plaintext."),
+    (".scram.sha.256.", ".scram-sha-256."),
+    (".scram.sha.512.", ".scram-sha-512."),
+];
+
+/// The variables that can set a key, each with the key and its value; later ones have precedence.
+pub(crate) fn settings(environment: &[(String, String)]) -> Vec<(&str, String, &str)> {
+    // Bitnami's image skips empty variables.
+    let set =
+        environment.iter().filter(|(name, value)| !(value.is_empty() && name.starts_with(BITNAMI)));
+    let mut settings: Vec<_> =
+        set.filter_map(|(name, value)| Some((name.as_str(), key(name)?, value.as_str()))).collect();
+    settings.sort_by_key(|(name, ..)| (name.starts_with("KAFKA_"), name.starts_with(BITNAMI)));
+    settings
+}
+
 /// The key that `variable` sets, if any.
-pub(crate) fn key(variable: &str) -> Option<String> {
-    let name = variable.strip_prefix("KAFKA_").filter(|name| !name.is_empty())?;
-    let tools = variable == "KAFKA_TOOLS_LOG4J_LOGLEVEL";
-    if NOT_KEYS.contains(&variable) || tools || is_service_link(name) {
+fn key(variable: &str) -> Option<String> {
+    if ["CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"].contains(&variable) {
+        return Some("cluster.id".to_owned());
+    }
+    let name = variable.strip_prefix(BITNAMI).or_else(|| variable.strip_prefix("KAFKA_"))?;
+    if name.is_empty() || NOT_KEYS.contains(&variable) {
         return None;
     }
     let dashed = name.to_lowercase().replace("___", "-");
     // A variable name cannot contain the placeholder.
-    Some(dashed.replace("__", "\0").replace('_', ".").replace('\0', "_"))
+    let key = dashed.replace("__", "\0").replace('_', ".").replace('\0', "_");
+    let joined = COMPOUND_NAMES.iter().fold(key.clone(), |key, (from, to)| key.replace(from, to));
+    Some(if broker_key(&key).is_none() && broker_key(&joined).is_some() { joined } else { key })
 }
 
 /// The path of the JAAS file, from `-Djava.security.auth.login.config=` in `KAFKA_OPTS`.
@@ -44,16 +72,15 @@ pub(crate) fn jaas_path(environment: &[(String, String)]) -> Option<&Path> {
     Some(Path::new(path.trim_matches(['"', '\''])))
 }
 
-/// Whether Kubernetes or Docker has set the variable for a service named `kafka`, as in
-/// `KAFKA_SERVICE_HOST` and `KAFKA_PORT_9092_TCP_ADDR`.
-fn is_service_link(name: &str) -> bool {
-    name == "PORT"
-        || name == "NAME"
-        || name == "SERVICE_HOST"
-        || name.starts_with("SERVICE_PORT")
-        || name
-            .strip_prefix("PORT_")
-            .is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
+/// The reason to ignore a variable with the address of a service, as `KAFKA_SERVICE_HOST` or
+/// `KAFKA_UI_PORT_8080_TCP_ADDR`.
+pub(crate) fn service_link(variable: &str, value: &str) -> Option<&'static str> {
+    let is_port = |rest: &str| rest.starts_with(|c: char| c.is_ascii_digit());
+    let is_link = variable.ends_with("_SERVICE_HOST")
+        || variable.contains("_SERVICE_PORT")
+        || variable.split("_PORT_").skip(1).any(is_port)
+        || (variable.ends_with("_PORT") && value.contains("://"));
+    is_link.then_some("Kubernetes or Docker sets them for services whose names begin with kafka")
 }
 
 #[cfg(test)]
@@ -79,8 +106,11 @@ mod tests {
                 Some("listener.name.my_listener.ssl.keystore.type"),
             ),
             ("KAFKA_HEAP_OPTS", None),
-            ("KAFKA_SERVICE_PORT_TCP", None),
-            ("KAFKA_PORT_9092_TCP_ADDR", None),
+            ("KAFKA_CFG_LOG_DIRS", Some("log.dirs")),
+            (
+                "KAFKA_LISTENER_NAME_SASL_SSL_KEY_PASSWORD",
+                Some("listener.name.sasl.ssl.key.password"),
+            ),
             ("KAFKA_", None),
             ("PATH", None),
         ] {

@@ -23,6 +23,8 @@ pub enum Origin {
     Override,
     /// `--data-dir`.
     DataDir,
+    /// A default of the container image.
+    Image,
     /// The default of the key.
     Default,
 }
@@ -34,6 +36,7 @@ impl fmt::Display for Origin {
             Self::Environment { variable } => write!(f, "environment {variable}"),
             Self::Override => f.write_str("--override"),
             Self::DataDir => f.write_str("--data-dir"),
+            Self::Image => f.write_str("default of the image"),
             Self::Default => f.write_str("default"),
         }
     }

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! **Invariants**
-//! - A [`NodeConfig`] exists only if all keys are known, all values are valid and the rules between keys
+//! - A [`NodeConfig`] exists only if no key is misspelled, all values are valid and the rules between keys
 //!   hold. Otherwise all errors are reported together, each with its origin.
 //! - No setting is silently ignored: a key has an effect, causes a warning, or is rejected.
 //!
@@ -20,10 +20,14 @@ mod connection_limits;
 mod credential_files;
 mod environment;
 mod error;
+mod foreign_keys;
+mod image;
 mod node;
 pub mod properties;
 mod providers;
+mod settings;
 mod show;
+mod similar_keys;
 mod sources;
 
 pub use bootstrap_users::BootstrapUser;
@@ -31,9 +35,9 @@ pub use connection_limits::{AcceptLimits, AddressLimits, ConnectionLimits};
 pub use error::{ConfigError, Origin};
 pub use node::{
     AdminListener, AdminUsers, Authorizer, ClientAuth, Cluster, ConsoleMode, Exposure, Groups,
-    HostPort, IdentityProvider, Journal, LeaderRebalance, Listener, LogFormat, Memory, Network,
-    NodeAuthentication, NodeConfig, OidcClient, Quorum, Roles, Sasl, Store, Tls, TlsVersions,
-    Voter, parse, warning_of_unused_keys,
+    HostPort, IdentityProvider, Journal, Listener, LogFormat, Memory, Network, NodeAuthentication,
+    NodeConfig, OidcClient, Quorum, Roles, Sasl, Store, Tls, TlsVersions, Voter, parse,
+    warning_of_unused_keys,
 };
 pub use show::{Row, rows};
 pub use sources::{ConfigFile, Machine, Sources, UnreadableConfig};

@@ -12,25 +12,29 @@ mod quorum;
 mod sasl;
 mod tls;
 mod values;
+mod without_effect;
 
 use std::{collections::BTreeMap, num::NonZeroUsize, path::PathBuf, sync::Arc, time::Duration};
 
-use chronik_config_keys::{ConfigMap, broker_key};
+use chronik_config_keys::ConfigMap;
+use chronik_env::net::ListenOptions;
 use chronik_security::{jaas, quota::Windows};
 use chronik_types::{BrokerId, Secret};
 
 pub use self::admin_listener::{AdminListener, AdminUsers};
-pub use self::cluster::{Cluster, LeaderRebalance, Quorum, Roles, Voter};
+pub use self::cluster::{Cluster, Quorum, Roles, Voter};
 pub use self::console::{ConsoleMode, OidcClient};
 pub use self::exposures::Exposure;
 pub use self::listener_security::Authorizer;
 pub use self::node_authentication::NodeAuthentication;
 pub use self::sasl::{IdentityProvider, Sasl};
 pub use self::tls::{ClientAuth, Store, Tls, TlsVersions};
+pub use self::without_effect::warning_of_unused_keys;
 pub use chronik_types::HostPort;
 
 use self::{cluster::SESSION_TIMEOUT, values::Values};
-use crate::{BootstrapUser, ConfigError, Origin, Sources, bootstrap_users, sources};
+use crate::settings::{Setting, Settings};
+use crate::{BootstrapUser, ConfigError, Origin, Sources, bootstrap_users, image};
 
 /// A valid node configuration. Fields are named after Kafka's keys.
 #[derive(Clone)]
@@ -95,6 +99,8 @@ pub struct NodeConfig {
     pub log_format: LogFormat,
     /// `log.level`: a level, or a filter by module.
     pub log_level: String,
+    /// Whether the node runs in the container image.
+    pub in_image: bool,
     /// All keys that are set, as text: the static layer of DescribeConfigs.
     pub static_configs: ConfigMap,
     /// Settings that give other hosts access.
@@ -104,7 +110,7 @@ pub struct NodeConfig {
     /// Values derived from several keys, as text; for printing.
     pub(crate) derived: BTreeMap<&'static str, String>,
     /// The origin of each key; for printing.
-    pub(crate) settings: BTreeMap<String, sources::Setting>,
+    pub(crate) settings: BTreeMap<String, Setting>,
 }
 
 /// One listener.
@@ -158,6 +164,8 @@ impl Listener {
 /// Settings of connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Network {
+    /// `socket.listen.backlog.size`, `socket.receive.buffer.bytes` and `socket.send.buffer.bytes`.
+    pub sockets: ListenOptions,
     /// `socket.request.max.bytes`.
     pub request_max_bytes: usize,
     /// `quota.window.num` and `quota.window.size.seconds`.
@@ -254,9 +262,10 @@ pub enum LogFormat {
 /// # Errors
 /// All errors, in the order of the sources.
 pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
-    let mut errors = Vec::new();
-    let settings = sources::settings(sources, &mut errors);
+    let Settings { values: settings, mut errors, notices, .. } = Settings::read(sources);
     let mut values = Values::new(&settings);
+    values.notices = notices;
+    without_effect::reject_dangerous(&mut values);
     let node_id = quorum::node_id(&mut values);
     let roles = quorum::roles(&mut values);
     let quorum = quorum::parse(&mut values);
@@ -305,7 +314,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     let config = NodeConfig {
         node_id,
         rack: values.set_text("broker.rack"),
-        cluster: cluster::resolve(&mut values, roles, quorum, listeners.inter_broker),
+        cluster: cluster::resolve(&mut values, roles, quorum),
         listeners: listeners.all,
         node_authentication,
         admin_listener,
@@ -337,6 +346,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
             _ => LogFormat::Text,
         },
         log_level: values.text("log.level"),
+        in_image: image::is_image(&sources.environment),
         static_configs: static_configs(&settings, &values),
         notices: std::mem::take(&mut values.notices),
         derived: std::mem::take(&mut values.derived),
@@ -346,17 +356,8 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     if errors.is_empty() { Ok(NodeConfig { settings, ..config }) } else { Err(errors) }
 }
 
-/// The warning about those of these broker keys that have no effect; `None` if all have one.
-pub fn warning_of_unused_keys<'k>(keys: impl Iterator<Item = &'k str>) -> Option<String> {
-    let unused = keys.filter(|name| broker_key(name).is_some_and(|key| !key.has_effect()));
-    let names = unused.collect::<Vec<_>>().join(", ");
-    (!names.is_empty()).then(|| {
-        format!("accepted, but without effect: {names}; docs/configuration.md gives the reasons")
-    })
-}
-
 /// The keys that are set, and a derived session timeout, which the controller reads from this layer.
-fn static_configs(settings: &BTreeMap<String, sources::Setting>, values: &Values<'_>) -> ConfigMap {
+fn static_configs(settings: &BTreeMap<String, Setting>, values: &Values<'_>) -> ConfigMap {
     let set = settings.iter().map(|(key, setting)| (key.as_str(), &setting.value));
     let derived = values.derived.get(SESSION_TIMEOUT).map(|value| (SESSION_TIMEOUT, value));
     set.chain(derived).map(|(key, value)| (key.to_owned(), value.clone())).collect()
@@ -404,7 +405,13 @@ fn log_dirs(values: &mut Values<'_>) -> Vec<PathBuf> {
 
 fn network(values: &mut Values<'_>) -> Network {
     let idle = values.number("connections.max.idle.ms");
+    let buffer = |key| NonZeroUsize::new(values.size(key));
     Network {
+        sockets: ListenOptions {
+            backlog: values.int("socket.listen.backlog.size"),
+            receive_buffer_bytes: buffer("socket.receive.buffer.bytes"),
+            send_buffer_bytes: buffer("socket.send.buffer.bytes"),
+        },
         request_max_bytes: values.size("socket.request.max.bytes"),
         quota_windows: Windows {
             count: u32::try_from(values.count("quota.window.num")).unwrap_or(u32::MAX),

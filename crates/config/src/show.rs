@@ -19,6 +19,8 @@ pub struct Row {
     pub source: String,
     /// Description for users.
     pub doc: &'static str,
+    /// The reason why the key has no effect; `None` if it is used.
+    pub without_effect: Option<&'static str>,
 }
 
 /// All keys with their effective values, in alphabetical order. If the value of a key comes from a
@@ -50,6 +52,7 @@ pub fn rows(config: &NodeConfig) -> Vec<Row> {
                 value,
                 source,
                 doc: key.doc,
+                without_effect: key.without_effect(),
             }
         })
         .collect();

@@ -1,16 +1,13 @@
-//! Configuration sources, and the settings that result from them.
+//! Configuration sources.
 
 use std::{
-    collections::BTreeMap,
     io,
     path::{Path, PathBuf},
 };
 
-use chronik_config_keys::{ConfigKey, broker_key, broker_keys, topic_key};
 use chronik_env::{Disk, env_vars};
-use chronik_types::Secret;
 
-use crate::{ConfigError, Origin, credential_files, environment, properties, providers};
+use crate::{ConfigError, Origin, credential_files, environment, image, properties};
 
 /// The maximum size of a configuration file.
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -35,6 +32,12 @@ pub enum UnreadableConfig {
         /// The error of the operating system.
         error: io::Error,
     },
+    /// A pipe or standard input has no content, probably because its writer has failed.
+    #[error("{path} is empty; check the command that writes to it")]
+    EmptyPipe {
+        /// The path as given.
+        path: PathBuf,
+    },
     /// The file is not a text file.
     #[error("{path} is not a text file; correct the path in `--config` or in the environment")]
     NotText {
@@ -52,6 +55,11 @@ impl ConfigFile {
         let io = |error| UnreadableConfig::Io { path: path.to_owned(), error };
         let bytes = disk.read(path, FILE_BYTES_MAX).map_err(io)?;
         let text = properties::decode(&bytes);
+        let is_pipe =
+            ["/dev/stdin", "/dev/fd", "/proc/self/fd"].iter().any(|of| path.starts_with(of));
+        if is_pipe && text.is_empty() {
+            return Err(UnreadableConfig::EmptyPipe { path: path.to_owned() });
+        }
         if text.contains('\0') {
             return Err(UnreadableConfig::NotText { path: path.to_owned() });
         }
@@ -83,7 +91,7 @@ type ReadFile = fn(&Path) -> Result<ConfigFile, UnreadableConfig>;
 pub struct Sources {
     /// `--config`.
     pub file: Option<ConfigFile>,
-    /// The environment; only `KAFKA_*` variables and those in placeholders are used.
+    /// The environment; only `KAFKA_*`, `CLUSTER_ID`, `CHRONIK_IMAGE` and variables in placeholders are used.
     pub environment: Vec<(String, String)>,
     /// `--override`, each `key=value`.
     pub overrides: Vec<String>,
@@ -98,12 +106,25 @@ pub struct Sources {
 }
 
 impl Sources {
-    /// Sources with only the environment of this process, and the files that it names.
+    /// Sources with only the file `config`, the environment of this process, and the files that it names. In the
+    /// container image, the default of `config` is the file that Kafka's image reads.
     ///
     /// # Errors
     /// [`UnreadableConfig`]
-    pub fn from_environment(disk: &dyn Disk) -> Result<Self, UnreadableConfig> {
+    pub fn from_environment(
+        disk: &dyn Disk,
+        config: Option<&Path>,
+    ) -> Result<Self, UnreadableConfig> {
         let mut environment = env_vars();
+        let mounted = image::is_image(&environment).then_some(Path::new(image::MOUNTED_FILE));
+        let file = match config.or(mounted).map(|path| ConfigFile::read(disk, path)) {
+            Some(Err(UnreadableConfig::Io { error, .. }))
+                if config.is_none() && error.kind() == io::ErrorKind::NotFound =>
+            {
+                None
+            }
+            file => file.transpose()?,
+        };
         credential_files::resolve(&mut environment, disk)?;
         let jaas_file = environment::jaas_path(&environment).map(|path| {
             ConfigFile::read(disk, path).map_err(|error| ConfigError::Syntax {
@@ -111,148 +132,6 @@ impl Sources {
                 reason: error.to_string(),
             })
         });
-        Ok(Self { environment, jaas_file, ..Self::default() })
-    }
-}
-
-/// Shown instead of a secret.
-const HIDDEN: &str = "[hidden]";
-
-/// A value and its origin.
-#[derive(Clone)]
-pub(crate) struct Setting {
-    /// The value; `[hidden]` for a secret.
-    pub(crate) value: String,
-    /// The value of a key of type Password.
-    pub(crate) secret: Option<Secret>,
-    pub(crate) origin: Origin,
-}
-
-impl Setting {
-    fn new(key: &str, value: String, origin: Origin) -> Self {
-        if broker_key(key).is_some_and(ConfigKey::is_sensitive) {
-            Self { value: HIDDEN.to_owned(), secret: Some(Secret::new(value.trim())), origin }
-        } else {
-            Self { value, secret: None, origin }
-        }
-    }
-}
-
-/// The value of each key that is set. Errors are added to `errors`.
-pub(crate) fn settings(
-    sources: &Sources,
-    errors: &mut Vec<ConfigError>,
-) -> BTreeMap<String, Setting> {
-    let mut settings = BTreeMap::new();
-    let mut declarations = BTreeMap::new();
-    // Resolved last, because a later source can replace the value or declare its provider.
-    let mut unresolved = BTreeMap::new();
-    let mut set = |key: String, value: String, origin: Origin, errors: &mut Vec<ConfigError>| {
-        if let Some(name) = providers::declaration(&key) {
-            declarations.insert(name.to_owned(), value);
-        } else if value.contains("${") {
-            unresolved.insert(key, (value, origin));
-        } else {
-            unresolved.remove(&key);
-            check(&key, &value, &origin, errors);
-            let setting = Setting::new(&key, value, origin);
-            settings.insert(key, setting);
-        }
-    };
-    if let Some(file) = &sources.file {
-        for entry in properties::parse(file.text.as_bytes()) {
-            let origin = |line| Origin::File { path: file.path.clone(), line };
-            match entry {
-                Ok(entry) => set(entry.key, entry.value, origin(entry.line), errors),
-                Err(error) => errors
-                    .push(ConfigError::Syntax { origin: origin(error.line), reason: error.reason }),
-            }
-        }
-    }
-    for (variable, value) in &sources.environment {
-        if let Some(key) = environment::key(variable) {
-            set(key, value.clone(), Origin::Environment { variable: variable.clone() }, errors);
-        }
-    }
-    for text in &sources.overrides {
-        match text.split_once('=') {
-            Some((key, value)) => {
-                set(key.trim().to_owned(), value.trim().to_owned(), Origin::Override, errors);
-            }
-            None => errors.push(ConfigError::Syntax {
-                origin: Origin::Override,
-                reason: format!("`{text}` is not of the form key=value"),
-            }),
-        }
-    }
-    if let Some(dir) = &sources.data_dir {
-        set("log.dirs".to_owned(), dir.clone(), Origin::DataDir, errors);
-    }
-    for (key, (value, origin)) in unresolved {
-        match providers::resolve(&value, &declarations, sources) {
-            Ok(value) => {
-                check(&key, &value, &origin, errors);
-                let setting = Setting::new(&key, value, origin);
-                settings.insert(key, setting);
-            }
-            Err(reason) => errors.push(ConfigError::Rule { origin, key, reason }),
-        }
-    }
-    settings
-}
-
-/// Checks that the key is known and the value is valid for it.
-fn check(key: &str, value: &str, origin: &Origin, errors: &mut Vec<ConfigError>) {
-    let origin = origin.clone();
-    match broker_key(key).map(|known| known.parse(value)) {
-        Some(Ok(_)) => {}
-        Some(Err(error)) => errors.push(ConfigError::Value { origin, error }),
-        None => {
-            errors.push(ConfigError::Unknown {
-                origin,
-                key: key.to_owned(),
-                nearest: nearest(key),
-            });
-        }
-    }
-}
-
-/// A suggestion for an unknown key: the broker key for a topic key, or a key with a similar name.
-fn nearest(key: &str) -> Option<String> {
-    if let Some(synonym) = topic_key(key).and_then(|topic| topic.synonyms.first()) {
-        return Some(synonym.name.to_owned());
-    }
-    let lowered = key.to_lowercase().replace(['_', '-'], ".");
-    let distance_max = (key.len() / 4).max(2);
-    // The distance is at least the difference in length. This check keeps the search fast when a file that
-    // is not a configuration has millions of "keys", or a very long one.
-    let length = lowered.chars().count();
-    let comparable = |name: &&str| name.len().abs_diff(length) <= distance_max;
-    let distance = |name: &'static str| (strsim::osa_distance(&lowered, name), name);
-    let best = broker_keys().map(|known| known.name).filter(comparable).map(distance).min()?;
-    (best.0 <= distance_max).then(|| best.1.to_owned())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_search_for_a_similar_key_is_fast_for_long_names() {
-        assert_eq!(nearest(&"x".repeat(4 << 20)), None);
-    }
-
-    #[test]
-    fn unknown_keys_have_a_suggestion() {
-        for (key, suggestion) in [
-            ("log.dir", Some("log.dir")),
-            ("listner", Some("listeners")),
-            ("LOG_DIRS", Some("log.dirs")),
-            ("retention.ms", Some("log.retention.ms")),
-            ("num.partition", Some("num.partitions")),
-            ("zookeeper.connect", None),
-        ] {
-            assert_eq!(nearest(key).as_deref(), suggestion, "{key}");
-        }
+        Ok(Self { file, environment, jaas_file, ..Self::default() })
     }
 }

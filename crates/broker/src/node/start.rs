@@ -127,7 +127,15 @@ impl Starting {
             directory_id: directory,
             incarnation: incarnations.current(),
         }));
+        if let (Some(stored), Some(id)) = (data_directories.cluster_id, options.cluster.new_id)
+            && stored != id
+        {
+            tracing::warn!(
+                "ignored: cluster.id={id}: the data directory belongs to cluster {stored}"
+            );
+        }
         let peer_options = chronik_peer::Options {
+            frame_bytes_max: frame_bytes_max(&options),
             authentication: authentication(&options),
             release: releases::own(),
             ..chronik_peer::Options::default()
@@ -270,8 +278,8 @@ impl Starting {
                 endpoint: self.bootstrap_options.endpoint.clone(),
                 promotable: true,
             };
-            let cluster_id =
-                self.data_directories.cluster_id.unwrap_or_else(|| self.env.rng.uuid());
+            let cluster_id = self.data_directories.cluster_id.or(self.options.cluster.new_id);
+            let cluster_id = cluster_id.unwrap_or_else(|| self.env.rng.uuid());
             return Ok(BootstrapDecision {
                 cluster_id,
                 role: QuorumRole::Initialize(BTreeMap::from([(me, member)])),
@@ -311,6 +319,14 @@ fn check_formats(env: &Env, options: &Options) -> std::io::Result<FeatureFile> {
     journal.map_err(std::io::Error::other)?;
     chronik_raft::check_snapshot_format(env, &snapshot_dir(options))?;
     Ok(features)
+}
+
+/// The size limit of messages between nodes. Each batch that the journal accepts must reach the followers.
+fn frame_bytes_max(options: &Options) -> usize {
+    const ENVELOPE_BYTES: u64 = 1 << 20;
+    let batch = chronik_journal::submission_bytes_max(options.journal_max_bytes);
+    let bytes = usize::try_from(batch + ENVELOPE_BYTES).unwrap_or(usize::MAX);
+    bytes.max(chronik_peer::Options::default().frame_bytes_max)
 }
 
 /// How this node connects to others, and which connections it accepts. The dispatcher checks the rest.

@@ -11,7 +11,7 @@ broker_table! { OWN;
     "metadata.log.max.entries.between.snapshots": Int = Some("20000"), AtLeast(100), ReadOnly,
         "The number of metadata log entries between two snapshots; it limits the entries that a restart applies.";
     "leader.imbalance.per.broker.percentage": Int = Some("10"), AtLeast(0), ReadOnly,
-        "The percentage of preferred leaderships of a broker that can be on other brokers before they are moved back.";
+        "Accepted for compatibility: all leaderships are moved back to their preferred leaders, as in Kafka 4.";
     "auto.partition.rebalance.enable": Bool = Some("false"), Any, ClusterWide,
         "Whether the controller moves replicas to a broker that was added, and replaces the replicas of a dead broker.";
     "auto.partition.rebalance.delay.ms": Long = Some("60000"), AtLeast(0), ClusterWide,
@@ -28,6 +28,8 @@ broker_table! { OWN;
         "Whether every client can use resources without access control entries.";
     "bootstrap.scram.credentials": Password = None, Any, ReadOnly,
         "The first users of a new cluster, as SCRAM-SHA-512=[name=NAME,password=PASSWORD], separated by commas.";
+    "cluster.id": String = None, Any, ReadOnly,
+        "The ID of a new cluster whose only controller is also a broker, as 22 characters of base64. Other clusters have a random ID.";
     "cluster.secret": Password = None, Any, ReadOnly,
         "The secret by which the nodes of the cluster recognize each other, with at least 32 characters. To replace it, set the new and the previous one, separated by a comma.";
     "cluster.secret.optional": Bool = Some("false"), Any, ReadOnly,
@@ -61,9 +63,9 @@ broker_table! { OWN;
     "journal.dir": String = None, Any, ReadOnly,
         "The directory of the journal. Default: the first of log.dirs.";
     "journal.file.bytes": Int = Some("67108864"), AtLeast(16777216), ReadOnly,
-        "The size of a journal file. A record batch or metadata log entry can have at most half this size.";
+        "The size of a journal file. A larger batch gets a file of its own.";
     "journal.max.bytes": Long = Some("1073741824"), AtLeast(67108864), ReadOnly,
-        "The maximum size of the journal. It limits the recovery time; appends wait while the journal is full.";
+        "The maximum size of the journal. It limits the recovery time; appends wait while the journal is full. A batch can have at most a quarter of this size.";
     "journal.group.max.bytes": Int = Some("4194304"), AtLeast(65536), ReadOnly,
         "The maximum size of a group commit: the bytes that are written and synced together.";
     "journal.recycle": Bool = Some("true"), Any, ReadOnly,

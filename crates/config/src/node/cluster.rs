@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chronik_types::BrokerId;
+use chronik_types::{BrokerId, Uuid};
 
 use super::{HostPort, values::Values};
 
@@ -13,8 +13,8 @@ pub struct Cluster {
     pub roles: Roles,
     /// The metadata quorum.
     pub quorum: Quorum,
-    /// `inter.broker.listener.name`, or its default; `None` on a node without a listener for clients.
-    pub inter_broker_listener: Option<String>,
+    /// `cluster.id`: the ID if this node creates the cluster; `None` for a random one.
+    pub new_id: Option<Uuid>,
     /// `controller.quorum.election.timeout.ms`.
     pub election_timeout: Duration,
     /// `metadata.leader.ack.max.lag.ms`.
@@ -29,8 +29,6 @@ pub struct Cluster {
     pub replica_lag_time_max: Duration,
     /// `controlled.shutdown.enable`.
     pub controlled_shutdown: bool,
-    /// `auto.leader.rebalance.enable` with its interval and percentage; `None` if disabled.
-    pub leader_rebalance: Option<LeaderRebalance>,
     /// Whether consumers can fetch from a replica in their rack (`replica.selector.class`).
     pub rack_aware_fetch: bool,
 }
@@ -64,15 +62,6 @@ pub struct Voter {
     pub address: HostPort,
 }
 
-/// Settings of leader balancing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LeaderRebalance {
-    /// `leader.imbalance.check.interval.seconds`.
-    pub check_interval: Duration,
-    /// `leader.imbalance.per.broker.percentage`.
-    pub imbalance_percentage: u64,
-}
-
 /// With a shorter timeout, the next election would start before the current one ends.
 const ELECTION_TIMEOUT_MIN: Duration = Duration::from_millis(50);
 
@@ -82,16 +71,11 @@ const KAFKA_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 /// Kafka's default of `broker.session.timeout.ms`.
 const KAFKA_SESSION_TIMEOUT: Duration = Duration::from_secs(9);
 
-pub(super) fn resolve(
-    values: &mut Values<'_>,
-    roles: Roles,
-    quorum: Quorum,
-    inter_broker_listener: Option<String>,
-) -> Cluster {
+pub(super) fn resolve(values: &mut Values<'_>, roles: Roles, quorum: Quorum) -> Cluster {
     let cluster = Cluster {
         roles,
+        new_id: new_id(values, roles, &quorum),
         quorum,
-        inter_broker_listener,
         election_timeout: values.millis("controller.quorum.election.timeout.ms"),
         leader_ack_max_lag: values.millis("metadata.leader.ack.max.lag.ms"),
         snapshot_every: values.count("metadata.log.max.entries.between.snapshots"),
@@ -99,7 +83,6 @@ pub(super) fn resolve(
         session_timeout: session_timeout(values),
         replica_lag_time_max: values.millis("replica.lag.time.max.ms"),
         controlled_shutdown: values.flag("controlled.shutdown.enable"),
-        leader_rebalance: leader_rebalance(values),
         rack_aware_fetch: rack_aware_fetch(values),
     };
     check_time_limits(values, &cluster);
@@ -122,13 +105,35 @@ fn session_timeout(values: &mut Values<'_>) -> Duration {
     KAFKA_SESSION_TIMEOUT
 }
 
-fn leader_rebalance(values: &Values<'_>) -> Option<LeaderRebalance> {
-    values.flag("auto.leader.rebalance.enable").then(|| LeaderRebalance {
-        check_interval: Duration::from_secs(
-            values.count("leader.imbalance.check.interval.seconds"),
-        ),
-        imbalance_percentage: values.count("leader.imbalance.per.broker.percentage"),
-    })
+/// `cluster.id`. Several nodes need a random ID: with a fixed one, controllers that have lost their disks would create
+/// an empty cluster that the other nodes take for their own.
+fn new_id(values: &mut Values<'_>, roles: Roles, quorum: &Quorum) -> Option<Uuid> {
+    let text = values.set_text("cluster.id")?;
+    let reason = match parse_id(&text) {
+        None => "it is not 16 bytes in URL-safe base64",
+        Some(id) if roles.broker && roles.controller && quorum.voters.len() == 1 => {
+            return Some(id);
+        }
+        Some(_) => {
+            "a random ID protects several nodes from joining an empty cluster after a loss of disks"
+        }
+    };
+    let origin = values.origin("cluster.id");
+    values.notices.push(format!("ignored: {origin}: cluster.id: {reason}"));
+    None
+}
+
+/// Java ignores the last four bits of the text, and widely used IDs have some of them set.
+fn parse_id(text: &str) -> Option<Uuid> {
+    let (start, last) = text.split_at_checked(21)?;
+    let last = match last.parse().ok()? {
+        'A'..='P' => 'A',
+        'Q'..='Z' | 'a'..='f' => 'Q',
+        'g'..='v' => 'g',
+        'w'..='z' | '0'..='9' | '-' | '_' => 'w',
+        _ => return None,
+    };
+    format!("{start}{last}").parse().ok().filter(|id| *id != Uuid([0; 16]))
 }
 
 fn rack_aware_fetch(values: &mut Values<'_>) -> bool {

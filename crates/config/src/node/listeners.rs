@@ -18,8 +18,6 @@ const INTER_BROKER: &str = "inter.broker.listener.name";
 pub(super) struct Listeners {
     /// In the order of `listeners`.
     pub all: Vec<Listener>,
-    /// The listener for connections between brokers; `None` without a listener for clients.
-    pub inter_broker: Option<String>,
 }
 
 impl Listeners {
@@ -88,7 +86,7 @@ pub(super) fn resolve(
         .map(|listener| Endpoint { name: listener.name.clone(), address: listener.advertised() })
         .collect();
     values.derived.insert("advertised.listeners", join(&shown));
-    Listeners { all, inter_broker }
+    Listeners { all }
 }
 
 /// Checks the listeners against the roles: a broker has a listener for clients, only a controller has

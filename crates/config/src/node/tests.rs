@@ -3,6 +3,7 @@
 mod cluster;
 mod compatibility;
 mod console;
+mod environment;
 mod exposures;
 mod migration;
 mod node_authentication;
@@ -65,8 +66,7 @@ fn later_sources_have_precedence() {
 #[test]
 fn all_errors_are_reported_together_with_their_origin() {
     let file = "num.partitions=x\n\nlistner=PLAINTEXT://:9092\nlog.dirs=\\u12\nretention.ms=5\n";
-    let errors =
-        parse(&sources(file, &[("KAFKA_NO_SUCH_THING", "1")], &["nonsense"])).err().unwrap();
+    let errors = parse(&sources(file, &[("KAFKA_SUPER_USER", "1")], &["nonsense"])).err().unwrap();
     let errors: Vec<_> = errors.iter().map(ToString::to_string).collect();
     assert_eq!(errors.len(), 6, "{errors:#?}");
     assert!(
@@ -76,7 +76,7 @@ fn all_errors_are_reported_together_with_their_origin() {
     assert_eq!(errors[1], "server.properties:3: unknown key `listner`; did you mean `listeners`?");
     assert!(errors[2].starts_with("server.properties:4: \\u is followed by"));
     assert!(errors[3].ends_with("unknown key `retention.ms`; did you mean `log.retention.ms`?"));
-    assert_eq!(errors[4], "environment KAFKA_NO_SUCH_THING: unknown key `no.such.thing`");
+    assert!(errors[4].starts_with("environment KAFKA_SUPER_USER: unknown key `super.user`"));
     assert_eq!(errors[5], "--override: `nonsense` is not of the form key=value");
 }
 
@@ -140,7 +140,7 @@ fn the_sample_file_of_kafka_is_valid() {
     assert!(controller.controller && controller.internal);
     let alone = Voter { id: BrokerId(1), address: controller.advertised() };
     assert_eq!(config.cluster.quorum.voters, [alone]);
-    assert_eq!(config.cluster.inter_broker_listener.as_deref(), Some("PLAINTEXT"));
+    assert_eq!(config.network.sockets.send_buffer_bytes, NonZeroUsize::new(102_400));
     let [notice] = &config.notices[..] else { panic!("{:?}", config.notices) };
     assert!(notice.contains("without effect: num.io.threads, num.network.threads"), "{notice}");
 }

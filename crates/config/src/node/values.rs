@@ -1,6 +1,6 @@
 //! Typed access to settings, with the defaults of the key table.
 //!
-//! **Invariant:** `sources::settings` has already reported invalid values. This module uses the default
+//! **Invariant:** `Settings::read` has already reported invalid values. This module uses the default
 //! for such a key, so that each error is reported once.
 
 use std::{
@@ -12,7 +12,7 @@ use chronik_config_keys::{ConfigKey, Value, broker_key, listener_key};
 use chronik_security::sasl::Mechanism;
 use chronik_types::Secret;
 
-use crate::{ConfigError, Origin, sources::Setting};
+use crate::{ConfigError, Origin, settings::Setting};
 
 pub(super) struct Values<'s> {
     settings: &'s BTreeMap<String, Setting>,
@@ -33,8 +33,12 @@ impl<'s> Values<'s> {
 
     /// The same for a name that can have the prefix of a listener.
     pub(super) fn reject_name(&mut self, name: &str, reason: String) {
-        let origin = self.settings.get(name).map_or(Origin::Default, |set| set.origin.clone());
+        let origin = self.origin(name);
         self.errors.push(ConfigError::Rule { origin, key: name.to_owned(), reason });
+    }
+
+    pub(super) fn origin(&self, name: &str) -> Origin {
+        self.settings.get(name).map_or(Origin::Default, |set| set.origin.clone())
     }
 
     /// The names and texts that set `key`, for all listeners or for one.

@@ -45,7 +45,6 @@ fn other_nodes_connect_to_the_inter_broker_listener_of_a_broker() {
          listener.security.protocol.map=OUTSIDE:PLAINTEXT,INSIDE:PLAINTEXT,CONTROLLER:PLAINTEXT",
     ));
     assert_eq!(config.cluster.roles, Roles { broker: true, controller: false });
-    assert_eq!(config.cluster.inter_broker_listener.as_deref(), Some("INSIDE"));
     assert_eq!(
         listeners(&config),
         [("OUTSIDE://d:9092".into(), false, false), ("INSIDE://d:9093".into(), false, true)]
@@ -57,7 +56,6 @@ fn a_controller_without_broker_role_has_no_listener_for_clients() {
     let config =
         from_file(&three("node.id=3\nprocess.roles=controller\nlisteners=CONTROLLER://c:19092"));
     assert_eq!(config.cluster.roles, Roles { broker: false, controller: true });
-    assert_eq!(config.cluster.inter_broker_listener, None);
     assert_eq!(listeners(&config), [("CONTROLLER://c:19092".into(), true, true)]);
 }
 
@@ -198,7 +196,6 @@ fn cluster_keys_have_an_effect() {
          metadata.log.max.entries.between.snapshots=300\n\
          broker.session.timeout.ms=6000\nbroker.heartbeat.interval.ms=500\n\
          replica.lag.time.max.ms=4000\ncontrolled.shutdown.enable=false\n\
-         leader.imbalance.check.interval.seconds=5\nleader.imbalance.per.broker.percentage=3\n\
          replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
     );
     let cluster = &config.cluster;
@@ -209,9 +206,6 @@ fn cluster_keys_have_an_effect() {
     assert_eq!((cluster.session_timeout, cluster.heartbeat_interval), (millis(6000), millis(500)));
     assert_eq!(cluster.replica_lag_time_max, millis(4000));
     assert!(!cluster.controlled_shutdown && cluster.rack_aware_fetch);
-    let rebalance = LeaderRebalance { check_interval: millis(5000), imbalance_percentage: 3 };
-    assert_eq!(cluster.leader_rebalance, Some(rebalance));
-    assert_eq!(from_file("auto.leader.rebalance.enable=false").cluster.leader_rebalance, None);
 }
 
 #[test]

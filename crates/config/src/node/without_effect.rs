@@ -1,0 +1,60 @@
+//! Keys without effect: one notice for all, and errors for those on which security or records would depend.
+
+use chronik_config_keys::{broker_key, listener_key};
+
+use super::values::Values;
+use crate::Origin;
+
+/// The beginnings of the keys that can have the prefix of a listener.
+const PER_LISTENER: [&str; 5] =
+    ["ssl.", "sasl.", "principal.", "connections.max.reauth.ms", "max.connection.creation.rate"];
+
+/// The warning about those of these broker keys that have no effect; `None` if all have one.
+pub fn warning_of_unused_keys<'k>(keys: impl Iterator<Item = &'k str>) -> Option<String> {
+    let (mut unused, mut prefixed) = (Vec::new(), Vec::new());
+    for (name, key) in keys.filter_map(|name| Some((name, broker_key(name)?))) {
+        if !key.has_effect() {
+            unused.push(name);
+        } else if listener_key(name).is_some() && !is_per_listener(key.name) {
+            prefixed.push(name);
+        }
+    }
+    let parts = [
+        (unused, "`chronik config` gives the reasons"),
+        (prefixed, "these keys apply only without the prefix of a listener"),
+    ];
+    let parts = parts.iter().filter(|(names, _)| !names.is_empty());
+    let parts = parts.map(|(names, reason)| format!("{}; {reason}", names.join(", ")));
+    let text = parts.collect::<Vec<_>>().join("; ");
+    (!text.is_empty()).then(|| format!("accepted, but without effect: {text}"))
+}
+
+fn is_per_listener(key: &str) -> bool {
+    let is_listed = PER_LISTENER.iter().any(|start| key.starts_with(start));
+    (is_listed && key != "sasl.server.max.receive.size") || key == "max.connections"
+}
+
+/// Rejects the keys that must not be ignored.
+pub(super) fn reject_dangerous(values: &mut Values<'_>) {
+    for key in ["create.topic.policy.class.name", "alter.config.policy.class.name"] {
+        for (name, class) in values.all_of(key).into_iter().filter(|(_, class)| !class.is_empty()) {
+            let reason = format!(
+                "the Java class {class} cannot be loaded, so its checks would not apply; remove the key, and \
+                 restrict changes with access control entries"
+            );
+            values.reject_name(&name, reason);
+        }
+    }
+    let is_chosen = |key| !matches!(values.origin(key), Origin::Default | Origin::Image);
+    if let Some(dir) = values.set_text("metadata.log.dir")
+        && !is_chosen("log.dirs")
+        && !is_chosen("log.dir")
+    {
+        let reason = format!(
+            "the metadata log is in the first of log.dirs, which is not set; set log.dirs={dir}, or \
+             log.dirs={} if this node has run before",
+            values.text("log.dir")
+        );
+        values.reject("metadata.log.dir", reason);
+    }
+}

@@ -1,0 +1,140 @@
+//! Settings: the value and origin of each key, from all sources.
+
+use std::collections::BTreeMap;
+
+use chronik_config_keys::{ConfigKey, broker_key};
+use chronik_types::Secret;
+
+use crate::{
+    ConfigError, Origin, Sources, environment, foreign_keys, image, properties, providers,
+    similar_keys,
+};
+
+/// Shown instead of a secret.
+const HIDDEN: &str = "[hidden]";
+
+/// A value and its origin.
+#[derive(Clone)]
+pub(crate) struct Setting {
+    /// The value; `[hidden]` for a secret.
+    pub(crate) value: String,
+    /// The value of a key of type Password.
+    pub(crate) secret: Option<Secret>,
+    pub(crate) origin: Origin,
+}
+
+/// The content of all sources.
+#[derive(Default)]
+pub(crate) struct Settings {
+    /// The value of each key that is set.
+    pub(crate) values: BTreeMap<String, Setting>,
+    pub(crate) errors: Vec<ConfigError>,
+    pub(crate) notices: Vec<String>,
+    /// The keys and variables of other software, by the reason why they are ignored.
+    foreign: BTreeMap<&'static str, Vec<String>>,
+    declarations: BTreeMap<String, String>,
+    /// Values with placeholders. They are resolved last, because a later source can replace the value or declare its
+    /// provider.
+    unresolved: BTreeMap<String, (&'static ConfigKey, String, Origin)>,
+}
+
+impl Settings {
+    pub(crate) fn read(sources: &Sources) -> Self {
+        let mut settings = Self::default();
+        if let Some(file) = &sources.file {
+            for entry in properties::parse(file.text.as_bytes()) {
+                let origin = |line| Origin::File { path: file.path.clone(), line };
+                match entry {
+                    Ok(entry) => settings.add(entry.key, entry.value, origin(entry.line)),
+                    Err(error) => settings.syntax_error(origin(error.line), error.reason),
+                }
+            }
+        }
+        for (variable, key, value) in environment::settings(&sources.environment) {
+            settings.add(key, value.to_owned(), Origin::Environment { variable: variable.into() });
+        }
+        for text in &sources.overrides {
+            if let Some((key, value)) = text.split_once('=') {
+                settings.add(key.trim().to_owned(), value.trim().to_owned(), Origin::Override);
+            } else {
+                let reason = format!("`{text}` is not of the form key=value");
+                settings.syntax_error(Origin::Override, reason);
+            }
+        }
+        if let Some(dir) = &sources.data_dir {
+            settings.add("log.dirs".to_owned(), dir.clone(), Origin::DataDir);
+        }
+        for (key, (known, value, origin)) in std::mem::take(&mut settings.unresolved) {
+            match providers::resolve(&value, &settings.declarations, sources) {
+                Ok(value) => settings.set(key, known, value, origin),
+                Err(reason) => settings.errors.push(ConfigError::Rule { origin, key, reason }),
+            }
+        }
+        if image::is_image(&sources.environment) {
+            for (key, value) in image::defaults(&settings.values) {
+                settings.add(key.to_owned(), value.to_owned(), Origin::Image);
+            }
+        }
+        for (reason, names) in std::mem::take(&mut settings.foreign) {
+            settings.notices.push(format!("ignored: {}: {reason}", names.join(", ")));
+        }
+        settings
+    }
+
+    fn syntax_error(&mut self, origin: Origin, reason: String) {
+        self.errors.push(ConfigError::Syntax { origin, reason });
+    }
+
+    fn add(&mut self, key: String, value: String, origin: Origin) {
+        if let Some(name) = providers::declaration(&key) {
+            self.declarations.insert(name.to_owned(), value);
+            return;
+        }
+        match broker_key(&key) {
+            None => self.add_unknown(key, &value, origin),
+            Some(known) if value.contains("${") => {
+                self.unresolved.insert(key, (known, value, origin));
+            }
+            Some(known) => {
+                self.unresolved.remove(&key);
+                self.set(key, known, value, origin);
+            }
+        }
+    }
+
+    fn set(&mut self, key: String, known: &ConfigKey, value: String, origin: Origin) {
+        if let Err(error) = known.parse(&value) {
+            self.errors.push(ConfigError::Value { origin: origin.clone(), error });
+        }
+        let secret = known.is_sensitive().then(|| Secret::new(value.trim()));
+        let value = if secret.is_some() { HIDDEN.to_owned() } else { value };
+        self.values.insert(key, Setting { value, secret, origin });
+    }
+
+    /// A file is written for this node, so an unknown key in it is an error. The environment is shared with other
+    /// programs, so an unknown variable is an error only if it is nearly a security key.
+    fn add_unknown(&mut self, key: String, value: &str, origin: Origin) {
+        if let Some(reason) = foreign_keys::refusal(&key, value) {
+            return self.errors.push(ConfigError::Rule { origin, key, reason: reason.to_owned() });
+        }
+        let variable = match &origin {
+            Origin::Environment { variable } => Some(variable.clone()),
+            _ => None,
+        };
+        let of_variable = variable.as_ref().and_then(|variable| {
+            environment::service_link(variable, value).or_else(|| foreign_keys::variable(&key))
+        });
+        if let Some(reason) = of_variable.or_else(|| foreign_keys::key(&key)) {
+            return self.foreign.entry(reason).or_default().push(variable.unwrap_or(key));
+        }
+        let security_key = variable.as_ref().and_then(|_| similar_keys::security_key(&key, value));
+        let is_error = variable.is_none() || security_key.is_some();
+        let nearest = security_key.or_else(|| similar_keys::nearest(&key));
+        let error = ConfigError::Unknown { origin, key, nearest };
+        if is_error {
+            self.errors.push(error);
+        } else {
+            self.notices.push(format!("ignored: {error}"));
+        }
+    }
+}
