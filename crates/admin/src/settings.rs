@@ -100,6 +100,13 @@ impl Setting {
         }
     }
 
+    /// The reason why the key has no effect, from the documentation of a Chronik broker.
+    #[must_use]
+    pub fn without_effect(&self) -> Option<&str> {
+        let reason = self.documentation.as_ref()?.strip_prefix("Accepted for compatibility: ")?;
+        Some(reason.trim_end_matches('.'))
+    }
+
     /// Whether the value belongs to this topic, broker or group, and not to all.
     #[must_use]
     pub fn is_own(&self) -> bool {

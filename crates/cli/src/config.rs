@@ -188,6 +188,13 @@ async fn change(
     }
     settings::alter(client, target, changes, options.dry_run).await?;
     context.output.text(&plan)?;
+    for setting in &before {
+        if let Some(reason) = setting.without_effect()
+            && changes.iter().any(|(key, new)| *key == setting.key && new.is_some())
+        {
+            context.output.note(&format!("{} is without effect, because {reason}.", setting.key));
+        }
+    }
     if options.dry_run {
         context.output.note("Valid. Nothing was changed.");
     }

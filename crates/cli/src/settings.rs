@@ -18,9 +18,12 @@ pub(crate) const COLUMNS: &[Column<Setting>] = &[
     Column {
         title: "SOURCE",
         align: Align::Left,
-        cell: |setting| match setting.source {
-            "default" => Cell::new("default", style::QUIET),
-            source => source.into(),
+        cell: |setting| match (setting.source, setting.without_effect()) {
+            (source, Some(reason)) => {
+                Cell::new(format!("{source}; without effect, because {reason}"), style::QUIET)
+            }
+            ("default", None) => Cell::new("default", style::QUIET),
+            (source, None) => source.into(),
         },
     },
 ];

@@ -2,6 +2,11 @@
 
 use crate::types::{Check, ConfigKey, ConfigType, DynamicScope};
 
+const CLASSIC_ONLY: &str =
+    "Accepted for compatibility: only the classic group protocol is supported.";
+const NO_SHARE_GROUPS: &str = "Accepted for compatibility: share groups are not supported.";
+const NO_STREAMS_GROUPS: &str = "Accepted for compatibility: streams groups are not supported.";
+
 const fn key(
     name: &'static str,
     config_type: ConfigType,
@@ -24,66 +29,20 @@ const fn int(
 
 /// The table, in alphabetical order.
 pub(super) const GROUP: &[ConfigKey] = &[
-    int(
-        "consumer.heartbeat.interval.ms",
-        "5000",
-        1,
-        "The heartbeat interval of members of this consumer group.",
-    ),
-    int(
-        "consumer.session.timeout.ms",
-        "45000",
-        1,
-        "The time without a heartbeat after which a member is removed from this consumer group.",
-    ),
-    key(
-        "share.auto.offset.reset",
-        ConfigType::String,
-        "latest",
-        Check::NonEmpty,
-        "The start position of a new share group: latest, earliest, or by_duration: and a duration.",
-    ),
-    int(
-        "share.heartbeat.interval.ms",
-        "5000",
-        1,
-        "The heartbeat interval of members of this share group.",
-    ),
+    int("consumer.heartbeat.interval.ms", "5000", 1, CLASSIC_ONLY),
+    int("consumer.session.timeout.ms", "45000", 1, CLASSIC_ONLY),
+    key("share.auto.offset.reset", ConfigType::String, "latest", Check::NonEmpty, NO_SHARE_GROUPS),
+    int("share.heartbeat.interval.ms", "5000", 1, NO_SHARE_GROUPS),
     key(
         "share.isolation.level",
         ConfigType::String,
         "read_uncommitted",
         Check::OneOf(&["read_uncommitted", "read_committed"]),
-        "Whether this share group receives records of uncommitted transactions.",
+        NO_SHARE_GROUPS,
     ),
-    int(
-        "share.record.lock.duration.ms",
-        "30000",
-        1000,
-        "The time for which a delivered record of this share group is locked.",
-    ),
-    int(
-        "share.session.timeout.ms",
-        "45000",
-        1,
-        "The time without a heartbeat after which a member is removed from this share group.",
-    ),
-    int(
-        "streams.heartbeat.interval.ms",
-        "5000",
-        1,
-        "The heartbeat interval of members of this streams group.",
-    ),
-    int(
-        "streams.num.standby.replicas",
-        "0",
-        0,
-        "The number of standby replicas of each task of this streams group.",
-    ),
-    int(
-        "streams.session.timeout.ms",
-        "45000",
-        1,
-        "The time without a heartbeat after which a member is removed from this streams group.",
-    ),
+    int("share.record.lock.duration.ms", "30000", 1000, NO_SHARE_GROUPS),
+    int("share.session.timeout.ms", "45000", 1, NO_SHARE_GROUPS),
+    int("streams.heartbeat.interval.ms", "5000", 1, NO_STREAMS_GROUPS),
+    int("streams.num.standby.replicas", "0", 0, NO_STREAMS_GROUPS),
+    int("streams.session.timeout.ms", "45000", 1, NO_STREAMS_GROUPS),
 ];

@@ -142,7 +142,13 @@ impl ConfigKey {
     /// Whether the key has an effect. Otherwise it is only validated, and [`Self::doc`] gives the reason.
     #[must_use]
     pub fn has_effect(&self) -> bool {
-        !self.doc.starts_with("Accepted for compatibility: ")
+        self.without_effect().is_none()
+    }
+
+    /// The reason why the key has no effect, to follow "because"; `None` if it has one.
+    #[must_use]
+    pub fn without_effect(&self) -> Option<&'static str> {
+        self.doc.strip_prefix("Accepted for compatibility: ").map(|doc| doc.trim_end_matches('.'))
     }
 
     /// Whether the values are secrets, which are never shown.

@@ -1,5 +1,7 @@
 //! `chronik config`: every key with its type, default, effective value and source.
 
+use std::io::{self, Write as _};
+
 use chronik_cli::{Align, Cell, Column, Exit, Global, NodeArgs, Output, print_error};
 use chronik_config::{ConfigError, NodeConfig, Row, Sources, UnreadableConfig, rows};
 use chronik_env::{Disk, RealDisk};
@@ -38,17 +40,12 @@ pub(crate) fn load(args: &NodeArgs) -> Result<NodeConfig, NoConfig> {
         }
         None => None,
     };
-    let file = match &args.config {
-        Some(path) => Some(chronik_config::ConfigFile::read(disk, path)?),
-        None => None,
-    };
     let sources = Sources {
-        file,
         overrides: args.overrides.clone(),
         read_file: Some(|path| chronik_config::ConfigFile::read(&RealDisk, path)),
         data_dir,
         machine: machine::detect(disk),
-        ..Sources::from_environment(disk)?
+        ..Sources::from_environment(disk, args.config.as_deref())?
     };
     chronik_config::parse(&sources).map_err(NoConfig::Wrong)
 }
@@ -63,22 +60,30 @@ struct ShownKey {
     value: Option<String>,
     source: String,
     doc: &'static str,
+    /// The reason why the key has no effect.
+    without_effect: Option<&'static str>,
 }
 
 impl From<Row> for ShownKey {
     fn from(row: Row) -> Self {
-        let Row { key, kind, default, value, source, doc } = row;
-        Self { key, kind, default, value, source, doc }
+        let Row { key, kind, default, value, source, doc, without_effect } = row;
+        Self { key, kind, default, value, source, doc, without_effect }
     }
 }
 
-const COLUMNS: [Column<ShownKey>; 5] = [
+const COLUMNS: [Column<ShownKey>; 6] = [
     Column { title: "KEY", align: Align::Left, cell: |row| row.key.into() },
     Column { title: "TYPE", align: Align::Left, cell: |row| row.kind.into() },
     Column { title: "DEFAULT", align: Align::Left, cell: |row| value(row.default) },
     Column { title: "VALUE", align: Align::Left, cell: |row| value(row.value.as_deref()) },
     Column { title: "SOURCE", align: Align::Left, cell: |row| row.source.as_str().into() },
+    Column { title: "EFFECT", align: Align::Left, cell: effect },
 ];
+
+fn effect(row: &ShownKey) -> Cell {
+    row.without_effect
+        .map_or("used".into(), |reason| format!("without effect, because {reason}").into())
+}
 
 /// An empty value differs from a missing one.
 fn value(value: Option<&str>) -> Cell {
@@ -95,7 +100,12 @@ pub(crate) fn run(args: &NodeArgs, global: &Global) -> Exit {
         }
     };
     let rows: Vec<ShownKey> = rows(&config).into_iter().map(ShownKey::from).collect();
-    chronik_cli::finish(Output::new(global).rows(&COLUMNS, &rows))
+    let printed = Output::new(global).rows(&COLUMNS, &rows);
+    for notice in &config.notices {
+        // Standard error can be closed.
+        let _ = writeln!(io::stderr(), "warning: {notice}");
+    }
+    chronik_cli::finish(printed)
 }
 
 #[cfg(test)]

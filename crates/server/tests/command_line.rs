@@ -260,7 +260,10 @@ fn config_prints_every_key_with_its_source() {
     let table = String::from_utf8(output.stdout).unwrap();
     let line = table.lines().find(|line| line.starts_with("num.partitions ")).unwrap();
     let cells: Vec<_> = line.split_whitespace().collect();
-    assert_eq!(cells, ["num.partitions", "INT", "1", "7", "environment", "KAFKA_NUM_PARTITIONS"]);
+    assert_eq!(
+        cells,
+        ["num.partitions", "INT", "1", "7", "environment", "KAFKA_NUM_PARTITIONS", "used"]
+    );
 
     let json = run(&["config", "--format", "json"]).stdout;
     let rows: serde_json::Value = serde_json::from_slice(&json).unwrap();

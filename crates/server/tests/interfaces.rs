@@ -2,6 +2,7 @@
 //! disappear. The entries and the references of keys and metrics come from the definitions and from a running cluster.
 
 mod commands;
+mod effects;
 mod json;
 mod keys;
 mod metrics;

@@ -21,13 +21,13 @@ broker_table! { CLUSTER;
     "controller.quorum.election.timeout.ms": Int = Some("1000"), AtLeast(0), ReadOnly,
         "The time without a leader after which a voter of the metadata quorum starts an election.";
     "controller.quorum.election.backoff.max.ms": Int = Some("1000"), AtLeast(0), ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: the time limits of the metadata quorum follow controller.quorum.election.timeout.ms.";
     "controller.quorum.fetch.timeout.ms": Int = Some("2000"), AtLeast(0), ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: the time limits of the metadata quorum follow controller.quorum.election.timeout.ms.";
     "controller.quorum.request.timeout.ms": Int = Some("2000"), AtLeast(0), ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: the time limits of the metadata quorum follow controller.quorum.election.timeout.ms.";
     "controller.quorum.retry.backoff.ms": Int = Some("20"), AtLeast(0), ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: the time limits of the metadata quorum follow controller.quorum.election.timeout.ms.";
     "controller.quorum.append.linger.ms": Int = Some("25"), AtLeast(0), ReadOnly,
         "Accepted for compatibility: metadata records are batched while the disk is busy, without an added delay.";
     "controller.quorum.auto.join.enable": Bool = Some("false"), Any, ReadOnly,
@@ -37,7 +37,7 @@ broker_table! { CLUSTER;
     "controller.quorum.fetch.snapshot.max.bytes": Int = Some("1048576"), AtLeast(1), ReadOnly,
         "Accepted for compatibility: messages between members of the metadata quorum have a fixed limit.";
     "controller.socket.timeout.ms": Int = Some("30000"), Any, ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: nodes detect a lost connection with pings, within about 2 seconds.";
     "controller.quota.window.num": Int = Some("11"), AtLeast(1), ReadOnly,
         "The number of windows of the controller mutation quota.";
     "controller.quota.window.size.seconds": Int = Some("1"), AtLeast(1), ReadOnly,
@@ -47,7 +47,7 @@ broker_table! { CLUSTER;
     "broker.session.timeout.ms": Int = Some("3000"), Any, ReadOnly,
         "The time without a heartbeat after which the controller fences a broker. If broker.heartbeat.interval.ms is above 2000, the default is 9000.";
     "initial.broker.registration.timeout.ms": Int = Some("60000"), Any, ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: a broker waits for the controllers without a time limit.";
     "controlled.shutdown.enable": Bool = Some("true"), Any, ReadOnly,
         "Move leaderships to other brokers before this broker stops.";
     "auto.leader.rebalance.enable": Bool = Some("true"), Any, ReadOnly,
@@ -65,9 +65,9 @@ broker_table! { CLUSTER;
     "delete.topic.enable": Bool = Some("true"), Any, ReadOnly,
         "Whether topics can be deleted.";
     "create.topic.policy.class.name": Class = None, Any, ReadOnly,
-        "Accepted for compatibility: Java policies cannot be loaded.";
+        "The Java class that checks new topics. It cannot be loaded: a value is rejected.";
     "alter.config.policy.class.name": Class = None, Any, ReadOnly,
-        "Accepted for compatibility: Java policies cannot be loaded.";
+        "The Java class that checks changes of configurations. It cannot be loaded: a value is rejected.";
     "config.providers": List = Some(""), Any, ClusterWide,
         "Accepted for compatibility: the providers env, file and directory are always available.";
     "background.threads": Int = Some("10"), AtLeast(1), ClusterWide,
@@ -103,5 +103,5 @@ broker_table! { CLUSTER;
     "telemetry.max.bytes": Int = Some("1048576"), AtLeast(1), ReadOnly,
         "Accepted for compatibility: clients cannot push metrics.";
     "request.timeout.ms": Int = Some("30000"), Any, ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: each kind of request between nodes has its own time limit.";
 }

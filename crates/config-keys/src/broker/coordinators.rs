@@ -11,15 +11,15 @@ broker_table! { COORDINATORS;
     "offsets.topic.segment.bytes": Int = Some("104857600"), AtLeast(1), ReadOnly,
         "The segment size of __consumer_offsets.";
     "offsets.topic.compression.codec": Int = Some("0"), Any, ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: the records of __consumer_offsets are not compressed.";
     "offsets.load.buffer.size": Int = Some("5242880"), AtLeast(1), ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: coordinators load their partitions in reads of a fixed size.";
     "offsets.retention.minutes": Int = Some("10080"), AtLeast(1), ReadOnly,
         "The retention time of committed offsets after their group became empty.";
     "offsets.retention.check.interval.ms": Long = Some("600000"), AtLeast(1), ReadOnly,
         "The interval between two checks for expired offsets.";
     "offsets.commit.timeout.ms": Int = Some("5000"), AtLeast(1), ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: the writes of coordinators have a fixed time limit.";
     "offset.metadata.max.bytes": Int = Some("4096"), Any, ReadOnly,
         "The maximum size of the metadata that a client can store with a committed offset.";
     "group.min.session.timeout.ms": Int = Some("6000"), Any, ReadOnly,
@@ -111,7 +111,7 @@ broker_table! { COORDINATORS;
     "errors.deadletterqueue.topic.name.prefix": String = Some("dlq."), Any, ClusterWide,
         "Accepted for compatibility: share groups are not supported.";
     "share.coordinator.state.topic.num.partitions": Int = Some("50"), AtLeast(1), ReadOnly,
-        "The number of partitions of __share_group_state; it cannot be changed after the topic is created.";
+        "Accepted for compatibility: share groups are not supported.";
     "share.coordinator.state.topic.replication.factor": Short = Some("3"), AtLeast(1), ReadOnly,
         "Accepted for compatibility: share groups are not supported.";
     "share.coordinator.state.topic.min.isr": Short = Some("2"), AtLeast(1), ReadOnly,
@@ -175,17 +175,17 @@ broker_table! { COORDINATORS;
     "transaction.state.log.segment.bytes": Int = Some("104857600"), AtLeast(1), ReadOnly,
         "The segment size of __transaction_state.";
     "transaction.state.log.load.buffer.size": Int = Some("5242880"), AtLeast(1), ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: coordinators load their partitions in reads of a fixed size.";
     "transaction.max.timeout.ms": Int = Some("900000"), AtLeast(1), ReadOnly,
         "The maximum transaction timeout of a producer.";
     "transaction.partition.verification.enable": Bool = Some("true"), Any, ClusterWide,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: the partitions of a transaction are always verified.";
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": Int = Some("10000"), AtLeast(1), ReadOnly,
         "Accepted for compatibility: transactions are aborted as soon as their timeout has passed.";
     "transaction.remove.expired.transaction.cleanup.interval.ms": Int = Some("3600000"), AtLeast(1), ReadOnly,
         "The interval between two checks for expired transactional IDs.";
     "transaction.two.phase.commit.enable": Bool = Some("false"), Any, ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: external two-phase commit is not supported.";
     "transactional.id.expiration.ms": Int = Some("604800000"), AtLeast(1), ReadOnly,
         "The time after which an unused transactional ID expires.";
     "producer.id.expiration.ms": Int = Some("86400000"), AtLeast(1), ClusterWide,

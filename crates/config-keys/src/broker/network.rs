@@ -18,16 +18,16 @@ broker_table! { NETWORK;
         "Accepted for compatibility: listeners open when the node is ready.";
     "socket.request.max.bytes": Int = Some("104857600"), AtLeast(1), ReadOnly,
         "The maximum size of a request.";
-    "socket.listen.backlog.size": Int = Some("50"), AtLeast(1), ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
-    "socket.receive.buffer.bytes": Int = Some("102400"), Any, ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
-    "socket.send.buffer.bytes": Int = Some("102400"), Any, ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+    "socket.listen.backlog.size": Int = Some("1024"), AtLeast(1), ReadOnly,
+        "The number of new connections that can wait for a listener; Linux limits it to net.core.somaxconn.";
+    "socket.receive.buffer.bytes": Int = Some("-1"), Any, ReadOnly,
+        "The fixed size of the receive buffer of accepted connections; Linux limits it to net.core.rmem_max. With -1 the operating system adapts the size to each connection.";
+    "socket.send.buffer.bytes": Int = Some("-1"), Any, ReadOnly,
+        "The fixed size of the send buffer of accepted connections; Linux limits it to net.core.wmem_max. With -1 the operating system adapts the size to each connection.";
     "socket.connection.setup.timeout.ms": Long = Some("10000"), Any, ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: connections between nodes have a fixed time limit of 2 seconds.";
     "socket.connection.setup.timeout.max.ms": Long = Some("30000"), Any, ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: connections between nodes have a fixed time limit of 2 seconds.";
     "connections.max.idle.ms": Long = Some("600000"), Any, ReadOnly,
         "The time without a request after which a connection is closed.";
     "max.connections": Int = Some("2147483647"), AtLeast(0), ClusterWide,
@@ -45,7 +45,7 @@ broker_table! { NETWORK;
     "num.io.threads": Int = Some("8"), AtLeast(1), ClusterWide,
         "Accepted for compatibility: requests share one pool of threads.";
     "queued.max.requests": Int = Some("500"), AtLeast(1), ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: queued requests are limited by their size, with memory.request.bytes.";
     "queued.max.request.bytes": Long = Some("-1"), Any, ReadOnly,
         "The maximum size of all queued requests; -1 uses memory.request.bytes.";
     "fetch.max.bytes": Int = Some("57671680"), AtLeast(1024), ReadOnly,
@@ -53,7 +53,7 @@ broker_table! { NETWORK;
     "max.incremental.fetch.session.cache.slots": Int = Some("1000"), AtLeast(0), ReadOnly,
         "The maximum number of fetch sessions.";
     "max.request.partition.size.limit": Int = Some("2000"), AtLeast(1), ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: a response to DescribeTopicPartitions has at most 2000 partitions.";
     "fetch.purgatory.purge.interval.requests": Int = Some("1000"), Any, ReadOnly,
         "Accepted for compatibility: completed requests are removed immediately.";
     "producer.purgatory.purge.interval.requests": Int = Some("1000"), Any, ReadOnly,

@@ -7,21 +7,21 @@ broker_table! { REPLICATION;
     "replica.lag.time.max.ms": Long = Some("30000"), Any, ReadOnly,
         "The time after which a follower that is not caught up is removed from the in-sync set.";
     "replica.socket.timeout.ms": Int = Some("30000"), Any, ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: nodes detect a lost connection with pings, within about 2 seconds.";
     "replica.socket.receive.buffer.bytes": Int = Some("65536"), Any, ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: the operating system sizes the buffers of the connections that a node opens.";
     "replica.fetch.max.bytes": Int = Some("1048576"), AtLeast(0), ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: leaders send batches of any size, as fast as the journal of the follower accepts them.";
     "replica.fetch.response.max.bytes": Int = Some("10485760"), AtLeast(0), ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: leaders send batches of any size, as fast as the journal of the follower accepts them.";
     "replica.fetch.wait.max.ms": Int = Some("500"), Any, ReadOnly,
         "Accepted for compatibility: leaders send batches as soon as they are appended.";
     "replica.fetch.min.bytes": Int = Some("1"), Any, ReadOnly,
         "Accepted for compatibility: leaders send batches as soon as they are appended.";
     "replica.fetch.backoff.ms": Int = Some("1000"), AtLeast(0), ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: followers subscribe to their leaders, and retry with their own increasing delays.";
     "replica.high.watermark.checkpoint.interval.ms": Long = Some("5000"), Any, ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: high watermarks are stored in the journal with each flush.";
     "replica.selector.class": String = None, Any, ReadOnly,
         "The class that selects the replica from which a consumer fetches.";
     "num.replica.fetchers": Int = Some("1"), Any, ClusterWide,

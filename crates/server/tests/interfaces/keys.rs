@@ -1,12 +1,12 @@
 //! Configuration keys and their values.
 
-use std::{fmt::Write as _, path::Path};
+use std::fmt::Write as _;
 
 use chronik_config_keys::{
     Check, ConfigKey, ConfigType, DynamicScope, broker_keys, group_keys, topic_keys,
 };
 
-use super::{Entries, UPDATE, check_file, in_repository};
+use super::{Entries, UPDATE, check_file};
 
 /// The keys with the places where they can be set, and the limits of their values. A listed value counts as long
 /// as it is valid, so that a range can grow.
@@ -68,7 +68,8 @@ fn table<'k>(
 ) -> String {
     let mut keys: Vec<_> = keys.collect();
     keys.sort_by_key(|key| key.name);
-    let last = if keys.iter().any(|key| key.has_effect()) { "meaning" } else { "reason" };
+    let last =
+        if keys.iter().any(|key| key.has_effect()) { "meaning" } else { "without effect, because" };
     let mut text = format!("| key | type | default | {title} | {last} |\n|---|---|---|---|---|\n");
     for key in keys {
         let default = match key.default {
@@ -116,7 +117,8 @@ fn the_reference_of_keys_is_current() {
 
 A node reads `--config FILE`, then `KAFKA_*` variables (`KAFKA_LOG_DIRS` is `log.dirs`), then `--override KEY=VALUE`; the
 later source has precedence. `chronik config` prints each effective value with its source. See also [tuning](tuning.md),
-[clusters](cluster.md), [security](security.md) and [metrics](metrics.md).
+[clusters](cluster.md), [security](security.md) and [metrics](metrics.md). [Files and variables](sources.md) describes
+encodings, pipes, and the settings of other versions and images.
 
 ## Node keys
 
@@ -138,53 +140,19 @@ of them is set.
 {}
 ## Topic keys without effect
 
-These keys are validated and stored.
+These keys are validated and stored. `chronik config set` and `chronik events` report that they have no effect.
+
+{}
+## Group keys without effect
+
+These keys are validated and stored. `chronik events` reports that they have no effect.
 
 {}",
         node(true),
         topic(true),
         node(false),
-        topic(false)
+        topic(false),
+        table(group_keys(), "at runtime", |_| "group".to_owned())
     );
     check_file("docs/configuration.md", &reference);
-}
-
-/// The code in a directory, without tests and comments.
-fn code_in(directory: &Path) -> String {
-    let mut code = String::new();
-    for path in std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()) {
-        if path.file_stem().unwrap() == "tests" {
-            continue;
-        } else if path.is_dir() {
-            code += &code_in(&path);
-        } else {
-            let text = std::fs::read_to_string(path).unwrap();
-            let lines = text.lines().take_while(|line| *line != "mod tests {");
-            code.extend(lines.filter(|line| !line.trim_start().starts_with("//")));
-        }
-    }
-    code
-}
-
-#[test]
-fn a_node_key_claims_an_effect_only_if_code_reads_it() {
-    let readers = ["config", "controller", "broker"];
-    let code = readers.map(|name| code_in(&in_repository(&format!("crates/{name}/src")))).concat();
-    let is_read = |key: &ConfigKey| {
-        let is_default_of =
-            |topic: &&ConfigKey| topic.synonyms.iter().any(|one| one.name == key.name);
-        // The keys of quota windows are read by their common prefix.
-        let name =
-            key.name.find("window.").map_or(key.name, |at| &key.name[..at + "window.".len()]);
-        topic_keys().filter(is_default_of).any(ConfigKey::has_effect)
-            || [key.name, name].iter().any(|name| code.contains(&format!("\"{name}\"")))
-    };
-    // The names of Java classes are also read to reject them.
-    let keys = broker_keys().filter(|key| key.config_type != ConfigType::Class);
-    let wrong: Vec<_> =
-        keys.filter(|key| key.has_effect() != is_read(key)).map(|key| key.name).collect();
-    assert!(
-        wrong.is_empty(),
-        "exactly the unread keys are \"Accepted for compatibility\": {wrong:?}"
-    );
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_config_keys::{ConfigKey, broker_key, group_key, topic_key};
 use chronik_controller::{REBALANCE_STATE, RebalanceState};
 use chronik_metadata::{
     BrokerRegistration, ConfigMap, ConfigResource, MetadataDelta, MetadataImage, Partition,
@@ -65,7 +66,9 @@ pub(super) fn events(
             events.extend(rebalance_change(*id, states).map(|event| (event, Vec::new())));
         }
         // Values can be secret.
-        let changed = changed_configs(&old.configs(resource), &new.configs(resource), false);
+        let known =
+            if matches!(resource, ConfigResource::Group(_)) { group_key } else { broker_key };
+        let changed = changed_configs(&old.configs(resource), &new.configs(resource), false, known);
         if changed.is_empty() {
             continue;
         }
@@ -94,7 +97,10 @@ fn topic_changes(delta: &MetadataDelta) -> BTreeMap<&str, Vec<TopicChange<'_>>> 
         changes.entry(what).or_default().push(TopicChange { topic, subject, detail });
     };
     for topic in delta.created.iter().map(|topic| &**topic) {
-        add("created", topic, Subject::Created(topic.id), None);
+        let mut unused = ConfigMap::clone(&topic.configs);
+        unused.retain(|name, _| topic_key(name).is_some_and(|key| !key.has_effect()));
+        let detail = changed_configs(&ConfigMap::new(), &unused, true, topic_key);
+        add("created", topic, Subject::Created(topic.id), (!unused.is_empty()).then_some(detail));
     }
     for topic in delta.deleted.iter().map(|topic| &**topic) {
         add("deleted", topic, Subject::Deleted(topic.id), None);
@@ -106,7 +112,7 @@ fn topic_changes(delta: &MetadataDelta) -> BTreeMap<&str, Vec<TopicChange<'_>>> 
             add("extended", new, Subject::Extended(new.id), Some(detail));
         }
         if topic.configs {
-            let detail = changed_configs(&old.configs, &new.configs, true);
+            let detail = changed_configs(&old.configs, &new.configs, true, topic_key);
             let resource = ConfigResource::Topic(Arc::clone(&new.name));
             add("configured", new, Subject::Configured(resource), Some(detail));
         }
@@ -123,17 +129,26 @@ fn node(id: BrokerId) -> String {
     format!("node/{id}")
 }
 
-/// The keys whose values differ, with the new values if they are not secret.
-fn changed_configs(old: &ConfigMap, new: &ConfigMap, with_values: bool) -> String {
+/// The keys whose values differ, with the new values if they are not secret, and the reason if they have no effect.
+fn changed_configs(
+    old: &ConfigMap,
+    new: &ConfigMap,
+    with_values: bool,
+    known: fn(&str) -> Option<&'static ConfigKey>,
+) -> String {
+    let effect = |name: &str| {
+        let reason = known(name).and_then(ConfigKey::without_effect);
+        reason.map(|reason| format!(" (without effect, because {reason})")).unwrap_or_default()
+    };
     let keys: BTreeSet<_> = old.keys().chain(new.keys()).collect();
     let changed =
         keys.into_iter().filter(|key| old.get(*key) != new.get(*key) && *key != REBALANCE_STATE);
     let text = changed.map(|key| match new.get(key) {
         // A list of throttled replicas can have thousands of elements.
         Some(value) if with_values && !key.ends_with(".throttled.replicas") => {
-            format!("{key}={value}")
+            format!("{key}={value}{}", effect(key))
         }
-        Some(_) => key.clone(),
+        Some(_) => format!("{key}{}", effect(key)),
         None => format!("{key} has its default"),
     });
     text.collect::<Vec<_>>().join(", ")

@@ -1,0 +1,117 @@
+//! Checks of the claim that a key is used, against the source code.
+
+use std::path::Path;
+
+use chronik_config_keys::{ConfigKey, ConfigType, broker_keys, group_keys, topic_keys};
+
+use super::in_repository;
+
+/// The code in a file or directory, without tests and comments.
+fn code_in(path: &Path) -> String {
+    if ["tests", "testing"].iter().any(|name| path.file_stem().unwrap() == *name) {
+        return String::new();
+    }
+    if path.is_dir() {
+        return path.read_dir().unwrap().map(|entry| code_in(&entry.unwrap().path())).collect();
+    }
+    let text = std::fs::read_to_string(path).unwrap();
+    let lines = text.lines().take_while(|line| *line != "mod tests {").map(str::trim);
+    lines.filter(|line| !line.starts_with("//")).flat_map(|line| [line, "\n"]).collect()
+}
+
+/// The code of these paths in `crates`.
+fn code(paths: &[&str]) -> String {
+    paths.iter().map(|path| code_in(&in_repository(&format!("crates/{path}")))).collect()
+}
+
+fn reads_field(code: &str, field: &str) -> bool {
+    let continues_name = |c: char| c.is_alphanumeric() || c == '_';
+    code.split(&format!(".{field}")).skip(1).any(|rest| !rest.starts_with(continues_name))
+}
+
+/// Whether the code reads the key, or the key is the default of a topic key with an effect.
+fn reads_key(code: &str, key: &ConfigKey) -> bool {
+    let is_default_of = |topic: &&ConfigKey| topic.synonyms.iter().any(|one| one.name == key.name);
+    // The keys of quota windows are read by their common prefix.
+    let name = key.name.find("window.").map_or(key.name, |at| &key.name[..at + "window.".len()]);
+    topic_keys().filter(is_default_of).any(ConfigKey::has_effect)
+        || [key.name, name].iter().any(|name| code.contains(&format!("\"{name}\"")))
+}
+
+fn names(keys: impl Iterator<Item = &'static ConfigKey>) -> Vec<&'static str> {
+    keys.map(|key| key.name).collect()
+}
+
+const NONE: [&str; 0] = [];
+
+#[test]
+fn a_node_key_is_used_exactly_if_code_reads_it() {
+    let code = code(&["config/src", "controller/src", "broker/src"]);
+    // These names are read only for an error.
+    let in_errors = ["metadata.log.dir", "share.coordinator.state.topic.num.partitions"];
+    let wrong = broker_keys().filter(|key| match key.has_effect() {
+        true => !reads_key(&code, key),
+        false if key.config_type == ConfigType::Class || in_errors.contains(&key.name) => false,
+        false => reads_key(&code, key),
+    });
+    assert_eq!(names(wrong), NONE, "exactly the unread keys are \"Accepted for compatibility\"");
+}
+
+#[test]
+fn a_used_dynamic_key_is_read_after_the_start() {
+    let code = code(&[
+        "controller/src",
+        "broker/src",
+        "config/src/connection_limits.rs",
+        "server/src/running.rs",
+    ]);
+    // The controller rejects changes of these keys.
+    let is_security =
+        |name: &str| ["ssl.", "sasl.", "principal."].iter().any(|p| name.starts_with(p));
+    let dynamic = broker_keys().filter(|key| key.scope.is_dynamic() && !is_security(key.name));
+    assert_eq!(names(dynamic.filter(|key| key.has_effect() && !reads_key(&code, key))), NONE);
+}
+
+#[test]
+fn each_value_that_is_read_at_the_start_reaches_a_part_of_the_node() {
+    let unread = |declarations: &[&str], readers: &[&str]| -> Vec<String> {
+        let (declarations, readers) = (code(declarations), code(readers));
+        let fields =
+            declarations.lines().filter_map(|line| line.strip_prefix("pub ")?.split_once(": "));
+        let fields = fields.map(|(name, _)| name).filter(|name| !name.contains([' ', '(']));
+        fields.filter(|name| !reads_field(&readers, name)).map(str::to_owned).collect()
+    };
+    let config = ["config/src/node.rs", "config/src/node/cluster.rs"];
+    assert_eq!(unread(&config, &["server/src", "broker/src", "net/src"]), NONE);
+    assert_eq!(unread(&["broker/src/node/options.rs"], &["broker/src"]), NONE);
+    assert_eq!(unread(&["net/src/options.rs"], &["net/src"]), NONE);
+}
+
+#[test]
+fn a_topic_key_is_used_exactly_if_code_reads_it() {
+    let code = code(&["controller/src", "broker/src"]);
+    let is_read = |name: &str| {
+        reads_field(&code, &name.replace('.', "_")) || code.contains(&format!("\"{name}\""))
+    };
+    let is_used = |name: &str| match name {
+        // `TopicCompression` contains the levels.
+        _ if name.starts_with("compression.") => is_read("compression.type"),
+        // It is rejected.
+        "remote.storage.enable" => true,
+        _ => is_read(name),
+    };
+    assert_eq!(names(topic_keys().filter(|key| key.has_effect() != is_used(key.name))), NONE);
+}
+
+#[test]
+fn a_group_key_is_used_exactly_if_code_reads_it() {
+    let code = code(&["controller/src", "broker/src", "coordinator/src"]);
+    assert_eq!(names(group_keys().filter(|key| key.has_effect() != reads_key(&code, key))), NONE);
+}
+
+#[test]
+fn each_key_without_effect_has_a_reason() {
+    let keys = broker_keys().chain(topic_keys()).chain(group_keys());
+    let is_circular = |reason: &str| reason.contains("not use this");
+    assert_eq!(names(keys.filter(|key| key.without_effect().is_some_and(is_circular))), NONE);
+}
