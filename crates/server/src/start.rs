@@ -112,6 +112,13 @@ async fn run_node(config: &NodeConfig, level: LogLevel) -> Exit {
         }
     };
     print_ready_line(&running, config);
+    if config.in_image {
+        tracing::info!(
+            "ready; for tools that wait for Kafka's log: [KafkaServer id={}] started, Kafka Server started, \
+             Transitioning from RECOVERY to RUNNING",
+            config.node_id
+        );
+    }
     run_until_stopped(running, signals).await
 }
 

@@ -21,6 +21,7 @@ spec:
         prometheus.io/port: "9644"
     spec:
       automountServiceAccountToken: false
+      enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -38,7 +39,7 @@ spec:
           image: {{ .Values.image }}
           imagePullPolicy: IfNotPresent
           args: [start, --config, /etc/chronik/server.properties]
-          # Variables take precedence over the file and over those of the image.
+          # Variables take precedence over the file.
           env:
             - name: POD
               valueFrom: { fieldRef: { fieldPath: metadata.name } }

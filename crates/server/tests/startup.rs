@@ -1,0 +1,99 @@
+//! Configuration from pipes and from the environment of a container.
+
+use std::{
+    io::{BufRead, BufReader},
+    process::{Command, Stdio},
+};
+
+use crate::program::{Directory, Node};
+
+#[test]
+fn the_files_of_a_node_can_be_pipes() {
+    let directory = Directory::new("pipes");
+    let node = Node::start(&directory.0.join("data"));
+    for command in [
+        "chronik config --config <(echo num.partitions=7)",
+        "echo num.partitions=7 | chronik config --config /dev/stdin",
+        "mkfifo f; echo num.partitions=7 > f & chronik config --config f",
+        "printf '# \\xe4\\r\\nnum.partitions=7\\r\\n' | chronik config --config /dev/stdin",
+        // Two placeholders read the same pipe.
+        "printf 'a=1\\nb=7' | chronik config --override 'node.id=${file:/dev/stdin:a}' \
+         --override 'num.partitions=${file:/dev/stdin:b}'",
+    ] {
+        let text = node.shell(command, &directory.0).text;
+        let line = text.lines().find(|line| line.starts_with("num.partitions "));
+        assert_eq!(
+            line.and_then(|line| line.split_whitespace().nth(3)),
+            Some("7"),
+            "{command}: {text}"
+        );
+    }
+    let failed = node.shell("chronik config --config <(false)", &directory.0);
+    assert!(failed.code == 3 && failed.text.contains("is empty"), "{}", failed.text);
+    let endless = node.shell("chronik start --config <(yes)", &directory.0);
+    assert_eq!(endless.code, 3);
+    assert!(endless.text.contains("larger than the limit of 4194304 bytes"), "{}", endless.text);
+}
+
+#[test]
+fn keys_without_effect_are_shown_with_their_reason() {
+    let directory = Directory::new("without-effect");
+    let node = Node::start(&directory.0.join("data"));
+    for (command, expected) in [
+        (
+            "chronik config | grep ^num.io.threads",
+            "without effect, because requests share one pool",
+        ),
+        ("KAFKA_NUM_PARTITION=2 chronik config", "did you mean `num.partitions`?"),
+        ("chronik topic create t -c preallocate=true", ""),
+        (
+            "chronik config set topic/t flush.ms=5",
+            "flush.ms is without effect, because the journal",
+        ),
+        ("chronik config show broker/1 | grep ^num.io.threads", "default; without effect, because"),
+        ("chronik config set group/g share.isolation.level=read_committed", ""),
+    ] {
+        let output = node.shell(command, &directory.0);
+        assert!(output.code == 0 && output.text.contains(expected), "{command}: {}", output.text);
+    }
+    for key in ["preallocate=true", "flush.ms=5", "share.isolation.level"] {
+        let wait = format!(
+            "until chronik events | grep '{key} (without effect, because'; do sleep 0.1; done"
+        );
+        assert_eq!(
+            node.shell(&format!("timeout 40 bash -c \"{wait}\""), &directory.0).code,
+            0,
+            "{key}"
+        );
+    }
+}
+
+#[test]
+fn a_node_in_the_image_has_the_given_id_and_logs_the_lines_of_kafka() {
+    const ID: &str = "4L6g3nShT-eMCtK--X86sw";
+    let directory = Directory::new("image");
+    for (id, is_ignored) in [(ID, false), ("5L6g3nShT-eMCtK--X86sw", true)] {
+        let mut process = Command::new(env!("CARGO_BIN_EXE_chronik"))
+            .env_clear()
+            .envs([("CHRONIK_IMAGE", "true"), ("CLUSTER_ID", id), ("KAFKA_ADMIN_LISTENER", "")])
+            .env("KAFKA_CFG_LISTENERS", "PLAINTEXT://127.0.0.1:0")
+            .env("KAFKA_UI_PORT", "tcp://127.0.0.1:8080")
+            .env("KAFKA_LOG_DIR", &directory.0)
+            .arg("start")
+            .stdout(Stdio::null())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let mut log = String::new();
+        let mut lines = BufReader::new(process.stderr.take().unwrap());
+        while !log.contains("Transitioning from RECOVERY to RUNNING") {
+            assert_ne!(lines.read_line(&mut log).unwrap(), 0, "{log}");
+        }
+        process.kill().unwrap();
+        process.wait().unwrap();
+        assert!(log.contains("[KafkaServer id=1] started") && log.contains("Kafka Server started"));
+        assert_eq!(log.contains("ignored: cluster.id"), is_ignored, "{log}");
+        let stored = std::fs::read_to_string(directory.0.join("meta.properties")).unwrap();
+        assert!(stored.contains(&format!("cluster.id={ID}")), "{stored}");
+    }
+}
