@@ -4,17 +4,18 @@ mod decision;
 mod names;
 
 pub use decision::{Decision, Question, explain};
-pub use names::{Resource, operation_name, parse_operation, parse_principal};
+pub use names::{Resource, operation_name, parse_host, parse_operation, parse_principal};
 
 use chronik_client::{Client, Rejection, Results};
 use chronik_protocol::messages::{
     AclCreation, CreateAclsRequest, DeleteAclsFilter, DeleteAclsRequest, DescribeAclsRequest,
 };
-use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use chronik_security::acl::{Acl, Host, Operation, PatternType, Permission, ResourceType};
+use chronik_types::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::Result;
+use crate::{Result, versions};
 
 /// Kafka's number for every value of a type.
 const ANY: i8 = 1;
@@ -75,7 +76,7 @@ pub struct Grant {
     pub operations: Vec<Operation>,
     /// The resource.
     pub resource: Resource,
-    /// The IP address of the client, or `*`.
+    /// The clients, as [`parse_host`] returns them.
     pub host: String,
     /// Whether the operations are allowed or denied.
     pub permission: Permission,
@@ -141,7 +142,23 @@ pub async fn read(client: &Client) -> Result<Vec<Acl>> {
 ///
 /// # Errors
 /// See [`chronik_client::Error`]. The results can contain further errors.
-pub async fn add(client: &Client, acls: Vec<Acl>) -> Result<Results<Acl, ()>> {
+pub async fn add(client: &Client, mut acls: Vec<Acl>) -> Result<Results<Acl, ()>> {
+    let broker = client.any().await?;
+    let is_chronik = versions::is_chronik(&broker).await?;
+    for acl in &mut acls {
+        let Ok(host) = Host::parse(&acl.host) else { continue };
+        if acl.host.contains('/') && !versions::has_address_ranges(&broker).await? {
+            let message = "this cluster would ignore a range of addresses; it needs Kafka 4.4 or a \
+                           release of Chronik after 0.3.0, and a finished upgrade";
+            let code = ErrorCode::UnsupportedVersion;
+            let rejection = Rejection { code, message: Some(message.to_owned()) };
+            return Err(rejection.about(format!("host {}", acl.host)));
+        }
+        // Kafka compares a single address as text.
+        if !acl.host.contains('/') && (!is_chronik || Host::requires_ranges(&acl.host)) {
+            acl.host = host.to_string().into();
+        }
+    }
     let creation = |acl: &Acl| AclCreation {
         resource_type: acl.resource_type.code(),
         resource_name: acl.resource.to_string().into(),

@@ -162,6 +162,18 @@ pub(crate) async fn is_chronik(broker: &Connection) -> Result<bool> {
     Ok(features_of(broker).await?.1.contains_key(CHRONIK_FEATURE))
 }
 
+/// Whether the cluster evaluates ranges of addresses in access control entries. Earlier ones store them without effect.
+pub(crate) async fn has_address_ranges(broker: &Connection) -> Result<bool> {
+    /// The level of `metadata.version` that Kafka calls 4.4-IV1.
+    const KAFKA_LEVEL: i16 = 32;
+    const CHRONIK_LEVEL: i16 = 4;
+    let (levels, supported) = features_of(broker).await?;
+    Ok(match supported.contains_key(CHRONIK_FEATURE) {
+        true => levels.get(CHRONIK_FEATURE) >= Some(&CHRONIK_LEVEL),
+        false => levels.get("metadata.version") >= Some(&KAFKA_LEVEL),
+    })
+}
+
 /// The finalized levels of the cluster, and the highest levels that the broker supports.
 async fn features_of(
     broker: &Connection,

@@ -19,6 +19,8 @@ pub const JOURNAL_2_LEVEL: i16 = 2;
 /// The level of [`RECORD_VERSION`] from which all nodes repair logs, report problems and move replicas between
 /// directories, and can read the files and metadata of these features.
 pub const OPERATIONS_LEVEL: i16 = 3;
+/// The level of [`RECORD_VERSION`] from which all nodes evaluate ranges of addresses in access control entries.
+pub const ADDRESS_RANGES_LEVEL: i16 = 4;
 
 /// A feature that this version supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,8 +44,8 @@ pub const FEATURES: &[SupportedFeature] = &[
     SupportedFeature {
         name: RECORD_VERSION,
         min: 0,
-        max: OPERATIONS_LEVEL,
-        initial: OPERATIONS_LEVEL,
+        max: ADDRESS_RANGES_LEVEL,
+        initial: ADDRESS_RANGES_LEVEL,
     },
 ];
 

@@ -86,8 +86,8 @@ pub use controller::{Controller, NotActive, Outcome};
 pub use durability::{Durability, LeaderGate, MetadataAcks, Release};
 pub use error::ApiError;
 pub use features::{
-    FEATURES, JOURNAL_2_LEVEL, OPERATIONS_LEVEL, RECORD_VERSION, SupportedFeature,
-    initial_features, supported_features,
+    ADDRESS_RANGES_LEVEL, FEATURES, JOURNAL_2_LEVEL, OPERATIONS_LEVEL, RECORD_VERSION,
+    SupportedFeature, initial_features, supported_features,
 };
 pub use handlers::*;
 pub use internal_topics::{audit_log, consumer_offsets, event_log, is_internal, transaction_state};

@@ -5,11 +5,13 @@
 //! **Not here:** super users and the rights that each request requires (`chronik-broker`).
 
 mod explain;
+mod host;
 mod index;
 
-use std::{fmt, net::IpAddr, sync::Arc};
+use std::sync::Arc;
 
 pub use explain::deciding_entry;
+pub use host::{Host, InvalidHost};
 pub use index::AclIndex;
 
 macro_rules! codes {
@@ -128,7 +130,7 @@ pub struct Acl {
     pub resource: Arc<str>,
     /// The principal with its type, such as `User:alice`, or `User:*`.
     pub principal: Arc<str>,
-    /// An IP address, or `*`.
+    /// The text of a [`Host`]. Any other text matches no client.
     pub host: Arc<str>,
     /// The operation.
     pub operation: Operation,
@@ -207,48 +209,6 @@ pub struct Action<'a> {
     pub resource_type: ResourceType,
     /// The name of the resource.
     pub resource: &'a str,
-}
-
-/// The host of an entry, in a form that can be compared quickly.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Host {
-    Any,
-    Address(IpAddr),
-    /// A text that matches no client, such as a host name.
-    Other(Arc<str>),
-}
-
-impl Host {
-    fn parse(text: &Arc<str>) -> Self {
-        match text.parse::<IpAddr>() {
-            _ if &**text == WILDCARD => Self::Any,
-            Ok(address) if address.to_canonical().to_string() == **text => {
-                Self::Address(address.to_canonical())
-            }
-            // Keeps the text, so that the entry can be described and deleted as it was created.
-            _ => Self::Other(Arc::clone(text)),
-        }
-    }
-
-    fn matches(&self, client: IpAddr) -> bool {
-        match self {
-            Self::Any => true,
-            Self::Address(address) => *address == client,
-            Self::Other(text) => {
-                text.parse::<IpAddr>().is_ok_and(|address| address.to_canonical() == client)
-            }
-        }
-    }
-}
-
-impl fmt::Display for Host {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Any => f.write_str(WILDCARD),
-            Self::Address(address) => write!(f, "{address}"),
-            Self::Other(text) => f.write_str(text),
-        }
-    }
 }
 
 #[cfg(test)]

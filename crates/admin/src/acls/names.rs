@@ -4,7 +4,7 @@ use std::{fmt, str::FromStr};
 
 use chronik_security::{
     Principal,
-    acl::{Acl, CLUSTER, Operation, PatternType, ResourceType, WILDCARD},
+    acl::{Acl, CLUSTER, Host, Operation, PatternType, ResourceType, WILDCARD},
 };
 
 /// The types of resources, as in arguments.
@@ -109,6 +109,15 @@ impl fmt::Display for Resource {
             (None, _) => write!(f, "{:?}:{}", self.resource_type, self.name),
         }
     }
+}
+
+/// Checks the host of a new entry. Clusters also store hosts that match no client, such as names.
+///
+/// # Errors
+/// It is not an address, a range of addresses, or `*`.
+pub fn parse_host(text: &str) -> Result<String, String> {
+    let text = text.trim();
+    Host::parse(text).map(|_| text.to_owned()).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

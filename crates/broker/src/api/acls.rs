@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use chronik_controller::{CreateAcls, DeleteAcls, Request, Response};
+use chronik_controller::{ApiError, CreateAcls, DeleteAcls, Request, Response};
 use chronik_protocol::messages::{
     AclCreation, AclCreationResult, AclDescription, CreateAclsRequest, CreateAclsResponse,
     DeleteAclsFilter, DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest,
@@ -89,7 +89,14 @@ pub(crate) async fn create(
         let results = vec![disabled; request.creations.len()];
         return CreateAclsResponse { results, ..Default::default() };
     }
-    let parsed: Vec<_> = request.creations.into_iter().map(acl).collect();
+    let image = ctx.broker.committed.borrow().image.clone();
+    let checked = |creation| {
+        let message =
+            "The entry has an unknown or empty element, or one that is valid in filters only.";
+        let acl = acl(creation).ok_or_else(|| ApiError::new(ErrorCode::InvalidRequest, message))?;
+        CreateAcls::check(&image, &acl).map(|()| acl)
+    };
+    let parsed: Vec<_> = request.creations.into_iter().map(checked).collect();
     let acls: Vec<_> = parsed.iter().flatten().cloned().collect();
     let deadline = ctx.received.after(TIMEOUT);
     let response = ctx.send_change(Request::CreateAcls(CreateAcls { acls }), deadline);
@@ -104,13 +111,9 @@ pub(crate) async fn create(
         other => vec![result(code_of(&other), None); parsed.len()],
     }
     .into_iter();
-    let results = parsed.iter().map(|acl| {
-        let invalid = || {
-            let message =
-                "The entry has an unknown or empty element, or one that is valid in filters only.";
-            result(ErrorCode::InvalidRequest, Some(message.to_owned()))
-        };
-        acl.as_ref().and_then(|_| created.next()).unwrap_or_else(invalid)
+    let results = parsed.into_iter().map(|acl| match acl {
+        Ok(_) => created.next().unwrap_or_else(|| result(ErrorCode::UnknownServerError, None)),
+        Err(error) => result(error.code, error.message),
     });
     CreateAclsResponse { results: results.collect(), ..Default::default() }
 }

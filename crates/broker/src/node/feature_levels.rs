@@ -10,7 +10,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use chronik_controller::{FEATURES, JOURNAL_2_LEVEL, OPERATIONS_LEVEL, RECORD_VERSION};
+use chronik_controller::{
+    ADDRESS_RANGES_LEVEL, FEATURES, JOURNAL_2_LEVEL, OPERATIONS_LEVEL, RECORD_VERSION,
+};
 use chronik_env::Env;
 use chronik_metadata::MetadataImage;
 use chronik_peer::Peers;
@@ -65,7 +67,9 @@ impl FeatureFile {
     /// Refuses nodes that are too old for these levels. Nodes that are only controllers do not register, so the
     /// controller cannot refuse them.
     pub fn refuse_older_nodes(&self, peers: &Peers) {
-        if self.level(RECORD_VERSION) >= OPERATIONS_LEVEL {
+        if self.level(RECORD_VERSION) >= ADDRESS_RANGES_LEVEL {
+            peers.require_version(4);
+        } else if self.level(RECORD_VERSION) >= OPERATIONS_LEVEL {
             peers.require_version(3);
         } else if self.has_left_version_1() {
             peers.require_version(2);

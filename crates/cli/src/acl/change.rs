@@ -1,8 +1,10 @@
 //! `chronik acl grant` and `chronik acl revoke`.
 
-use chronik_admin::acls::{self, Entry, Grant, Resource, parse_operation, parse_principal};
+use chronik_admin::acls::{
+    self, Entry, Grant, Resource, parse_host, parse_operation, parse_principal,
+};
 use chronik_client::Results;
-use chronik_security::acl::{Acl, Operation, Permission, WILDCARD};
+use chronik_security::acl::{Acl, Host, Operation, Permission, WILDCARD};
 use clap::Args;
 
 use crate::{
@@ -23,8 +25,9 @@ pub struct GrantArgs {
     operation: Vec<Operation>,
     /// A resource, such as topic:orders, or several, such as topic:orders*
     resource: Resource,
-    /// Only for clients with this IP address
-    #[arg(long, value_name = "ADDRESS", default_value = WILDCARD, hide_default_value = true)]
+    /// Only for clients with this IP address, or in this range, such as 10.0.0.0/8
+    #[arg(long, value_name = "ADDRESS", value_parser = parse_host)]
+    #[arg(default_value = WILDCARD, hide_default_value = true)]
     host: String,
     /// Deny the operation, even if another entry allows it
     #[arg(long)]
@@ -45,7 +48,7 @@ pub struct RevokeArgs {
     /// Only entries with exactly this resource, such as topic:orders*
     #[arg(long = "on", value_name = "RESOURCE")]
     resource: Option<Resource>,
-    /// Only entries for exactly this IP address; * for those without one
+    /// Only entries for exactly this IP address or range; * for those without one
     #[arg(long, value_name = "ADDRESS")]
     host: Option<String>,
     /// Remove entries that deny operations, instead of those that allow them
@@ -57,6 +60,11 @@ pub struct RevokeArgs {
 
 fn permission(deny: bool) -> Permission {
     if deny { Permission::Deny } else { Permission::Allow }
+}
+
+/// Whether two texts are equal, or spellings of one address or range.
+fn is_same_host(left: &str, right: &str) -> bool {
+    left == right || Host::parse(left).is_ok_and(|host| Host::parse(right) == Ok(host))
 }
 
 /// The entries as lines that follow a verb.
@@ -89,7 +97,7 @@ pub(super) async fn revoke(context: &Context, args: &RevokeArgs) -> Result<()> {
             && acl.permission == permission(args.deny)
             && (args.operation.is_empty() || args.operation.contains(&acl.operation))
             && args.resource.as_ref().is_none_or(|resource| resource.is_of(acl))
-            && args.host.as_ref().is_none_or(|host| **host == *acl.host)
+            && args.host.as_ref().is_none_or(|host| is_same_host(host, &acl.host))
     });
     if acls.is_empty() {
         return Err(Failure::new(Exit::NotFound, "no entry matches; nothing was changed")

@@ -25,7 +25,7 @@ pub struct ExplainArgs {
     operation: Operation,
     /// The resource, such as topic:orders
     resource: Resource,
-    /// The IP address of the client; without it, entries for single addresses do not apply
+    /// The IP address of the client; without it, entries for certain addresses do not apply
     #[arg(long, value_name = "ADDRESS")]
     host: Option<IpAddr>,
 }

@@ -1,7 +1,7 @@
 //! `chronik acl list`.
 
 use chronik_admin::acls::{self, Entry, Resource, parse_principal};
-use chronik_security::acl::{AclFilter, PatternFilter, PatternType};
+use chronik_security::acl::{AclFilter, Host, PatternFilter, PatternType};
 use clap::Args;
 
 use crate::{
@@ -52,6 +52,11 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
     let rows: Vec<Entry> = acls.iter().filter(|acl| filter.matches(acl)).map(Entry::from).collect();
     if rows.is_empty() {
         context.output.note("No entry matches.");
+    }
+    for row in &rows {
+        if let Err(reason) = Host::parse(&row.host) {
+            context.output.note(&format!("`{}` has no effect: {reason}.", row.text()));
+        }
     }
     context.output.rows(&COLUMNS, &rows)
 }

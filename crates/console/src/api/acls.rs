@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use axum::{Extension, Json, extract::Query, http::StatusCode};
 use chronik_admin::acls::{
-    self, Decision, Entry, Grant, Question, Resource, parse_operation, parse_principal,
+    self, Decision, Entry, Grant, Question, Resource, parse_host, parse_operation, parse_principal,
 };
 use chronik_client::{Client, Results};
 use chronik_security::acl::{Acl, Permission, WILDCARD};
@@ -86,7 +86,7 @@ async fn add(Extension(view): Caller, Json(new): Json<Addition>) -> Result<Json<
         principal: parse_principal(&new.user).map_err(ApiError::invalid)?,
         operations: operations.collect::<Result<_, _>>().map_err(ApiError::invalid)?,
         resource: new.resource.parse().map_err(ApiError::invalid)?,
-        host: new.host.unwrap_or_else(|| WILDCARD.to_owned()),
+        host: parse_host(new.host.as_deref().unwrap_or(WILDCARD)).map_err(ApiError::invalid)?,
         permission: if new.deny { Permission::Deny } else { Permission::Allow },
     };
     finish(acls::add(view.client().await?, grant.entries()).await?)

@@ -15,12 +15,13 @@ export function CheckRight() {
   const [user, setUser] = useState("");
   const [type, setType] = useState("topic");
   const [name, setName] = useState("");
+  const [host, setHost] = useState("");
   const [chosen, setOperation] = useState("read");
   const [answer, setAnswer] = useState(/** @type {{ question: string, decision: Decision } | null} */ (null));
   const possible = (OPERATIONS[type] ?? []).filter((one) => one !== "all");
   const operation = possible.includes(chosen) ? chosen : (possible[0] ?? "");
   const resource = resourceOf(type, name);
-  const question = withQuery("/acls/decision", { user, operation, resource });
+  const question = withQuery("/acls/decision", { user, operation, resource, host: host.trim() });
   const run = async () => {
     setAnswer({ question, decision: await get(question) });
     return null;
@@ -30,7 +31,7 @@ export function CheckRight() {
     title: "Check access",
     action: "Check",
     ready: user !== "" && resource !== null,
-    command: command("acl", "explain", user || "USER", operation, resource ?? "RESOURCE"),
+    command: command("acl", "explain", user || "USER", operation, resource ?? "RESOURCE", ...(host ? ["--host", host] : [])),
     run,
     children: [
       el(
@@ -40,6 +41,7 @@ export function CheckRight() {
         use(Select, { label: "Operation", value: operation, options: possible.map((one) => [one, one]), change: setOperation }),
       ),
       use(ResourceFields, { type, name, setType, setName }),
+      use(Field, { label: "From address", value: host, change: setHost, input: { placeholder: "IP address of the client" } }),
       el("div", { role: "status" }, decision && result(decision)),
     ],
   });

@@ -38,7 +38,13 @@ export function GrantRight({ saved }) {
         "div",
         { class: "pair" },
         use(Field, { label: "User", value: user, change: setUser, hint: "* for every user" }),
-        use(Field, { label: "Only from address", value: host, change: setHost, input: { placeholder: "Any" } }),
+        use(Field, {
+          label: "Only from address",
+          value: host,
+          change: setHost,
+          hint: "An IP address, or a range such as 10.0.0.0/8",
+          input: { placeholder: "Any" },
+        }),
       ),
       use(ResourceFields, { type, name, setType, setName, hint: "orders* for all names that begin with orders" }),
       el(

@@ -35,7 +35,10 @@ pub struct AclIndex {
 /// An entry without its resource and principal.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Entry {
-    host: Host,
+    /// The host as it was written, by which the entry is described and deleted.
+    text: Arc<str>,
+    /// `None` if the text matches no client.
+    host: Option<Host>,
     operation: Operation,
     permission: Permission,
 }
@@ -226,7 +229,7 @@ impl AclIndex {
         for name in [principal.as_str(), EVERY_USER] {
             let Some(resources) = self.by_principal.get(name) else { continue };
             let denied = resources.any_matching(resource_type, resource, |entries| {
-                let matching = entries.iter().filter(|entry| entry.host.matches(client));
+                let matching = entries.iter().filter(|entry| entry.applies_to(client));
                 let mut denied = false;
                 for entry in matching {
                     match entry.permission {
@@ -268,7 +271,7 @@ impl AclIndex {
                     entries.iter().any(|entry| {
                         entry.permission == Permission::Allow
                             && entry.allows(operation)
-                            && entry.host.matches(canonical)
+                            && entry.applies_to(canonical)
                     })
                 };
                 let is_allowed = |resource: &str| {
@@ -298,7 +301,7 @@ impl AclIndex {
                         pattern_type,
                         resource: Arc::clone(resource),
                         principal: Arc::clone(principal),
-                        host: entry.host.to_string().into(),
+                        host: Arc::clone(&entry.text),
                         operation: entry.operation,
                         permission: entry.permission,
                     })
@@ -311,7 +314,16 @@ impl AclIndex {
 impl Entry {
     fn new(acl: &Acl) -> Self {
         let (operation, permission) = (acl.operation, acl.permission);
-        Self { host: Host::parse(&acl.host), operation, permission }
+        Self {
+            text: Arc::clone(&acl.host),
+            host: Host::parse(&acl.host).ok(),
+            operation,
+            permission,
+        }
+    }
+
+    fn applies_to(&self, client: IpAddr) -> bool {
+        self.host.is_some_and(|host| host.contains(client))
     }
 
     fn denies(&self, operation: Operation) -> bool {

@@ -1,5 +1,7 @@
 //! The index against a simple model, and the rules of Kafka.
 
+use std::net::IpAddr;
+
 use proptest::prelude::*;
 
 use super::*;
@@ -53,6 +55,25 @@ pub(crate) fn a_deny_entry_has_precedence_over_all_allow_entries() {
     assert!(allows(&index, "alice", "10.0.0.1", Operation::Describe, "t"), "DENY includes nothing");
     assert!(!allows(&index, "alice", "10.0.0.2", Operation::Write, "secret-a"));
     assert!(!allows(&index, "bob", "10.0.0.2", Operation::Read, "t"));
+}
+
+#[test]
+fn entries_apply_to_ranges_of_addresses() {
+    let mut index = index(&[
+        "allow User:a 10.0.0.0/8 Read literal t",
+        "allow User:a 2001:db8::/32 Read literal t",
+        "deny User:* 10.1.0.0/16 All literal *",
+        // Stored by a release that did not check hosts.
+        "deny User:a 10.0.0.0/33 Read literal t",
+        "allow User:a localhost Read literal t",
+    ]);
+    let allowed = |index: &AclIndex, host| allows(index, "a", host, Operation::Read, "t");
+    assert!(["10.0.0.1", "::ffff:10.2.0.1", "2001:db8::1"].iter().all(|h| allowed(&index, h)));
+    assert!(!["10.1.0.1", "::ffff:10.1.0.1", "127.0.0.1"].iter().any(|h| allowed(&index, h)));
+    assert!(!index.remove(&acl("deny User:* 10.1.0.1/16 All literal *")), "another spelling");
+    assert!(index.remove(&acl("deny User:* 10.1.0.0/16 All literal *")));
+    assert!(index.remove(&acl("deny User:a 10.0.0.0/33 Read literal t")));
+    assert!(allowed(&index, "10.1.0.1"));
 }
 
 #[test]
