@@ -7,7 +7,7 @@ use std::{
     path::{Component, Path},
 };
 
-use regex::Regex;
+use chronik_security::JavaRegex;
 
 use crate::{Sources, properties};
 
@@ -64,8 +64,8 @@ fn look_up(
         ("env" | "EnvVarConfigProvider", None) => {
             if let Some(pattern) = declared(PATTERN) {
                 let key = format!("config.providers.{name}.{PATTERN}");
-                let pattern = Regex::new(&format!("^(?:{pattern})$"));
-                if !pattern.map_err(|error| format!("{key}: {error}"))?.is_match(argument) {
+                let pattern = JavaRegex::new(pattern);
+                if !pattern.map_err(|error| format!("{key}: {error}"))?.matches(argument) {
                     return Err(format!("{argument} does not match {key}"));
                 }
             }

@@ -5,6 +5,7 @@
 pub mod acl;
 pub mod certificate_name;
 pub mod jaas;
+mod java_regex;
 pub mod key_store;
 mod mapping_rules;
 mod mutations;
@@ -12,5 +13,6 @@ mod principal;
 pub mod quota;
 pub mod sasl;
 
+pub use java_regex::{InvalidPattern, JavaRegex};
 pub use mapping_rules::{InvalidRules, PrincipalMapping};
 pub use principal::{InvalidName, Principal};

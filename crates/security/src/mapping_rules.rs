@@ -4,17 +4,23 @@
 //! RULE:pattern/replacement/[LU], …, DEFAULT
 //! ```
 //! A pattern must match the whole subject, and the first match applies. A subject without a match is
-//! rejected. A slash within a part is written `\/`. Replacements have Java's syntax: `$1` is a group, and a
-//! backslash quotes the next character.
+//! rejected. A slash within a part is written `\/`. Patterns and replacements have Java's syntax: `$1` and
+//! `${name}` are groups, and a backslash quotes the next character.
 
 use regex::Regex;
 
-use crate::mutations;
+use crate::{JavaRegex, java_regex::is_line_break, mutations};
 
 /// The rules cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}; write RULE:pattern/replacement/, optionally followed by L or U, or DEFAULT")]
+#[error("{0}")]
 pub struct InvalidRules(String);
+
+fn invalid_syntax(problem: &str) -> InvalidRules {
+    InvalidRules(format!(
+        "{problem}; write RULE:pattern/replacement/, optionally followed by L or U, or DEFAULT"
+    ))
+}
 
 /// Parsed mapping rules.
 #[derive(Clone, Debug)]
@@ -27,9 +33,7 @@ enum MappingRule {
     /// The name is the subject.
     Default,
     Replace {
-        /// The pattern, anchored at both ends.
-        whole: Regex,
-        pattern: Regex,
+        pattern: JavaRegex,
         replacement: Vec<ReplacementPart>,
         case: LetterCase,
     },
@@ -63,15 +67,19 @@ impl PrincipalMapping {
             rest = match after.strip_prefix(',') {
                 Some(next) => next.trim_start(),
                 None if after.is_empty() => after,
-                None => return Err(InvalidRules(format!("unexpected text {after:?}"))),
+                None => return Err(invalid_syntax(&format!("unexpected text {after:?}"))),
             };
         }
         Ok(Self { rules })
     }
 
-    /// The user name for a subject; `None` if no rule matches.
+    /// The user name for a subject; `None` if no rule matches. A subject with a line break matches none, because
+    /// patterns could have another meaning for it than in Java.
     #[must_use]
     pub fn apply(&self, subject: &str) -> Option<String> {
+        if subject.contains(is_line_break) {
+            return None;
+        }
         self.rules.iter().find_map(|rule| rule.apply(subject))
     }
 }
@@ -83,20 +91,16 @@ fn parse_rule(text: &str) -> Result<(MappingRule, &str), InvalidRules> {
     let rule = text.strip_prefix("RULE:").and_then(take_part);
     let parts = rule.and_then(|(pattern, rest)| Some((pattern, take_part(rest)?)));
     let Some((pattern, (replacement, rest))) = parts else {
-        return Err(InvalidRules(format!("{text:?} is not a rule")));
+        return Err(invalid_syntax(&format!("{text:?} is not a rule")));
     };
     let (case, rest) = match (rest.strip_prefix('L'), rest.strip_prefix('U')) {
         (Some(rest), _) => (LetterCase::Lower, rest),
         (_, Some(rest)) => (LetterCase::Upper, rest),
         (None, None) => (LetterCase::Unchanged, rest),
     };
-    let compile = |pattern: &str| {
-        let reason = |error| InvalidRules(format!("unsupported pattern {pattern:?}: {error}"));
-        Regex::new(pattern).map_err(reason)
-    };
-    let (whole, pattern) = (compile(&format!(r"\A(?:{pattern})\z"))?, compile(pattern)?);
-    let replacement = parse_replacement(replacement, pattern.captures_len() - 1)?;
-    Ok((MappingRule::Replace { whole, pattern, replacement, case }, rest))
+    let pattern = JavaRegex::new(pattern).map_err(|error| InvalidRules(error.to_string()))?;
+    let replacement = parse_replacement(replacement, &pattern.part)?;
+    Ok((MappingRule::Replace { pattern, replacement, case }, rest))
 }
 
 /// The text before the next slash that is not quoted, and the text after it.
@@ -111,15 +115,24 @@ fn take_part(text: &str) -> Option<(&str, &str)> {
     Some((part, rest.strip_prefix('/')?))
 }
 
-/// Parses a replacement for a pattern with this number of groups. As in Kafka, a number includes as many
+/// Parses a replacement for a pattern. As in Kafka, a number includes as many
 /// digits as there are groups for, and a reference to a missing group is literal text.
-fn parse_replacement(text: &str, groups: usize) -> Result<Vec<ReplacementPart>, InvalidRules> {
-    let error = || InvalidRules(format!("invalid replacement {text:?}"));
+fn parse_replacement(text: &str, pattern: &Regex) -> Result<Vec<ReplacementPart>, InvalidRules> {
+    let groups = pattern.captures_len() - 1;
+    let error = || {
+        InvalidRules(format!("invalid replacement `{text}`: a `$` names no group of the pattern"))
+    };
     let mut parts = Vec::new();
     let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {
         match c {
             '\\' => parts.push(ReplacementPart::Literal(chars.next().ok_or_else(error)?)),
+            '$' if chars.next_if_eq(&'{').is_some() => {
+                let name: String = std::iter::from_fn(|| chars.next_if(|c| *c != '}')).collect();
+                chars.next().ok_or_else(error)?;
+                let group = pattern.capture_names().position(|known| known == Some(name.as_str()));
+                parts.push(ReplacementPart::Group(group.ok_or_else(error)?));
+            }
             '$' => {
                 let mut group = next_digit(&mut chars, usize::MAX, 0).ok_or_else(error)?;
                 if group > groups {
@@ -160,9 +173,9 @@ impl MappingRule {
     fn apply(&self, subject: &str) -> Option<String> {
         match self {
             Self::Default => Some(subject.to_owned()),
-            Self::Replace { whole, .. } if !whole.is_match(subject) => None,
+            Self::Replace { pattern, .. } if !pattern.matches(subject) => None,
             Self::Replace { pattern, replacement, case, .. } => {
-                let name = replace_all(pattern, replacement, subject);
+                let name = replace_all(&pattern.part, replacement, subject);
                 Some(match case {
                     LetterCase::Unchanged => name,
                     LetterCase::Lower => name.to_lowercase(),
@@ -227,12 +240,16 @@ pub(crate) mod tests {
             (r"RULE:^CN=(.*?),.*$/a\\/", Some(r"a\")),
             ("RULE:^CN=(.*?)$/$1/,DEFAULT", Some("kafka-admin,OU=Ops,O=Example,C=DE")),
             ("RULE:^CN=(.*?)[,$].*/$1/L , DEFAULT", Some("kafka-admin")),
+            (r"RULE:^CN=([\w-.]+),.*$/$1/", Some("kafka-admin")),
+            (r"RULE:(?i)^cn=(?<user>.*?),ou=\QOps\E.*$/${user}/", Some("kafka-admin")),
             ("RULE:[^,]*,?/<$0>/", None),
             ("", None),
         ] {
             let mapping = PrincipalMapping::parse(rules).unwrap();
             assert_eq!(mapping.apply(SUBJECT).as_deref(), name, "{rules}");
         }
+        let mapping = PrincipalMapping::parse("RULE:CN=(a)[^,]*/$1/").unwrap();
+        assert_eq!(mapping.apply("CN=a\nb"), None);
     }
 
     #[test]
@@ -245,6 +262,7 @@ pub(crate) mod tests {
             "DEFAULT,foo",
             "RULE:a/$1/",
             "RULE:(a)/$/",
+            "RULE:(a)/${b}/",
             "RULE:(?=a)b/c/",
             r"RULE:(a)\1/c/",
         ] {
