@@ -3,13 +3,13 @@
 use std::{io, sync::Arc};
 
 use chronik_env::net::TcpStream;
-use chronik_security::key_store::StoreContents;
+use chronik_security::{
+    key_store::StoreContents,
+    tls::{InvalidKey, NoTrustedCertificates, OwnKeys, Peer, Trust},
+};
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
-    client::{
-        WebPkiServerVerifier,
-        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-    },
+    ClientConfig, DigitallySignedStruct, Error, SignatureScheme,
+    client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     crypto::aws_lc_rs,
     pki_types::{CertificateDer, ServerName, UnixTime},
 };
@@ -18,11 +18,11 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 /// The stores of a client.
 #[derive(Default)]
 pub struct TlsSettings {
-    /// The authorities that issue certificates of brokers; `None` for those of the operating system.
+    /// The certificates of brokers or of their authorities; `None` for the authorities of the operating system.
     pub trusted: Option<StoreContents>,
     /// The key and certificate of the client.
     pub key: Option<StoreContents>,
-    /// Accepts the certificate of any host that a trusted authority has issued.
+    /// Accepts a trusted certificate of any host.
     pub any_host_name: bool,
 }
 
@@ -35,13 +35,13 @@ pub struct ClientTls {
 /// The settings cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidTls {
-    /// No authority is trusted.
-    #[error("there are no trusted certificates")]
-    NoTrustedCertificates,
-    /// The store of the client has no key.
-    #[error("the key store contains no private key")]
-    NoKey,
-    /// Keys or certificates are invalid.
+    /// The trust store is not usable.
+    #[error("the trust store: {0}")]
+    NoTrustedCertificates(#[from] NoTrustedCertificates),
+    /// The key store is not usable.
+    #[error("the key store: {0}")]
+    Key(#[from] InvalidKey),
+    /// The TLS library rejects its configuration.
     #[error(transparent)]
     Tls(#[from] Error),
 }
@@ -53,31 +53,16 @@ impl ClientTls {
     /// See [`InvalidTls`].
     pub fn new(settings: TlsSettings) -> Result<Self, InvalidTls> {
         let provider = Arc::new(aws_lc_rs::default_provider());
-        let trusted = match settings.trusted {
-            // As in Java, a certificate with a key is trusted too.
-            Some(store) => {
-                let of_keys =
-                    store.keys.into_iter().filter_map(|entry| entry.chain.into_iter().next());
-                store.trusted.into_iter().chain(of_keys).collect()
-            }
-            None => rustls_native_certs::load_native_certs().certs,
+        let trust = match settings.trusted {
+            Some(store) => Trust::new(store.into_trusted())?,
+            None => Trust::new(rustls_native_certs::load_native_certs().certs)?,
         };
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(trusted);
-        let verifier = WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone());
-        let verifier = verifier.build().map_err(|_| InvalidTls::NoTrustedCertificates)?;
-        let verifier: Arc<dyn ServerCertVerifier> = match settings.any_host_name {
-            true => Arc::new(AnyHostName(verifier)),
-            false => verifier,
-        };
+        let verifier = Arc::new(BrokerVerifier { trust, any_host_name: settings.any_host_name });
         let builder =
             ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
         let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
         let config = match settings.key {
-            Some(store) => {
-                let entry = store.keys.into_iter().next().ok_or(InvalidTls::NoKey)?;
-                builder.with_client_auth_cert(entry.chain, entry.key)?
-            }
+            Some(store) => builder.with_client_cert_resolver(Arc::new(OwnKeys::new(store.keys)?)),
             None => builder.with_no_client_auth(),
         };
         Ok(Self { config: Arc::new(config) })
@@ -93,25 +78,25 @@ impl ClientTls {
     }
 }
 
-/// A verifier that does not compare the host name, which is the last check of the other one.
+/// Verifies the certificates of brokers with a trust store.
 #[derive(Debug)]
-struct AnyHostName(Arc<WebPkiServerVerifier>);
+struct BrokerVerifier {
+    trust: Trust,
+    any_host_name: bool,
+}
 
-impl ServerCertVerifier for AnyHostName {
+impl ServerCertVerifier for BrokerVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
-        ocsp: &[u8],
+        _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        match self.0.verify_server_cert(certificate, intermediates, name, ocsp, now) {
-            Err(Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) => Ok(ServerCertVerified::assertion()),
-            result => result,
-        }
+        let peer = Peer::Server(Some(name).filter(|_| !self.any_host_name));
+        self.trust.verify(certificate, intermediates, peer, now)?;
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -120,7 +105,7 @@ impl ServerCertVerifier for AnyHostName {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls12_signature(message, certificate, signature)
+        self.trust.verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -129,10 +114,10 @@ impl ServerCertVerifier for AnyHostName {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls13_signature(message, certificate, signature)
+        self.trust.verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
+        self.trust.signature_schemes()
     }
 }

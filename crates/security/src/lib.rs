@@ -4,6 +4,7 @@
 
 pub mod acl;
 pub mod certificate_name;
+mod der;
 pub mod jaas;
 mod java_regex;
 pub mod key_store;
@@ -12,6 +13,7 @@ mod mutations;
 mod principal;
 pub mod quota;
 pub mod sasl;
+pub mod tls;
 
 pub use java_regex::{InvalidPattern, JavaRegex};
 pub use mapping_rules::{InvalidRules, PrincipalMapping};

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, io, ops::Range, sync::Arc};
 
 use chronik_config::Tls;
 use chronik_env::{Disk, net::TcpStream};
-use chronik_security::{Principal, PrincipalMapping, certificate_name};
+use chronik_security::{Principal, PrincipalMapping, certificate_name, tls::describe};
 use chronik_types::Timestamp;
 use parking_lot::Mutex;
 use rustls::{ClientConfig, InvalidMessage, ServerConfig, server::Acceptor};
@@ -16,7 +16,7 @@ use crate::handshakes::PendingConnection;
 /// The handshake of a connection failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TlsHandshakeError {
-    #[error("{0}")]
+    #[error("{}", describe(.0, "client"))]
     Io(#[from] io::Error),
     #[error("the client does not use TLS; set its security.protocol to SSL")]
     NotTls,

@@ -2,31 +2,32 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use chronik_security::PrincipalMapping;
+use chronik_security::{
+    PrincipalMapping,
+    tls::{OwnKeys, Peer, Trust},
+};
 use rustls::{
     ClientConfig, DigitallySignedStruct, Error, SignatureScheme, SupportedProtocolVersion,
     client::{
-        ResolvesClientCert, Resumption,
+        Resumption,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
     crypto::CryptoProvider,
     pki_types::{CertificateDer, ServerName, UnixTime},
-    server::danger::ClientCertVerifier,
-    sign::CertifiedKey,
 };
 
-use super::{client_verifier::ClientVerifier, listener::principal, server_config::ListenerKeys};
+use super::listener::principal;
 
 /// Builds the configuration from the keys and the trusted certificates of a listener. `nodes` are the principals of
 /// the nodes.
 pub(super) fn build(
-    keys: Arc<ListenerKeys>,
-    chains: Arc<ClientVerifier>,
+    keys: Arc<OwnKeys>,
+    trust: Arc<Trust>,
     mapping: PrincipalMapping,
     nodes: Arc<BTreeSet<String>>,
     (provider, versions): (Arc<CryptoProvider>, &[&'static SupportedProtocolVersion]),
 ) -> Result<Arc<ClientConfig>, Error> {
-    let verifier = Arc::new(NodeVerifier { chains, mapping, nodes });
+    let verifier = Arc::new(NodeVerifier { trust, mapping, nodes });
     let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(versions)?;
     let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
     let mut config = builder.with_client_cert_resolver(keys);
@@ -38,7 +39,7 @@ pub(super) fn build(
 /// Verifies the certificate of a node like that of a client, and its principal instead of the host name.
 #[derive(Debug)]
 struct NodeVerifier {
-    chains: Arc<ClientVerifier>,
+    trust: Arc<Trust>,
     mapping: PrincipalMapping,
     nodes: Arc<BTreeSet<String>>,
 }
@@ -52,7 +53,7 @@ impl ServerCertVerifier for NodeVerifier {
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.chains.verify_client_cert(end_entity, intermediates, now)?;
+        self.trust.verify(end_entity, intermediates, Peer::Client, now)?;
         let principal = principal(&self.mapping, end_entity);
         let principal = principal.map_err(|error| Error::General(error.to_string()))?;
         if self.nodes.contains(principal.as_str()) {
@@ -68,7 +69,7 @@ impl ServerCertVerifier for NodeVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.chains.verify_tls12_signature(message, certificate, signature)
+        self.trust.verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -77,20 +78,10 @@ impl ServerCertVerifier for NodeVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.chains.verify_tls13_signature(message, certificate, signature)
+        self.trust.verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.chains.supported_verify_schemes()
-    }
-}
-
-impl ResolvesClientCert for ListenerKeys {
-    fn resolve(&self, _: &[&[u8]], schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        self.suitable(schemes)
-    }
-
-    fn has_certs(&self) -> bool {
-        true
+        self.trust.signature_schemes()
     }
 }

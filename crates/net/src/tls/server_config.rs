@@ -9,14 +9,16 @@ use std::{
 
 use chronik_config::{ClientAuth, Store, Tls};
 use chronik_env::Disk;
-use chronik_security::key_store::{KeyEntry, StoreContents, StoreError, parse_store};
+use chronik_security::{
+    key_store::{StoreContents, StoreError, parse_store},
+    tls::{InvalidKey, NoTrustedCertificates, OwnKeys, Trust},
+};
 use chronik_types::Timestamp;
 use rustls::{
-    ClientConfig, ServerConfig, SignatureScheme, SupportedCipherSuite,
+    ClientConfig, ServerConfig, SupportedCipherSuite,
     crypto::{CryptoProvider, aws_lc_rs},
     pki_types::CertificateDer,
-    server::{ClientHello, NoServerSessionStorage, ResolvesServerCert, VerifierBuilderError},
-    sign::CertifiedKey,
+    server::NoServerSessionStorage,
     version,
 };
 use x509_parser::prelude::{FromDer, X509Certificate};
@@ -43,12 +45,10 @@ enum TlsErrorKind {
     Unreadable(#[from] io::Error),
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("it contains no private key with a certificate")]
-    NoKey,
-    #[error("the private key does not belong to the first certificate of its chain")]
-    KeyMismatch,
-    #[error("it contains no trusted certificates: {0}")]
-    NoTrustedCertificates(#[from] VerifierBuilderError),
+    #[error(transparent)]
+    Key(#[from] InvalidKey),
+    #[error(transparent)]
+    NoTrustedCertificates(#[from] NoTrustedCertificates),
     #[error("none of these cipher suites is supported; set one of {0}")]
     CipherSuites(String),
     #[error(transparent)]
@@ -93,19 +93,17 @@ pub(super) fn build(
     nodes: Option<&Arc<BTreeSet<String>>>,
     stores: &StoreBytes,
 ) -> Result<LoadedTls, TlsError> {
-    let in_key_store = |error| at(&settings.key_store, "ssl.keystore.key", error);
+    let in_key_store = |error: TlsErrorKind| at(&settings.key_store, "ssl.keystore.key", error);
     let contents = parse(&settings.key_store, settings, &stores.keys);
     let contents = contents.map_err(|error| in_key_store(error.into()))?;
     let provider = provider(&settings.cipher_suites)?;
-    let keys: Result<Vec<_>, _> =
-        contents.keys.into_iter().map(|entry| certified_key(entry, &provider)).collect();
-    let keys = keys.map_err(in_key_store)?;
-    if keys.is_empty() {
-        return Err(in_key_store(TlsErrorKind::NoKey));
+    let keys = Arc::new(OwnKeys::new(contents.keys).map_err(|error| in_key_store(error.into()))?);
+    if let Some(weakness) = keys.weakness() {
+        tracing::warn!(
+            "other nodes, the command line and many clients reject this node: {weakness}"
+        );
     }
-    let own = keys.iter().filter_map(|key| validity(key.cert.first()?));
-    let validity = own.min_by_key(|validity| validity.end);
-    let keys = Arc::new(ListenerKeys(keys));
+    let validity = keys.certificates().filter_map(|der| validity(der)).min_by_key(|time| time.end);
     let mut versions = Vec::new();
     versions.extend(settings.versions.tls13.then_some(&version::TLS13));
     versions.extend(settings.versions.tls12.then_some(&version::TLS12));
@@ -119,19 +117,22 @@ pub(super) fn build(
             let in_trust_store =
                 |error: TlsErrorKind| at(store, "ssl.truststore.certificates", error);
             let contents = parse(store, settings, bytes);
-            trusted = trusted_certificates(contents.map_err(|error| in_trust_store(error.into()))?);
-            let verifier =
-                ClientVerifier::new(&trusted, settings.client_auth, Arc::clone(&provider));
-            let verifier = verifier.map_err(|error| in_trust_store(error.into()))?;
+            let contents = contents.map_err(|error| in_trust_store(error.into()))?;
+            let trust = Trust::new(contents.into_trusted());
+            let trust = Arc::new(trust.map_err(|error| in_trust_store(error.into()))?);
+            for weakness in trust.ignored() {
+                tracing::warn!("a certificate of the trust store has no effect: {weakness}");
+            }
+            trusted.clone_from(trust.certificates());
             if let Some(nodes) = nodes {
                 let mapping = settings.principal_mapping.clone();
-                let (keys, verifier, nodes) =
-                    (Arc::clone(&keys), Arc::clone(&verifier), Arc::clone(nodes));
-                let built =
-                    node_client::build(keys, verifier, mapping, nodes, (provider, &versions));
+                let (keys, trust, nodes) =
+                    (Arc::clone(&keys), Arc::clone(&trust), Arc::clone(nodes));
+                let built = node_client::build(keys, trust, mapping, nodes, (provider, &versions));
                 node_client = Some(built.map_err(|error| in_trust_store(error.into()))?);
             }
-            builder.with_client_cert_verifier(verifier)
+            let mandatory = settings.client_auth == ClientAuth::Required;
+            builder.with_client_cert_verifier(Arc::new(ClientVerifier { trust, mandatory }))
         }
         _ => builder.with_no_client_auth(),
     };
@@ -158,12 +159,6 @@ fn parse(store: &Store, settings: &Tls, bytes: &[u8]) -> Result<StoreContents, S
     parse_store(bytes, password, settings.key_password.as_ref())
 }
 
-/// As in Java, the certificates without a key and the first certificate of each key.
-fn trusted_certificates(contents: StoreContents) -> HashSet<CertificateDer<'static>> {
-    let of_keys = contents.keys.into_iter().filter_map(|entry| entry.chain.into_iter().next());
-    contents.trusted.into_iter().chain(of_keys).collect()
-}
-
 /// rustls with the configured cipher suites. Java and rustls name those of TLS 1.3 differently.
 fn provider(names: &[String]) -> Result<Arc<CryptoProvider>, TlsError> {
     let mut provider = aws_lc_rs::default_provider();
@@ -180,23 +175,6 @@ fn provider(names: &[String]) -> Result<Arc<CryptoProvider>, TlsError> {
     Ok(Arc::new(provider))
 }
 
-/// Does not use `CertifiedKey::from_der`, which rejects certificates of X.509 version 1. Older OpenSSL
-/// commands create such certificates, and Java clients accept them.
-fn certified_key(
-    KeyEntry { key, chain }: KeyEntry,
-    provider: &CryptoProvider,
-) -> Result<Arc<CertifiedKey>, TlsErrorKind> {
-    let key = provider.key_provider.load_private_key(key)?;
-    let first = chain.first().ok_or(TlsErrorKind::NoKey)?;
-    let (_, certificate) =
-        X509Certificate::from_der(first).map_err(|_| TlsErrorKind::Store(StoreError::Malformed))?;
-    let of_certificate = certificate.public_key().raw;
-    if key.public_key().is_some_and(|of_key| of_key.as_ref() != of_certificate) {
-        return Err(TlsErrorKind::KeyMismatch);
-    }
-    Ok(Arc::new(CertifiedKey::new(chain, key)))
-}
-
 /// An error in a store; `key` is its configuration key if it is not a file.
 fn at(store: &Store, key: &str, error: impl Into<TlsErrorKind>) -> TlsError {
     match store {
@@ -207,21 +185,4 @@ fn at(store: &Store, key: &str, error: impl Into<TlsErrorKind>) -> TlsError {
 
 fn place(place: &str, error: impl Into<TlsErrorKind>) -> TlsError {
     TlsError { place: place.to_owned(), error: error.into() }
-}
-
-/// The keys of a store, which can have different types.
-#[derive(Debug)]
-pub(super) struct ListenerKeys(Vec<Arc<CertifiedKey>>);
-
-impl ListenerKeys {
-    /// The first key that the peer supports.
-    pub(super) fn suitable(&self, schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        self.0.iter().find(|key| key.key.choose_scheme(schemes).is_some()).cloned()
-    }
-}
-
-impl ResolvesServerCert for ListenerKeys {
-    fn resolve(&self, client: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        self.suitable(client.signature_schemes())
-    }
 }

@@ -244,7 +244,7 @@ async fn client_certificates_are_verified() {
         for (certificate, is_accepted) in [
             (Some("alice.pem"), true),
             (Some("expired.pem"), false),
-            (Some("client-v1.pem"), false),
+            (Some("client-v1.pem"), true),
             (Some("self-signed.pem"), false),
             (None, false),
         ] {

@@ -10,14 +10,14 @@
 
 use aws_lc_rs::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY};
 use chronik_types::Secret;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use rustls::pki_types::CertificateDer;
 use x509_parser::{asn1_rs::Any, prelude::FromDer};
 use zeroize::Zeroizing;
 
-use super::{KeyEntry, StoreContents, StoreError};
+use super::{KeyEntry, StoreContents, StoreError, pkcs8_key};
 
 pub(super) const MAGIC: [u8; 4] = [0xFE, 0xED, 0xFE, 0xED];
-/// The magic of a format with another encryption, which Java reads only with the type JCEKS.
+/// The magic of JCEKS, which has the same layout, but another encryption of keys.
 pub(super) const JCEKS_MAGIC: [u8; 4] = [0xCE, 0xCE, 0xCE, 0xCE];
 const HASH_BYTES: usize = 20;
 /// Part of the hash of the file, by definition of the format.
@@ -45,6 +45,7 @@ pub(super) fn parse(
         read_string(&mut input)?;
         take(&mut input, 8)?;
         match tag {
+            1 | 3 if bytes.starts_with(&JCEKS_MAGIC) => return Err(StoreError::Jceks),
             1 => {
                 let length = read_u32(&mut input)?;
                 let encrypted = take(&mut input, length as usize)?;
@@ -52,9 +53,11 @@ pub(super) fn parse(
                 for _ in 0..read_u32(&mut input)? {
                     chain.push(read_certificate(&mut input, version)?);
                 }
-                let password = key_password.or(password).ok_or(StoreError::Password)?;
-                let key = PrivatePkcs8KeyDer::from(decrypt(encrypted, password)?.to_vec());
-                contents.keys.push(KeyEntry { key: PrivateKeyDer::Pkcs8(key), chain });
+                // The password of the keys of a listener need not be that of the keys in its trust store.
+                let passwords = key_password.into_iter().chain(password);
+                let key = passwords.map(|password| decrypt(encrypted, password)).reduce(Result::or);
+                let key = pkcs8_key(&key.ok_or(StoreError::Password)??);
+                contents.keys.push(KeyEntry { key, chain });
             }
             2 => contents.trusted.push(read_certificate(&mut input, version)?),
             _ => return Err(StoreError::Malformed),
