@@ -95,6 +95,8 @@ pub enum Check {
 pub enum DynamicScope {
     /// It can be set only at start.
     ReadOnly,
+    /// Kafka changes it for single brokers. Here it is read-only, but tools can repeat its static value.
+    Static,
     /// It can be changed for single brokers.
     PerBroker,
     /// It can be changed for single brokers and for the whole cluster.
@@ -105,7 +107,7 @@ impl DynamicScope {
     /// Whether the key can be changed at run time.
     #[must_use]
     pub fn is_dynamic(self) -> bool {
-        self != Self::ReadOnly
+        matches!(self, Self::PerBroker | Self::ClusterWide)
     }
 }
 

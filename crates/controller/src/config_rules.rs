@@ -112,7 +112,7 @@ fn check_broker_configs(
         let is_listener_key = listener_key(name).is_some();
         match key.scope {
             DynamicScope::ReadOnly => read_only.push(name.as_str()),
-            DynamicScope::PerBroker => per_broker.push(name.as_str()),
+            DynamicScope::Static | DynamicScope::PerBroker => per_broker.push(name.as_str()),
             DynamicScope::ClusterWide if is_listener_key => per_broker.push(name.as_str()),
             DynamicScope::ClusterWide => {}
         }
@@ -140,11 +140,10 @@ fn check_broker_configs(
 /// would be readable in the metadata log, and a path could be that of any file. The static value is accepted,
 /// because tools repeat it after a key store was replaced.
 fn check_security_config(options: &Options, name: &str, value: &str) -> Result<(), ApiError> {
-    let key = listener_key(name).unwrap_or(name);
     let is_password = broker_key(name).is_some_and(ConfigKey::is_sensitive);
-    let is_security = ["ssl.", "sasl.", "principal."].iter().any(|prefix| key.starts_with(prefix));
+    let needs_restart = broker_key(name).is_some_and(|key| key.scope == DynamicScope::Static);
     let is_static = options.static_config.get(name).is_some_and(|known| known == value);
-    if is_password || (is_security && !is_static) {
+    if is_password || (needs_restart && !is_static) {
         let message = format!(
             "{name} cannot be changed dynamically. Set it in the configuration file of the broker and \
              restart it; the content of key stores and trust stores is reloaded automatically."

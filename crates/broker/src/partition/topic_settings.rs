@@ -156,11 +156,14 @@ impl SettingsSource {
         };
         let config = TopicConfig::resolve(&layers);
         let internal = is_internal(&topic.name);
+        let dynamic = [layers.dynamic_broker, layers.dynamic_default];
+        let expiration = dynamic.iter().find_map(|layer| layer.get("producer.id.expiration.ms"));
+        let expiration = expiration.and_then(|text| text.trim().parse().ok());
         let settings = TopicSettings::new(
             config,
             internal,
             ThrottledReplicas::new(topic, self.node_id),
-            self.producer_id_expiration_ms,
+            expiration.unwrap_or(self.producer_id_expiration_ms),
             self.decompressed_batch_max_bytes,
         );
         let settings = Arc::new(settings);

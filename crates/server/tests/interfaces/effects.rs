@@ -65,10 +65,7 @@ fn a_used_dynamic_key_is_read_after_the_start() {
         "config/src/connection_limits.rs",
         "server/src/running.rs",
     ]);
-    // The controller rejects changes of these keys.
-    let is_security =
-        |name: &str| ["ssl.", "sasl.", "principal."].iter().any(|p| name.starts_with(p));
-    let dynamic = broker_keys().filter(|key| key.scope.is_dynamic() && !is_security(key.name));
+    let dynamic = broker_keys().filter(|key| key.scope.is_dynamic());
     assert_eq!(names(dynamic.filter(|key| key.has_effect() && !reads_key(&code, key))), NONE);
 }
 

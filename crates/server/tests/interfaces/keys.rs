@@ -16,7 +16,7 @@ pub fn entries(listed: &Entries) -> Entries {
     let mut entries = Entries::new();
     for (kind, key) in keys.chain(group_keys().map(|key| ("group", key))) {
         let places: &[&str] = match (kind, key.scope) {
-            ("node", DynamicScope::PerBroker) => &[kind, "broker"],
+            ("node", DynamicScope::Static | DynamicScope::PerBroker) => &[kind, "broker"],
             ("node", DynamicScope::ClusterWide) => &[kind, "broker", "cluster"],
             _ => &[kind],
         };
@@ -90,13 +90,9 @@ fn the_reference_of_keys_is_current() {
     let node = |has_effect| {
         let keys = broker_keys().filter(|key| key.has_effect() == has_effect);
         table(keys, "at runtime", |key| {
-            // The controller rejects these changes; see `config_rules.rs`.
-            let prefixes = ["ssl.", "sasl.", "principal."];
-            let is_security =
-                key.is_sensitive() || prefixes.iter().any(|p| key.name.starts_with(p));
             let scope = match key.scope {
-                DynamicScope::PerBroker if !is_security => "broker",
-                DynamicScope::ClusterWide if !is_security => "broker, cluster",
+                DynamicScope::PerBroker if !key.is_sensitive() => "broker",
+                DynamicScope::ClusterWide if !key.is_sensitive() => "broker, cluster",
                 _ => "no",
             };
             scope.to_owned()

@@ -257,6 +257,8 @@ fn passwords_and_new_paths_cannot_be_set_dynamically() {
         assert!(set(name, value).contains("cannot be changed dynamically"), "{name}");
     }
     assert_eq!(set("listener.name.ssl.ssl.keystore.location", "/a"), "ok");
+    assert_eq!(set("sasl.kerberos.service.name", "kafka"), "ok");
+    assert_eq!(set("listener.name.ssl.ssl.keystore.type", "PKCS12"), "ok");
 }
 
 #[test]
