@@ -51,7 +51,7 @@ static USERS: LazyLock<Users> = LazyLock::new(|| {
         keys: TokenKeys::parse(PROVIDER).expect("valid keys"),
         rules: TokenRules {
             issuer: None,
-            audiences: BTreeSet::new(),
+            audiences: Some(BTreeSet::new()),
             subject_claim: "sub".to_owned(),
             clock_skew: Duration::ZERO,
         },

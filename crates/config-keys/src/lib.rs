@@ -65,7 +65,8 @@ pub fn broker_key(name: &str) -> Option<&'static ConfigKey> {
     let suffix = listener_key(name)?;
     BY_NAME.get(suffix).copied().or_else(|| {
         let (_mechanism, key) = suffix.split_once('.')?;
-        BY_NAME.get(key).copied().filter(|key| PER_MECHANISM.contains(&key.name))
+        let is_of_tokens = suffix.starts_with("oauthbearer.sasl.");
+        BY_NAME.get(key).copied().filter(|key| is_of_tokens || PER_MECHANISM.contains(&key.name))
     })
 }
 
@@ -85,7 +86,7 @@ pub fn listener_key(name: &str) -> Option<&str> {
 }
 
 /// Keys whose listener prefix includes a SASL mechanism, as in
-/// `listener.name.external.plain.sasl.jaas.config`.
+/// `listener.name.external.plain.sasl.jaas.config`. With OAUTHBEARER, all keys of SASL can have this prefix.
 const PER_MECHANISM: [&str; 5] = [
     "sasl.jaas.config",
     "sasl.login.callback.handler.class",

@@ -5,6 +5,8 @@ mod cluster;
 mod console;
 mod endpoint;
 mod exposures;
+mod identity_provider;
+mod java_extensions;
 mod listener_security;
 mod listeners;
 mod node_authentication;
@@ -25,9 +27,10 @@ pub use self::admin_listener::{AdminListener, AdminUsers};
 pub use self::cluster::{Cluster, Quorum, Roles, Voter};
 pub use self::console::{ConsoleMode, OidcClient};
 pub use self::exposures::Exposure;
+pub use self::identity_provider::IdentityProvider;
 pub use self::listener_security::Authorizer;
 pub use self::node_authentication::NodeAuthentication;
-pub use self::sasl::{IdentityProvider, Sasl};
+pub use self::sasl::Sasl;
 pub use self::tls::{ClientAuth, Store, Tls, TlsVersions};
 pub use self::without_effect::warning_of_unused_keys;
 pub use chronik_types::HostPort;
@@ -300,9 +303,8 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     let is_secured = authorizer.is_some()
         || listeners.all.iter().any(|listener| listener.security_protocol() != 0)
         || admin_listener.as_ref().is_some_and(|admin| admin.tls.is_some());
-    if is_secured {
-        listener_security::reject_java_classes(&mut values);
-    }
+    java_extensions::reject(&mut values, is_secured);
+    listener_security::check_prefixes(&mut values);
     values.notices.extend(warning_of_unused_keys(values.set_keys()));
     let exposures = exposures::find(
         &listeners.all,

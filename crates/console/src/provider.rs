@@ -233,7 +233,7 @@ impl Provider {
     ) -> Result<(), InvalidToken> {
         let rules = TokenRules {
             issuer: Some(self.options.issuer.clone()),
-            audiences: BTreeSet::from([self.options.client_id.clone()]),
+            audiences: Some(BTreeSet::from([self.options.client_id.clone()])),
             subject_claim: "sub".to_owned(),
             clock_skew: self.options.rules.clock_skew,
         };

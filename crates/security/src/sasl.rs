@@ -15,6 +15,7 @@ mod plain;
 mod scram;
 mod scram_message;
 mod token;
+mod token_keys;
 
 pub use client::{ClientCredentials, ClientExchange, InvalidServer};
 pub use login::{FrameKind, Login, LoginResponse, RequestKind, Session};
@@ -23,7 +24,8 @@ pub use scram::{
     ITERATIONS_MAX, ITERATIONS_MIN, ScramCredential, ScramMechanism, base_36, salt_password,
 };
 
-pub use token::{InvalidToken, TokenKeys, TokenRules, TokenVerifier};
+pub use token::{InvalidToken, TokenRules, TokenVerifier};
+pub use token_keys::TokenKeys;
 
 use std::time::Duration;
 

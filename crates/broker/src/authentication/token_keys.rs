@@ -102,8 +102,6 @@ fn read(env: &Env, url: &str) -> Result<Vec<u8>, String> {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use std::collections::BTreeSet;
-
     use chronik_env::{Disk, ManualClock, SimDisk};
     use chronik_security::sasl::TokenRules;
 
@@ -133,7 +131,7 @@ pub(crate) mod tests {
             retry_backoff_max: Duration::MAX,
             rules: TokenRules {
                 issuer: None,
-                audiences: BTreeSet::new(),
+                audiences: None,
                 subject_claim: "sub".to_owned(),
                 clock_skew: Duration::ZERO,
             },

@@ -6,10 +6,10 @@ use crate::types::ConfigKey;
 broker_table! { SECURITY;
     "authorizer.class.name": String = Some(""), Any, ReadOnly,
         "The class of the authorizer; empty disables access control.";
-    "principal.builder.class": Class = None, Any, PerBroker,
-        "Accepted for compatibility: Java classes cannot be loaded.";
+    "principal.builder.class": Class = None, Any, Static,
+        "Only Kafka's own class is accepted on a node with TLS, logins or access control: Java classes cannot be loaded.";
     "security.providers": String = None, Any, ReadOnly,
-        "Accepted for compatibility: Java classes cannot be loaded.";
+        "Must be empty on a node with TLS, logins or access control: Java classes cannot be loaded.";
     "connections.max.reauth.ms": Long = Some("0"), Any, ReadOnly,
         "The time after which a client must authenticate again; 0 disables it.";
     "delegation.token.secret.key": Password = None, Any, ReadOnly,
@@ -20,9 +20,9 @@ broker_table! { SECURITY;
         "Accepted for compatibility: delegation tokens are not supported.";
     "delegation.token.expiry.check.interval.ms": Long = Some("3600000"), AtLeast(1), ReadOnly,
         "Accepted for compatibility: delegation tokens are not supported.";
-    "sasl.enabled.mechanisms": List = Some(""), Any, PerBroker,
+    "sasl.enabled.mechanisms": List = Some(""), Any, Static,
         "The enabled SASL mechanisms.";
-    "sasl.jaas.config": Password = None, Any, PerBroker,
+    "sasl.jaas.config": Password = None, Any, Static,
         "The credentials of a listener and mechanism, in JAAS format.";
     "sasl.mechanism.inter.broker.protocol": String = Some("GSSAPI"), Any, PerBroker,
         "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
@@ -31,13 +31,13 @@ broker_table! { SECURITY;
     "sasl.server.max.receive.size": Int = Some("524288"), Any, ReadOnly,
         "The maximum size of a SASL message.";
     "sasl.server.callback.handler.class": Class = None, Any, ReadOnly,
-        "Accepted for compatibility: Java classes cannot be loaded.";
+        "Only Kafka's own handlers for PLAIN, SCRAM and signed tokens are accepted: Java classes cannot be loaded.";
     "sasl.client.callback.handler.class": Class = None, Any, ReadOnly,
-        "Accepted for compatibility: Java classes cannot be loaded.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.login.callback.handler.class": Class = None, Any, ReadOnly,
-        "Accepted for compatibility: Java classes cannot be loaded.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.login.class": Class = None, Any, ReadOnly,
-        "Accepted for compatibility: Java classes cannot be loaded.";
+        "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.login.connect.timeout.ms": Int = None, Any, ReadOnly,
         "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.login.read.timeout.ms": Int = None, Any, ReadOnly,
@@ -66,6 +66,10 @@ broker_table! { SECURITY;
         "Accepted for compatibility: Kerberos is not supported.";
     "sasl.kerberos.ticket.renew.window.factor": Double = Some("0.8"), Any, PerBroker,
         "Accepted for compatibility: Kerberos is not supported.";
+    "sasl.oauthbearer.allow.unverified.audience": Bool = Some("false"), Any, ReadOnly,
+        "Whether tokens for any audience are accepted if sasl.oauthbearer.expected.audience is not set.";
+    "sasl.oauthbearer.allow.unverified.issuer": Bool = Some("false"), Any, ReadOnly,
+        "Confirms that tokens of any issuer are accepted if sasl.oauthbearer.expected.issuer is not set.";
     "sasl.oauthbearer.assertion.algorithm": String = Some("RS256"), OneOfIgnoringCase(&["ES256", "RS256"]), ReadOnly,
         "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.assertion.claim.aud": String = None, Any, ReadOnly,
@@ -107,9 +111,9 @@ broker_table! { SECURITY;
     "sasl.oauthbearer.jwks.endpoint.url": String = None, Any, ReadOnly,
         "The URL of the keys of an identity provider.";
     "sasl.oauthbearer.jwt.retriever.class": Class = None, Any, ReadOnly,
-        "Accepted for compatibility: Java classes cannot be loaded.";
+        "Only Kafka's own classes are accepted; nodes request no tokens.";
     "sasl.oauthbearer.jwt.validator.class": Class = None, Any, ReadOnly,
-        "Accepted for compatibility: Java classes cannot be loaded.";
+        "Only Kafka's DefaultJwtValidator and BrokerJwtValidator are accepted: Java classes cannot be loaded.";
     "sasl.oauthbearer.scope": String = None, Any, ReadOnly,
         "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "sasl.oauthbearer.scope.claim.name": String = Some("scope"), Any, ReadOnly,
@@ -119,30 +123,30 @@ broker_table! { SECURITY;
     "sasl.oauthbearer.token.endpoint.url": String = None, Any, ReadOnly,
         "Accepted for compatibility: nodes authenticate each other with cluster.secret or certificates, not with SASL.";
     "ssl.allow.dn.changes": Bool = Some("false"), Any, ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
+        "Accepted for compatibility: clients cannot replace certificates, and changed files are reloaded whatever their names.";
     "ssl.allow.san.changes": Bool = Some("false"), Any, ReadOnly,
-        "Accepted for compatibility: the broker does not use this setting.";
-    "ssl.cipher.suites": List = Some(""), Any, PerBroker,
+        "Accepted for compatibility: clients cannot replace certificates, and changed files are reloaded whatever their names.";
+    "ssl.cipher.suites": List = Some(""), Any, Static,
         "The enabled cipher suites; empty uses the default of the TLS library.";
-    "ssl.client.auth": String = Some("none"), OneOf(&["required", "requested", "none"]), PerBroker,
+    "ssl.client.auth": String = Some("none"), OneOf(&["required", "requested", "none"]), Static,
         "Client authentication by certificate: required, requested or none.";
-    "ssl.enabled.protocols": List = Some("TLSv1.2,TLSv1.3"), Any, PerBroker,
+    "ssl.enabled.protocols": List = Some("TLSv1.2,TLSv1.3"), Any, Static,
         "The enabled TLS versions.";
     "ssl.endpoint.identification.algorithm": String = Some("https"), Any, PerBroker,
-        "Accepted for compatibility: the broker does not use this setting.";
-    "ssl.engine.factory.class": Class = None, Any, PerBroker,
-        "Accepted for compatibility: Java classes cannot be loaded.";
-    "ssl.key.password": Password = None, Any, PerBroker,
+        "Accepted for compatibility: a node accepts the certificate of another one only if its principal is in super.users, whatever its host.";
+    "ssl.engine.factory.class": Class = None, Any, Static,
+        "Only Kafka's own class is accepted on a node with TLS, logins or access control: Java classes cannot be loaded.";
+    "ssl.key.password": Password = None, Any, Static,
         "The password of the private key.";
-    "ssl.keymanager.algorithm": String = Some("SunX509"), Any, PerBroker,
-        "Accepted for compatibility: a Java setting.";
-    "ssl.keystore.certificate.chain": Password = None, Any, PerBroker,
+    "ssl.keymanager.algorithm": String = Some("SunX509"), Any, Static,
+        "Only Java's own algorithms are accepted on a node with TLS, logins or access control.";
+    "ssl.keystore.certificate.chain": Password = None, Any, Static,
         "The certificate chain, in PEM format.";
-    "ssl.keystore.key": Password = None, Any, PerBroker,
+    "ssl.keystore.key": Password = None, Any, Static,
         "The private key, in PEM format.";
-    "ssl.keystore.location": String = None, Any, PerBroker,
+    "ssl.keystore.location": String = None, Any, Static,
         "The key store file.";
-    "ssl.keystore.password": Password = None, Any, PerBroker,
+    "ssl.keystore.password": Password = None, Any, Static,
         "The password of the key store file.";
     "ssl.keystore.type": String = Some("JKS"), Any, PerBroker,
         "Accepted for compatibility: the first bytes of a store determine its format.";
@@ -150,17 +154,17 @@ broker_table! { SECURITY;
         "The rules that map the subject of a client certificate to a user name.";
     "ssl.protocol": String = Some("TLSv1.3"), Any, PerBroker,
         "Accepted for compatibility: ssl.enabled.protocols determines the versions.";
-    "ssl.provider": String = None, Any, PerBroker,
-        "Accepted for compatibility: a Java setting.";
+    "ssl.provider": String = None, Any, Static,
+        "Only Java's default, SunJSSE, is accepted on a node with TLS, logins or access control.";
     "ssl.secure.random.implementation": String = None, Any, PerBroker,
-        "Accepted for compatibility: a Java setting.";
-    "ssl.trustmanager.algorithm": String = Some("PKIX"), Any, PerBroker,
-        "Accepted for compatibility: a Java setting.";
-    "ssl.truststore.certificates": Password = None, Any, PerBroker,
+        "Accepted for compatibility: TLS uses the generator of its library, which the operating system seeds.";
+    "ssl.trustmanager.algorithm": String = Some("PKIX"), Any, Static,
+        "Only Java's own algorithms are accepted on a node with TLS, logins or access control.";
+    "ssl.truststore.certificates": Password = None, Any, Static,
         "The trusted certificates, in PEM format.";
-    "ssl.truststore.location": String = None, Any, PerBroker,
+    "ssl.truststore.location": String = None, Any, Static,
         "The trust store file.";
-    "ssl.truststore.password": Password = None, Any, PerBroker,
+    "ssl.truststore.password": Password = None, Any, Static,
         "The password of the trust store file.";
     "ssl.truststore.type": String = Some("JKS"), Any, PerBroker,
         "Accepted for compatibility: the first bytes of a store determine its format.";

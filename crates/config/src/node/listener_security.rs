@@ -12,7 +12,8 @@ use super::{
     tls::{self, ClientAuth},
     values::Values,
 };
-use chronik_security::jaas::Section;
+use chronik_config_keys::{broker_key, listener_key};
+use chronik_security::{jaas::Section, sasl::Mechanism};
 
 const PROTOCOLS: &str = "listener.security.protocol.map";
 pub(super) const SUPER_USERS: &str = "super.users";
@@ -155,25 +156,23 @@ pub(super) fn report_unknown_listeners(values: &mut Values<'_>, endpoints: &[End
     }
 }
 
-/// Rejects Java classes that would change how clients are authenticated: names would differ, and DENY
-/// entries would not match them.
-pub(super) fn reject_java_classes(values: &mut Values<'_>) {
-    const CLASSES: [(&str, &str); 2] = [
-        (
-            "principal.builder.class",
-            "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
-        ),
-        (
-            "ssl.engine.factory.class",
-            "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
-        ),
-    ];
-    for (key, default) in CLASSES {
-        for (name, class) in values.all_of(key) {
-            if !class.is_empty() && class != default {
-                let reason = format!("the Java class {class} cannot be loaded; remove the key");
-                values.reject_name(&name, reason);
-            }
+/// Checks prefixes with which a key of security is never read.
+pub(super) fn check_prefixes(values: &mut Values<'_>) {
+    const OF_NODE: [&str; 3] =
+        ["authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found"];
+    for name in values.set_keys() {
+        let (Some(suffix), Some(key)) = (listener_key(name), broker_key(name)) else { continue };
+        let mechanism = suffix.strip_suffix(key.name).and_then(|rest| rest.strip_suffix('.'));
+        let is_read = |text: &str| {
+            text == text.to_lowercase() && Mechanism::from_name(&text.to_uppercase()).is_some()
+        };
+        if OF_NODE.contains(&key.name) {
+            values.reject_name(name, format!("it applies to all listeners; write {}", key.name));
+        } else if mechanism.is_some_and(|text| !is_read(text)) {
+            values.notices.push(format!(
+                "{name} has no effect: the mechanisms are plain, scram-sha-256, scram-sha-512 and \
+                 oauthbearer (in lower case)"
+            ));
         }
     }
 }

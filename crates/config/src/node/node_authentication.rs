@@ -78,6 +78,14 @@ pub(super) fn resolve(
             exposed.name,
             suggestion(new_secret)
         ),
+        // Kafka would replicate through the inter-broker listener, which can be the one with TLS.
+        (None, None, Some(exposed)) if !only_voter && listeners.iter().any(|l| l.tls.is_some()) => {
+            values.notices.push(format!(
+                "records are replicated through listener {} without encryption; {SECRET} encrypts them",
+                exposed.name
+            ));
+            return NodeAuthentication::None;
+        }
         _ => return NodeAuthentication::None,
     };
     if !only_voter {

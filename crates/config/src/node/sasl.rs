@@ -2,21 +2,20 @@
 
 use std::time::Duration;
 
-use chronik_security::sasl::{Mechanism, PlainUsers, TokenRules};
+use chronik_security::sasl::{Mechanism, PlainUsers};
 
-use super::values::ListenerValues;
+use super::{
+    identity_provider::{self, IdentityProvider},
+    values::ListenerValues,
+};
 use chronik_security::jaas::{self, LoginModule, Section};
 
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const JAAS: &str = "sasl.jaas.config";
+const PACKAGE: &str = "org.apache.kafka.common.security.";
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
 const TOKEN_MODULE: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule";
-/// The Java classes of Kafka that verify tokens in the same way.
-const TOKEN_VALIDATORS: [&str; 2] = [
-    "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
-    "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
-];
 
 /// SASL settings of one listener.
 #[derive(Clone)]
@@ -28,21 +27,6 @@ pub struct Sasl {
     pub plain_users: PlainUsers,
     /// The identity provider of the mechanism OAUTHBEARER.
     pub identity_provider: Option<IdentityProvider>,
-}
-
-/// An identity provider, whose tokens clients use to log in.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct IdentityProvider {
-    /// `sasl.oauthbearer.jwks.endpoint.url`: an http, https or file URL of its keys.
-    pub keys_url: String,
-    /// `sasl.oauthbearer.jwks.endpoint.refresh.ms`.
-    pub refresh_interval: Duration,
-    /// `sasl.oauthbearer.jwks.endpoint.retry.backoff.ms`.
-    pub retry_backoff: Duration,
-    /// `sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms`.
-    pub retry_backoff_max: Duration,
-    /// What a token must contain.
-    pub rules: TokenRules,
 }
 
 /// The settings of the listener `name`. `jaas` contains the sections of the JAAS file.
@@ -61,7 +45,10 @@ pub(super) fn resolve(values: &mut ListenerValues<'_, '_>, name: &str, jaas: &[S
         let modules = modules(values, name, *mechanism, jaas);
         reject_java_classes(values, *mechanism, &modules);
         if *mechanism == Mechanism::OAuthBearer {
-            provider = identity_provider(&mut values.for_mechanism(*mechanism), name);
+            let own = modules.iter().filter(|module| module.class == TOKEN_MODULE);
+            let options = own.flat_map(|module| &module.options).map(|(name, _)| name.as_str());
+            provider =
+                identity_provider::resolve(&mut values.for_mechanism(*mechanism), name, options);
         }
         if *mechanism == Mechanism::Plain {
             plain_users = users(&modules);
@@ -76,37 +63,6 @@ pub(super) fn resolve(values: &mut ListenerValues<'_, '_>, name: &str, jaas: &[S
         }
     }
     Sasl { mechanisms, plain_users, identity_provider: provider }
-}
-
-fn identity_provider(values: &mut ListenerValues<'_, '_>, name: &str) -> Option<IdentityProvider> {
-    const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
-    let Some(keys_url) = values.set_text(URL) else {
-        let reason = format!(
-            "listener {name} has the mechanism OAUTHBEARER; set the URL of the keys with which the identity \
-             provider signs its tokens"
-        );
-        values.reject(URL, reason);
-        return None;
-    };
-    if !["https://", "http://", "file:///"].iter().any(|scheme| keys_url.starts_with(scheme)) {
-        values.reject(URL, "it does not start with https://, http:// or file:///".to_owned());
-    }
-    let time = |key, unit: Duration| {
-        unit.saturating_mul(u32::try_from(values.number(key)).unwrap_or(u32::MAX))
-    };
-    let millis = |key| time(key, Duration::from_millis(1));
-    Some(IdentityProvider {
-        refresh_interval: millis("sasl.oauthbearer.jwks.endpoint.refresh.ms"),
-        retry_backoff: millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"),
-        retry_backoff_max: millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"),
-        rules: TokenRules {
-            issuer: values.set_text("sasl.oauthbearer.expected.issuer"),
-            audiences: values.set_list("sasl.oauthbearer.expected.audience"),
-            subject_claim: values.text("sasl.oauthbearer.sub.claim.name"),
-            clock_skew: time("sasl.oauthbearer.clock.skew.seconds", Duration::from_secs(1)),
-        },
-        keys_url,
-    })
 }
 
 fn mechanisms(
@@ -166,7 +122,21 @@ fn modules(
     let own = format!("{}.KafkaServer", name.to_lowercase());
     let section = |name: &str| jaas.iter().find(|section| section.name == name);
     let section = section(&own).or_else(|| section("KafkaServer"));
-    section.map(|section| section.modules.clone()).unwrap_or_default()
+    let modules = section.map(|section| section.modules.clone()).unwrap_or_default();
+    // Java replaces these in files. Otherwise the placeholder itself would be the password.
+    let mut options = modules.iter().flat_map(|module| &module.options);
+    if mechanism == Mechanism::Plain
+        && let Some((option, _)) =
+            options.find(|(name, value)| name.starts_with("user_") && value.expose().contains("${"))
+    {
+        let reason = format!(
+            "{option} in the JAAS file names a Java system property; write the password there, or \
+             set listener.name.{}.plain.{JAAS} with ${{env:NAME}}",
+            name.to_lowercase()
+        );
+        values.reject(JAAS, reason);
+    }
+    modules
 }
 
 /// Rejects Java classes that would decide which clients are accepted.
@@ -182,8 +152,17 @@ fn reject_java_classes(
         values.reject(JAAS, reason);
     }
     const HANDLER: &str = "sasl.server.callback.handler.class";
+    // The classes of Kafka that check clients in the same way.
+    let own: &[&str] = match mechanism {
+        Mechanism::Plain => &["plain.internals.PlainServerCallbackHandler"],
+        Mechanism::Scram(_) => &["scram.internals.ScramServerCallbackHandler"],
+        Mechanism::OAuthBearer => &[
+            "oauthbearer.OAuthBearerValidatorCallbackHandler",
+            "oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+        ],
+    };
     if let Some(class) = values.set_text(HANDLER)
-        && !(mechanism == Mechanism::OAuthBearer && TOKEN_VALIDATORS.contains(&class.as_str()))
+        && !class.strip_prefix(PACKAGE).is_some_and(|name| own.contains(&name))
     {
         let reason = format!("the Java class {class} cannot be loaded; remove the key");
         values.reject(HANDLER, reason);

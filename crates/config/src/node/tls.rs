@@ -74,7 +74,14 @@ pub(super) fn resolve(
     const CLIENT_AUTH: &str = "ssl.client.auth";
     // With SASL, client certificates are requested only if this is set for the listener itself (KIP-684).
     let client_auth = match values.text(CLIENT_AUTH).as_str() {
-        _ if has_sasl && !values.is_own(CLIENT_AUTH) => ClientAuth::None,
+        "required" | "requested" if has_sasl && !values.is_own(CLIENT_AUTH) => {
+            values.notice(format!(
+                "{CLIENT_AUTH} has no effect on listener {name}, which has SASL; to demand certificates \
+                 there too, set listener.name.{}.{CLIENT_AUTH}",
+                name.to_lowercase()
+            ));
+            ClientAuth::None
+        }
         "required" => ClientAuth::Required,
         "requested" => ClientAuth::Requested,
         _ => ClientAuth::None,

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use chronik_config_keys::{ConfigKey, Value, broker_key, listener_key};
+use chronik_config_keys::{ConfigKey, Value, broker_key};
 use chronik_security::sasl::Mechanism;
 use chronik_types::Secret;
 
@@ -41,9 +41,9 @@ impl<'s> Values<'s> {
         self.settings.get(name).map_or(Origin::Default, |set| set.origin.clone())
     }
 
-    /// The names and texts that set `key`, for all listeners or for one.
+    /// The names and texts that set `key`, for all listeners, for one, or for one of its mechanisms.
     pub(super) fn all_of(&self, key: &str) -> Vec<(String, String)> {
-        let sets = |name: &str| name == key || listener_key(name) == Some(key);
+        let sets = |name: &str| broker_key(name).is_some_and(|known| known.name == key);
         let found = self.settings.iter().filter(|(name, _)| sets(name));
         found.map(|(name, set)| (name.clone(), set.value.trim().to_owned())).collect()
     }

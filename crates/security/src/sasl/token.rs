@@ -9,13 +9,10 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use chronik_types::Timestamp;
-use jsonwebtoken::{
-    AlgorithmFamily, DecodingKey, Validation, decode, decode_header,
-    jwk::{Jwk, JwkSet, PublicKeyUse},
-};
+use jsonwebtoken::{Validation, decode, decode_header};
 use serde_json::{Map, Value};
 
-use super::{LoginError, Step, plain::check_authorization_id};
+use super::{LoginError, Step, TokenKeys, plain::check_authorization_id};
 use crate::Principal;
 
 /// What a token must contain.
@@ -23,50 +20,21 @@ use crate::Principal;
 pub struct TokenRules {
     /// The required issuer.
     pub issuer: Option<String>,
-    /// The accepted audiences. If there are none, a token with an audience is meant for another service.
-    pub audiences: BTreeSet<String>,
+    /// The accepted audiences; `None` accepts all. If the set is empty, a token with an audience is meant for
+    /// another service.
+    pub audiences: Option<BTreeSet<String>>,
     /// The claim with the name of the user.
     pub subject_claim: String,
     /// The maximum difference between the clocks.
     pub clock_skew: Duration,
 }
 
-/// The public keys of an identity provider.
-#[derive(Clone, Debug, Default)]
-pub struct TokenKeys(Vec<Jwk>);
-
 impl TokenKeys {
-    /// Parses a JSON Web Key Set. Keys that cannot verify tokens are ignored.
-    ///
-    /// # Errors
-    /// It is malformed, or contains no usable key.
-    pub fn parse(json: &[u8]) -> Result<Self, String> {
-        let set: JwkSet = serde_json::from_slice(json).map_err(|error| error.to_string())?;
-        let verifies = |key: &Jwk| {
-            !matches!(key.common.public_key_use, Some(PublicKeyUse::Encryption))
-                && DecodingKey::from_jwk(key).is_ok_and(|key| key.family() != AlgorithmFamily::Hmac)
-        };
-        let keys: Vec<Jwk> = set.keys.into_iter().filter(verifies).collect();
-        if keys.is_empty() {
-            return Err("it contains no public key for signatures".to_owned());
-        }
-        Ok(Self(keys))
-    }
-
-    /// The key with this ID. A token without an ID belongs to the only key.
-    fn find(&self, id: Option<&str>) -> Option<&Jwk> {
-        match (id, self.0.as_slice()) {
-            (Some(id), keys) => keys.iter().find(|key| key.common.key_id.as_deref() == Some(id)),
-            (None, [key]) => Some(key),
-            (None, _) => None,
-        }
-    }
-
     /// Whether a login can succeed without a refresh of the keys. A message that is not a token needs none.
     #[must_use]
     pub fn suffice_for(&self, message: &[u8]) -> bool {
         let header = bearer(message).and_then(|(_, token)| decode_header(token).ok());
-        header.is_none_or(|header| self.find(header.kid.as_deref()).is_some())
+        header.is_none_or(|header| self.of(&header).next().is_some())
     }
 }
 
@@ -88,7 +56,7 @@ pub enum InvalidToken {
     #[error("the listener has no identity provider")]
     NoProvider,
     /// No key has the ID of the token.
-    #[error("the token has no known key")]
+    #[error("the token has no known key of a supported type")]
     UnknownKey,
     /// The token is malformed, or its signature or algorithm is not valid.
     #[error("invalid token: {0}")]
@@ -125,18 +93,22 @@ impl TokenVerifier<'_> {
         let signature =
             |error: jsonwebtoken::errors::Error| InvalidToken::Signature(error.to_string());
         let header = decode_header(token).map_err(signature)?;
-        let key = self.keys.find(header.kid.as_deref()).ok_or(InvalidToken::UnknownKey)?;
-        let algorithm = format!("{:?}", header.alg);
-        if key.common.key_algorithm.is_some_and(|only| only.to_string() != algorithm) {
-            return Err(InvalidToken::Signature("another algorithm than that of the key".into()));
-        }
-        let key = DecodingKey::from_jwk(key).map_err(signature)?;
         // The times are checked below, because the crate reads the clock itself.
-        let mut validation = Validation::new_for_family(key.family());
+        let mut validation = Validation::new(header.alg);
         validation.required_spec_claims.clear();
         (validation.validate_exp, validation.validate_aud) = (false, false);
-        let claims = decode::<Map<String, Value>>(token, &key, &validation).map_err(signature)?;
-        Ok(claims.claims)
+        let mut error = InvalidToken::UnknownKey;
+        for key in self.keys.of(&header) {
+            if !key.algorithms.contains(&header.alg) {
+                error = InvalidToken::Signature("another algorithm than that of the key".into());
+                continue;
+            }
+            match decode::<Map<String, Value>>(token, &key.key, &validation) {
+                Ok(token) => return Ok(token.claims),
+                Err(cause) => error = signature(cause),
+            }
+        }
+        Err(error)
     }
 
     fn check(&self, claims: &Map<String, Value>) -> Result<(String, Duration), InvalidToken> {
@@ -147,6 +119,9 @@ impl TokenVerifier<'_> {
         let now = self.now.0 as f64 / 1_000.0;
         let expires = seconds("exp").ok_or_else(|| missing("exp"))?;
         seconds("iat").ok_or_else(|| missing("iat"))?;
+        if claims.get("nbf").is_some_and(|begin| !begin.is_number() && !begin.is_null()) {
+            return Err(missing("nbf"));
+        }
         if expires + skew <= now || seconds("nbf").is_some_and(|begin| begin - skew > now) {
             return Err(InvalidToken::Time);
         }
@@ -159,9 +134,10 @@ impl TokenVerifier<'_> {
             Some(one) => one.as_str().into_iter().collect(),
             None => Vec::new(),
         };
-        let is_for_us = match self.rules.audiences.is_empty() {
-            true => !claims.contains_key("aud"),
-            false => audiences.iter().any(|audience| self.rules.audiences.contains(*audience)),
+        let is_for_us = match &self.rules.audiences {
+            None => true,
+            Some(accepted) if accepted.is_empty() => !claims.contains_key("aud"),
+            Some(accepted) => audiences.iter().any(|audience| accepted.contains(*audience)),
         };
         if !is_for_us {
             return Err(missing("aud"));

@@ -121,3 +121,12 @@ fn a_controller_with_a_secret_rejects_anonymous_clients() {
     assert!(from_file(&[file, THREE, SECRET].join("\n")).listeners[0].nodes_only);
     assert!(!from_file(&[file, THREE].join("\n")).listeners[0].nodes_only);
 }
+
+#[test]
+fn replication_without_encryption_beside_a_tls_listener_is_reported() {
+    let is_reported = |lines: &[&str]| {
+        let file = file("10.0.0.1", "PLAINTEXT", lines).replace("auth=required", "auth=none");
+        from_file(&file).notices.iter().any(|notice| notice.contains("without encryption"))
+    };
+    assert!(is_reported(&[THREE]) && !is_reported(&[THREE, SECRET]) && !is_reported(&[ONE]));
+}

@@ -41,6 +41,8 @@ fn users_can_be_in_a_jaas_file() {
         assert!(!sasl_of(&parse(&jaas(section)).ok().unwrap()).plain_users.is_empty());
     }
     assert!(parse(&jaas("KafkaClient")).is_err());
+    let with_property = format!("KafkaServer {{ {PLAIN} user_a=\"${{password}}\"; }}; Other");
+    assert!(parse(&jaas(&with_property)).is_err());
 }
 
 #[test]
@@ -97,4 +99,74 @@ fn super_users_have_a_type() {
     );
     assert!(!authorizer.allow_without_acl);
     assert!(errors_of(&format!("{file};bob")).contains("write User:bob"));
+}
+
+const TOKENS: &str = "listeners=SASL_PLAINTEXT://localhost:9092\nsasl.enabled.mechanisms=OAUTHBEARER\n\
+                      sasl.oauthbearer.jwks.endpoint.url=https://id.example/keys\n";
+const OF_TOKENS: &str = "listener.name.sasl_plaintext.oauthbearer.";
+
+#[test]
+fn keys_of_tokens_have_the_effect_that_they_have_in_kafka() {
+    let provider = |settings: &str| {
+        let config = from_file(&format!("{TOKENS}{settings}"));
+        (sasl_of(&config).identity_provider.clone().unwrap(), config.notices.join("\n"))
+    };
+    for prefix in ["listener.name.sasl_plaintext.", OF_TOKENS] {
+        let (found, notices) = provider(&format!(
+            "{prefix}sasl.oauthbearer.expected.issuer=i\n\
+             {prefix}sasl.oauthbearer.jwks.endpoint.url=file:/keys\n\
+             {prefix}sasl.oauthbearer.allow.unverified.audience=true\n\
+             {prefix}sasl.oauthbearer.jwt.validator.class=\
+             org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator"
+        ));
+        assert_eq!((found.rules.issuer.as_deref(), found.rules.audiences), (Some("i"), None));
+        assert_eq!(found.keys_url, "file:///keys");
+        assert!(!notices.contains("token"), "{notices}");
+    }
+    let waiver = "sasl.oauthbearer.allow.unverified.audience=true";
+    let (found, _) = provider(&format!("{waiver}\nsasl.oauthbearer.expected.audience=kafka"));
+    assert_eq!(found.rules.audiences, Some(["kafka".to_owned()].into()));
+    let (found, notices) = provider("");
+    assert_eq!(found.rules.audiences, Some([].into()));
+    assert!(notices.contains("any issuer") && notices.contains("name an audience"), "{notices}");
+}
+
+#[test]
+fn checks_that_would_vanish_prevent_the_start() {
+    let module = "sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
+    let client = "org.apache.kafka.common.security.oauthbearer.ClientJwtValidator";
+    for (prefix, setting, message) in [
+        (
+            "",
+            "sasl.oauthbearer.jwt.validator.class=com.example.V",
+            "com.example.V cannot be loaded",
+        ),
+        (OF_TOKENS, "sasl.oauthbearer.jwt.validator.class=x.V", "x.V cannot be loaded"),
+        ("", &format!("sasl.oauthbearer.jwt.validator.class={client}"), "cannot be loaded"),
+        ("", "sasl.oauthbearer.jwt.retriever.class=x.R", "x.R cannot be loaded"),
+        (
+            "",
+            "sasl.oauthbearer.allow.unverified.issuer=false",
+            "needs sasl.oauthbearer.expected.issuer",
+        ),
+        ("", "sasl.oauthbearer.clock.skew.seconds=-1", "must not be negative"),
+        (
+            OF_TOKENS,
+            &format!("{module} unsecuredValidatorRequiredScope=a;"),
+            "would have no effect",
+        ),
+        (OF_TOKENS, &format!("{module} oauth.custom.claim.check=a;"), "would have no effect"),
+        (OF_TOKENS, &format!("{module} ssl.truststore.location=a;"), "SSL_CERT_FILE"),
+        ("", "security.providers=x.P", "x.P cannot be loaded"),
+        ("", "ssl.provider=BCJSSE", "BCJSSE cannot be loaded"),
+        ("listener.name.sasl_plaintext.", "ssl.trustmanager.algorithm=Spiffe", "cannot be loaded"),
+        ("listener.name.sasl_plaintext.", "authorizer.class.name=x.A", "applies to all listeners"),
+    ] {
+        let errors = errors_of(&format!("{TOKENS}{prefix}{setting}"));
+        assert!(errors.contains(message), "{setting}: {errors}");
+        assert_eq!(errors.lines().count(), 1, "{setting}: {errors}");
+    }
+    from_file(&format!("{TOKENS}{OF_TOKENS}{module} clientId=a unsecuredLoginStringClaim_sub=b;"));
+    let config = from_file(&format!("{TOKENS}listener.name.sasl_plaintext.OAUTHBEARER.{module};"));
+    assert!(config.notices.iter().any(|notice| notice.contains("(in lower case)")));
 }

@@ -5,8 +5,11 @@ use aws_lc_rs::{
     rsa::{KeyPair, KeySize},
     signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair},
 };
-use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use jsonwebtoken::{Algorithm, EncodingKey, Header, encode};
+use base64::{
+    Engine as _,
+    engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},
+};
+use jsonwebtoken::{Algorithm, EncodingKey, Header, encode, jwk::Jwk};
 use serde_json::json;
 
 use super::*;
@@ -45,7 +48,7 @@ impl Provider {
 fn rules() -> TokenRules {
     TokenRules {
         issuer: Some("https://id.example".to_owned()),
-        audiences: BTreeSet::from(["kafka".to_owned(), "events".to_owned()]),
+        audiences: Some(BTreeSet::from(["kafka".to_owned(), "events".to_owned()])),
         subject_claim: "sub".to_owned(),
         clock_skew: Duration::from_secs(30),
     }
@@ -118,9 +121,12 @@ fn claims_must_have_the_required_values() {
     ] {
         assert_eq!(check(&rules(), with(name, value.clone())), expected, "{name} {value}");
     }
-    let any = TokenRules { issuer: None, audiences: BTreeSet::new(), ..rules() };
+    let any = TokenRules { issuer: None, audiences: Some(BTreeSet::new()), ..rules() };
     assert_eq!(check(&any, claims()), missing("aud"), "a token for other services");
     assert_eq!(check(&any, with("aud", Value::Null)), Ok("alice".to_owned()));
+    let unverified = TokenRules { audiences: None, ..rules() };
+    assert_eq!(check(&unverified, with("aud", json!("other"))), Ok("alice".to_owned()));
+    assert!(check(&rules(), with("nbf", json!("tomorrow"))).is_err());
     let by_email = TokenRules { subject_claim: "email".to_owned(), ..rules() };
     assert_eq!(check(&by_email, with("email", json!("a@b"))), Ok("a@b".to_owned()));
 }
@@ -171,6 +177,49 @@ fn forged_tokens_are_rejected() {
         let key = EncodingKey::from_secret(secret).unwrap();
         assert!(!is_accepted(&encode(&header, &claims(), &key).unwrap()));
     }
+}
+
+#[test]
+fn key_sets_can_deviate_as_those_of_real_providers() {
+    let others = [
+        json!({ "kty": "RSA", "kid": "1", "use": "enc", "alg": "RSA-OAEP", "n": "AQAB", "e": "AQAB" }),
+        json!({ "kty": "EC", "kid": "2", "crv": "secp256k1", "alg": "ES256K", "x": "AA", "y": "AA" }),
+        json!({ "kty": "AKP", "kid": 3 }),
+        Provider::new(Algorithm::ES256, "1").public,
+    ];
+    for (algorithm, numbers) in [(Algorithm::RS256, ["n", "e"]), (Algorithm::ES256, ["x", "y"])] {
+        let provider = Provider::new(algorithm, "1");
+        let is_accepted = |token: &str, change: &dyn Fn(&mut Value)| {
+            let mut key = provider.public.clone();
+            change(&mut key);
+            let set = format!("\u{feff}{}", json!({ "keys": ([&others[..], &[key]].concat()) }));
+            verify(&TokenKeys::parse(set.as_bytes()).unwrap(), &rules(), token).is_ok()
+        };
+        let token = provider.sign("1", &claims());
+        for engine in [URL_SAFE_NO_PAD, STANDARD] {
+            assert!(is_accepted(&token, &|key| {
+                for name in numbers {
+                    let bytes = URL_SAFE_NO_PAD.decode(key[name].as_str().unwrap()).unwrap();
+                    key[name] = engine.encode([vec![0], bytes].concat()).into();
+                }
+            }));
+        }
+        let without_id = encode(&Header::new(algorithm), &claims(), &provider.key).unwrap();
+        assert!(is_accepted(&without_id, &|_| {}));
+        for (name, value, expected) in [
+            ("alg", Value::Null, true),
+            ("alg", json!("RSA"), true),
+            ("key_ops", json!(["verify"]), true),
+            ("alg", json!("RS512"), false),
+            ("alg", json!("RSA-OAEP"), false),
+            ("use", json!("enc"), false),
+            ("key_ops", json!(["encrypt"]), false),
+        ] {
+            assert_eq!(is_accepted(&token, &|key| key[name] = value.clone()), expected, "{value}");
+        }
+    }
+    let error = TokenKeys::parse(br#"{"jwks_uri":"https://id.example/keys"}"#).unwrap_err();
+    assert!(error.contains("the URL of its keys is"), "{error}");
 }
 
 #[test]

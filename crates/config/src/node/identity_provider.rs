@@ -1,0 +1,136 @@
+//! Settings of the mechanism OAUTHBEARER: `sasl.oauthbearer.*`.
+//!
+//! **Invariant:** a setting with which Kafka would reject a token has that effect, or is rejected itself.
+
+use std::time::Duration;
+
+use chronik_security::sasl::TokenRules;
+
+use super::values::ListenerValues;
+
+const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+
+/// An identity provider, whose tokens clients use to log in.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IdentityProvider {
+    /// `sasl.oauthbearer.jwks.endpoint.url`: an http, https or file URL of its keys.
+    pub keys_url: String,
+    /// `sasl.oauthbearer.jwks.endpoint.refresh.ms`.
+    pub refresh_interval: Duration,
+    /// `sasl.oauthbearer.jwks.endpoint.retry.backoff.ms`.
+    pub retry_backoff: Duration,
+    /// `sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms`.
+    pub retry_backoff_max: Duration,
+    /// What a token must contain.
+    pub rules: TokenRules,
+}
+
+/// The settings of the listener `name`. `options` are the names of the options of its login module.
+pub(super) fn resolve<'o>(
+    values: &mut ListenerValues<'_, '_>,
+    name: &str,
+    options: impl Iterator<Item = &'o str>,
+) -> Option<IdentityProvider> {
+    let keys_url = keys_url(values, name)?;
+    check_options(values, name, options, &keys_url);
+    let mut time = |key, unit: Duration| {
+        let number = values.number(key);
+        if number < 0 {
+            values.reject(key, "it must not be negative".to_owned());
+        }
+        unit.saturating_mul(u32::try_from(number).unwrap_or(u32::MAX))
+    };
+    let clock_skew = time("sasl.oauthbearer.clock.skew.seconds", Duration::from_secs(1));
+    // Without a pause, requests to the provider would follow each other forever.
+    let mut pause = |key| time(key, Duration::from_millis(1)).max(Duration::from_millis(10));
+    let mut refresh_interval = pause("sasl.oauthbearer.jwks.endpoint.refresh.ms");
+    if keys_url.starts_with("file:") {
+        // Kafka stops accepting a key as soon as it is removed from the file.
+        refresh_interval = refresh_interval.min(Duration::from_secs(10));
+    }
+    Some(IdentityProvider {
+        refresh_interval,
+        retry_backoff: pause("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"),
+        retry_backoff_max: pause("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"),
+        rules: rules(values, name, clock_skew),
+        keys_url,
+    })
+}
+
+fn keys_url(values: &mut ListenerValues<'_, '_>, name: &str) -> Option<String> {
+    let Some(url) = values.set_text(URL) else {
+        let reason = format!(
+            "listener {name} has the mechanism OAUTHBEARER; set the URL of the keys with which the identity \
+             provider signs its tokens"
+        );
+        values.reject(URL, reason);
+        return None;
+    };
+    let (scheme, rest) = url.split_once(':').unwrap_or_default();
+    let scheme = scheme.to_lowercase();
+    match (scheme.as_str(), rest.starts_with("//")) {
+        ("https" | "http", true) => Some(format!("{scheme}:{rest}")),
+        ("file", true) if rest.starts_with("///") => Some(format!("file:{rest}")),
+        // The form that Java writes.
+        ("file", false) if rest.starts_with('/') => Some(format!("file://{rest}")),
+        _ => {
+            values.reject(URL, "it does not start with https://, http:// or file:///".to_owned());
+            None
+        }
+    }
+}
+
+fn rules(values: &mut ListenerValues<'_, '_>, name: &str, clock_skew: Duration) -> TokenRules {
+    const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
+    const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
+    let (issuer, audiences) = (values.set_text(ISSUER), values.set_list(AUDIENCE));
+    // Kafka does not start without the key or the waiver. Configurations that name neither keep working.
+    let mut is_waived = |key: &'static str, waiver: &'static str, effect: &str| {
+        let setting = values.set_text(waiver).map(|text| text.eq_ignore_ascii_case("true"));
+        match setting {
+            Some(false) => {
+                values.reject(waiver, format!("listener {name} then needs {key}; set it"))
+            }
+            None => values.notice(format!("listener {name} {effect}; set {key}, or {waiver}=true")),
+            Some(true) => {}
+        }
+        setting == Some(true)
+    };
+    if issuer.is_none() {
+        let effect = "accepts tokens of any issuer that has one of the keys";
+        is_waived(ISSUER, "sasl.oauthbearer.allow.unverified.issuer", effect);
+    }
+    let effect = "rejects all tokens that name an audience";
+    let is_any_audience = audiences.is_empty()
+        && is_waived(AUDIENCE, "sasl.oauthbearer.allow.unverified.audience", effect);
+    TokenRules {
+        issuer,
+        audiences: Some(audiences).filter(|_| !is_any_audience),
+        subject_claim: values.text("sasl.oauthbearer.sub.claim.name"),
+        clock_skew,
+    }
+}
+
+/// Rejects the options of a login module that other validators than ours evaluate. Those for the login of the broker
+/// itself, such as `clientId`, are not needed.
+fn check_options<'o>(
+    values: &mut ListenerValues<'_, '_>,
+    name: &str,
+    options: impl Iterator<Item = &'o str>,
+    keys_url: &str,
+) {
+    const CHECKS: [&str; 4] = ["unsecuredValidator", "oauth.", "sasl.", "publicKeyPath"];
+    for option in options {
+        let remedy = if CHECKS.iter().any(|prefix| option.starts_with(prefix)) {
+            "tokens are checked only as the keys sasl.oauthbearer.* of the configuration say"
+        } else if option.starts_with("ssl.") && keys_url.starts_with("https:") {
+            "the environment variable SSL_CERT_FILE names the authorities of the identity provider"
+        } else {
+            continue;
+        };
+        let reason = format!(
+            "the option {option} of listener {name} would have no effect; remove it: {remedy}"
+        );
+        values.reject("sasl.jaas.config", reason);
+    }
+}
