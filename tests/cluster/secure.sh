@@ -53,7 +53,7 @@ check "ann writes" ann produce orders hello
 check "ann reads" eval '[[ $(ann consume orders --all) == hello ]]'
 check "ann has no other right" fails_with "not authorized" ann topic create payments
 check "a wrong password is rejected" fails_with "login failed" chronik -P closed -X sasl.password=wrong topic list
-check "clients without a login are rejected" fails_with "no broker is reachable" chronik -b localhost:9092 --timeout 3s topic list
+check "clients without a login are rejected" fails_with "the listener uses TLS" chronik -b localhost:9092 --timeout 3s topic list
 check "other hosts cannot join the cluster" fails_with "this node requires cluster.secret" env -u KAFKA_CLUSTER_SECRET timeout 5 chronik start \
   --data-dir node4 --override node.id=4 --override process.roles=broker --override controller.listener.names=CONTROLLER \
   --override controller.quorum.voters=1@localhost:19092,2@localhost:19093,3@localhost:19094 \

@@ -43,13 +43,28 @@ impl Explanation {
 #[must_use]
 pub fn explain(error: Error) -> Explanation {
     match error {
-        Error::Unreachable(errors) => unreachable_cluster(&errors),
+        Error::Unreachable(ref errors) => {
+            Explanation::new(Cause::Unreachable, error.to_string()).help(help_to_connect(errors))
+        }
+        Error::Login(error)
+        | Error::Advertised {
+            error: error @ ConnectError { reason: ConnectFailure::Login(_), .. },
+            ..
+        } => Explanation::new(Cause::WrongLogin, error.to_string())
+            .help("Check sasl.mechanism, sasl.username and sasl.password."),
         Error::Advertised { via, broker, error } => advertised(&via.to_string(), broker, &error),
         Error::Rejected { about, rejection } => rejected(&about, &rejection),
         Error::Unsupported { .. } => Explanation::new(Cause::Other, error.to_string())
             .help("The cluster is older than this feature, or restricts it."),
         Error::TimedOut { api, .. } | Error::Closed { api, .. } if is_change(api) => {
             unknown_outcome(Cause::Unreachable, &error.to_string())
+        }
+        // A listener with SASL closes the connection at the first request that needs a login.
+        Error::Closed { api: "Metadata", .. } => {
+            Explanation::new(Cause::Unreachable, error.to_string()).help(
+                "If the listener requires a login, set security.protocol to SASL_SSL or \
+                 SASL_PLAINTEXT. `chronik cluster health` shows whether brokers are missing.",
+            )
         }
         Error::TimedOut { .. } | Error::Closed { .. } => {
             Explanation::new(Cause::Unreachable, error.to_string())
@@ -86,29 +101,17 @@ fn unknown_outcome(cause: Cause, message: &str) -> Explanation {
     )
 }
 
-fn unreachable_cluster(errors: &[ConnectError]) -> Explanation {
-    let message = match errors {
-        [error] => format!("no broker is reachable: {error}"),
-        errors => {
-            let lines: String = errors.iter().map(|error| format!("\n  {error}")).collect();
-            format!("no broker is reachable:{lines}")
-        }
-    };
+fn help_to_connect(errors: &[ConnectError]) -> &'static str {
     let is_local = |error: &ConnectError| matches!(&*error.address.host, "127.0.0.1" | "localhost");
-    if errors.iter().any(|error| matches!(error.reason, ConnectFailure::Login(_))) {
-        return Explanation::new(Cause::WrongLogin, message)
-            .help("Check sasl.mechanism, sasl.username and sasl.password.");
-    }
-    let help = if errors.iter().any(|error| matches!(error.reason, ConnectFailure::Tls(_))) {
-        "Check that the listener uses TLS, and ssl.truststore.location."
+    if errors.iter().any(|error| matches!(error.reason, ConnectFailure::Tls(_))) {
+        "security.protocol and the ssl.* keys are set with -X or `chronik profile set`."
     } else if errors.iter().any(|error| matches!(error.reason, ConnectFailure::NotKafka(_))) {
         "Use the port of a Kafka listener, 9092 by default."
     } else if errors.iter().all(is_local) {
         "Start a node with `chronik`, or select a cluster with `-b HOST:PORT`."
     } else {
         "`chronik doctor` checks names, ports and every advertised address."
-    };
-    Explanation::new(Cause::Unreachable, message).help(help)
+    }
 }
 
 fn advertised(via: &str, broker: i32, error: &ConnectError) -> Explanation {

@@ -76,7 +76,7 @@ impl Client {
     /// Connects to the first bootstrap address that responds.
     ///
     /// # Errors
-    /// [`Error::Unreachable`], without further attempts.
+    /// [`Error::Unreachable`] and [`Error::Login`], without further attempts.
     pub async fn connect(env: &Env, options: Options) -> Result<Self, Error> {
         let contact = Self::connect_to_any(&options.bootstrap, &options.connection).await?;
         let address = contact.address().clone();
@@ -106,7 +106,7 @@ impl Client {
     ) -> Result<Connection, Error> {
         let attempts: Vec<_> =
             addresses.iter().map(|address| Connection::open(address, options)).collect();
-        first_success(attempts).await.map_err(Error::Unreachable)
+        first_success(attempts).await.map_err(Error::of_attempts)
     }
 
     /// A client of the same cluster with its own connections. Requests that wait at the broker delay all
@@ -148,7 +148,7 @@ impl Client {
     /// A connection to any broker.
     ///
     /// # Errors
-    /// [`Error::Unreachable`].
+    /// [`Error::Unreachable`] and [`Error::Login`].
     pub async fn any(&self) -> Result<Connection, Error> {
         let contact = self.contact();
         let slot = self.slot(&contact);

@@ -1,6 +1,6 @@
 //! Connection to one broker: establishment, version negotiation, requests and their responses.
 //!
-//! A task owns the socket. Requests are pipelined, and brokers respond in order.
+//! A task owns the socket (`socket`). Requests are pipelined, and brokers respond in order.
 //!
 //! **Invariants**
 //! - Every wait has a timeout. A connection with a late response is closed, because it would delay the
@@ -9,8 +9,6 @@
 //! - A caller can stop waiting at any time; the connection stays usable.
 
 use std::{
-    collections::BTreeMap,
-    io,
     marker::PhantomData,
     sync::{
         Arc,
@@ -19,37 +17,27 @@ use std::{
     time::Duration,
 };
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use chronik_env::DecompressionBudget;
 use chronik_env::net::{TcpStream, lookup_host};
 use chronik_protocol::{
-    codec::{DecodeError, Request, Versioned},
+    codec::{Request, Versioned},
     header,
-    messages::{ApiVersionsRequest, SaslAuthenticateRequest, SaslHandshakeRequest},
 };
-use chronik_security::sasl::{ClientCredentials, ClientExchange, NONCE_BYTES};
-use chronik_types::{ErrorCode, HostPort};
+use chronik_security::sasl::ClientCredentials;
+use chronik_types::HostPort;
 use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader},
+    io::{AsyncRead, AsyncWrite},
     sync::{Notify, mpsc, oneshot},
 };
 
 use crate::{
-    error::{ConnectError, ConnectFailure, Error, Rejection},
+    error::{ConnectError, ConnectFailure, Error},
+    handshake::{Handshake, SupportedVersions},
     race::first_success,
+    socket::{IN_FLIGHT_MAX, NewSocket, Outgoing, Session, drive},
     tls::ClientTls,
 };
-
-/// Size limit of a response.
-const RESPONSE_BYTES_MAX: usize = 512 << 20;
-/// Memory that is allocated before the bytes of a response have arrived. It holds a full fetch response, which would
-/// otherwise be copied whenever the buffer grows.
-const RESPONSE_BYTES_AHEAD: usize = 20 << 20;
-/// Requests without a response.
-const IN_FLIGHT_MAX: usize = 64;
-/// Versions of ApiVersions, in the order of the attempts. Version 3 transmits the name of the client;
-/// brokers before Kafka 2.4 do not support it.
-const API_VERSIONS_VERSIONS: [i16; 2] = [3, 0];
 
 /// Settings of connections.
 #[derive(Clone, Debug)]
@@ -95,8 +83,7 @@ pub struct Connection {
 struct Inner {
     address: HostPort,
     options: ConnectionOptions,
-    /// Minimum and maximum supported version, by API key.
-    supported: BTreeMap<i16, (i16, i16)>,
+    supported: SupportedVersions,
     requests: mpsc::Sender<Outgoing>,
     next_correlation_id: AtomicI32,
     close: Arc<Notify>,
@@ -113,13 +100,6 @@ pub struct EncodedRequest {
 pub struct StartedRequest {
     api: &'static str,
     frame: oneshot::Receiver<Bytes>,
-}
-
-/// A request that waits for the socket.
-struct Outgoing {
-    frame: Bytes,
-    /// `None` if the broker does not respond.
-    respond: Option<oneshot::Sender<Bytes>>,
 }
 
 /// The response to a request of type `M`.
@@ -165,18 +145,14 @@ impl Connection {
     ) -> Result<Self, ConnectError> {
         let opening = async {
             let stream = dial(address).await?;
-            let mut connection = match &options.security.tls {
+            let inner = match &options.security.tls {
                 Some(tls) => {
                     let stream = tls.connect(&address.host, stream).await;
-                    Inner::start(stream.map_err(ConnectFailure::Tls)?, address, options)
+                    Inner::open(stream.map_err(ConnectFailure::Tls)?, address, options).await?
                 }
-                None => Inner::start(stream, address, options),
+                None => Inner::open(stream, address, options).await?,
             };
-            connection.supported = connection.supported_versions().await?;
-            if let Some(credentials) = &options.security.login {
-                connection.log_in(credentials).await?;
-            }
-            Ok(Self { inner: Arc::new(connection) })
+            Ok(Self { inner: Arc::new(inner) })
         };
         let opened = tokio::time::timeout(options.timeout, opening).await;
         opened
@@ -288,91 +264,40 @@ impl Connection {
 }
 
 impl Inner {
+    async fn open(
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        address: &HostPort,
+        options: &ConnectionOptions,
+    ) -> Result<Self, ConnectFailure> {
+        tracing::debug!(%address, "connected");
+        let mut socket = NewSocket(stream);
+        let mut handshake = Handshake { transport: &mut socket, client_id: &options.client_id };
+        let supported = handshake.supported_versions().await?;
+        let mut session = None;
+        if let Some(credentials) = &options.security.login {
+            let (client_id, credentials) = (options.client_id.clone(), credentials.clone());
+            let renew = handshake.log_in(&credentials).await?;
+            session = renew.map(|renew| Session { client_id, credentials, renew });
+        }
+        Ok(Self { supported, ..Self::start(socket.0, session, address, options) })
+    }
+
     fn start(
         stream: impl AsyncRead + AsyncWrite + Send + 'static,
+        session: Option<Session>,
         address: &HostPort,
         options: &ConnectionOptions,
     ) -> Self {
         let (requests, outgoing) = mpsc::channel(IN_FLIGHT_MAX);
         let close = Arc::new(Notify::new());
-        tokio::spawn(drive(stream, outgoing, Arc::clone(&close)));
+        tokio::spawn(drive(stream, outgoing, session, Arc::clone(&close)));
         Self {
             address: address.clone(),
             options: options.clone(),
-            supported: BTreeMap::new(),
+            supported: SupportedVersions::new(),
             requests,
             next_correlation_id: AtomicI32::new(0),
             close,
-        }
-    }
-
-    async fn supported_versions(&self) -> Result<BTreeMap<i16, (i16, i16)>, ConnectFailure> {
-        let request = ApiVersionsRequest {
-            client_software_name: "chronik".into(),
-            client_software_version: env!("CARGO_PKG_VERSION").into(),
-            ..Default::default()
-        };
-        let mut reason = String::new();
-        for version in API_VERSIONS_VERSIONS {
-            let exchange = self.exchange(version, &request, self.options.timeout).await;
-            let frame = exchange.map_err(|_| io::Error::from(io::ErrorKind::UnexpectedEof))?;
-            // A broker that does not support the version responds in version 0.
-            match header::decode_response::<ApiVersionsRequest<'_>>(&frame, version) {
-                Ok((_, response)) if response.error_code == ErrorCode::None.code() => {
-                    let keys = response.api_keys.iter();
-                    return Ok(keys
-                        .map(|key| (key.api_key, (key.min_version, key.max_version)))
-                        .collect());
-                }
-                Ok((_, response)) => reason = format!("error code {}", response.error_code),
-                Err(error) => reason = error.to_string(),
-            }
-        }
-        Err(ConnectFailure::NotKafka(reason))
-    }
-
-    async fn log_in(&self, credentials: &ClientCredentials) -> Result<(), ConnectFailure> {
-        // In this version, the messages of the mechanism are in SaslAuthenticate requests.
-        const HANDSHAKE_VERSION: i16 = 1;
-        const AUTHENTICATE_VERSION: i16 = 1;
-        let closed = |_| io::Error::from(io::ErrorKind::UnexpectedEof);
-        let malformed = |error: DecodeError| ConnectFailure::NotKafka(error.to_string());
-        let mechanism = credentials.mechanism.name();
-        let handshake = SaslHandshakeRequest { mechanism: mechanism.into() };
-        let frame = self.exchange(HANDSHAKE_VERSION, &handshake, self.options.timeout).await;
-        let frame = frame.map_err(closed)?;
-        let response =
-            header::decode_response::<SaslHandshakeRequest<'_>>(&frame, HANDSHAKE_VERSION);
-        let (_, response) = response.map_err(malformed)?;
-        if response.error_code != ErrorCode::None.code() {
-            let supported = response.mechanisms.join(", ");
-            return Err(ConnectFailure::Login(match supported.is_empty() {
-                true => "the listener does not use SASL".to_owned(),
-                false => format!("the listener does not support {mechanism}, but {supported}"),
-            }));
-        }
-        let mut nonce = [0; NONCE_BYTES];
-        aws_lc_rs::rand::fill(&mut nonce).map_err(io::Error::other)?;
-        let (mut exchange, mut message) = ClientExchange::begin(credentials, nonce);
-        loop {
-            let request = SaslAuthenticateRequest { auth_bytes: message.into() };
-            let frame = self.exchange(AUTHENTICATE_VERSION, &request, self.options.timeout).await;
-            let frame = frame.map_err(closed)?;
-            let response = header::decode_response::<SaslAuthenticateRequest<'_>>(
-                &frame,
-                AUTHENTICATE_VERSION,
-            );
-            let (_, response) = response.map_err(malformed)?;
-            if let Err(rejection) =
-                Rejection::check(response.error_code, response.error_message.as_deref())
-            {
-                return Err(ConnectFailure::Login(rejection.to_string()));
-            }
-            let next = exchange.step(&response.auth_bytes);
-            match next.map_err(|error| ConnectFailure::Login(error.to_string()))? {
-                Some(next) => message = next,
-                None => return Ok(()),
-            }
         }
     }
 
@@ -449,70 +374,17 @@ async fn dial(address: &HostPort) -> Result<TcpStream, ConnectFailure> {
     Ok(stream)
 }
 
-/// Transfers requests and responses until the connection is closed. Callers that still wait then find
-/// their sender dropped.
-async fn drive(
-    stream: impl AsyncRead + AsyncWrite,
-    outgoing: mpsc::Receiver<Outgoing>,
-    close: Arc<Notify>,
-) {
-    let (read, write) = tokio::io::split(stream);
-    let (sent, awaited) = mpsc::channel(IN_FLIGHT_MAX);
-    tokio::select! {
-        _ = write_requests(write, outgoing, sent) => {}
-        _ = read_responses(read, awaited) => {}
-        () = close.notified() => {}
-    }
-}
-
-async fn write_requests(
-    mut stream: impl AsyncWrite + Unpin,
-    mut outgoing: mpsc::Receiver<Outgoing>,
-    sent: mpsc::Sender<oneshot::Sender<Bytes>>,
-) -> io::Result<()> {
-    while let Some(Outgoing { frame, respond }) = outgoing.recv().await {
-        if let Some(respond) = respond {
-            sent.send(respond).await.map_err(io::Error::other)?;
-        }
-        stream.write_all(&frame).await?;
-        stream.flush().await?;
-    }
-    Ok(())
-}
-
-async fn read_responses(
-    stream: impl AsyncRead + Unpin,
-    mut awaited: mpsc::Receiver<oneshot::Sender<Bytes>>,
-) -> io::Result<()> {
-    let mut stream = BufReader::new(stream);
-    loop {
-        let length = usize::try_from(stream.read_u32().await?).map_err(io::Error::other)?;
-        if length > RESPONSE_BYTES_MAX {
-            return Err(io::ErrorKind::InvalidData.into());
-        }
-        let mut frame = BytesMut::with_capacity(length.min(RESPONSE_BYTES_AHEAD));
-        let mut body = (&mut stream).take(length as u64);
-        while frame.len() < length {
-            if body.read_buf(&mut frame).await? == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-        }
-        // Requests are registered before they are written.
-        let Some(respond) = awaited.recv().await else { return Ok(()) };
-        // The caller can have stopped waiting.
-        let _ = respond.send(frame.freeze());
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
     use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn started_requests_are_pipelined_and_a_late_response_closes_the_connection() {
         let (stream, mut broker) = tokio::io::duplex(64);
         let options = ConnectionOptions::new("test", Duration::from_secs(1));
-        let inner = Arc::new(Inner::start(stream, &HostPort::default(), &options));
+        let inner = Arc::new(Inner::start(stream, None, &HostPort::default(), &options));
         let connection = Connection { inner };
         let request = EncodedRequest { api: "Produce", frame: Bytes::from_static(b"r") };
         let first = connection.start(&request).await.unwrap();

@@ -3,9 +3,10 @@
 use std::{io, time::Duration};
 
 use chronik_protocol::codec::EncodeError;
+use chronik_security::tls::describe as describe_tls;
 use chronik_types::{ErrorCode, HostPort};
 
-use crate::metadata::PartitionName;
+use crate::{metadata::PartitionName, socket::UnexpectedTls};
 
 /// An address to which no connection can be established.
 #[derive(Debug, thiserror::Error)]
@@ -25,12 +26,12 @@ pub enum ConnectFailure {
     Unresolved,
     /// The connection was refused or interrupted.
     #[error("{}", io_reason(.0))]
-    Io(#[from] io::Error),
+    Io(io::Error),
     /// Nothing responded in time.
     #[error("no response within {} s", .0.as_secs_f64())]
     TimedOut(Duration),
     /// The TLS handshake failed.
-    #[error("the TLS handshake failed: {0}")]
+    #[error("the TLS handshake failed: {}", tls_reason(.0))]
     Tls(io::Error),
     /// The broker rejected the login.
     #[error("the login failed: {0}")]
@@ -38,6 +39,28 @@ pub enum ConnectFailure {
     /// The response is not that of a Kafka broker.
     #[error("the response is not that of a Kafka broker ({0})")]
     NotKafka(String),
+}
+
+impl From<io::Error> for ConnectFailure {
+    /// With TLS 1.3, the rejection of a certificate arrives in the place of the first response.
+    fn from(error: io::Error) -> Self {
+        match error.get_ref() {
+            Some(cause) if cause.is::<rustls::Error>() || cause.is::<UnexpectedTls>() => {
+                Self::Tls(error)
+            }
+            _ if error.kind() == io::ErrorKind::FileTooLarge => Self::NotKafka(error.to_string()),
+            _ => Self::Io(error),
+        }
+    }
+}
+
+fn tls_reason(error: &io::Error) -> String {
+    match error.kind() {
+        io::ErrorKind::ConnectionReset | io::ErrorKind::UnexpectedEof => {
+            "the broker closed the connection; check that the listener uses TLS".to_owned()
+        }
+        _ => describe_tls(error, "broker"),
+    }
 }
 
 /// The description of an I/O error, without the number of the operating system.
@@ -55,8 +78,11 @@ fn io_reason(error: &io::Error) -> String {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// No bootstrap address accepts connections.
-    #[error("no broker is reachable:{}", lines(.0))]
+    #[error("{}", unreachable(.0))]
     Unreachable(Vec<ConnectError>),
+    /// A broker has rejected the login, and no other one has accepted it.
+    #[error(transparent)]
+    Login(ConnectError),
     /// The cluster names an address for one of its brokers that this machine cannot reach.
     #[error("{via} responds, but broker {broker} has the address {error}")]
     Advertised {
@@ -141,8 +167,16 @@ pub struct Rejection {
     pub message: Option<String>,
 }
 
-fn lines(errors: &[ConnectError]) -> String {
-    errors.iter().map(|error| format!("\n  {error}")).collect()
+/// A broker that fails the TLS handshake is reachable.
+fn unreachable(errors: &[ConnectError]) -> String {
+    let is_tls = errors.iter().any(|error| matches!(error.reason, ConnectFailure::Tls(_)));
+    let lines: String = errors.iter().map(|error| format!("\n  {error}")).collect();
+    match (errors, is_tls) {
+        ([error], true) => error.to_string(),
+        ([error], false) => format!("no broker is reachable: {error}"),
+        (_, true) => format!("no connection can be established:{lines}"),
+        (_, false) => format!("no broker is reachable:{lines}"),
+    }
 }
 
 fn describe(code: ErrorCode, message: Option<&str>) -> String {
@@ -153,11 +187,20 @@ fn describe(code: ErrorCode, message: Option<&str>) -> String {
 }
 
 impl Error {
+    /// The error after failed attempts at these addresses.
+    pub(crate) fn of_attempts(mut errors: Vec<ConnectError>) -> Self {
+        match errors.iter().position(|error| matches!(error.reason, ConnectFailure::Login(_))) {
+            Some(position) => Self::Login(errors.swap_remove(position)),
+            None => Self::Unreachable(errors),
+        }
+    }
+
     /// The error code of the cluster, if it rejected the request.
     #[must_use]
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
             Self::Rejected { rejection, .. } => Some(rejection.code),
+            Self::Login(_) => Some(ErrorCode::SaslAuthenticationFailed),
             _ => None,
         }
     }

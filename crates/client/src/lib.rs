@@ -40,6 +40,7 @@ mod connection;
 mod error;
 mod fetch;
 mod groups;
+mod handshake;
 mod member;
 mod metadata;
 mod offsets;
@@ -51,6 +52,7 @@ mod reader;
 mod record;
 mod retry;
 mod routing;
+mod socket;
 mod tasks;
 mod tls;
 

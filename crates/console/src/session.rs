@@ -19,7 +19,7 @@ use axum::{
     middleware::Next,
     response::{IntoResponse, Response},
 };
-use chronik_client::{Client, ConnectFailure, Error};
+use chronik_client::{Client, Error};
 use chronik_env::Env;
 use chronik_security::sasl::{ClientCredentials, Mechanism};
 use chronik_types::{Monotonic, Secret};
@@ -289,9 +289,7 @@ pub(crate) fn random_text() -> Result<String> {
 
 /// Whether the cluster has rejected the user.
 pub(crate) fn is_wrong_login(error: &Error) -> bool {
-    let is_login =
-        |error: &chronik_client::ConnectError| matches!(error.reason, ConnectFailure::Login(_));
-    matches!(error, Error::Unreachable(errors) if errors.iter().any(is_login))
+    matches!(error, Error::Login(_))
 }
 
 pub(crate) fn routes() -> OpenApiRouter<Arc<Sessions>> {

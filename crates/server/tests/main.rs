@@ -23,6 +23,7 @@ mod identity_provider;
 mod interfaces;
 mod journal;
 mod large_records;
+mod logins;
 mod membership;
 mod monitoring;
 mod node_authentication;
