@@ -1,16 +1,23 @@
 //! HTTP client for small documents: keys and tokens of identity providers, and the API of the web console.
 //!
 //! The functions block; see [`blocking`](crate::blocking). The certificates of the operating system are trusted.
+//! Each request, also the one after a redirect, selects its proxy from the environment.
+
+mod proxy;
 
 use std::{fmt::Write as _, sync::Arc, time::Duration};
 
 use ureq::{
-    Agent,
+    Agent, AsSendBody, Body,
+    http::{Request, Response, Uri, request::Builder},
     tls::{Certificate, RootCerts, TlsConfig},
 };
 
-/// Time limit of a request. A client waits for it during its login.
+use crate::{Clock as _, RealClock, env_var};
+
+/// Time limit of a request with its redirects. A client waits for it during its login.
 const TIMEOUT: Duration = Duration::from_secs(5);
+const REDIRECTS_MAX: usize = 10;
 const BODY_BYTES_MAX: u64 = 1 << 20;
 /// Limit of the response text in an error.
 const REASON_CHARS_MAX: usize = 300;
@@ -20,8 +27,7 @@ const REASON_CHARS_MAX: usize = 300;
 /// # Errors
 /// The server does not respond in time, or not with a document of at most 1 MiB.
 pub fn get(url: &str) -> Result<Vec<u8>, String> {
-    let response = agent().get(url).call();
-    read(response.map_err(|error| error.to_string())?)
+    Client::new().get(url, None)
 }
 
 /// Sends an encoded form, with an `Authorization` header if there is one. Returns the response.
@@ -30,16 +36,14 @@ pub fn get(url: &str) -> Result<Vec<u8>, String> {
 /// The server does not respond in time, or not with a document of at most 1 MiB. The error contains the start of the
 /// response, in which servers describe the reason.
 pub fn post_form(url: &str, authorization: Option<&str>, form: &str) -> Result<Vec<u8>, String> {
-    let request = agent().post(url).content_type("application/x-www-form-urlencoded");
-    let request = authorization
-        .into_iter()
-        .fold(request, |request, credentials| request.header("Authorization", credentials));
-    read(request.send(form).map_err(|error| error.to_string())?)
+    let mut headers = vec![("Content-Type", "application/x-www-form-urlencoded")];
+    headers.extend(authorization.map(|credentials| ("Authorization", credentials)));
+    read(Client::new().post(url, &headers, form)?)
 }
 
 /// A session of the web console.
 pub struct ConsoleSession {
-    agent: Agent,
+    client: Client,
     api: String,
     cookie: String,
 }
@@ -49,7 +53,7 @@ impl ConsoleSession {
     #[must_use]
     pub fn new(url: &str) -> Self {
         let api = format!("{}/api/v1", url.trim_end_matches('/'));
-        Self { agent: agent(), api, cookie: String::new() }
+        Self { client: Client::new(), api, cookie: String::new() }
     }
 
     /// The document at the path with these parts.
@@ -62,8 +66,7 @@ impl ConsoleSession {
             url.push('/');
             encode(part, &mut url);
         }
-        let response = self.agent.get(url).header("Cookie", &self.cookie).call();
-        read(response.map_err(|error| error.to_string())?)
+        self.client.get(&url, Some(&self.cookie))
     }
 
     /// Sends JSON to `login` or `logout`, and keeps the cookie of the response.
@@ -71,11 +74,10 @@ impl ConsoleSession {
     /// # Errors
     /// As [`post_form`].
     pub fn post(&mut self, path: &str, json: &str) -> Result<(), String> {
-        let request =
-            self.agent.post(format!("{}/{path}", self.api)).content_type("application/json");
-        let request = request.header("X-Chronik", "1").header("Cookie", &self.cookie);
-        let response = request.send(json).map_err(|error| error.to_string())?;
-        let cookie = response.headers().get("Set-Cookie").and_then(|value| value.to_str().ok());
+        let headers =
+            [("Content-Type", "application/json"), ("X-Chronik", "1"), ("Cookie", &self.cookie)];
+        let response = self.client.post(&format!("{}/{path}", self.api), &headers, json)?;
+        let cookie = header(&response, "Set-Cookie");
         cookie
             .and_then(|cookie| cookie.split(';').next())
             .unwrap_or_default()
@@ -109,20 +111,102 @@ fn encode(part: &str, text: &mut String) {
     }
 }
 
-fn agent() -> Agent {
-    let roots = rustls_native_certs::load_native_certs().certs;
-    let roots = roots.iter().map(|root| Certificate::from_der(root).to_owned()).collect();
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let tls = TlsConfig::builder()
-        .root_certs(RootCerts::Specific(Arc::new(roots)))
-        .unversioned_rustls_crypto_provider(provider)
-        .build();
-    let config = Agent::config_builder().timeout_global(Some(TIMEOUT)).tls_config(tls);
-    config.http_status_as_error(false).build().new_agent()
+struct Client {
+    tls: TlsConfig,
+    variables: Box<proxy::Variables>,
 }
 
-fn read(response: ureq::http::Response<ureq::Body>) -> Result<Vec<u8>, String> {
+impl Client {
+    fn new() -> Self {
+        let roots = rustls_native_certs::load_native_certs().certs;
+        let roots = roots.iter().map(|root| Certificate::from_der(root).to_owned()).collect();
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let tls = TlsConfig::builder()
+            .root_certs(RootCerts::Specific(Arc::new(roots)))
+            .unversioned_rustls_crypto_provider(provider)
+            .build();
+        Self { tls, variables: Box::new(env_var) }
+    }
+
+    /// Follows redirects, because ureq would keep the proxy of the first URL. Only that URL receives the cookie.
+    fn get(&self, url: &str, mut cookie: Option<&str>) -> Result<Vec<u8>, String> {
+        let clock = RealClock::new();
+        let deadline = clock.monotonic().after(TIMEOUT);
+        let mut url = url.to_owned();
+        for _ in 0..=REDIRECTS_MAX {
+            let uri: Uri = url.parse().map_err(|error| format!("invalid URL: {error}"))?;
+            let headers = cookie.take().map(|cookie| ("Cookie", cookie));
+            let timeout = deadline.since(clock.monotonic());
+            let response = self.send(Request::get(&uri), headers.as_slice(), (), timeout)?;
+            let Some(location) = redirect(&response) else { return read(response) };
+            url = resolve(&uri, location);
+        }
+        Err(format!("more than {REDIRECTS_MAX} redirects"))
+    }
+
+    /// Does not follow redirects, because the bodies contain secrets.
+    fn post(
+        &self,
+        url: &str,
+        headers: &[(&str, &str)],
+        body: &str,
+    ) -> Result<Response<Body>, String> {
+        self.send(Request::post(url), headers, body, TIMEOUT)
+    }
+
+    fn send(
+        &self,
+        request: Builder,
+        headers: &[(&str, &str)],
+        body: impl AsSendBody,
+        timeout: Duration,
+    ) -> Result<Response<Body>, String> {
+        let request =
+            headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        let request = request.body(body).map_err(|error| error.to_string())?;
+        let (variable, proxy) = proxy::select(request.uri(), &self.variables)?.unzip();
+        let config = Agent::config_builder()
+            .proxy(proxy)
+            .max_redirects(0)
+            .timeout_global(Some(timeout))
+            .tls_config(self.tls.clone())
+            .http_status_as_error(false);
+        config.build().new_agent().run(request).map_err(|error| match variable {
+            Some(name) => {
+                format!("{error} (through the proxy in {name}; no_proxy lists exceptions)")
+            }
+            None => error.to_string(),
+        })
+    }
+}
+
+fn header<'a>(response: &'a Response<Body>, name: &str) -> Option<&'a str> {
+    response.headers().get(name)?.to_str().ok()
+}
+
+fn redirect(response: &Response<Body>) -> Option<&str> {
+    header(response, "Location").filter(|_| response.status().is_redirection())
+}
+
+/// The URL of a `Location` header in the response of `base`.
+fn resolve(base: &Uri, location: &str) -> String {
+    let scheme = base.scheme_str().unwrap_or_default();
+    let origin = format!("{scheme}://{}", base.authority().map_or("", |part| part.as_str()));
+    let directory = base.path().rsplit_once('/').map_or("", |(directory, _)| directory);
+    match location.split(['/', '?']).next().unwrap_or_default() {
+        first if first.ends_with(':') => location.to_owned(),
+        _ if location.starts_with("//") => format!("{scheme}:{location}"),
+        _ if location.starts_with('/') => format!("{origin}{location}"),
+        "" => format!("{origin}{}{location}", base.path()),
+        _ => format!("{origin}{directory}/{location}"),
+    }
+}
+
+fn read(response: Response<Body>) -> Result<Vec<u8>, String> {
     let status = response.status();
+    if let Some(location) = redirect(&response) {
+        return Err(format!("HTTP status {}: the address is now {location}", status.as_u16()));
+    }
     let body = response.into_body().into_with_config().limit(BODY_BYTES_MAX);
     let body = body.read_to_vec().map_err(|error| error.to_string())?;
     if status.is_success() {
@@ -133,12 +217,4 @@ fn read(response: ureq::http::Response<ureq::Body>) -> Result<Vec<u8>, String> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn separators_in_fields_are_encoded() {
-        let encoded = encode_form(&[("a", "b&c=d+e f/é"), ("g", "")]);
-        assert_eq!(encoded, "a=b%26c%3Dd%2Be%20f%2F%C3%A9&g=");
-    }
-}
+mod tests;
