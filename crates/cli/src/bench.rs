@@ -6,7 +6,6 @@
 mod consumer;
 mod measurement;
 mod producer;
-mod timer;
 mod topic;
 
 use std::{

@@ -30,10 +30,6 @@ pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
     value
 }
 
-/// Priority of background threads. Other threads get ten times the share of a busy core.
-#[cfg(not(chronik_sim))]
-const BACKGROUND_NICE: i32 = 10;
-
 /// Like [`blocking`], on a thread with low priority, for work that computes for milliseconds without a
 /// pause. At normal priority it would delay requests whose threads become ready on the same core.
 ///
@@ -43,8 +39,7 @@ const BACKGROUND_NICE: i32 = 10;
 #[cfg(not(chronik_sim))]
 pub async fn background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     let with_low_priority = move || {
-        // 0 is the calling thread. A lower priority is always permitted.
-        let _ = rustix::process::setpriority_process(None, BACKGROUND_NICE);
+        crate::platform::current().lower_thread_priority();
         work()
     };
     let joined = blocking(move || std::thread::spawn(with_low_priority).join()).await;

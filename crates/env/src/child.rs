@@ -1,7 +1,7 @@
 //! Child processes of this program, for work that can crash, loop forever or exhaust the memory.
 //!
 //! **Invariants**
-//! - A child runs the same code as its parent, even after the program file was replaced or deleted.
+//! - On Linux, a child runs the same code as its parent, even after the program file was replaced or deleted.
 //! - It receives no environment variables of the parent, which can be secrets.
 //! - It ends when its [`Child`] is dropped, and when the parent ends in any way.
 
@@ -12,12 +12,9 @@ use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use rustix::event::{PollFd, PollFlags, poll};
-use rustix::io::Errno;
-use rustix::process::{
-    DumpableBehavior, Resource, Rlimit, getrlimit, set_dumpable_behavior, setpriority_process,
-    setrlimit,
-};
+use rustix::process::{Resource, setpriority_process};
+
+use crate::platform::{self, lower_limit};
 
 /// Other threads get ten times the share of a busy core.
 const NICE: i32 = 10;
@@ -48,8 +45,9 @@ impl ChildKind {
     pub async fn spawn(self) -> io::Result<(Child, tokio::net::UnixStream)> {
         let (own, other) = UnixStream::pair()?;
         own.set_nonblocking(true)?;
-        let mut command = Command::new("/proc/self/exe");
+        let mut command = Command::new(platform::current().own_program()?);
         command.arg0(self.name).env_clear().envs([ALLOCATOR_SETTING]);
+        command.envs(platform::is_forced_portable().then_some((platform::FORCE_PORTABLE, "1")));
         command.stdin(OwnedFd::from(other)).stdout(Stdio::null()).stderr(Stdio::null());
         let child =
             crate::blocking(move || command.spawn().map(|child| Child(Some(child)))).await?;
@@ -67,32 +65,12 @@ impl ChildKind {
     /// # Errors
     /// The error of the operating system.
     pub fn enter(self) -> io::Result<UnixStream> {
-        limit(Resource::Data, self.memory_bytes)?;
-        limit(Resource::Cpu, self.cpu_time.as_secs())?;
+        lower_limit(Resource::Cpu, self.cpu_time.as_secs())?;
         // Fails only if the priority is lower already.
         let _ = setpriority_process(None, NICE);
-        // If the machine runs out of memory, the kernel should choose the child. Containers can forbid this.
-        #[expect(clippy::disallowed_methods, reason = "not a file of a disk")]
-        let _ = std::fs::write("/proc/self/oom_score_adj", "1000");
-        // Users can cause crashes, which must not fill the disk with core dumps.
-        set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
-        let parent = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
-        std::thread::Builder::new().spawn(exit_with_parent)?;
-        Ok(parent)
+        platform::current().confine_child(self.memory_bytes)?;
+        Ok(UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?))
     }
-}
-
-fn limit(resource: Resource, value: u64) -> io::Result<()> {
-    let value = Some(value.min(getrlimit(resource).current.unwrap_or(u64::MAX)));
-    Ok(setrlimit(resource, Rlimit { current: value, maximum: value })?)
-}
-
-/// Waits until the connection is closed. The kernel's signal for the end of a parent is no alternative: it is sent
-/// when the thread that started the child ends.
-fn exit_with_parent() {
-    let connection = io::stdin();
-    while poll(&mut [PollFd::new(&connection, PollFlags::HUP)], None) == Err(Errno::INTR) {}
-    std::process::exit(0);
 }
 
 impl Drop for Child {

@@ -9,15 +9,22 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 
-use rustix::event::{EventfdFlags, eventfd};
 use tokio::net::unix::pipe::Receiver;
 
-/// Runs `task`, whose wake-ups become I/O events. In a simulation, or without a free file descriptor, they are unchanged.
+use crate::platform::{self, Platform};
+
+/// Runs `task`, whose wake-ups become I/O events. They are unchanged in a simulation, on other systems than Linux, and
+/// without a free file descriptor.
 pub async fn wake_through_io<F: Future>(task: F) -> F::Output {
     if cfg!(chronik_sim) {
         return task.await;
     }
-    let Ok(event) = Event::new().map(Arc::new) else { return task.await };
+    run(platform::current(), task).await
+}
+
+async fn run<F: Future>(platform: &dyn Platform, task: F) -> F::Output {
+    let descriptor = platform.event_descriptor().and_then(Receiver::from_owned_fd_unchecked);
+    let Ok(event) = descriptor.map(Event).map(Arc::new) else { return task.await };
     let waker = Waker::from(Arc::clone(&event));
     let mut task = pin!(task);
     poll_fn(|cx| {
@@ -32,13 +39,6 @@ pub async fn wake_through_io<F: Future>(task: F) -> F::Output {
 
 /// An `eventfd`. Each write is an event, so its counter of 64 bits is never read.
 struct Event(Receiver);
-
-impl Event {
-    fn new() -> io::Result<Self> {
-        let descriptor = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
-        Receiver::from_owned_fd_unchecked(descriptor).map(Self)
-    }
-}
 
 impl Wake for Event {
     fn wake(self: Arc<Self>) {
@@ -55,13 +55,17 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn no_wake_up_of_another_thread_is_lost() {
-        let (sender, mut receiver) = tokio::sync::mpsc::channel(1);
-        std::thread::spawn(move || (0..1000).try_for_each(|number| sender.blocking_send(number)));
-        let task = tokio::spawn(wake_through_io(async move {
-            for number in 0..1000 {
-                assert_eq!(receiver.recv().await, Some(number));
-            }
-        }));
-        tokio::time::timeout(Duration::from_secs(60), task).await.unwrap().unwrap();
+        for &platform in platform::ALL {
+            let (sender, mut receiver) = tokio::sync::mpsc::channel(1);
+            std::thread::spawn(move || {
+                (0..1000).try_for_each(|number| sender.blocking_send(number))
+            });
+            let task = tokio::spawn(run(platform, async move {
+                for number in 0..1000 {
+                    assert_eq!(receiver.recv().await, Some(number));
+                }
+            }));
+            tokio::time::timeout(Duration::from_secs(60), task).await.unwrap().unwrap();
+        }
     }
 }

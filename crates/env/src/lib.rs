@@ -9,6 +9,7 @@
 //!
 //! - No other crate reads a clock, opens a file, draws entropy from the operating system or reads
 //!   environment variables.
+//! - Calls that only Linux has are in `platform`, each with a portable fallback.
 //! - [`RealDisk`] and [`SimDisk`] both pass the [`conformance`] suite. Only [`SimDisk`] can crash
 //!   and inject faults.
 //!
@@ -27,10 +28,12 @@ pub mod http;
 mod io_wake;
 mod log_limit;
 pub mod net;
+mod platform;
 mod process_env;
 mod real;
 mod rng;
 mod sim;
+mod timer;
 
 use std::sync::Arc;
 
@@ -43,12 +46,14 @@ pub use disk::{
 };
 pub use io_wake::wake_through_io;
 pub use log_limit::LogLimit;
+pub use platform::{ProcessUsage, memory_bytes, process_usage};
 pub use process_env::{arguments, env_var, env_vars, program};
 pub use real::RealDisk;
 pub use rng::Rng;
 pub use sim::{
     CrashKind, DiskCall, DiskCallKind, DiskFault, DiskLatency, SimDisk, wait_for_disk_time,
 };
+pub use timer::Timer;
 
 /// The environment of one process. Clones are cheap and share everything.
 #[derive(Clone)]

@@ -4,13 +4,12 @@ use chronik_config::Machine;
 use chronik_env::Disk;
 use rustix::{
     process::{Resource, Rlimit, getrlimit, setrlimit},
-    system::{sysinfo, uname},
+    system::uname,
 };
 
 /// The properties that configuration defaults depend on.
 pub(crate) fn detect(disk: &dyn Disk) -> Machine {
-    let info = sysinfo();
-    let total = (info.totalram as u64).saturating_mul(u64::from(info.mem_unit));
+    let total = chronik_env::memory_bytes().unwrap_or(Machine::default().memory_bytes);
     let memory_bytes = crate::cgroup::memory_limit(disk).map_or(total, |limit| limit.min(total));
     let host_name = uname().nodename().to_str().ok().map(str::to_owned);
     let host_name = host_name.filter(|name| !name.is_empty());
@@ -30,9 +29,11 @@ fn new_secret() -> String {
 /// Raises the limit of open files of this process to its maximum. Returns the new limit.
 pub(crate) fn raise_open_files() -> usize {
     let limits = getrlimit(Resource::Nofile);
-    let raised = Rlimit { current: limits.maximum, maximum: limits.maximum };
+    // macOS reports no maximum, but has one: `OPEN_MAX`.
+    let highest = limits.maximum.or(limits.current.map(|current| current.max(10_240)));
+    let raised = Rlimit { current: highest, maximum: limits.maximum };
     let current = match setrlimit(Resource::Nofile, raised) {
-        Ok(()) => limits.maximum,
+        Ok(()) => highest,
         Err(_) => limits.current,
     };
     current.map_or(usize::MAX, |files| usize::try_from(files).unwrap_or(usize::MAX))

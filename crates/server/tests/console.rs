@@ -50,10 +50,14 @@ impl Browser {
     }
 
     fn start_in(directory: Directory, program: &std::path::Path, settings: &[&str]) -> Self {
+        Self::start_command(directory, Command::new(program).env_clear(), settings)
+    }
+
+    fn start_command(directory: Directory, command: &mut Command, settings: &[&str]) -> Self {
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let admin = format!("admin.listener=127.0.0.1:{port}");
         let settings = [&["listeners=PLAINTEXT://127.0.0.1:0", &admin], settings].concat();
-        let node = Node::start_program(program, &directory.0.join("data"), &settings);
+        let node = Node::start_command(command, &directory.0.join("data"), &settings);
         Self { node, port, cookie: String::new(), directory }
     }
 

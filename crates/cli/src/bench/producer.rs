@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use chronik_client::{Acknowledgement, PartitionName, Producer, Record};
+use chronik_env::Timer;
 use chronik_types::Monotonic;
 
-use super::{Load, timer::Timer};
+use super::Load;
 use crate::failure::{Failure, Result};
 
 /// Records that are appended without looking at acknowledgements.
@@ -16,7 +17,8 @@ const BURST: usize = 256;
 /// begins with its planned time.
 pub(super) async fn run(load: Load) -> Result<()> {
     let env = load.client.env().clone();
-    let mut timer = Timer::new()?;
+    let timer_failed = |error| Failure::other(format!("timer: {error}"));
+    let mut timer = Timer::new().map_err(timer_failed)?;
     let mut producer: Producer<Monotonic> = Producer::new(&load.client, load.options).await?;
     let partitions: Vec<_> = (0..load.partitions)
         .map(|index| PartitionName::new(load.topic.as_str(), index as i32))
@@ -69,7 +71,9 @@ pub(super) async fn run(load: Load) -> Result<()> {
                 unacknowledged -= acknowledged.tags.len();
                 count(&load, acknowledged, env.clock.monotonic());
             }
-            result = timer.sleep(pause.unwrap_or_default()), if !is_over && pause.is_some() => result?,
+            result = timer.sleep(pause.unwrap_or_default()), if !is_over && pause.is_some() => {
+                result.map_err(timer_failed)?;
+            }
         }
     }
 }

@@ -2,20 +2,18 @@
 
 use std::fs::File;
 use std::io::{self, IoSlice};
-use std::num::NonZeroU64;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rustix::buffer::spare_capacity;
-use rustix::fs::Advice;
 
 use super::direct::AlignedWriter;
 use super::uncached::UncachedReads;
-use crate::DiskFile;
+use crate::{DiskFile, platform};
 
-/// Maximum number of slices in one vectored write on Linux.
+/// Maximum number of slices in one vectored write on Linux and macOS.
 const IOV_MAX: usize = 1024;
 
 pub struct RealFile {
@@ -60,7 +58,7 @@ impl DiskFile for RealFile {
 
     /// Does not fill the buffer with zeros first, which takes as long as a read from the page cache.
     fn read_bytes(&self, len: usize, position: u64) -> io::Result<Bytes> {
-        if let Some(bytes) = self.uncached.read(&self.file, len, position) {
+        if let Some(bytes) = self.uncached.read(platform::current(), &self.file, len, position) {
             return Ok(bytes);
         }
         let mut bytes = Vec::with_capacity(len);
@@ -110,11 +108,11 @@ impl DiskFile for RealFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.file.sync_data()
+        platform::current().sync_data(&self.file)
     }
 
     fn sync_all(&self) -> io::Result<()> {
-        self.file.sync_all()
+        platform::current().sync_all(&self.file)
     }
 
     fn len(&self) -> io::Result<u64> {
@@ -126,15 +124,10 @@ impl DiskFile for RealFile {
     }
 
     fn drop_cache(&self) -> io::Result<()> {
-        Ok(rustix::fs::fadvise(&self.file, 0, None, Advice::DontNeed)?)
+        platform::current().drop_cache(&self.file)
     }
 
     fn start_writeback(&self, range: Range<u64>) {
-        // On Linux this call starts the writeback of dirty pages before it drops clean ones, and it
-        // never drops a page under writeback. There is no safe binding of `sync_file_range`.
-        let len = NonZeroU64::new(range.end.saturating_sub(range.start));
-        if len.is_some() {
-            let _ = rustix::fs::fadvise(&self.file, range.start, len, Advice::DontNeed);
-        }
+        platform::current().start_writeback(&self.file, range);
     }
 }

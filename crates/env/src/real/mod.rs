@@ -11,10 +11,10 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use rustix::fs::{FlockOperation, OFlags};
+use rustix::fs::FlockOperation;
 
 use self::file::RealFile;
-use crate::{DirEntry, Disk, DiskFile, DiskLock, FileAccess, OpenMode};
+use crate::{DirEntry, Disk, DiskFile, DiskLock, FileAccess, OpenMode, platform};
 
 /// The filesystems of the real machine.
 #[derive(Clone, Copy, Debug, Default)]
@@ -39,7 +39,7 @@ impl Disk for RealDisk {
             FileAccess::CreateNew => options.write(true).create_new(true),
         };
         if mode.direct {
-            options.custom_flags(OFlags::DIRECT.bits().cast_signed());
+            options.custom_flags(platform::current().direct_flag()?);
         }
         let file = options.open(path)?;
         if file.metadata()?.is_dir() {
@@ -84,7 +84,7 @@ impl Disk for RealDisk {
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         // The parent of a bare file name is the empty path.
         let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
-        File::open(path)?.sync_all()
+        platform::current().sync_all(&File::open(path)?)
     }
 
     fn exists(&self, path: &Path) -> bool {

@@ -4,18 +4,14 @@
 //! It is useful only if the data is read again. The first reader of a range therefore bypasses the page
 //! cache, and a second one fills it, so that any number of readers cause at most two reads of the device.
 
-use std::fs::{File, OpenOptions};
-use std::io::IoSliceMut;
-use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs::File;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use rustix::buffer::spare_capacity;
-use rustix::fs::OFlags;
-use rustix::io::{Errno, ReadWriteFlags};
 
 use crate::DIRECT_ALIGNMENT;
+use crate::platform::Platform;
 
 /// Smaller reads are faster with the kernel's read-ahead.
 const READ_BYTES_MIN: usize = 256 << 10;
@@ -33,32 +29,28 @@ pub struct UncachedReads {
 impl UncachedReads {
     /// Reads without the page cache. `None` if the caller must read with it, also after an error, because
     /// not every filesystem supports direct reads.
-    pub fn read(&self, file: &File, len: usize, position: u64) -> Option<Bytes> {
+    pub fn read(
+        &self,
+        platform: &dyn Platform,
+        file: &File,
+        len: usize,
+        position: u64,
+    ) -> Option<Bytes> {
         if len < READ_BYTES_MIN {
             return None;
         }
         let unread_from = self.unread_from.fetch_max(position.saturating_add(1), Ordering::Relaxed);
         // Old data leaves the cache first. The end of the file counts as cached.
         let later = position.saturating_add(len as u64).saturating_add(CHECK_DISTANCE_BYTES);
-        if position < unread_from || read_cached_byte(file, later) != Err(Errno::AGAIN) {
+        if position < unread_from || platform.is_cached(file, later) != Some(false) {
             return None;
         }
-        read_direct(file, len, position)
+        read_direct(platform, file, len, position)
     }
 }
 
-/// Fails with `AGAIN` if the byte is not in the page cache.
-fn read_cached_byte(file: &File, position: u64) -> Result<usize, Errno> {
-    let mut byte = [0];
-    let slices = &mut [IoSliceMut::new(&mut byte)];
-    rustix::io::preadv2(file, slices, position, ReadWriteFlags::NOWAIT)
-}
-
-fn read_direct(file: &File, len: usize, position: u64) -> Option<Bytes> {
-    // The name of the file can belong to another file by now.
-    let path = format!("/proc/self/fd/{}", file.as_raw_fd());
-    let flags = OFlags::DIRECT.bits().cast_signed();
-    let direct = OpenOptions::new().read(true).custom_flags(flags).open(path).ok()?;
+fn read_direct(platform: &dyn Platform, file: &File, len: usize, position: u64) -> Option<Bytes> {
+    let direct = platform.reopen_direct(file).ok()?;
     let skipped = usize::try_from(position % DIRECT_ALIGNMENT as u64).ok()?;
     let mut buffer = with_aligned_capacity((skipped + len).next_multiple_of(DIRECT_ALIGNMENT));
     let start = buffer.len() + skipped;
@@ -76,12 +68,14 @@ fn with_aligned_capacity(bytes: usize) -> Vec<u8> {
 }
 
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
     use std::os::unix::fs::FileExt as _;
 
-    use rustix::fs::Advice;
+    use rustix::fs::{Advice, OFlags};
 
     use super::*;
+    use crate::platform::{Linux, Portable};
 
     const LEN: usize = READ_BYTES_MIN + 3;
 
@@ -99,7 +93,7 @@ mod tests {
             file.sync_all().unwrap();
             let direct = rustix::fs::fcntl_setfl(&file, OFlags::DIRECT);
             rustix::fs::fcntl_setfl(&file, OFlags::empty()).unwrap();
-            if direct.is_ok() && read_cached_byte(&file, 0) != Err(Errno::OPNOTSUPP) {
+            if direct.is_ok() && Linux.is_cached(&file, 0).is_some() {
                 return (file, content);
             }
         }
@@ -113,10 +107,10 @@ mod tests {
     fn direct_reads_return_any_range_within_the_file() {
         let (file, content) = file("ranges");
         for at in [0, 1, DIRECT_ALIGNMENT - 1, DIRECT_ALIGNMENT, content.len() - LEN] {
-            let read = read_direct(&file, LEN, at as u64).unwrap();
+            let read = read_direct(&Linux, &file, LEN, at as u64).unwrap();
             assert!(read == content[at..at + LEN], "position {at}");
         }
-        assert_eq!(read_direct(&file, LEN, (content.len() - LEN + 1) as u64), None);
+        assert_eq!(read_direct(&Linux, &file, LEN, (content.len() - LEN + 1) as u64), None);
     }
 
     #[test]
@@ -125,13 +119,14 @@ mod tests {
         // A fast device can complete the read that the check of the page cache starts, so one range proves nothing.
         let is_any_direct = |reads: &UncachedReads, len| {
             let ranges = (0..content.len() - LEN).step_by(LEN);
-            ranges.filter_map(|at| reads.read(&file, len, at as u64)).count() > 0
+            ranges.filter_map(|at| reads.read(&Linux, &file, len, at as u64)).count() > 0
         };
         let drop_cache = || rustix::fs::fadvise(&file, 0, None, Advice::DontNeed).unwrap();
         assert!(!is_any_direct(&UncachedReads::default(), LEN), "cached");
         let reads = UncachedReads::default();
         drop_cache();
         assert!(!is_any_direct(&reads, READ_BYTES_MIN - 1), "small");
+        assert_eq!(UncachedReads::default().read(&Portable, &file, LEN, 0), None);
         assert!(is_any_direct(&reads, LEN), "first");
         drop_cache();
         assert!(!is_any_direct(&reads, LEN), "second");
@@ -144,7 +139,7 @@ mod tests {
         let reads = UncachedReads::default();
         let is_any_direct = (0..content.len() - LEN).step_by(LEN).any(|at| {
             // The first reads use the page cache, so that the kernel reads ahead.
-            if at >= 4 * LEN && reads.read(&file, LEN, at as u64).is_some() {
+            if at >= 4 * LEN && reads.read(&Linux, &file, LEN, at as u64).is_some() {
                 return true;
             }
             file.read_exact_at(&mut vec![0; LEN], at as u64).unwrap();

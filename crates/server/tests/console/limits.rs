@@ -314,7 +314,24 @@ fn filters_work_after_an_upgrade_of_the_program_file_and_end_with_the_node() {
     std::fs::hard_link(program(), &file).unwrap();
     let browser = Browser::start_in(Directory::new("limits-upgrade"), &file, &[]);
     std::fs::remove_file(&file).unwrap();
+    check_that_a_filter_ends_with_its_node(with_one_record(browser));
+}
+
+#[test]
+fn filters_have_their_limits_with_the_fallbacks_for_macos() {
+    let mut command = Command::new(program());
+    command.env_clear().env("CHRONIK_PORTABLE", "1");
+    let browser = Browser::start_command(Directory::new("limits-portable"), &mut command, &[]);
     let browser = with_one_record(browser);
+    let variables = r#"env | keys == ["CHRONIK_PORTABLE", "MIMALLOC_ARENA_RESERVE"]"#;
+    assert_eq!(browser.filter(variables).json()["rows"][0]["key"]["text"], "k");
+    let error = browser.filter(r#""a" * 600000000 | length"#).json();
+    assert!(error["error"].as_str().unwrap().contains("256 MiB"), "{error}");
+    wait_until("the end of all filter processes", || browser.children().is_empty().then_some(()));
+    check_that_a_filter_ends_with_its_node(browser);
+}
+
+fn check_that_a_filter_ends_with_its_node(browser: Browser) {
     let (_stream, id) = browser.start_endless_filter();
     // Its own limit of processor time must not be what ends the process.
     let mut ticks = 0;

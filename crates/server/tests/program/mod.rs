@@ -83,8 +83,11 @@ impl Node {
     }
 
     pub fn start_program(program: &Path, data: &Path, settings: &[&str]) -> Self {
-        let mut process = Command::new(program)
-            .env_clear()
+        Self::start_command(Command::new(program).env_clear(), data, settings)
+    }
+
+    pub fn start_command(command: &mut Command, data: &Path, settings: &[&str]) -> Self {
+        let mut process = command
             .args(["start", "--override", "group.initial.rebalance.delay.ms=0"])
             .args(settings.iter().flat_map(|setting| ["--override", setting]))
             .arg("--data-dir")
