@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use chronik_config::{ConsoleMode, NodeAuthentication, NodeConfig};
+use chronik_config::{ConsoleMode, HostPort, NodeAuthentication, NodeConfig};
 use chronik_coordinator::group::GroupCoordinatorConfig;
 use chronik_coordinator::transaction::TransactionCoordinatorConfig;
 use chronik_net::{ListenerInfo, Server};
@@ -43,20 +43,21 @@ pub(crate) fn net(config: &NodeConfig, open_files: usize) -> chronik_net::Option
     }
 }
 
+/// The URL of the console, if the node has one. `port` replaces the configured port, which can be 0.
+pub(crate) fn console_url(config: &NodeConfig, port: Option<u16>) -> Option<String> {
+    let has_console = cfg!(feature = "console") && config.console != ConsoleMode::Off;
+    let admin = config.admin_listener.as_ref().filter(|_| has_console)?;
+    let host = match admin.host.as_str() {
+        "" | "0.0.0.0" | "::" => config.listeners.first()?.advertised_host.clone(),
+        host => host.to_owned(),
+    };
+    let scheme = if admin.tls.is_some() { "https" } else { "http" };
+    Some(format!("{scheme}://{}/", HostPort { host, port: port.unwrap_or(admin.port) }))
+}
+
 /// A page for people who open the port of Kafka clients in a browser.
 fn http_response(config: &NodeConfig) -> Bytes {
-    let has_console = cfg!(feature = "console") && config.console != ConsoleMode::Off;
-    let console = config.admin_listener.as_ref().filter(|_| has_console);
-    let host_of = |host: &str| match host {
-        "" | "0.0.0.0" | "::" => {
-            config.listeners.iter().map(|of| of.advertised_host.clone()).next()
-        }
-        host => Some(host.to_owned()),
-    };
-    let address = console.and_then(|admin| {
-        let scheme = if admin.tls.is_some() { "https" } else { "http" };
-        Some(format!("{scheme}://{}:{}/", host_of(&admin.host)?, admin.port))
-    });
+    let address = console_url(config, None);
     let link = address.map_or_else(String::new, |address| {
         format!(" The web console is at <a href=\"{address}\">{address}</a>.")
     });

@@ -44,6 +44,7 @@ pub enum StartError {
 pub struct Running {
     node: Arc<RwLock<Option<Node>>>,
     listeners: Vec<Arc<ListenerInfo>>,
+    console_url: Option<String>,
     stop_serving: oneshot::Sender<()>,
     serving: JoinHandle<()>,
 }
@@ -63,11 +64,14 @@ impl Running {
         let server = Server::bind(options::net(config, open_files), &env).await?;
         let node = Arc::new(RwLock::new(None));
         let decompression = DecompressionBudget::new(config.memory.decompressed_bytes);
+        let mut console_url = None;
         if let (Some(admin), Some(level)) = (&config.admin_listener, level.clone()) {
             let tls = admin.tls.clone().map(|tls| TlsAcceptor::load(tls, Arc::clone(&env.disk)));
             let listener = http::bind(&admin.host, admin.port).await?;
             let console =
                 console::of_node(&env, config, &server.listeners(), &node, &decompression);
+            let port = listener.local_addr().ok().map(|address| address.port());
+            console_url = console.as_ref().and(options::console_url(config, port));
             let state =
                 Admin { node: Arc::clone(&node), level, serves_metrics: admin.serves_metrics };
             let routes = http::routes(state, admin.users, console);
@@ -109,13 +113,19 @@ impl Running {
             }));
         }
         *node.write().await = Some(started);
-        Ok(Self { node, listeners, stop_serving, serving })
+        Ok(Self { node, listeners, console_url, stop_serving, serving })
     }
 
     /// The bound listeners, in the order of the configuration.
     #[must_use]
     pub fn listeners(&self) -> &[Arc<ListenerInfo>] {
         &self.listeners
+    }
+
+    /// The URL of the web console, if the node serves it.
+    #[must_use]
+    pub fn console_url(&self) -> Option<&str> {
+        self.console_url.as_deref()
     }
 
     /// Completes with the reason when the storage or the metadata quorum stops. Nothing can be acknowledged after that.

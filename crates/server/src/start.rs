@@ -129,6 +129,10 @@ fn print_ready_line(running: &Running, config: &NodeConfig) {
         .iter()
         .map(|info| format!("{}://{}", info.name, info.address))
         .collect();
+    // Not on standard output, whose only line scripts parse.
+    if let Some(url) = running.console_url() {
+        tracing::info!("web console at {url}");
+    }
     let mut stdout = io::stdout().lock();
     // Standard output can be closed.
     let _ = writeln!(
