@@ -1,36 +1,40 @@
-//! `chronik dev`: a temporary cluster on this machine, for trials and development.
+//! `chronik dev`: a temporary cluster on this machine, for trials, development and tests.
 
+mod cleanup;
 mod node;
+mod plan;
+mod ports;
+mod topics;
 mod traffic;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
     time::Duration,
 };
 
+use chronik_admin::topics::NewTopic;
 use chronik_client::{Client, ConnectionOptions, Options};
-use chronik_env::{Env, env_var, net::TcpListener};
+use chronik_env::{Env, env_var};
 use chronik_types::HostPort;
 use clap::Args;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
-use self::node::{Node, Plan};
+use self::{cleanup::Cleanup, node::Node, plan::CLIENT_PORT, ports::Ports};
 use crate::{
     args::Global,
     cluster,
     columns::{Align, Cell, Column},
-    failure::Result,
+    failure::{Failure, Result},
     lines::lines,
     output::Output,
     style,
     units::plural,
 };
 
-/// The ports of the first node, if they are free.
-const CLIENT_PORT: u16 = 9092;
-const ADMIN_PORT: u16 = 9644;
+/// Time limit of a request. Test suites start many clusters on a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// Time limit for the election of other leaders after the loss of a node.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -39,7 +43,9 @@ const HELP: &str = "Commands: kill N, start N, status, quit";
 
 /// Arguments of `dev`.
 #[derive(Args, Debug)]
-#[command(after_help = "While it runs: `kill 2`, `start 2`, `status`, `quit`.")]
+#[command(after_help = "\
+Prints the addresses when the nodes and the topics are ready; as JSON with `-f json`.
+While it runs: `kill 2`, `start 2`, `status`, `quit`.")]
 pub struct DevArgs {
     /// Number of nodes
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
@@ -50,6 +56,18 @@ pub struct DevArgs {
     /// Keep the data in this directory instead of deleting it at the end
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
+    /// Port of the first node; 0 selects free ports [default: 9092, if it is free]
+    #[arg(long, value_name = "PORT")]
+    port: Option<u16>,
+    /// Create a topic, such as orders, orders:3 or orders:3:cleanup.policy=compact; can be repeated
+    #[arg(long = "topic", value_name = "TOPIC", value_parser = topics::parse)]
+    topics: Vec<NewTopic>,
+    /// Set a configuration key of all nodes; can be repeated
+    #[arg(long = "override", value_name = "KEY=VALUE", value_parser = plan::parse_override)]
+    overrides: Vec<(String, String)>,
+    /// End when standard input is closed, as when the program that started this one is killed
+    #[arg(long)]
+    until_eof: bool,
 }
 
 /// A node in the output of `dev`.
@@ -59,6 +77,7 @@ pub struct DevNode {
     running: bool,
     address: String,
     admin: String,
+    log: String,
 }
 
 const COLUMNS: [Column<DevNode>; 4] = [
@@ -78,42 +97,83 @@ const COLUMNS: [Column<DevNode>; 4] = [
 /// Runs until the user ends it, then deletes the data.
 pub(crate) async fn run(global: &Global, args: &DevArgs) -> Result<()> {
     let env = Env::real();
+    let failed = |error| Failure::other(format!("cleanup process: {error}"));
+    if cleanup::is_this_process() {
+        return cleanup::run(&env).map_err(failed);
+    }
     let directory = args.keep.clone().unwrap_or_else(|| {
-        let parent = env_var("TMPDIR").unwrap_or_else(|| "/tmp".to_owned());
-        Path::new(&parent).join(format!("chronik-dev-{:x}", env.rng.u64()))
+        let parent = env_var("TMPDIR").filter(|parent| !parent.is_empty());
+        Path::new(parent.as_deref().unwrap_or("/tmp"))
+            .join(format!("chronik-dev-{:x}", env.rng.u64()))
     });
+    check(args, &directory)?;
     let output = Output::new(global);
-    let mut terminate = signal(SignalKind::terminate())?;
+    let (mut terminate, mut interrupt) =
+        (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let temporary = Some(directory.as_path()).filter(|_| args.keep.is_none());
+    let cleanup = Cleanup::start(temporary).map_err(failed)?;
     let result = tokio::select! {
-        result = serve(&env, &output, args, &directory) => result,
-        _ = tokio::signal::ctrl_c() => Ok(()),
+        result = serve(&env, &output, &cleanup, args, &directory) => result,
+        _ = interrupt.recv() => Ok(()),
         _ = terminate.recv() => Ok(()),
     };
-    if args.keep.is_none() {
-        // The nodes end with their processes, which can still create files.
-        while env.disk.exists(&directory) && env.disk.remove_dir_all(&directory).is_err() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+    cleanup.finish().await;
+    // The cleanup process can fail, and has no output.
+    if let Some(left) = temporary.filter(|directory| env.disk.exists(directory)) {
+        let failed = |error| Failure::other(format!("cannot delete {}: {error}", left.display()));
+        return result.and(env.disk.remove_dir_all(left).map_err(failed));
     }
     result
 }
 
-async fn serve(env: &Env, output: &Output, args: &DevArgs, directory: &Path) -> Result<()> {
-    let plans = plan(args.nodes, directory).await?;
-    let starting = plans.into_iter().map(|plan| Node::start(env, plan));
+/// Checks the arguments against each other.
+fn check(args: &DevArgs, directory: &Path) -> Result<()> {
+    if directory.to_string_lossy().contains(',') {
+        let text =
+            format!("{} contains a comma, which separates data directories", directory.display());
+        return Err(
+            Failure::usage(text).help("`--keep DIR` or the variable TMPDIR selects the directory.")
+        );
+    }
+    let mut names = BTreeSet::from_iter(args.traffic.then_some(traffic::TOPIC));
+    match args.topics.iter().find(|topic| !names.insert(&topic.name)) {
+        Some(topic) if args.traffic && topic.name == traffic::TOPIC => {
+            Err(Failure::usage(format!("--traffic creates the topic {} itself", topic.name)))
+        }
+        Some(topic) => Err(Failure::usage(format!("--topic {} occurs twice", topic.name))),
+        None => Ok(()),
+    }
+}
+
+async fn serve(
+    env: &Env,
+    output: &Output,
+    cleanup: &Cleanup,
+    args: &DevArgs,
+    directory: &Path,
+) -> Result<()> {
+    let mut ports = Ports::default();
+    let plans = plan::plan(env, args, directory, &mut ports)?;
+    let starting = plans.into_iter().map(|plan| Node::start(env, output, cleanup, plan));
     let nodes = futures_util::future::try_join_all(starting.collect::<Vec<_>>()).await?;
     let mut nodes: BTreeMap<u16, Node> =
         nodes.into_iter().map(|node| (node.plan.id, node)).collect();
-    let bootstrap: Vec<HostPort> = nodes.values().map(|node| node.plan.address()).collect();
-    show(output, &mut nodes)?;
-    introduce(output, &bootstrap, directory);
     let options = Options {
-        bootstrap,
-        connection: ConnectionOptions::new("chronik-dev", Duration::from_secs(10)),
+        bootstrap: nodes.values().map(|node| node.plan.address()).collect(),
+        connection: ConnectionOptions::new("chronik-dev", TIMEOUT),
     };
-    let client = Client::connect(env, options).await?;
-    let _traffic = if args.traffic { Some(traffic::start(&client).await?) } else { None };
-    let mut cluster = DevCluster { env, output, client, nodes };
+    // The client connects only when it is needed, because the overrides can require a login.
+    let connect = || Client::connect(env, options.clone());
+    if !args.topics.is_empty() {
+        topics::create(&connect().await?, &options, &args.topics).await?;
+    }
+    show(output, &mut nodes)?;
+    introduce(output, &options.bootstrap, directory);
+    let _traffic = match args.traffic {
+        true => Some(traffic::start(&connect().await?, cleanup).await?),
+        false => None,
+    };
+    let mut cluster = DevCluster { env, output, cleanup, options, nodes };
     let mut input = lines(env, None)?;
     while let Some(chunk) = input.recv().await {
         for line in chunk? {
@@ -124,6 +184,9 @@ async fn serve(env: &Env, output: &Output, args: &DevArgs, directory: &Path) -> 
                 Err(help) => output.note(help),
             }
         }
+    }
+    if args.until_eof {
+        return Ok(());
     }
     // Standard input is closed, as in a background process. Signals end the cluster.
     std::future::pending().await
@@ -150,43 +213,13 @@ fn parse(line: &str) -> Result<Option<Request>, &'static str> {
     }
 }
 
-/// Chooses ports for each node: the default ones if they are free.
-async fn plan(count: u16, directory: &Path) -> Result<Vec<Plan>> {
-    // The ports stay bound until all are chosen, so that they are distinct.
-    let mut bound = Vec::new();
-    let mut choose = async |preferred: u16| -> Result<u16> {
-        let listener = match TcpListener::bind(("127.0.0.1", preferred)).await {
-            Ok(listener) => listener,
-            Err(_) => TcpListener::bind(("127.0.0.1", 0)).await?,
-        };
-        let port = listener.local_addr()?.port();
-        bound.push(listener);
-        Ok(port)
-    };
-    let mut plans = Vec::new();
-    for id in 1..=count {
-        plans.push(Plan {
-            id,
-            client_port: choose(CLIENT_PORT + id - 1).await?,
-            admin_port: choose(ADMIN_PORT + id - 1).await?,
-            controller_port: choose(0).await?,
-            directory: directory.join(format!("node{id}")),
-            voters: String::new(),
-            nodes: count,
-        });
-    }
-    let voters = plans.iter().map(|plan| format!("{}@127.0.0.1:{}", plan.id, plan.controller_port));
-    let voters = voters.collect::<Vec<_>>().join(",");
-    plans.iter_mut().for_each(|plan| plan.voters.clone_from(&voters));
-    Ok(plans)
-}
-
 fn show(output: &Output, nodes: &mut BTreeMap<u16, Node>) -> Result<()> {
     let row = |node: &mut Node| DevNode {
         node: node.plan.id,
         running: node.is_running(),
         address: node.plan.address().to_string(),
-        admin: format!("http://127.0.0.1:{}", node.plan.admin_port),
+        admin: node.plan.admin(),
+        log: node.plan.log().display().to_string(),
     };
     output.rows(&COLUMNS, &nodes.values_mut().map(row).collect::<Vec<_>>())
 }
@@ -208,7 +241,8 @@ fn introduce(output: &Output, bootstrap: &[HostPort], directory: &Path) {
 struct DevCluster<'a> {
     env: &'a Env,
     output: &'a Output,
-    client: Client,
+    cleanup: &'a Cleanup,
+    options: Options,
     nodes: BTreeMap<u16, Node>,
 }
 
@@ -226,7 +260,7 @@ impl DevCluster<'_> {
         match (request, node.is_running()) {
             (Request::Kill(_), true) => self.kill(id).await?,
             (Request::Start(_), false) => {
-                *node = Node::start(self.env, node.plan.clone()).await?;
+                *node = Node::start(self.env, self.output, self.cleanup, node.plan.clone()).await?;
                 self.output.note(&format!("Node {id} is running."));
             }
             (_, true) => self.output.note(&format!("Node {id} is running already.")),
@@ -235,24 +269,30 @@ impl DevCluster<'_> {
         Ok(())
     }
 
+    /// A client, and the number of partitions that a node leads. `None` if no other node can take them over or respond.
+    async fn leadership(&mut self, id: u16) -> Option<(Client, usize)> {
+        let others = self.nodes.values_mut().filter(|node| node.plan.id != id);
+        let running = others.filter_map(|node| node.is_running().then(|| node.plan.address()));
+        let options = Options { bootstrap: running.collect(), ..self.options.clone() };
+        let client = Client::connect(self.env, options).await.ok()?;
+        let led = cluster::leadership(&client, id.into()).await.ok()?.led;
+        Some((client, led))
+    }
+
     /// Kills a node without an orderly stop, and reports how fast others lead its partitions.
     async fn kill(&mut self, id: u16) -> Result<()> {
-        let is_only = self.nodes.len() == 1;
-        let before = match is_only {
-            true => None,
-            false => Some(cluster::leadership(&self.client, id.into()).await?),
-        };
+        let before = self.leadership(id).await;
         if let Some(node) = self.nodes.get_mut(&id) {
             node.kill().await?;
         }
         self.output.note(&format!("Node {id} was killed. `start {id}` starts it again."));
-        let Some(before) = before else { return Ok(()) };
+        let Some((client, before)) = before else { return Ok(()) };
         let clock = &self.env.clock;
         let begin = clock.monotonic();
         while clock.monotonic().since(begin) < FAILOVER_TIMEOUT {
-            match cluster::leadership(&self.client, id.into()).await {
+            match cluster::leadership(&client, id.into()).await {
                 Ok(now) if now.led == 0 && now.offline == 0 => {
-                    let partitions = plural(before.led, "partition");
+                    let partitions = plural(before, "partition");
                     let seconds = clock.monotonic().since(begin).as_secs_f64();
                     let text = format!("Other nodes lead its {partitions} after {seconds:.1} s.");
                     self.output.note(&text);

@@ -4,15 +4,18 @@
 use std::{
     collections::BTreeSet,
     io::{BufRead, BufReader, Read, Write},
-    net::TcpStream,
-    path::{Path, PathBuf},
-    process::{Command, Stdio},
+    net::{TcpListener, TcpStream},
+    path::Path,
+    process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
 
 use regex::Regex;
+use serde_json::Value;
 
-fn chronik(arguments: &[&str], folder: &PathBuf) -> Command {
+use crate::program::Directory;
+
+fn chronik(arguments: &[&str], folder: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_chronik"));
     command.env_clear().env("TMPDIR", folder).env("HOME", folder).args(arguments);
     command
@@ -49,7 +52,7 @@ fn a_cluster_survives_the_loss_of_a_node() {
     while !listed.ends_with("]\n") {
         assert!(stdout.read_line(&mut listed).unwrap() > 0, "{listed}");
     }
-    let nodes: serde_json::Value = serde_json::from_str(&listed).unwrap();
+    let nodes: Value = serde_json::from_str(&listed).unwrap();
     // The first node is killed, so that the command must find another one.
     let bootstrap: Vec<&str> =
         (0..3).map(|node| nodes[node]["address"].as_str().unwrap()).collect();
@@ -85,4 +88,125 @@ fn a_cluster_survives_the_loss_of_a_node() {
     stdout.read_to_string(&mut listed).unwrap();
     assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 0);
     std::fs::remove_dir_all(&folder).unwrap();
+}
+
+/// `chronik dev` on free ports, after it has printed its nodes.
+struct Dev {
+    process: Child,
+    nodes: Value,
+}
+
+impl Dev {
+    fn start(command: &mut Command) -> Self {
+        command.args(["--port", "0", "--until-eof", "-f", "json"]);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut process = command.spawn().unwrap();
+        let output = serde_json::Deserializer::from_reader(process.stdout.as_mut().unwrap());
+        match output.into_iter().next() {
+            Some(nodes) => Self { nodes: nodes.unwrap(), process },
+            None => panic!("{:?}", process.wait_with_output()),
+        }
+    }
+
+    fn address(&self, node: usize) -> &str {
+        self.nodes[node]["address"].as_str().unwrap()
+    }
+
+    /// The output of a successful command for the last node.
+    fn run(&self, words: &str) -> String {
+        let address = self.address(self.nodes.as_array().unwrap().len() - 1);
+        let words: Vec<&str> = words.split(' ').chain(["-b", address]).collect();
+        let output = chronik(&words, Path::new("/nonexistent")).output().unwrap();
+        assert!(output.status.success(), "{words:?}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// Closes standard input. Returns standard error.
+    fn end(self) -> String {
+        let output = self.process.wait_with_output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stderr).unwrap()
+    }
+}
+
+fn is_empty(folder: &Directory) -> bool {
+    std::fs::read_dir(&folder.0).unwrap().count() == 0
+}
+
+#[test]
+fn topics_and_overrides_are_in_force_when_the_addresses_appear() {
+    let folder = Directory::new("dev-topics");
+    let words = "dev --nodes 2 --topic a --topic b:2:cleanup.policy=compact,delete \
+                 --override num.partitions=4 --override offsets.topic.compression.codec=1";
+    let mut command = chronik(&words.split(' ').collect::<Vec<_>>(), &folder.0);
+    let dev = Dev::start(command.env("KAFKA_ADVERTISED_LISTENERS", "OTHER://127.0.0.1:1"));
+    assert_eq!(dev.run("topic list -f %{topic}=%{partitions};"), "a=4;b=2;");
+    assert!(dev.run("topic describe b").contains("compact,delete"));
+    let log = std::fs::read_to_string(dev.nodes[1]["log"].as_str().unwrap()).unwrap();
+    let console = format!("web console at {}/", dev.nodes[1]["admin"].as_str().unwrap());
+    assert!(log.contains(&console), "{log}");
+    let messages = dev.end();
+    assert_eq!(messages.matches("offsets.topic.compression.codec").count(), 1, "{messages}");
+    assert!(is_empty(&folder));
+}
+
+#[test]
+fn nothing_remains_after_kill_9() {
+    let folder = Directory::new("dev-killed");
+    let mut dev = Dev::start(&mut chronik(&["dev", "--nodes", "3"], &folder.0));
+    dev.process.kill().unwrap();
+    dev.process.wait().unwrap();
+    let deadline = Instant::now() + Duration::from_secs(40);
+    while !is_empty(&folder) {
+        assert!(Instant::now() < deadline, "the data remains");
+        std::thread::yield_now();
+    }
+    for process in std::fs::read_dir("/proc").unwrap().flatten() {
+        let arguments = std::fs::read_to_string(process.path().join("cmdline")).unwrap_or_default();
+        assert!(!arguments.contains(folder.0.to_str().unwrap()), "{arguments}");
+    }
+}
+
+#[test]
+fn a_kept_cluster_starts_again_with_the_fallbacks_for_macos() {
+    let folder = Directory::new("dev-portable");
+    let start = || {
+        let mut command = chronik(&["dev", "--nodes", "3", "--topic", "t", "--keep"], &folder.0);
+        Dev::start(command.arg(&folder.0).env("CHRONIK_PORTABLE", "1"))
+    };
+    let dev = start();
+    dev.run("produce t hello");
+    dev.end();
+    let dev = start();
+    assert_eq!(dev.run("consume t --all -f %s"), "hello");
+    let log = std::fs::read_to_string(dev.nodes[0]["log"].as_str().unwrap()).unwrap();
+    assert!(log.contains("direct I/O is used only on Linux"), "{log}");
+    dev.end();
+    let fewer =
+        chronik(&["dev", "--until-eof", "--keep"], &folder.0).arg(&folder.0).output().unwrap();
+    assert!(String::from_utf8_lossy(&fewer.stderr).contains("Use `--nodes 3`"), "{fewer:?}");
+}
+
+#[test]
+fn wrong_arguments_are_explained_and_leave_nothing() {
+    let folder = Directory::new("dev-wrong");
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let taken = format!("--port {}", taken.local_addr().unwrap().port());
+    for (words, code, text) in [
+        ("--port 0 --override num.partition=3", 3, "num.partitions"),
+        ("--port 0 --override num.partitions", 2, "KEY=VALUE"),
+        ("--port 0 --override listeners=PLAINTEXT://:1", 2, "use --port"),
+        ("--port 0 --override log.dirs=x", 2, "use --keep"),
+        ("--port 0 --topic a/b", 1, "topic a/b"),
+        ("--port 0 --topic a:1:retention=1", 1, "retention"),
+        ("--port 0 --topic a --topic a:2", 2, "twice"),
+        (&taken, 1, "--port 0"),
+    ] {
+        let words: Vec<&str> = ["dev", "--until-eof"].into_iter().chain(words.split(' ')).collect();
+        let output = chronik(&words, &folder.0).output().unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{words:?}: {error}");
+        assert!(error.contains(text) && output.stdout.is_empty(), "{words:?}: {error}");
+        assert!(is_empty(&folder), "{words:?}");
+    }
 }

@@ -1,73 +1,28 @@
 //! Process of one node of a temporary cluster.
 
 use std::{
-    io::IoSlice,
-    path::{Path, PathBuf},
+    io::{self, IoSlice},
     process::Stdio,
 };
 
-use chronik_env::{Env, OpenMode, program};
-use chronik_types::HostPort;
+use chronik_env::{Env, OpenMode};
 use tokio::{
-    io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader},
-    process::{Child, Command},
+    io::{AsyncBufReadExt, BufReader},
+    process::{Child, ChildStderr},
 };
 
-use crate::failure::{Failure, Result};
+use super::{
+    cleanup::Cleanup,
+    plan::{Plan, own_variables},
+};
+use crate::{
+    exit::Exit,
+    failure::{Failure, Result},
+    output::Output,
+};
 
 /// Bytes of the log that an error contains.
 const LOG_SHOWN: usize = 2000;
-
-/// The configuration of a node.
-#[derive(Clone, Debug)]
-pub(super) struct Plan {
-    pub id: u16,
-    pub client_port: u16,
-    pub admin_port: u16,
-    pub controller_port: u16,
-    pub directory: PathBuf,
-    /// `controller.quorum.voters`.
-    pub voters: String,
-    /// The number of nodes in the cluster.
-    pub nodes: u16,
-}
-
-impl Plan {
-    /// The address for clients.
-    pub fn address(&self) -> HostPort {
-        HostPort { host: "127.0.0.1".to_owned(), port: self.client_port }
-    }
-
-    fn log(&self) -> PathBuf {
-        self.directory.with_extension("log")
-    }
-
-    fn settings(&self) -> Vec<String> {
-        let Self { id, client_port, admin_port, controller_port, voters, nodes, .. } = self;
-        let replicas = nodes.min(&3);
-        // Records stay writable while one of three nodes is stopped.
-        let in_sync = if *replicas == 3 { 2 } else { 1 };
-        [
-            format!("node.id={id}"),
-            format!("controller.quorum.voters={voters}"),
-            format!(
-                "listeners=PLAINTEXT://127.0.0.1:{client_port},CONTROLLER://127.0.0.1:{controller_port}"
-            ),
-            "controller.listener.names=CONTROLLER".to_owned(),
-            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned(),
-            format!("admin.listener=127.0.0.1:{admin_port}"),
-            format!("default.replication.factor={replicas}"),
-            format!("offsets.topic.replication.factor={replicas}"),
-            format!("transaction.state.log.replication.factor={replicas}"),
-            format!("transaction.state.log.min.isr={in_sync}"),
-            format!("min.insync.replicas={in_sync}"),
-            "group.initial.rebalance.delay.ms=0".to_owned(),
-            "journal.file.bytes=16777216".to_owned(),
-            "worker.threads=1".to_owned(),
-        ]
-        .into()
-    }
-}
 
 /// A node with its process.
 pub(super) struct Node {
@@ -77,35 +32,32 @@ pub(super) struct Node {
 
 impl Node {
     /// Starts the process and waits until clients can connect. The process ends with this value.
-    pub async fn start(env: &Env, plan: Plan) -> Result<Self> {
-        env.disk.create_dir_all(&plan.directory)?;
-        let mut command = Command::new(program()?);
-        command.arg("start").arg("--data-dir").arg(&plan.directory);
-        for setting in plan.settings() {
-            command.arg("--override").arg(setting);
-        }
-        command
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .kill_on_drop(true);
-        let mut process = command.spawn()?;
-        if let Some(output) = process.stderr.take() {
-            tokio::spawn(write_log(env.clone(), plan.log(), output));
-        }
+    pub async fn start(env: &Env, output: &Output, cleanup: &Cleanup, plan: Plan) -> Result<Self> {
+        env.disk.create_dir_all(&plan.directory).map_err(|error| {
+            Failure::other(format!("{}: {error}", plan.directory.display()))
+                .help("`--keep DIR` or the variable TMPDIR selects the directory.")
+        })?;
+        let message = format!("node {} did not start", plan.id);
+        let failed = |error| Failure::other(format!("{message}: {error}"));
+        let mut process = spawn(cleanup, &plan).map_err(failed)?;
+        let write = |log| tokio::spawn(write_log(env.clone(), output.clone(), plan.clone(), log));
+        let log = process.stderr.take().map(write);
         let mut ready = String::new();
         if let Some(output) = process.stdout.take() {
-            BufReader::new(output).read_line(&mut ready).await?;
+            BufReader::new(output).read_line(&mut ready).await.map_err(failed)?;
         }
-        if ready.is_empty() {
-            let _ = process.wait().await;
-            let log = env.disk.read(&plan.log(), u64::MAX).unwrap_or_default();
-            let end = log.split_at(log.len().saturating_sub(LOG_SHOWN)).1;
-            let message =
-                format!("node {} did not start\n{}", plan.id, String::from_utf8_lossy(end));
-            return Err(Failure::other(message.trim_end()));
+        if !ready.is_empty() {
+            return Ok(Self { plan, process });
         }
-        Ok(Self { plan, process })
+        let exit = match process.wait().await.map_err(failed)?.code() {
+            Some(code) if code == Exit::Configuration as i32 => Exit::Configuration,
+            _ => Exit::Failed,
+        };
+        let end = match log {
+            Some(log) => log.await.unwrap_or_default(),
+            None => Vec::new(),
+        };
+        Err(Failure::new(exit, format!("{message}\n{}", String::from_utf8_lossy(&end)).trim_end()))
     }
 
     pub fn is_running(&mut self) -> bool {
@@ -118,20 +70,40 @@ impl Node {
     }
 }
 
-/// Appends the log output of a node to its file. Errors only shorten the log.
-async fn write_log(env: Env, path: PathBuf, mut output: impl AsyncRead + Unpin) {
-    let append = |path: &Path| {
-        let file = env.disk.open(path, OpenMode::CREATE)?;
-        let end = file.len()?;
-        std::io::Result::Ok((file, end))
-    };
-    let Ok((file, mut end)) = append(&path) else { return };
-    let mut buffer = vec![0; 8 << 10];
-    while let Ok(length @ 1..) = output.read(&mut buffer).await {
-        let written = buffer.get(..length).unwrap_or_default();
-        if file.write_all_at(&[IoSlice::new(written)], end).is_err() {
-            return;
-        }
-        end += length as u64;
+fn spawn(cleanup: &Cleanup, plan: &Plan) -> io::Result<Child> {
+    let mut command = cleanup.command()?;
+    command.arg("start").arg("--data-dir").arg(&plan.directory);
+    for setting in plan.settings() {
+        command.arg("--override").arg(setting);
     }
+    for variable in own_variables() {
+        command.env_remove(variable);
+    }
+    command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
+}
+
+/// Appends the log output of a node to its file, and returns its end. Errors only shorten the file. Also prints the
+/// warnings about keys of the user, such as those without effect.
+async fn write_log(env: Env, output: Output, plan: Plan, log: ChildStderr) -> Vec<u8> {
+    let file = env.disk.open(&plan.log(), OpenMode::CREATE).ok();
+    let mut position = file.as_ref().and_then(|file| file.len().ok()).unwrap_or(0);
+    let (mut log, mut line, mut end) = (BufReader::new(log), Vec::new(), Vec::new());
+    while let Ok(1..) = log.read_until(b'\n', &mut line).await {
+        if file
+            .as_ref()
+            .is_some_and(|file| file.write_all_at(&[IoSlice::new(&line)], position).is_ok())
+        {
+            position += line.len() as u64;
+        }
+        if let Some((_, warning)) =
+            String::from_utf8_lossy(&line).split_once(" WARN chronik_server::start: ")
+            && plan.id == 1
+            && plan.overrides.iter().any(|(key, _)| warning.contains(key))
+        {
+            output.note(&format!("warning: {}", warning.trim_end()));
+        }
+        end.append(&mut line);
+        end.drain(..end.len().saturating_sub(LOG_SHOWN));
+    }
+    end
 }

@@ -3,16 +3,16 @@
 use std::{process::Stdio, time::Duration};
 
 use chronik_client::{Client, PartitionName, Partitioner, Producer, ProducerOptions, Record};
-use chronik_env::program;
 use chronik_types::ErrorCode;
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
+use super::cleanup::Cleanup;
 use crate::{
     failure::Result,
     topic::{NewTopic, create_topic},
 };
 
-const TOPIC: &str = "orders";
+pub(super) const TOPIC: &str = "orders";
 const GROUP: &str = "billing";
 const PARTITIONS: i32 = 6;
 /// Time between two orders.
@@ -20,7 +20,7 @@ const INTERVAL: Duration = Duration::from_millis(20);
 const CUSTOMERS: [&str; 8] = ["ann", "ben", "eva", "ida", "leo", "mia", "noa", "tom"];
 
 /// Starts the traffic. It ends with the returned process and the runtime.
-pub(super) async fn start(client: &Client) -> Result<Child> {
+pub(super) async fn start(client: &Client, cleanup: &Cleanup) -> Result<Child> {
     let topic =
         NewTopic { name: TOPIC.to_owned(), partitions: Some(PARTITIONS), ..NewTopic::default() };
     match create_topic(client, topic).await {
@@ -32,7 +32,7 @@ pub(super) async fn start(client: &Client) -> Result<Child> {
     }
     let producer = Producer::new(client, ProducerOptions::default()).await?;
     tokio::spawn(produce(client.clone(), producer));
-    let mut consumer = Command::new(program()?);
+    let mut consumer = cleanup.command()?;
     consumer.args([
         "consume",
         TOPIC,
@@ -44,7 +44,7 @@ pub(super) async fn start(client: &Client) -> Result<Child> {
         "--bootstrap",
     ]);
     consumer.arg(client.contact().to_string());
-    consumer.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
+    consumer.stdout(Stdio::null()).stderr(Stdio::null());
     Ok(consumer.spawn()?)
 }
 

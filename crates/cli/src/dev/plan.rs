@@ -1,0 +1,198 @@
+//! Configuration of the nodes of a temporary cluster.
+
+use std::{
+    fmt::Display,
+    path::{Path, PathBuf},
+};
+
+use chronik_env::Env;
+use chronik_types::HostPort;
+
+use super::{DevArgs, ports::Ports};
+use crate::{
+    failure::{Failure, Result},
+    settings::parse_assignment,
+};
+
+/// The ports of the first node, if they are free.
+pub(super) const CLIENT_PORT: u16 = 9092;
+const ADMIN_PORT: u16 = 9644;
+
+/// The file in a kept directory with the ports of the controllers, separated by spaces.
+const CONTROLLER_PORTS: &str = "controller-ports";
+
+/// The keys that differ between the nodes or that the output depends on, by the option that sets them.
+const OWN_KEYS: [(&str, &[&str]); 3] = [
+    (
+        "--port",
+        &["listeners", "advertised.listeners", "admin.listener", "controller.listener.names"],
+    ),
+    ("--keep", &["log.dirs", "log.dir", "journal.dir"]),
+    (
+        "--nodes",
+        &[
+            "node.id",
+            "broker.id",
+            "process.roles",
+            "controller.quorum.voters",
+            "controller.quorum.bootstrap.servers",
+        ],
+    ),
+];
+
+/// The configuration of a node.
+#[derive(Clone, Debug)]
+pub(super) struct Plan {
+    pub id: u16,
+    client_port: u16,
+    admin_port: u16,
+    controller_port: u16,
+    pub directory: PathBuf,
+    /// `controller.quorum.voters`.
+    voters: String,
+    /// The number of nodes in the cluster.
+    nodes: u16,
+    /// The keys and values of the user.
+    pub overrides: Vec<(String, String)>,
+}
+
+/// Parses an argument of `--override`.
+pub(super) fn parse_override(text: &str) -> Result<(String, String), String> {
+    let (key, value) = parse_assignment(text)?;
+    match OWN_KEYS.iter().find(|(_, keys)| keys.contains(&key.as_str())) {
+        None => Ok((key, value)),
+        Some((option, _)) => Err(format!(
+            "`chronik dev` sets {key} for each node; use {option}, or run a node with `chronik start`"
+        )),
+    }
+}
+
+/// The variables that would set the keys of `chronik dev`. A shell can have them for another broker.
+pub(super) fn own_variables() -> impl Iterator<Item = String> {
+    let keys = OWN_KEYS.iter().flat_map(|(_, keys)| *keys);
+    let names = keys.map(|key| key.to_uppercase().replace('.', "_"));
+    names.flat_map(|name| [format!("KAFKA_{name}"), format!("KAFKA_CFG_{name}")])
+}
+
+/// Reserves the ports of all nodes, and returns their configurations.
+pub(super) fn plan(
+    env: &Env,
+    args: &DevArgs,
+    directory: &Path,
+    ports: &mut Ports,
+) -> Result<Vec<Plan>> {
+    let failed = |error| Failure::other(format!("no port is available: {error}"));
+    let controller_ports = controller_ports(env, args, ports)?;
+    let mut plans = Vec::new();
+    for (id, controller_port) in (1..).zip(controller_ports) {
+        let client_port = match args.port {
+            None => ports.prefer(CLIENT_PORT + id - 1).map_err(failed)?,
+            Some(0) => ports.reserve(0).map_err(failed)?,
+            Some(first) => reserve_named(ports, first, id)?,
+        };
+        let admin_port = if args.port == Some(0) { 0 } else { ADMIN_PORT + id - 1 };
+        plans.push(Plan {
+            id,
+            client_port,
+            admin_port: ports.prefer(admin_port).map_err(failed)?,
+            controller_port,
+            directory: directory.join(format!("node{id}")),
+            voters: String::new(),
+            nodes: args.nodes,
+            overrides: args.overrides.clone(),
+        });
+    }
+    let voters = plans.iter().map(|plan| format!("{}@127.0.0.1:{}", plan.id, plan.controller_port));
+    let voters = voters.collect::<Vec<_>>().join(",");
+    plans.iter_mut().for_each(|plan| plan.voters.clone_from(&voters));
+    Ok(plans)
+}
+
+/// Reserves the ports of the controllers. Those of a kept cluster cannot change, because its metadata contains them.
+fn controller_ports(env: &Env, args: &DevArgs, ports: &mut Ports) -> Result<Vec<u16>> {
+    let file = args.keep.as_ref().map(|directory| (directory, directory.join(CONTROLLER_PORTS)));
+    let mut numbers = vec![0; args.nodes.into()];
+    if let Some((directory, path)) = &file
+        && env.disk.exists(path)
+    {
+        let failed = |error: &dyn Display| Failure::other(format!("{}: {error}", path.display()));
+        let text = env.disk.read(path, 1 << 10).map_err(|error| failed(&error))?;
+        let kept: Result<_, _> =
+            String::from_utf8_lossy(&text).split_whitespace().map(str::parse).collect();
+        numbers = kept.map_err(|error| failed(&error))?;
+        if numbers.len() != usize::from(args.nodes) {
+            let text =
+                format!("{} contains a cluster of {} nodes", directory.display(), numbers.len());
+            return Err(Failure::usage(text)
+                .help(format!("Use `--nodes {}`, or another directory.", numbers.len())));
+        }
+    }
+    for port in &mut numbers {
+        let failed = |error| Failure::other(format!("port {port} for a controller: {error}"));
+        *port = ports.reserve(*port).map_err(failed)?;
+    }
+    // A single controller never connects to its own port.
+    if let Some((directory, path)) = file.filter(|_| args.nodes > 1) {
+        let text = numbers.iter().map(u16::to_string).collect::<Vec<_>>().join(" ");
+        let written = env
+            .disk
+            .create_dir_all(directory)
+            .and_then(|()| env.disk.write_atomically(&path, text.as_bytes()));
+        written.map_err(|error| Failure::other(format!("{}: {error}", path.display())))?;
+    }
+    Ok(numbers)
+}
+
+fn reserve_named(ports: &mut Ports, first: u16, id: u16) -> Result<u16> {
+    let too_high = || Failure::usage(format!("--port {first} leaves no port for node {id}"));
+    let port = first.checked_add(id - 1).ok_or_else(too_high)?;
+    ports.reserve(port).map_err(|error| {
+        Failure::other(format!("port {port}: {error}")).help("`--port 0` selects free ports.")
+    })
+}
+
+impl Plan {
+    /// The address for clients.
+    pub fn address(&self) -> HostPort {
+        HostPort { host: "127.0.0.1".to_owned(), port: self.client_port }
+    }
+
+    /// The URL of the console.
+    pub fn admin(&self) -> String {
+        format!("http://127.0.0.1:{}", self.admin_port)
+    }
+
+    /// The file with the log output.
+    pub fn log(&self) -> PathBuf {
+        self.directory.with_extension("log")
+    }
+
+    /// The arguments of `--override`; later ones have precedence.
+    pub fn settings(&self) -> Vec<String> {
+        let Self { id, client_port, admin_port, controller_port, voters, nodes, .. } = self;
+        let replicas = nodes.min(&3);
+        // Records stay writable while one of three nodes is stopped.
+        let in_sync = if *replicas == 3 { 2 } else { 1 };
+        [
+            format!("node.id={id}"),
+            format!("controller.quorum.voters={voters}"),
+            format!(
+                "listeners=PLAINTEXT://127.0.0.1:{client_port},CONTROLLER://127.0.0.1:{controller_port}"
+            ),
+            "controller.listener.names=CONTROLLER".to_owned(),
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned(),
+            format!("admin.listener=127.0.0.1:{admin_port}"),
+            format!("default.replication.factor={replicas}"),
+            format!("offsets.topic.replication.factor={replicas}"),
+            format!("transaction.state.log.replication.factor={replicas}"),
+            format!("transaction.state.log.min.isr={in_sync}"),
+            format!("min.insync.replicas={in_sync}"),
+            "group.initial.rebalance.delay.ms=0".to_owned(),
+            "journal.file.bytes=16777216".to_owned(),
+            "worker.threads=1".to_owned(),
+        ]
+        .into_iter()
+        .chain(self.overrides.iter().map(|(key, value)| format!("{key}={value}")))
+        .collect()
+    }
+}
