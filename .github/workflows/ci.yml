@@ -38,3 +38,22 @@ jobs:
         with:
           name: logs
           path: target/ci/*.log
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install
+      - run: cargo check --locked --target aarch64-apple-darwin
+      - name: Test the wheel
+        # A release waits for this workflow, and macOS is not a tested system yet.
+        continue-on-error: true
+        env:
+          MATURIN_PEP517_ARGS: --profile dev
+        run: |
+          python3 -m venv "$RUNNER_TEMP/python"
+          "$RUNNER_TEMP/python/bin/pip" install --constraint tests/clients/python/requirements.txt . confluent-kafka pytest
+          "$RUNNER_TEMP/python/bin/pytest" tests/packages

@@ -18,7 +18,10 @@ const PROGRAMS: &[(&str, &str)] = &[
 /// `tests` and `chaos` have steps of their own, because they use several cores and have short deadlines.
 const STEPS: &[&[Lane]] = &[
     &[&[TESTS]],
-    &[&[CLIENTS, RELEASES], &[DIFFERENTIAL, AUTHORIZATION, CLUSTER, SECURE, TRANSACTIONS, CONSOLE]],
+    &[
+        &[CLIENTS, RELEASES, FIXTURE],
+        &[DIFFERENTIAL, AUTHORIZATION, CLUSTER, SECURE, TRANSACTIONS, CONSOLE],
+    ],
     &[&[CHAOS, OUTAGES]],
 ];
 
@@ -49,6 +52,7 @@ const TRANSACTIONS: Stage = suite(
     &["clients"],
 );
 const RELEASES: Stage = suite("releases", "tests/upgrade/run --fixtures", &["programs", "clients"]);
+const FIXTURE: Stage = suite("fixture", "tests/packages/run fixture", &["clients"]);
 const CONSOLE: Stage = suite("console", "tests/console/run", &["console"]);
 const CHAOS: Stage = suite("chaos", "tests/chaos/run", &["programs", "clients"]);
 const OUTAGES: Stage =
@@ -81,6 +85,10 @@ const SOAK: Lane = &[
         .needs(&["programs", "clients", "promtool"]),
     Stage::new("false-alarms", 90, "tests/chaos/false_alarms.py").needs(&["programs"]),
     Stage::new("transactions-long", 120, "tests/transactions/run --long").needs(&["clients"]),
+    Stage::new("wheel", 60, "tests/packages/run wheel").needs(&["programs"]),
+    Stage::new("cargo-install", 60, "tests/packages/run cargo").needs(&["programs"]),
+    Stage::new("deb", 90, "tests/packages/run deb").needs(&["programs", "cargo-deb"]),
+    Stage::new("macos", 30, "tests/macos"),
     Stage::new("tls", 60, "tests/tls/run"),
     Stage::new(
         "transcripts",
