@@ -33,6 +33,7 @@ mod process_env;
 mod real;
 mod rng;
 mod sim;
+pub mod stream;
 mod timer;
 
 use std::sync::Arc;
