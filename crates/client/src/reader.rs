@@ -162,6 +162,12 @@ impl Reader {
         self.cursors.contains_key(partition)
     }
 
+    /// The offset at which a partition is read next. It is also after markers and aborted records.
+    #[must_use]
+    pub fn next_offset(&self, partition: &PartitionName) -> Option<i64> {
+        self.cursors.get(partition).map(|cursor| cursor.next_offset)
+    }
+
     /// Waits for the next records; `None` when all ranges are read. The caller can stop waiting at any time,
     /// and can continue after an error.
     ///
