@@ -171,7 +171,7 @@ messages! {
     }
     struct ClientReport { 1 = node, 2 = name, 3 = connections, 4 = seconds, 5 = usage }
     struct ReadPosition { 1 = topic_id, 2 = partition, 3 = offset, 4 = needs_time }
-    struct Unread { 1 = end, 2 = time_ms, 3 = has_no_records }
+    struct Unread { 1 = end, 2 = time_ms, 3 = has_no_records, 4 = start }
     struct DiskTimes { 1 = node, 2 = sync_ms, 3 = sync_p99_ms, 4 = write_p99_ms }
     struct Latency { 1 = apis, 2 = slowest, 3 = disks }
     struct ApiLatency { 1 = api, 2 = requests, 3 = phases }

@@ -256,7 +256,7 @@ layouts! {
     }
     struct ClientReport { node, name, connections, seconds, usage }
     struct ReadPosition { topic_id, partition, offset, needs_time }
-    struct Unread { end, time_ms, has_no_records }
+    struct Unread { end, time_ms, has_no_records; start }
     struct DiskTimes { node, sync_ms, sync_p99_ms, write_p99_ms }
     struct Latency { apis, slowest, disks }
     struct ApiLatency { api, requests, phases }

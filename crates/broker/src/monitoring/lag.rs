@@ -5,7 +5,7 @@
 //! ```
 //!
 //! **Invariants**
-//! - The time of a record is requested once while a group stays at it.
+//! - The time of a record is requested once while a group stays at it, unless the record has been deleted.
 //! - The lag in a partition without a responding leader is unknown, never 0.
 
 #[cfg(test)]
@@ -32,7 +32,7 @@ const POSITIONS_AT_ONCE: usize = 2_000;
 /// The unread records of one or more partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Lag {
-    /// The offsets after the committed ones.
+    /// The offsets after the committed ones, without those of deleted records.
     pub records: i64,
     /// The age of the oldest unread record; `None` if it has not been read yet.
     pub millis: Option<i64>,
@@ -100,7 +100,7 @@ impl LagMeter {
         let lag_of = |position: GroupPosition| {
             let at = (position.tp, position.offset);
             let lag = found.get(&at).map(|unread| {
-                let records = unread.end.since(position.offset).max(0);
+                let records = unread.end.since(position.offset.max(unread.start)).max(0);
                 if records == 0 || unread.has_no_records {
                     return Lag { records, ..Lag::NONE };
                 }

@@ -429,6 +429,7 @@ pub(super) fn unread(g: &mut Samples) -> Vec<Option<Unread>> {
             end: Offset(g.int().into()),
             time_ms: g.maybe(|g| g.int().into()),
             has_no_records: g.flag(),
+            start: Offset::ZERO,
         })
     })
 }

@@ -111,6 +111,15 @@ async fn the_coordinator_reports_the_lag_in_partitions_of_other_leaders() {
         let partition = r#"group_partition_lag_records{group="slow",topic="orders",partition="0"}"#;
         assert_eq!(of(partition), 6.0);
     }
+    // Deleted records are not unread, and have no age.
+    produce(leader, ("orders", 0), 2, 2_000).await;
+    let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset: 10 }];
+    let topics = vec![DeleteRecordsTopic { name: "orders".into(), partitions }];
+    send(leader, 2, &DeleteRecordsRequest { topics, timeout_ms: 30_000 }).await.unwrap();
+    let text = lag_text(coordinator).await;
+    assert_eq!(value(&text, r#"group_lag_records{group="slow",topic="orders"}"#), Some(7.0));
+    let seconds = value(&text, r#"group_lag_seconds{group="slow",topic="orders"}"#).unwrap();
+    assert!((2_000.0..2_600.0).contains(&seconds), "{seconds}");
     assert!(!lag_text(leader).await.contains("slow"));
     cluster.fence(2);
     assert!(!lag_text(coordinator).await.contains("slow"), "unknown lag is not 0");

@@ -38,6 +38,8 @@ pub(crate) struct Unread {
     pub time_ms: Option<i64>,
     /// Only transaction markers follow, or the records have been deleted.
     pub has_no_records: bool,
+    /// The log start offset; 0 from nodes that do not report it.
+    pub start: Offset,
 }
 
 /// Handles [`kind::DESCRIBE_UNREAD`]; `None` if the message is malformed.
@@ -62,8 +64,11 @@ pub(super) async fn describe(broker: &Broker, positions: &[ReadPosition]) -> Vec
             results.push(None);
             continue;
         };
-        let mut unread = Unread { end, time_ms: None, has_no_records: false };
-        if let Some(log) = log.filter(|_| position.needs_time && position.offset < end)
+        let start = log.as_ref().map_or(Offset::ZERO, |log| log.start());
+        let mut unread = Unread { end, time_ms: None, has_no_records: false, start };
+        // The first unread record changes while retention deletes unread ones.
+        let needs_time = position.needs_time || position.offset < start;
+        if let Some(log) = log.filter(|_| needs_time && position.offset < end)
             && segment_reads < SEGMENT_READS_MAX
             && clock.monotonic() < deadline
         {
