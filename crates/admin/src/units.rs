@@ -54,39 +54,112 @@ pub fn duration(millis: i64) -> String {
     }
 }
 
-/// Parses `500ms`, `10s`, `15m`, `2h` or `3d`.
-pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let (number, unit) = text.split_at_checked(digits).unwrap_or_default();
-    let factor = match unit {
-        "ms" => 1,
-        "s" => 1000,
-        "m" | "min" => 60_000,
-        "h" => 3_600_000,
-        "d" => 86_400_000,
-        _ => 0,
-    };
-    let millis = number.parse::<u64>().ok().and_then(|number| number.checked_mul(factor));
-    let millis = millis.filter(|_| factor > 0);
-    millis
-        .map(Duration::from_millis)
-        .ok_or_else(|| "expected a duration such as 500ms, 10s, 15m, 2h or 3d".to_owned())
+/// Parses `1000` or `1,000`.
+pub fn parse_count(text: &str) -> Result<i64, String> {
+    let number = text.replace(',', "").parse().ok();
+    let is_exact = |number: &i64| *number >= 0 && (!text.contains(',') || count(*number) == text);
+    number.filter(is_exact).ok_or_else(|| "expected a number such as 1000".to_owned())
 }
 
-/// Parses `1000`, `50k`, `50kB`, `50MB` or `1GB`, in powers of 1000.
-pub fn parse_size(text: &str) -> Result<u64, String> {
-    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let (number, unit) = text.split_at_checked(digits).unwrap_or_default();
-    let factor = match unit.trim_end_matches(['b', 'B']).to_ascii_lowercase().as_str() {
-        "" => 1,
-        "k" => 1000,
-        "m" => 1_000_000,
-        "g" => 1_000_000_000,
-        _ => 0,
+/// Parses `500ms`, `1h30m`, `1.5h`, `3 days` or `PT15M`.
+pub fn parse_duration(text: &str) -> Result<Duration, String> {
+    let parse = || {
+        let text = without_iso_letters(text.trim())?;
+        let (mut rest, mut nanos) = (text.as_str(), None::<u128>);
+        while !rest.is_empty() {
+            let (number, unit, after) = split_quantity(rest);
+            nanos = Some(nanos.unwrap_or(0).checked_add(multiply(number, unit_nanos(unit)?)?)?);
+            rest = after;
+        }
+        // Kafka's protocol has signed milliseconds.
+        let millis = i64::try_from(nanos? / 1_000_000).ok()?.unsigned_abs();
+        Some(Duration::from_millis(millis) + Duration::from_nanos((nanos? % 1_000_000) as u64))
     };
-    let size = number.parse::<u64>().ok().and_then(|number| number.checked_mul(factor));
-    size.filter(|_| factor > 0)
-        .ok_or_else(|| "expected a size such as 1000, 50k or 10MB".to_owned())
+    parse().ok_or_else(|| "expected a duration such as 500ms, 10s, 15m, 1h30m or 3d".to_owned())
+}
+
+/// Converts ISO 8601, as in Kafka's tools: `P1DT2H` becomes `1d2h`. Months have no fixed length.
+fn without_iso_letters(text: &str) -> Option<String> {
+    let Some(period) = text.strip_prefix('P') else { return Some(text.to_owned()) };
+    let (days, time) = period.split_once('T').unwrap_or((period, ""));
+    (!days.contains(['M', 'm'])).then(|| format!("{days}{time}").to_ascii_lowercase())
+}
+
+fn unit_nanos(unit: &str) -> Option<u128> {
+    const SECOND: u128 = 1_000_000_000;
+    Some(match unit.to_lowercase().as_str() {
+        // Other tools mean a month.
+        _ if unit == "M" => return None,
+        "ns" => 1,
+        "us" | "µs" => 1000,
+        "ms" | "msec" | "millis" | "millisecond" | "milliseconds" => 1_000_000,
+        "s" | "sec" | "secs" | "second" | "seconds" => SECOND,
+        "m" | "min" | "mins" | "minute" | "minutes" => 60 * SECOND,
+        "h" | "hr" | "hrs" | "hour" | "hours" => 3600 * SECOND,
+        "d" | "day" | "days" => 86_400 * SECOND,
+        "w" | "week" | "weeks" => 7 * 86_400 * SECOND,
+        _ => return None,
+    })
+}
+
+/// Parses `1000`, `50k` or `1.2 GB` in powers of 1000, and `10MiB` or `1Gi` in powers of 1024.
+pub fn parse_size(text: &str) -> Result<u64, String> {
+    let parse = || {
+        let (number, unit, "") = split_quantity(text.trim()) else {
+            return parse_count(text).ok().map(i64::unsigned_abs);
+        };
+        let unit = unit.to_ascii_lowercase();
+        let prefix = ["bytes", "byte", "b"].iter().find_map(|end| unit.strip_suffix(end));
+        let prefix = prefix.unwrap_or(&unit);
+        if prefix.is_empty() {
+            return number.parse().ok();
+        }
+        let (letter, base) = prefix.strip_suffix('i').map_or((prefix, 1000), |one| (one, 1024));
+        let (power, _) =
+            (1..).zip(["k", "m", "g", "t", "p", "e"]).find(|(_, one)| *one == letter)?;
+        multiply(number, u128::pow(base, power))?.try_into().ok()
+    };
+    parse().ok_or_else(|| "expected a size such as 1000, 50k, 1.5GB or 10MiB".to_owned())
+}
+
+/// The number at the start of a text, its unit, and the rest.
+fn split_quantity(text: &str) -> (&str, &str, &str) {
+    fn split(text: &str, belongs: fn(char) -> bool) -> (&str, &str) {
+        let (part, rest) = text.split_at(text.find(|c| !belongs(c)).unwrap_or(text.len()));
+        (part, rest.trim_start())
+    }
+    let (number, rest) = split(text, |c| c.is_ascii_digit() || c == '.');
+    let (unit, rest) = split(rest, char::is_alphabetic);
+    (number, unit, rest)
+}
+
+/// The product of a decimal number and a factor, rounded down.
+fn multiply(number: &str, factor: u128) -> Option<u128> {
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let digits: u128 = format!("{whole}{fraction}").parse().ok()?;
+    Some(digits.checked_mul(factor)? / 10_u128.checked_pow(fraction.len().try_into().ok()?)?)
+}
+
+/// The value of a configuration key without a unit, as a cluster expects it: `7d` is `604800000` for `retention.ms`.
+/// The name of a key shows its unit. Values of other keys stay unchanged.
+pub fn plain_setting(key: &str, value: &str) -> Result<String, String> {
+    if !value.starts_with(|c: char| c.is_ascii_digit()) || value.parse::<f64>().is_ok() {
+        return Ok(value.to_owned());
+    }
+    let last = key.rsplit('.').next().unwrap_or_default();
+    let is_size = key.split('.').any(|word| word == "bytes")
+        || [".throttled.rate", ".buffer.size", ".receive.size"]
+            .iter()
+            .any(|end| key.ends_with(end));
+    let number = match unit_nanos(last) {
+        _ if is_size => parse_size(value.trim_end_matches("/s")).map(u128::from),
+        Some(unit) => parse_duration(value).and_then(|time| match time.as_nanos() % unit {
+            0 => Ok(time.as_nanos() / unit),
+            _ => Err(format!("expected a whole number of {last}")),
+        }),
+        None => return Ok(value.to_owned()),
+    };
+    number.map(|number| number.to_string()).map_err(|reason| format!("{key}: {reason}"))
 }
 
 #[cfg(test)]
@@ -105,16 +178,54 @@ mod tests {
     }
 
     #[test]
-    fn durations_and_sizes_are_parsed() {
-        assert_eq!(parse_duration("15m"), Ok(Duration::from_secs(900)));
-        assert_eq!(parse_duration("250ms"), Ok(Duration::from_millis(250)));
-        assert_eq!(parse_size("50MB"), Ok(50_000_000));
-        assert_eq!(parse_size("8k"), Ok(8000));
-        for text in ["", "s", "5", "-5s", "5 s", "99999999999999999999d"] {
+    fn durations_are_parsed() {
+        for text in ["90m", "1h30m", "1h 30 min", "1.5h", "5400 seconds", "PT1H30M", "1H30m0s"] {
+            assert_eq!(parse_duration(text), Ok(Duration::from_secs(5400)), "{text}");
+        }
+        assert_eq!(parse_duration("P1W1DT1S"), Ok(Duration::from_secs(8 * 86_400 + 1)));
+        assert_eq!(parse_duration("0.6 ms"), Ok(Duration::from_micros(600)));
+        let huge = "99999999999999999999d";
+        for text in ["", "s", "5", "-5s", "1h30", "1M", "P1M", "P", "1,5h", "1.2.3s", "1h-", huge] {
             assert!(parse_duration(text).is_err(), "{text}");
         }
-        for text in ["", "k", "-5", "5x", "99999999999999999999"] {
+    }
+
+    #[test]
+    fn sizes_are_parsed() {
+        let texts = ["50MB", "8k", "10MiB", "1Gi", "1.5 kB", "512 bytes", "1,000"];
+        let expected = [50_000_000, 8000, 10 << 20, 1 << 30, 1500, 512, 1000];
+        assert_eq!(texts.map(parse_size), expected.map(Ok));
+        for text in ["", "k", "-5", "5x", "5i", "1.5", "1,5", "1,500MB", "1k1", "99EB"] {
             assert!(parse_size(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn printed_values_are_parsed() {
+        for number in (0..18).map(|power| 12 * 10_i64.pow(power)) {
+            assert_eq!(parse_count(&count(number)), Ok(number));
+            assert_eq!(parse_size(&bytes(number)), Ok(number.unsigned_abs()));
+            let parsed = parse_duration(&duration(number)).unwrap();
+            assert_eq!(duration(parsed.as_millis().try_into().unwrap()), duration(number));
+        }
+    }
+
+    #[test]
+    fn settings_get_the_unit_of_their_key() {
+        for (key, value, expected) in [
+            ("retention.ms", "7d", "604800000"),
+            ("retention.ms", "-1", "-1"),
+            ("log.retention.hours", "1 week", "168"),
+            ("segment.bytes", "1GiB", "1073741824"),
+            ("log.cleaner.io.max.bytes.per.second", "1.7E308", "1.7E308"),
+            ("log.scrub.bytes.per.second", "5MB/s", "5000000"),
+            ("leader.replication.throttled.replicas", "0:1,1:2", "0:1,1:2"),
+            ("ssl.key.password", "7d", "7d"),
+        ] {
+            assert_eq!(plain_setting(key, value).as_deref(), Ok(expected), "{key}");
+        }
+        for (key, value) in [("a.ms", "1GB"), ("a.bytes", "7d"), ("a.hours", "90m")] {
+            assert!(plain_setting(key, value).unwrap_err().starts_with(key));
         }
     }
 }
