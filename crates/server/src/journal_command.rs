@@ -82,11 +82,13 @@ fn skip(disk: &dyn Disk, node: &NodeArgs) -> Result<(), JournalError> {
     options.max_bytes = config.journal.max_bytes;
     let skipped = chronik_journal::skip_damage(disk, &options)?;
     drop(locked);
+    // A closed pipe is not an error.
+    let mut out = io::stdout().lock();
     if skipped.is_empty() {
-        println!("no damage found");
+        let _ = writeln!(out, "no damage found");
     }
     for damage in skipped {
-        println!("skipped: {damage}");
+        let _ = writeln!(out, "skipped: {damage}");
     }
     Ok(())
 }
