@@ -22,7 +22,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("peer", &["types", "protocol", "env"]),
     ("client", &["types", "protocol", "env", "security"]),
     ("admin", &["types", "protocol", "security", "planner", "client"]),
-    ("cli", &["types", "protocol", "env", "security", "client", "admin"]),
+    ("cli", &["types", "protocol", "env", "security", "config", "client", "admin"]),
     ("console", &["types", "protocol", "env", "security", "client", "admin"]),
     (
         "broker",

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use chronik_client::{Client, Isolation, PartitionName, Position, Topic};
+use chronik_types::Timestamp;
 
 use crate::Result;
 
@@ -43,6 +44,60 @@ pub async fn read(
         }
     }
     Ok(extents)
+}
+
+/// A position for a change that a partition does not have.
+#[derive(Debug, PartialEq, Eq)]
+pub struct OutOfRange {
+    /// The position and the partition.
+    pub message: String,
+    /// The next step.
+    pub help: String,
+}
+
+impl OutOfRange {
+    /// An offset outside the extent of a partition.
+    #[must_use]
+    pub fn offset(partition: &PartitionName, offset: i64, extent: Extent) -> Self {
+        let (start, end) = (extent.start.unwrap_or(0), extent.end.unwrap_or(0));
+        let help = match epoch_time(offset) {
+            Some(_) => format!("A time is written as @{offset}."),
+            None => {
+                "Use `start` or `end`, or select the partitions that have this offset.".to_owned()
+            }
+        };
+        let message =
+            format!("{partition} has no offset {offset}; it starts at {start} and ends at {end}");
+        Self { message, help }
+    }
+
+    /// A time after the present and after all records of a partition.
+    #[must_use]
+    pub fn future(partition: &PartitionName) -> Self {
+        let message = format!("the time is in the future, and after all records of {partition}");
+        Self { message, help: "Use `end` for the position after the last record.".to_owned() }
+    }
+}
+
+/// The time that a number probably means: 13 digits are milliseconds since the Unix epoch, and 10 digits seconds.
+#[must_use]
+pub fn epoch_time(number: i64) -> Option<Timestamp> {
+    match number.checked_ilog10()? + 1 {
+        10 => Some(Timestamp(number * 1000)),
+        13 => Some(Timestamp(number)),
+        _ => None,
+    }
+}
+
+/// The partitions that must have the position of a change. An empty one has nothing to lose, so it does not prevent the
+/// change of others.
+pub fn decisive(
+    extents: &BTreeMap<PartitionName, Extent>,
+) -> impl Iterator<Item = (&PartitionName, Extent)> {
+    let has_records = extents.values().any(|extent| extent.records() > 0);
+    let known = extents.iter().filter(|(_, extent)| extent.end.is_some());
+    let known = known.map(|(name, extent)| (name, *extent));
+    known.filter(move |(_, extent)| !has_records || extent.records() > 0)
 }
 
 /// The names of all partitions of a topic.

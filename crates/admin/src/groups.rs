@@ -1,6 +1,6 @@
 //! Consumer groups: description, deletion, and moves of committed offsets.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use chronik_client::{
     Client, Committed, Connection, Error, Group, GroupMember, GroupOffsets, Isolation,
@@ -13,7 +13,7 @@ use utoipa::ToSchema;
 
 use crate::{
     Result,
-    extent::{self, Extent},
+    extent::{self, Extent, OutOfRange},
     lag::{self, PartitionLag, Total},
 };
 
@@ -149,7 +149,7 @@ pub async fn read(
         return Err(Rejection::from(ErrorCode::GroupIdNotFound).about(about()));
     }
     let mut lags = lag::read(client, &committed).await?;
-    lag::add_ages(client, &mut lags, now).await?;
+    lag::add_ages(client, &mut lags, now).await;
     let lags = lags.remove(group).unwrap_or_default();
     Ok((state, lags))
 }
@@ -222,59 +222,100 @@ async fn request_deletion(
         .collect())
 }
 
-/// The new offsets, within the existing records.
+/// The changes that move a group to a position, or the reason why a partition does not have it.
 ///
 /// # Errors
 /// See [`Error`]. A partition without a leader is an error.
-pub async fn resolve(
+pub async fn plan_seek(
     client: &Client,
     to: Destination,
     partitions: &[PartitionName],
     committed: &GroupOffsets,
-) -> Result<BTreeMap<PartitionName, i64>> {
-    let extents = extent::read(client, partitions, Isolation::ReadUncommitted).await?;
+) -> Result<Result<Vec<Move>, OutOfRange>> {
+    let extents = read_extents(client, partitions).await?;
     let mut times = BTreeMap::new();
     if let Destination::Time(time) = to {
         let position = Position::Time(time);
         let request = partitions.iter().map(|partition| (partition.clone(), position)).collect();
         for (partition, found) in client.list_offsets(request, Isolation::ReadUncommitted).await? {
             let found = found.map_err(|rejection| rejection.about(partition.to_string()))?;
-            times.insert(partition, found.map(|found| found.offset));
+            times.extend(found.map(|found| (partition, found.offset)));
+        }
+        let passed = extent::decisive(&extents).find(|(name, _)| !times.contains_key(*name));
+        if let Some((name, _)) = passed.filter(|_| time > client.env().clock.wall()) {
+            return Ok(Err(OutOfRange::future(name)));
         }
     }
-    let mut new = BTreeMap::new();
-    for (partition, extent) in &extents {
-        let Extent { start: Some(start), end: Some(end) } = *extent else {
-            let missing = Rejection::from(ErrorCode::LeaderNotAvailable);
-            return Err(missing.about(partition.to_string()));
-        };
-        let old = committed.get(partition).map_or(start, |committed| committed.offset);
-        let offset = match to {
+    let wanted = |name: &PartitionName, extent: Extent| {
+        let (start, end) = bounds(extent).into_inner();
+        let old = committed.get(name).map_or(start, |old| old.offset.clamp(start, end));
+        match to {
             Destination::Start => start,
             Destination::End => end,
             Destination::Offset(offset) => offset,
             Destination::Relative(records) => old.saturating_add(records),
-            Destination::Time(_) => times.get(partition).copied().flatten().unwrap_or(end),
-        };
-        new.insert(partition.clone(), offset.clamp(start, end.max(start)));
-    }
-    Ok(new)
-}
-
-/// The differences between new and committed offsets.
-#[must_use]
-pub fn moves(new: &BTreeMap<PartitionName, i64>, committed: &GroupOffsets) -> Vec<Move> {
-    let change = |(partition, new): (&PartitionName, &i64)| {
-        let old = committed.get(partition).map(|committed| committed.offset);
-        Move {
-            topic: partition.topic.to_string(),
-            partition: partition.partition,
-            old,
-            new: *new,
-            difference: old.map(|old| new - old),
+            Destination::Time(_) => times.get(name).map_or(end, |found| start.max(*found).min(end)),
         }
     };
-    new.iter().map(change).collect()
+    for (name, extent) in extent::decisive(&extents) {
+        if !bounds(extent).contains(&wanted(name, extent)) {
+            return Ok(Err(OutOfRange::offset(name, wanted(name, extent), extent)));
+        }
+    }
+    let change = |(name, extent): (&PartitionName, &Extent)| {
+        let new = if extent.records() > 0 { wanted(name, *extent) } else { *bounds(*extent).end() };
+        Move::new(name, *extent, committed, new)
+    };
+    Ok(Ok(extents.iter().map(change).collect()))
+}
+
+/// The changes that restore saved offsets. Their records can have been deleted since.
+///
+/// # Errors
+/// See [`Error`]. A partition without a leader is an error.
+pub async fn plan_restore(
+    client: &Client,
+    saved: &BTreeMap<PartitionName, i64>,
+    committed: &GroupOffsets,
+) -> Result<Result<Vec<Move>, OutOfRange>> {
+    let extents = read_extents(client, &saved.keys().cloned().collect::<Vec<_>>()).await?;
+    let change = |(name, offset): (&PartitionName, &i64)| {
+        let extent = extents.get(name).copied().unwrap_or_default();
+        match (0..=*bounds(extent).end()).contains(offset) {
+            true => Ok(Move::new(name, extent, committed, *offset)),
+            false => Err(OutOfRange::offset(name, *offset, extent)),
+        }
+    };
+    Ok(saved.iter().map(change).collect())
+}
+
+async fn read_extents(
+    client: &Client,
+    partitions: &[PartitionName],
+) -> Result<BTreeMap<PartitionName, Extent>> {
+    let extents = extent::read(client, partitions, Isolation::ReadUncommitted).await?;
+    match extents.iter().find(|(_, extent)| extent.start.is_none() || extent.end.is_none()) {
+        Some((name, _)) => {
+            Err(Rejection::from(ErrorCode::LeaderNotAvailable).about(name.to_string()))
+        }
+        None => Ok(extents),
+    }
+}
+
+/// The offsets that a group can have.
+fn bounds(extent: Extent) -> RangeInclusive<i64> {
+    let start = extent.start.unwrap_or(0);
+    start..=extent.end.unwrap_or(0).max(start)
+}
+
+impl Move {
+    fn new(name: &PartitionName, extent: Extent, committed: &GroupOffsets, new: i64) -> Self {
+        let old = committed.get(name).map(|committed| committed.offset);
+        // Deleted records are neither skipped nor read again.
+        let (start, end) = bounds(extent).into_inner();
+        let difference = old.map(|old| new.clamp(start, end) - old.clamp(start, end));
+        Self { topic: name.topic.to_string(), partition: name.partition, old, new, difference }
+    }
 }
 
 /// Commits new offsets of a group, which must not have members.
@@ -284,10 +325,11 @@ pub fn moves(new: &BTreeMap<PartitionName, i64>, committed: &GroupOffsets) -> Ve
 pub async fn commit(
     client: &Client,
     group: &str,
-    new: BTreeMap<PartitionName, i64>,
+    moves: &[Move],
 ) -> Result<Results<PartitionName, ()>> {
-    let offsets = new.into_iter().map(|(partition, offset)| {
-        (partition, Committed { offset, leader_epoch: -1, metadata: String::new() })
+    let offsets = moves.iter().map(|one| {
+        let partition = PartitionName::new(one.topic.as_str(), one.partition);
+        (partition, Committed { offset: one.new, leader_epoch: -1, metadata: String::new() })
     });
     let results = client.commit_offsets(group, &offsets.collect()).await?;
     let explained = |rejection: Rejection| match rejection.code {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use chronik_client::{
-    Client, Committed, Fetched, GroupOffsets, Isolation, PartitionName, Position, Range,
+    Client, Committed, Error, Fetched, GroupOffsets, Isolation, PartitionName, Position, Range,
     ReadOptions, Reader,
 };
 use chronik_types::Timestamp;
@@ -29,10 +29,21 @@ pub struct PartitionLag {
     pub committed: i64,
     /// The offset after the last record; `None` if the partition has no leader or does not exist.
     pub end: Option<i64>,
-    /// The number of offsets after the committed one.
+    /// The number of offsets after the committed one, without those of deleted records.
     pub lag: Option<i64>,
     /// The age of the first unread record.
     pub behind_ms: Option<i64>,
+}
+
+impl PartitionLag {
+    /// The partition, and the offset from which the group reads. It is after the committed one if unread records have
+    /// been deleted.
+    #[must_use]
+    pub fn first_unread(&self) -> (PartitionName, i64) {
+        let first = self.end.zip(self.lag).map(|(end, lag)| end.saturating_sub(lag));
+        let offset = first.unwrap_or(self.committed).max(self.committed);
+        (PartitionName::new(self.topic.as_str(), self.partition), offset)
+    }
 }
 
 /// The lag of several partitions.
@@ -62,7 +73,15 @@ pub async fn read_ends(
     client: &Client,
     partitions: impl IntoIterator<Item = PartitionName>,
 ) -> Result<Ends> {
-    let request = partitions.into_iter().map(|partition| (partition, Position::End)).collect();
+    read_offsets(client, partitions, Position::End).await
+}
+
+async fn read_offsets(
+    client: &Client,
+    partitions: impl IntoIterator<Item = PartitionName>,
+    position: Position,
+) -> Result<HashMap<PartitionName, i64>> {
+    let request = partitions.into_iter().map(|partition| (partition, position)).collect();
     let ends = client.list_offsets(request, Isolation::ReadUncommitted).await?;
     Ok(ends
         .into_iter()
@@ -78,7 +97,28 @@ pub async fn read(
     let partitions: BTreeSet<&PartitionName> =
         groups.values().flat_map(GroupOffsets::keys).collect();
     let ends = read_ends(client, partitions.into_iter().cloned()).await?;
-    Ok(compare(groups, |partition| ends.get(partition).copied()))
+    let mut lags = compare(groups, |partition| ends.get(partition).copied());
+    exclude_deleted(client, &mut lags).await?;
+    Ok(lags)
+}
+
+/// Reduces the result of [`compare`] by the records that retention or a trim has deleted.
+///
+/// # Errors
+/// See [`Error`].
+pub async fn exclude_deleted(
+    client: &Client,
+    groups: &mut BTreeMap<String, Vec<PartitionLag>>,
+) -> Result<()> {
+    let behind = groups.values().flatten().filter(|one| one.lag > Some(0));
+    let partitions: BTreeSet<_> = behind.map(|one| one.first_unread().0).collect();
+    let starts = read_offsets(client, partitions, Position::Start).await?;
+    for one in groups.values_mut().flatten() {
+        if let (Some(start), Some(end)) = (starts.get(&one.first_unread().0), one.end) {
+            one.lag = one.lag.min(Some(end.saturating_sub(*start).max(0)));
+        }
+    }
+    Ok(())
 }
 
 /// Compares the committed offsets of groups with the ends of the partitions.
@@ -106,34 +146,28 @@ pub fn compare(
 /// Timestamps of records, which do not change.
 pub type Times = HashMap<(PartitionName, i64), Timestamp>;
 
-/// Adds the ages of the first unread records. Returns false if there are too many.
-///
-/// # Errors
-/// See [`chronik_client::Error`].
+/// Adds the ages of the first unread records, where they can be read. Returns false if there are too many.
 pub async fn add_ages(
     client: &Client,
     groups: &mut BTreeMap<String, Vec<PartitionLag>>,
     now: Timestamp,
-) -> Result<bool> {
+) -> bool {
     add_known_ages(client, groups, now, &mut Times::new()).await
 }
 
 /// Like [`add_ages`], but reads only the timestamps that `times` does not contain, and adds them.
-///
-/// # Errors
-/// See [`chronik_client::Error`].
 pub async fn add_known_ages(
     client: &Client,
     groups: &mut BTreeMap<String, Vec<PartitionLag>>,
     now: Timestamp,
     times: &mut Times,
-) -> Result<bool> {
+) -> bool {
     let mut positions: BTreeMap<PartitionName, BTreeSet<i64>> = BTreeMap::new();
     let is_behind = |one: &&mut PartitionLag| one.lag.is_some_and(|lag| lag > 0);
     for one in groups.values_mut().flatten().filter(is_behind) {
-        let partition = PartitionName::new(one.topic.as_str(), one.partition);
-        if !times.contains_key(&(partition.clone(), one.committed)) {
-            positions.entry(partition).or_default().insert(one.committed);
+        let position = one.first_unread();
+        if !times.contains_key(&position) {
+            positions.entry(position.0).or_default().insert(position.1);
         }
     }
     let is_complete = positions.values().map(BTreeSet::len).sum::<usize>() <= TIMESTAMPS_MAX;
@@ -142,27 +176,42 @@ pub async fn add_known_ages(
         let next = positions.iter_mut().filter_map(|(partition, offsets)| {
             Some(Range { partition: partition.clone(), from: offsets.pop_first()?, end: None })
         });
-        read_times(client, next.collect(), times).await?;
+        if !read_times(client, next.collect(), times).await {
+            break;
+        }
     }
     for one in groups.values_mut().flatten() {
-        let partition = PartitionName::new(one.topic.as_str(), one.partition);
-        let time = times.get(&(partition, one.committed));
+        let time = times.get(&one.first_unread());
         one.behind_ms = match one.lag {
             Some(0) => Some(0),
             _ => time.map(|time: &Timestamp| now.millis_since(*time).max(0)),
         };
     }
-    Ok(is_complete)
+    is_complete
 }
 
-/// Reads the timestamp of the first record of each range.
-async fn read_times(client: &Client, ranges: Vec<Range>, times: &mut Times) -> Result<()> {
+/// Reads the timestamp of the first record of each range. Returns false if further attempts would only wait.
+async fn read_times(client: &Client, ranges: Vec<Range>, times: &mut Times) -> bool {
     let mut waiting: HashMap<PartitionName, i64> =
         ranges.iter().map(|range| (range.partition.clone(), range.from)).collect();
     let options = ReadOptions { partition_bytes: TIMESTAMP_BYTES, ..ReadOptions::default() };
     let mut reader = Reader::new(client, ranges, options);
     while !waiting.is_empty() {
-        let (partition, time) = match reader.next().await? {
+        let fetched = match reader.next().await {
+            Ok(fetched) => fetched,
+            Err(error) => {
+                let unreadable = unreadable(&error, waiting.keys());
+                if unreadable.is_empty() {
+                    return false;
+                }
+                for partition in &unreadable {
+                    reader.stop(partition);
+                    waiting.remove(partition);
+                }
+                continue;
+            }
+        };
+        let (partition, time) = match fetched {
             Some(Fetched::Records { partition, records, lag }) => match records.first() {
                 Some(first) => (partition, Some(first.record.timestamp)),
                 // Only transaction markers were left.
@@ -178,5 +227,20 @@ async fn read_times(client: &Client, ranges: Vec<Range>, times: &mut Times) -> R
             times.insert((partition, from), time);
         }
     }
-    Ok(())
+    true
+}
+
+/// The partitions that a lasting error concerns: a damaged one, or those of a topic that the user may not read.
+fn unreadable<'p>(
+    error: &Error,
+    partitions: impl Iterator<Item = &'p PartitionName>,
+) -> Vec<PartitionName> {
+    let is_concerned = |name: &&PartitionName| match error {
+        Error::Corrupt { partition, .. } => partition == *name,
+        Error::Rejected { about, .. } if !error.is_retriable() => {
+            about.rsplit_once('-').is_some_and(|(topic, _)| *topic == *name.topic)
+        }
+        _ => false,
+    };
+    partitions.filter(is_concerned).cloned().collect()
 }

@@ -20,6 +20,12 @@ pub struct Retention {
 }
 
 impl Retention {
+    /// Whether compaction removes records, so that the topic can have fewer records than offsets.
+    #[must_use]
+    pub fn is_compacted(&self) -> bool {
+        self.cleanup_policy.as_deref().is_some_and(|policy| policy.contains("compact"))
+    }
+
     /// The age at which records are deleted; `None` if they are kept, or if it is unknown.
     #[must_use]
     pub fn age_limit_ms(&self) -> Option<i64> {

@@ -61,15 +61,18 @@ pub async fn of_replicas(client: &Client) -> Result<HashMap<(i32, PartitionName)
     Ok(sizes)
 }
 
-/// The bytes of each partition: those of its largest replica.
+/// The bytes of each partition: those of its largest replica. Brokers that do not respond are left out, and so are all
+/// if the user may not describe the cluster.
 ///
 /// # Errors
 /// See [`chronik_client::Error`].
 pub async fn read(client: &Client) -> Result<HashMap<PartitionName, i64>> {
     let mut sizes: HashMap<PartitionName, i64> = HashMap::new();
-    for ((_, partition), bytes) in of_replicas(client).await? {
-        let size = sizes.entry(partition).or_default();
-        *size = bytes.max(*size);
+    for broker in client.metadata(Topics::None).await?.brokers {
+        for (partition, bytes) in of_broker(client, broker.id).await.unwrap_or_default().replicas {
+            let size = sizes.entry(partition).or_default();
+            *size = bytes.max(*size);
+        }
     }
     Ok(sizes)
 }

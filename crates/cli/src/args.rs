@@ -69,6 +69,7 @@ pub struct Global {
     #[arg(
         short,
         long,
+        aliases = ["brokers", "bootstrap-server", "bootstrap-servers", "broker-list"],
         global = true,
         value_name = "HOST:PORT,…",
         env = "CHRONIK_BOOTSTRAP",
@@ -78,7 +79,7 @@ pub struct Global {
     /// Use the cluster and settings of this profile
     #[arg(short = 'P', long, global = true, value_name = "NAME", add = ArgValueCandidates::new(completion::profiles), env = "CHRONIK_PROFILE", hide_env = true)]
     pub profile: Option<String>,
-    /// Set a Kafka client property; can be repeated
+    /// Set a client property of Java or librdkafka; can be repeated
     #[arg(
         short = 'X',
         long = "property",

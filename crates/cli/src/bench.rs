@@ -30,6 +30,9 @@ use crate::{
 const E2E_RATE: u64 = 1000;
 /// Limit of unacknowledged records. With more, the latency is mainly that of the own queue.
 const BUFFER_BYTES: usize = 8 << 20;
+/// Defaults of `--size` and `--batch-size`.
+const VALUE_BYTES: u64 = 1000;
+const BATCH_BYTES: u64 = 1_000_000;
 /// The interval of the intermediate results.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -53,7 +56,7 @@ pub struct BenchArgs {
     #[arg(long, value_name = "N", value_parser = parse_size)]
     rate: Option<u64>,
     /// Size of a value
-    #[arg(long, value_name = "BYTES", value_parser = parse_value_size, default_value = "1k")]
+    #[arg(long, value_name = "BYTES", value_parser = parse_value_size, default_value_t = VALUE_BYTES)]
     size: u64,
     /// Number of clients with their own connections
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
@@ -65,7 +68,7 @@ pub struct BenchArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     in_flight: Option<u32>,
     /// Size limit of a batch
-    #[arg(long, value_name = "BYTES", value_parser = parse_size, default_value = "1MB")]
+    #[arg(long, value_name = "BYTES", value_parser = parse_size, default_value_t = BATCH_BYTES)]
     batch_size: u64,
     /// With a rate, the time for which a client collects records before it sends them
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "0s")]
@@ -82,6 +85,35 @@ pub struct BenchArgs {
     /// Write the planned Unix time and the latency of each record to this CSV file
     #[arg(long, value_name = "FILE")]
     samples: Option<PathBuf>,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+}
+
+/// Rejects options that the benchmark would ignore, because its result would be taken for theirs.
+fn check_options(command: &BenchCommand, args: &BenchArgs) -> Result<()> {
+    let has_linger = !args.linger.is_zero();
+    let reason = match command {
+        BenchCommand::Produce(_) if has_linger && args.rate.is_none() => "--linger needs --rate",
+        BenchCommand::Consume(_) if args.rate.is_some() || has_linger => {
+            "`bench consume` reads as fast as possible, and has no --rate or --linger"
+        }
+        BenchCommand::Consume(_) if args.hdr.is_some() || args.samples.is_some() => {
+            "`bench consume` measures no latencies for --hdr or --samples; `bench e2e` does"
+        }
+        BenchCommand::Consume(_) if args.topic.is_some() && args.changes_writes() => {
+            "`bench consume TOPIC` writes nothing, and has no --size, --acks, --in-flight or --batch-size"
+        }
+        _ => return Ok(()),
+    };
+    Err(Failure::usage(reason))
+}
+
+impl BenchArgs {
+    fn changes_writes(&self) -> bool {
+        (self.size, self.batch_size, self.in_flight) != (VALUE_BYTES, BATCH_BYTES, None)
+            || !matches!(self.acks, RequiredAcks::All)
+    }
 }
 
 /// A value contains its planned time.
@@ -134,7 +166,8 @@ struct Load {
 pub(crate) async fn run(context: &Context, command: &BenchCommand) -> Result<()> {
     let (BenchCommand::Produce(args) | BenchCommand::Consume(args) | BenchCommand::E2e(args)) =
         command;
-    context.confirm_change("Write records for a measurement.", false)?;
+    check_options(command, args)?;
+    context.confirm_change("Write records for a measurement.", args.yes)?;
     let client = context.client().await?;
     let topic = topic::Topic::prepare(context, &client, args.topic.as_deref()).await?;
     let measured = tokio::select! {
@@ -225,7 +258,7 @@ async fn measure(
     let result = load.measurement.result(clock.monotonic());
     let write = |path: &Path, text: String| {
         let failed = |error| Failure::other(format!("{}: {error}", path.display()));
-        context.env.disk.write_atomically(path, text.as_bytes()).map_err(failed)
+        chronik_env::stream::write(path, text.as_bytes()).map_err(failed)
     };
     if let Some(path) = &args.hdr {
         write(path, load.measurement.distribution())?;

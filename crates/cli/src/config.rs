@@ -11,7 +11,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
-    settings::{self, Setting, Target, parse_assignment},
+    settings::{self, Setting, Target, parse_setting},
 };
 
 const TARGET: &str =
@@ -46,8 +46,8 @@ pub enum ConfigCommand {
     Set {
         #[arg(help = TARGET)]
         target: Target,
-        /// Keys with their values
-        #[arg(required = true, value_name = "KEY=VALUE", value_parser = parse_assignment)]
+        /// Keys with their values, such as retention.ms=7d or segment.bytes=100MiB
+        #[arg(required = true, value_name = "KEY=VALUE", value_parser = parse_setting)]
         changes: Vec<(String, String)>,
         #[command(flatten)]
         options: ChangeArgs,
@@ -75,7 +75,8 @@ pub enum ConfigCommand {
 #[derive(Args, Debug)]
 pub struct ShowArgs {
     #[arg(
-        help = "topic/NAME, broker/ID, group/NAME or cluster; without it, the configuration of a node on this machine"
+        help = "topic/NAME, broker/ID, group/NAME or cluster; without it, the configuration of a node on this machine",
+        conflicts_with_all = ["config", "data_dir", "overrides"]
     )]
     target: Option<Target>,
     #[command(flatten)]
@@ -187,7 +188,7 @@ async fn change(
         context.confirm_change(plan.trim_end(), options.yes)?;
     }
     settings::alter(client, target, changes, options.dry_run).await?;
-    context.output.text(&plan)?;
+    context.output.message(&plan)?;
     for setting in &before {
         if let Some(reason) = setting.without_effect()
             && changes.iter().any(|(key, new)| *key == setting.key && new.is_some())

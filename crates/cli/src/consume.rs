@@ -12,7 +12,6 @@ mod select;
 use std::{
     collections::BTreeMap,
     io::{self, IsTerminal},
-    time::Duration,
 };
 
 use chronik_admin::filter::Filter;
@@ -27,9 +26,9 @@ use self::{decode::Encoding, merge::Merge, select::Selector};
 use crate::{
     context::Context,
     exit::Exit,
-    extent::{self, Extent},
+    extent::{self, Extent, OutOfRange},
     failure::{Failure, Result},
-    output::{Format, Output},
+    output::{Format, Output, closed_pipe},
     position::Place,
     records::print::RecordPrinter,
     style,
@@ -38,14 +37,12 @@ use crate::{
 
 /// Number of records without flags.
 const NEWEST: usize = 10;
-/// Interval in which a closed pipe is detected while no records arrive.
-const PIPE_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 const AFTER_HELP: &str = "\
 Without flags, the newest 10 records are printed, and then new ones until Ctrl-C.
 
 Positions: an offset, -100 (the last 100 of each partition), start, end, 15m (ago), 14:05,
-2026-01-31T08:00Z. Times without zone are local.
+2026-01-31T08:00Z, @1769846400000 (Unix time). Times without zone are local.
 
 Examples:
   chronik consume orders --all                       every record, then exit
@@ -95,8 +92,21 @@ pub struct ConsumeArgs {
     #[arg(long)]
     committed: bool,
     /// One JSON object per line, like `-f json`
-    #[arg(long)]
-    json: bool,
+    #[arg(long, short_alias = 'J')]
+    pub(crate) json: bool,
+}
+
+impl ConsumeArgs {
+    fn isolation(&self) -> Isolation {
+        match self.committed {
+            true => Isolation::ReadCommitted,
+            false => Isolation::ReadUncommitted,
+        }
+    }
+
+    fn read_options(&self) -> ReadOptions {
+        ReadOptions { isolation: self.isolation(), ..ReadOptions::default() }
+    }
 }
 
 pub(crate) async fn run(context: &Context, args: &ConsumeArgs) -> Result<()> {
@@ -121,21 +131,6 @@ pub(crate) async fn run(context: &Context, args: &ConsumeArgs) -> Result<()> {
         result = consumption.run() => result,
         _ = tokio::signal::ctrl_c() => Ok(()),
         () = closed_pipe() => Ok(()),
-    }
-}
-
-/// Completes when the reader of standard output has ended.
-pub(crate) async fn closed_pipe() {
-    use rustix::event::{PollFd, PollFlags, Timespec, poll};
-    loop {
-        tokio::time::sleep(PIPE_CHECK_INTERVAL).await;
-        let stdout = io::stdout();
-        let mut descriptors = [PollFd::new(&stdout, PollFlags::empty())];
-        let polled = poll(&mut descriptors, Some(&Timespec { tv_sec: 0, tv_nsec: 0 }));
-        let events = descriptors.first().map(PollFd::revents).unwrap_or_else(PollFlags::empty);
-        if polled.is_ok() && events.intersects(PollFlags::ERR) {
-            return;
-        }
     }
 }
 
@@ -184,7 +179,7 @@ type Offsets = BTreeMap<PartitionName, i64>;
 impl Consumption<'_> {
     async fn run(mut self) -> Result<()> {
         let partitions = self.partitions().await?;
-        let extents = extent::read(&self.client, &partitions, self.isolation()).await?;
+        let extents = extent::read(&self.client, &partitions, self.args.isolation()).await?;
         let offset = |of: fn(&Extent) -> Option<i64>| -> Offsets {
             extents.iter().filter_map(|(name, extent)| Some((name.clone(), of(extent)?))).collect()
         };
@@ -194,6 +189,9 @@ impl Consumption<'_> {
         }
         let ConsumeArgs { all, number, .. } = self.args;
         let is_bounded = *all || self.args.to.is_some();
+        for place in self.args.from.iter().chain(&self.args.to) {
+            self.check_offset(place, &extents)?;
+        }
         let from = match &self.args.from {
             Some(place) => self.resolve(place, &starts, &ends).await?,
             None => starts.clone(),
@@ -203,7 +201,7 @@ impl Consumption<'_> {
             None => ends.clone(),
         };
         let ranges = ranges(&from, &to);
-        if self.args.from.is_none() && !is_bounded {
+        if self.args.from.is_none() && (!is_bounded || number.is_some()) {
             self.introduce(number.is_none());
             self.print_newest(ranges, number.unwrap_or(NEWEST)).await?;
             if number.is_some() {
@@ -211,7 +209,7 @@ impl Consumption<'_> {
             }
         } else {
             self.introduce(!is_bounded);
-            if !self.print_merged(ranges).await? || is_bounded {
+            if self.sink.left == 0 || !self.print_merged(ranges).await? || is_bounded {
                 return self.sink.printer.flush();
             }
         }
@@ -223,15 +221,22 @@ impl Consumption<'_> {
         self.follow(ends.iter().map(next).collect()).await
     }
 
-    fn isolation(&self) -> Isolation {
-        match self.args.committed {
-            true => Isolation::ReadCommitted,
-            false => Isolation::ReadUncommitted,
+    /// Reports an offset that no partition has reached. One that looks like a time is an error.
+    fn check_offset(&self, place: &Place, extents: &BTreeMap<PartitionName, Extent>) -> Result<()> {
+        /// The years 2001 to 2096 in milliseconds.
+        const TIMES: std::ops::Range<i64> = 1_000_000_000_000..4_000_000_000_000;
+        let Place::Offset(offset) = *place else { return Ok(()) };
+        let longest = extents.iter().max_by_key(|(_, extent)| extent.end);
+        let Some((partition, extent)) = longest.filter(|(_, extent)| extent.end < Some(offset))
+        else {
+            return Ok(());
+        };
+        let refusal = OutOfRange::offset(partition, offset, *extent);
+        if TIMES.contains(&offset) {
+            return Err(refusal.into());
         }
-    }
-
-    fn read_options(&self) -> ReadOptions {
-        ReadOptions { isolation: self.isolation(), ..ReadOptions::default() }
+        self.context.output.note(&format!("{}. The end is used instead.", refusal.message));
+        Ok(())
     }
 
     /// Explains at a terminal how the command ends.
@@ -252,8 +257,9 @@ impl Consumption<'_> {
         }
         let selected = &self.args.partitions;
         partitions.retain(|one| selected.is_empty() || selected.contains(&one.partition));
-        if partitions.is_empty() {
-            return Err(Failure::new(Exit::NotFound, "the topic has no such partition"));
+        let is_missing = |index: &&i32| !partitions.iter().any(|one| one.partition == **index);
+        if let Some(index) = selected.iter().find(is_missing) {
+            return Err(Failure::new(Exit::NotFound, format!("partition {index} does not exist")));
         }
         Ok(partitions)
     }
@@ -282,7 +288,7 @@ impl Consumption<'_> {
                 let request = ends.keys().map(|partition| (partition.clone(), position)).collect();
                 let mut offsets = ends.clone();
                 for (partition, found) in
-                    self.client.list_offsets(request, self.isolation()).await?
+                    self.client.list_offsets(request, self.args.isolation()).await?
                 {
                     let found =
                         found.map_err(|rejection| rejection.about(partition.to_string()))?;
@@ -297,7 +303,7 @@ impl Consumption<'_> {
 
     /// Prints the newest selected records.
     async fn print_newest(&mut self, ranges: Vec<Range>, wanted: usize) -> Result<()> {
-        let options = self.read_options();
+        let options = self.args.read_options();
         let selector = &mut self.sink.selector;
         for record in newest::find(&self.client, ranges, wanted, options, selector).await? {
             self.sink.print_selected(&record)?;
@@ -307,7 +313,7 @@ impl Consumption<'_> {
 
     /// Prints existing records, ordered by time. Returns false when the limit is reached.
     async fn print_merged(&mut self, ranges: Vec<Range>) -> Result<bool> {
-        let mut merge = Merge::new(&self.client, ranges, self.read_options());
+        let mut merge = Merge::new(&self.client, ranges, self.args.read_options());
         while let Some(record) = merge.next().await? {
             if !self.sink.print(&record)? {
                 return Ok(false);
@@ -319,7 +325,7 @@ impl Consumption<'_> {
 
     /// Prints new records as they arrive.
     async fn follow(mut self, ranges: Vec<Range>) -> Result<()> {
-        let mut reader = Reader::new(&self.client, ranges, self.read_options());
+        let mut reader = Reader::new(&self.client, ranges, self.args.read_options());
         loop {
             let fetched = match reader.next().now_or_never() {
                 Some(fetched) => fetched,

@@ -1,8 +1,7 @@
 //! Settings that all commands share: the cluster, the output, confirmations.
 
 use std::{
-    collections::BTreeMap,
-    io::{self, IsTerminal, Write},
+    io::{self, IsTerminal},
     time::Duration,
 };
 
@@ -15,21 +14,15 @@ use crate::{
     args::Global,
     exit::Exit,
     failure::{Failure, Result},
-    output::Output,
+    output::{Output, write_error},
     profile::{Profiles, Protection},
-    security,
-    similarity::nearest,
-    units::parse_duration,
+    properties, security,
 };
 
 /// The address of a node with the default configuration.
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
-const DEFAULT_PORT: u16 = 9092;
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 const CLIENT_ID: &str = "chronik-cli";
-
-/// The properties that `-X` and profiles can contain, besides those of `security`.
-const PROPERTIES: &[&str] = &["bootstrap.servers", "client.id", "request.timeout.ms"];
 
 /// The settings of a command.
 pub struct Context {
@@ -50,22 +43,20 @@ impl Context {
         let name = global.profile.clone().or_else(|| profiles.current.clone());
         let profile = name.as_deref().map(|name| profiles.get(name)).transpose()?;
         let mut properties = profile.map(|profile| profile.properties.clone()).unwrap_or_default();
-        for property in &global.properties {
-            let (key, value) = property.split_once('=').ok_or_else(|| {
-                Failure::usage(format!("`-X {property}` is not of the form KEY=VALUE"))
-            })?;
-            properties.insert(key.trim().to_owned(), value.trim().to_owned());
-        }
-        check_properties(&properties)?;
+        properties.keys().try_for_each(|name| properties::check_name(name))?;
+        let typed = properties::parse_all(&global.properties)?;
+        typed.iter().try_for_each(|(name, value)| properties::set(&mut properties, name, value))?;
         let from_profile = profile.map(|profile| profile.bootstrap.as_str());
         let bootstrap = global
             .bootstrap
             .as_deref()
-            .or_else(|| properties.get("bootstrap.servers").map(String::as_str))
+            .or_else(|| properties.get(properties::BOOTSTRAP).map(String::as_str))
             .or(from_profile)
-            .unwrap_or(DEFAULT_BOOTSTRAP);
-        let timeout = properties.get("request.timeout.ms");
-        let timeout = timeout.and_then(|text| parse_duration(&format!("{text}ms")).ok());
+            .unwrap_or(DEFAULT_BOOTSTRAP)
+            .to_owned();
+        let bootstrap = properties::parse_bootstrap(&bootstrap, &mut properties)?;
+        typed.iter().try_for_each(|(name, _)| security::require_protocol(name, &properties))?;
+        let timeout = properties::timeout(&properties);
         let connection = ConnectionOptions {
             decompression: None,
             client_id: properties.get("client.id").map_or(CLIENT_ID, String::as_str).to_owned(),
@@ -75,7 +66,7 @@ impl Context {
         Ok(Self {
             env,
             output,
-            options: Options { bootstrap: parse_bootstrap(bootstrap)?, connection },
+            options: Options { bootstrap, connection },
             protection: profile.map(|profile| profile.protection).unwrap_or_default(),
             profile: name,
         })
@@ -145,57 +136,12 @@ impl Context {
             return Err(Failure::usage("confirmation required, but there is no terminal")
                 .help(format!("{effect}\nAdd `--yes` to confirm.")));
         }
-        anstream::eprint!("{effect}\nType {word} to continue: ");
-        let _ = io::stderr().flush();
+        write_error(&format!("{effect}\nType {word} to continue: "));
         let mut line = String::new();
         io::stdin().read_line(&mut line)?;
         match line.trim() == word {
             true => Ok(()),
             false => Err(Failure::other("not confirmed; nothing was changed")),
-        }
-    }
-}
-
-fn check_properties(properties: &BTreeMap<String, String>) -> Result<()> {
-    let known: Vec<&str> = PROPERTIES.iter().chain(security::PROPERTIES).copied().collect();
-    let unknown = properties.keys().find(|key| !known.contains(&key.as_str()));
-    unknown.map_or(Ok(()), |key| {
-        let help = match nearest(key, known.iter().copied()) {
-            Some(similar) => format!("Did you mean {similar}?"),
-            None => format!("The properties are {}.", known.join(", ")),
-        };
-        Err(Failure::new(Exit::Configuration, format!("unknown client property {key}")).help(help))
-    })
-}
-
-/// Parses addresses separated by commas. The default port is 9092.
-fn parse_bootstrap(text: &str) -> Result<Vec<HostPort>> {
-    let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
-    let addresses: Option<Vec<_>> = parts
-        .map(|part| {
-            let with_port = || HostPort::parse(&format!("{part}:{DEFAULT_PORT}"));
-            HostPort::parse(part).or_else(|| (!part.contains(':')).then(with_port)?)
-        })
-        .collect();
-    addresses.filter(|addresses| !addresses.is_empty()).ok_or_else(|| {
-        Failure::usage(format!("`{text}` is not a list of addresses"))
-            .help("Use HOST:PORT, and separate several addresses by commas.")
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_port_is_optional() {
-        let shown = |text| {
-            parse_bootstrap(text)
-                .map(|parsed| parsed.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "))
-        };
-        assert_eq!(shown("a, b:1,[::1]:2").unwrap(), "a:9092 b:1 [::1]:2");
-        for text in ["", ",", "a:b", "a b"] {
-            assert_eq!(shown(text).unwrap_err().exit, Exit::Usage, "{text}");
         }
     }
 }

@@ -174,7 +174,7 @@ async fn serve(
         false => None,
     };
     let mut cluster = DevCluster { env, output, cleanup, options, nodes };
-    let mut input = lines(env, None)?;
+    let mut input = lines(None, false);
     while let Some(chunk) = input.recv().await {
         for line in chunk? {
             match parse(&String::from_utf8_lossy(&line)) {

@@ -11,10 +11,9 @@ use chronik_types::Timestamp;
 use clap::Args;
 
 use crate::{
-    consume::closed_pipe,
     context::Context,
     failure::{Failure, Result},
-    output::Format,
+    output::{Format, closed_pipe},
     position::{Moment, TimeFormat},
     records::highlight::printable,
     style,

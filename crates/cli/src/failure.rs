@@ -2,7 +2,10 @@
 
 use std::{fmt, io};
 
-use chronik_admin::explanation::{Cause, Explanation, explain};
+use chronik_admin::{
+    explanation::{Cause, Explanation, explain},
+    extent::OutOfRange,
+};
 use chronik_client::Error;
 
 use crate::exit::Exit;
@@ -95,6 +98,12 @@ impl From<io::Error> for Failure {
             io::ErrorKind::BrokenPipe => Self::new(Exit::Done, ""),
             _ => Self::other(format!("standard output: {error}")),
         }
+    }
+}
+
+impl From<OutOfRange> for Failure {
+    fn from(refusal: OutOfRange) -> Self {
+        Self::usage(refusal.message).help(refusal.help)
     }
 }
 

@@ -10,7 +10,8 @@
 //! - Standard output contains only results. Everything else is written to standard error.
 //! - An unknown value is `-` in tables and `null` in JSON, never 0.
 //! - Fields of the JSON output are added, but never renamed or removed.
-//! - A closed pipe ends a command successfully.
+//! - A closed pipe ends a stream of records successfully. It neither interrupts a change nor hides a failure.
+//! - An option has its effect, or is rejected.
 //!
 //! **Not here:** starting nodes and reading their journal (`chronik-server`).
 
@@ -29,7 +30,10 @@ mod doctor;
 mod events;
 mod exit;
 mod failure;
+mod files;
 mod group;
+mod habits;
+mod import;
 mod lines;
 mod manual;
 mod output;
@@ -40,6 +44,7 @@ mod produce;
 mod profile;
 mod profile_command;
 mod progress;
+mod properties;
 mod quota;
 mod reassignment;
 mod records;
@@ -56,7 +61,7 @@ mod watch;
 mod why;
 
 use chronik_admin::{extent, lag, sizes, units};
-use clap::{CommandFactory, FromArgMatches, error::ErrorKind};
+use clap::{CommandFactory, FromArgMatches, error::ErrorKind, parser::ValueSource};
 
 pub use args::{Cli, Command, ConsoleArgs, Global, JournalCommand, NodeArgs, QuorumCommand};
 pub use browser::open_browser;
@@ -76,8 +81,14 @@ impl Cli {
     #[must_use]
     pub fn from_process() -> (Global, Command) {
         completion::respond();
-        let cli = Self::from_arg_matches(&Self::of_program().get_matches());
-        let cli = cli.unwrap_or_else(|error| error.exit());
+        let words = chronik_env::arguments();
+        let matches = Self::of_program().try_get_matches();
+        let matches = matches.unwrap_or_else(|error| habits::add_pointer(error, &words).exit());
+        let mut cli = Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+        let is_typed = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
+        if let Err(reason) = cli.settle_options(is_typed, &words) {
+            Self::command().error(ErrorKind::ArgumentConflict, reason).exit();
+        }
         let choice = match cli.global.color {
             Color::Auto => anstream::ColorChoice::Auto,
             Color::Always => anstream::ColorChoice::Always,
@@ -85,6 +96,47 @@ impl Cli {
         };
         choice.write_global();
         cli.into_command().unwrap_or_else(|error| error.exit())
+    }
+
+    /// Gives typed options precedence over variables, and rejects those that would be ignored.
+    fn settle_options(
+        &mut self,
+        is_typed: impl Fn(&str) -> bool,
+        words: &[String],
+    ) -> Result<(), &'static str> {
+        // The parser keeps only the values of one command level.
+        let options = words.iter().take_while(|word| *word != "--");
+        let is_property = |word: &&String| word.starts_with("-X") || word.starts_with("--property");
+        if options.filter(is_property).count() > self.global.properties.len() {
+            return Err("all -X must be on the same side of the command");
+        }
+        let is_local = match &self.command {
+            None | Some(Command::Start(_) | Command::Journal(_) | Command::Quorum(_)) => true,
+            Some(Command::Config(args)) => args.local_node().is_some(),
+            Some(Command::Consume(args))
+                if args.json && is_typed("format") && self.global.format != Format::Json =>
+            {
+                return Err("--json and --format select different formats");
+            }
+            Some(_) => false,
+        };
+        if is_local && ["bootstrap", "profile", "properties"].into_iter().any(&is_typed) {
+            return Err(
+                "-b, -P and -X select a cluster, but this command is for a node on this machine; use --override \
+                 KEY=VALUE, or a command such as `cluster status` or `config show broker/ID`",
+            );
+        }
+        let is_profile_command = matches!(self.command, Some(Command::Profile(_)));
+        if is_profile_command && !is_typed("properties") {
+            self.global.properties.clear();
+        }
+        let mut names = self.global.properties.iter().filter_map(|text| text.split('=').next());
+        let has_addresses = is_typed("properties")
+            && names.any(|name| properties::stored_name(name) == properties::BOOTSTRAP);
+        if !is_typed("bootstrap") && (is_typed("profile") || has_addresses || is_profile_command) {
+            self.global.bootstrap = None;
+        }
+        Ok(())
     }
 
     /// The command; `start` if none is given.
@@ -159,7 +211,7 @@ pub fn finish(result: Result<(), Failure>) -> Exit {
 /// Prints an error.
 pub fn print_error(error: &dyn std::fmt::Display) {
     let bad = style::BAD;
-    anstream::eprintln!("{bad}error:{bad:#} {error}");
+    output::write_error(&format!("{bad}error:{bad:#} {error}\n"));
 }
 
 /// Prints the events of the client to standard error, with the time since the start.
@@ -168,6 +220,8 @@ fn print_requests() {
         .with_env_filter("chronik_client=debug")
         .with_timer(tracing_subscriber::fmt::time::uptime())
         .with_target(false)
+        // The report of a failed write would panic if standard error is closed.
+        .log_internal_errors(false)
         .with_writer(std::io::stderr);
     // Fails only if a subscriber exists.
     let _ = events.try_init();

@@ -3,6 +3,7 @@
 use std::{
     io::{self, IsTerminal, Write},
     str::FromStr,
+    time::Duration,
 };
 
 use serde::Serialize;
@@ -14,6 +15,9 @@ use crate::{
     failure::{Failure, Result},
     template::{Part, Template},
 };
+
+/// Interval in which a closed pipe is detected while there is no output.
+const PIPE_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// An output format.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -73,6 +77,11 @@ impl Output {
         matches!(self.format, Format::Table | Format::Wide)
     }
 
+    /// Whether results are printed as JSON or YAML.
+    pub(crate) fn is_structured(&self) -> bool {
+        matches!(self.format, Format::Json | Format::Yaml)
+    }
+
     /// Whether standard output is a terminal.
     #[must_use]
     pub fn is_terminal(&self) -> bool {
@@ -108,7 +117,7 @@ impl Output {
     /// Prints rows. `columns` are those of a table.
     ///
     /// # Errors
-    /// The output is closed, or the template contains an unknown field.
+    /// The output cannot be written, or the template contains an unknown field.
     pub fn rows<R: Serialize>(&self, columns: &[Column<R>], rows: &[R]) -> Result<()> {
         match &self.format {
             Format::Table | Format::Wide if rows.is_empty() => Ok(()),
@@ -120,7 +129,7 @@ impl Output {
     /// Prints an object. `text` creates the form for people.
     ///
     /// # Errors
-    /// The output is closed, or the template contains an unknown field.
+    /// The output cannot be written, or the template contains an unknown field.
     pub(crate) fn object(
         &self,
         object: &impl Serialize,
@@ -145,30 +154,64 @@ impl Output {
         self.bytes(text.as_bytes())
     }
 
+    /// Prints the result of a change, which consists of sentences. In JSON and YAML, they are the field `message`.
+    pub(crate) fn message(&self, text: &str) -> Result<()> {
+        match self.is_structured() {
+            true if text.is_empty() => Ok(()),
+            true => self.value(&serde_json::json!({ "message": text.trim_end() })),
+            false => self.text(text),
+        }
+    }
+
     /// Prints text, without its colours unless the terminal supports them.
     ///
     /// # Errors
-    /// The output is closed.
+    /// The output cannot be written.
     pub fn text(&self, text: &str) -> Result<()> {
-        let mut out = anstream::stdout().lock();
-        out.write_all(text.as_bytes())?;
-        Ok(out.flush()?)
+        write(anstream::stdout().lock(), text.as_bytes())
     }
 
     /// Prints bytes unchanged.
     ///
     /// # Errors
-    /// The output is closed.
+    /// The output cannot be written.
     pub(crate) fn bytes(&self, bytes: &[u8]) -> Result<()> {
-        let mut out = io::stdout().lock();
-        out.write_all(bytes)?;
-        Ok(out.flush()?)
+        write(io::stdout().lock(), bytes)
     }
 
     /// Prints a message for people to standard error, unless the output is quiet.
     pub(crate) fn note(&self, text: &str) {
         if !self.is_quiet {
-            anstream::eprintln!("{text}");
+            write_error(&format!("{text}\n"));
+        }
+    }
+}
+
+/// A closed pipe is no error, so that it neither interrupts a change nor hides a failure. Commands without end wait for
+/// [`closed_pipe`].
+fn write(mut out: impl Write, bytes: &[u8]) -> Result<()> {
+    match out.write_all(bytes).and_then(|()| out.flush()) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
+        _ => Ok(()),
+    }
+}
+
+/// Writes to standard error. Unlike `eprint!`, it does not panic if that is closed.
+pub(crate) fn write_error(text: &str) {
+    let _ = anstream::stderr().write_all(text.as_bytes());
+}
+
+/// Completes when the reader of standard output has ended.
+pub(crate) async fn closed_pipe() {
+    use rustix::event::{PollFd, PollFlags, Timespec, poll};
+    loop {
+        tokio::time::sleep(PIPE_CHECK_INTERVAL).await;
+        let stdout = io::stdout();
+        let mut descriptors = [PollFd::new(&stdout, PollFlags::empty())];
+        let polled = poll(&mut descriptors, Some(&Timespec { tv_sec: 0, tv_nsec: 0 }));
+        let events = descriptors.first().map(PollFd::revents).unwrap_or_else(PollFlags::empty);
+        if polled.is_ok() && events.intersects(PollFlags::ERR | PollFlags::HUP) {
+            return;
         }
     }
 }

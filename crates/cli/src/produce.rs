@@ -16,14 +16,17 @@ use chronik_client::{
 use chronik_protocol::compression::CompressionType;
 use chronik_types::Acks;
 use clap::{Args, ValueEnum};
+use serde::Serialize;
 
-use self::input::{Form, Item};
+use self::input::Form;
 use crate::{
     context::Context,
     exit::Exit,
     extent,
     failure::{Failure, Result},
+    files,
     lines::lines,
+    records::parse::Item,
     topic::{existing, require},
     units::plural,
 };
@@ -53,6 +56,9 @@ pub struct ProduceArgs {
     /// Read lines from this file
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
+    /// Keep every byte of a line; otherwise CR before LF and byte order marks are removed, and UTF-16 becomes UTF-8
+    #[arg(long, conflicts_with = "json")]
+    raw: bool,
     /// The key of all records
     #[arg(short, long, conflicts_with_all = ["separator", "key_from"])]
     key: Option<String>,
@@ -61,14 +67,15 @@ pub struct ProduceArgs {
         short = 'K',
         long = "key-separator",
         value_name = "SEPARATOR",
-        conflicts_with = "key_from"
+        conflicts_with = "key_from",
+        value_parser = parse_separator
     )]
     separator: Option<String>,
     /// Take the key from the value with this jq program, such as .id
     #[arg(long, value_name = "JQ")]
     key_from: Option<String>,
     /// Add a header; can be repeated
-    #[arg(short = 'H', long = "header", value_name = "NAME=VALUE", value_parser = crate::settings::parse_assignment)]
+    #[arg(short = 'H', long = "header", value_name = "NAME=VALUE", value_parser = parse_header)]
     headers: Vec<(String, String)>,
     /// Write to this partition instead of that of the key
     #[arg(short, long, value_name = "N")]
@@ -79,9 +86,12 @@ pub struct ProduceArgs {
     /// Write records without a value, which delete their keys from compacted topics
     #[arg(long, conflicts_with_all = ["value", "json"])]
     tombstone: bool,
-    /// Each line is a record in the format of `consume --json`
+    /// Each line is a record in the format of `consume --json` or `kcat -J`
     #[arg(long, conflicts_with_all = ["separator", "key_from", "tombstone"])]
     json: bool,
+    /// Write each record to the partition from which it was read
+    #[arg(long, requires = "json", conflicts_with_all = ["partition", "value"])]
+    keep_partition: bool,
     /// Write each record to the topic that this header names
     #[arg(long, value_name = "NAME", requires = "json", conflicts_with = "topic")]
     to_header: Option<String>,
@@ -94,6 +104,29 @@ pub struct ProduceArgs {
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
+}
+
+fn parse_separator(text: &str) -> Result<String, &'static str> {
+    match text {
+        "" => Err("the separator is empty"),
+        // As in kcat.
+        "\\t" => Ok("\t".to_owned()),
+        _ => Ok(text.to_owned()),
+    }
+}
+
+fn parse_header(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
+}
+
+/// The records that were written to one partition.
+#[derive(Serialize)]
+struct Written<'a> {
+    topic: &'a str,
+    partition: i32,
+    first_offset: i64,
+    last_offset: i64,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -118,6 +151,11 @@ impl From<Compression> for CompressionType {
 }
 
 pub(crate) async fn run(context: &Context, args: &ProduceArgs) -> Result<()> {
+    if args.tombstone && args.key.is_some() && args.file.is_some() {
+        return Err(Failure::usage(
+            "--tombstone takes its keys from --key or from --file, not both",
+        ));
+    }
     let key_from = args.key_from.as_deref().map(Filter::compile).transpose();
     let form = Form {
         is_json: args.json,
@@ -142,6 +180,7 @@ pub(crate) async fn run(context: &Context, args: &ProduceArgs) -> Result<()> {
         client,
         context,
         partition: args.partition,
+        keeps_partition: args.keep_partition,
         topics: HashMap::new(),
         unacknowledged: 0,
         produced: 0,
@@ -174,6 +213,7 @@ struct Writer<'a> {
     client: Client,
     context: &'a Context,
     partition: Option<i32>,
+    keeps_partition: bool,
     topics: HashMap<String, TopicWriter>,
     unacknowledged: usize,
     produced: usize,
@@ -202,8 +242,12 @@ impl Writer<'_> {
         }
         let Some(writer) = self.topics.get_mut(topic) else { return Ok(()) };
         let Record { key, value, .. } = &item.record;
+        if self.keeps_partition && item.partition.is_none() {
+            return Err(Failure::other("the record contains no partition for --keep-partition"));
+        }
         let chosen = self
             .partition
+            .or(item.partition.filter(|_| self.keeps_partition || !item.is_copy))
             .unwrap_or_else(|| writer.partitioner.choose(key.as_ref(), value.as_ref()));
         let partition = usize::try_from(chosen).ok().and_then(|index| writer.partitions.get(index));
         let partition = partition.ok_or_else(|| {
@@ -248,12 +292,16 @@ impl Writer<'_> {
     }
 
     async fn write_lines(&mut self, args: &ProduceArgs, form: &Form) -> Result<()> {
-        if args.file.is_none() && std::io::stdin().is_terminal() {
+        let file = args.file.as_deref().and_then(files::unless_standard_input);
+        if file.is_none() && std::io::stdin().is_terminal() {
             self.context.output.note("Each line becomes a record. Ctrl-D ends.");
         }
-        let mut input = lines(&self.context.env, args.file.as_deref())?;
+        let mut input = lines(file, args.raw);
+        let (mut number, mut has_lacked_key) = (0_u64, false);
         let rate = args.rate.filter(|_| !args.dry_run);
-        let mut limit = rate.map(|rate| tokio::time::interval(Duration::from_secs(1) / rate));
+        let mut limit = rate.map(|rate| {
+            tokio::time::interval((Duration::from_secs(1) / rate).max(Duration::from_nanos(1)))
+        });
         loop {
             let chunk = tokio::select! {
                 biased;
@@ -262,13 +310,22 @@ impl Writer<'_> {
             };
             let Some(chunk) = chunk else { return Ok(()) };
             for line in chunk? {
+                number += 1;
+                if args.json && line.trim_ascii().is_empty() {
+                    continue;
+                }
                 if let Some(limit) = &mut limit {
                     limit.tick().await;
                 }
-                let item = form.parse(&line, self.context.now()).map_err(|reason| {
-                    let number = self.produced + self.unacknowledged + self.failed + 1;
-                    Failure::other(format!("line {number}: {reason}"))
-                })?;
+                let item = form
+                    .parse(&line, self.context.now())
+                    .map_err(|reason| Failure::other(format!("line {number}: {reason}")))?;
+                if args.key_from.is_some() && item.record.key.is_none() && !has_lacked_key {
+                    has_lacked_key = true;
+                    let text =
+                        format!("line {number}: --key-from finds no key; such records have none");
+                    self.context.output.note(&text);
+                }
                 self.write(args.topic.as_deref(), item).await?;
                 if self.failure.is_some() {
                     return Ok(());
@@ -321,6 +378,15 @@ impl Writer<'_> {
         }
         if self.produced > 0 {
             self.context.output.note(&format!("Produced {produced}: {}", positions(&self.offsets)));
+        }
+        if self.context.output.is_structured() {
+            let written = self.offsets.iter().map(|(name, &(first_offset, last_offset))| Written {
+                topic: &name.topic,
+                partition: name.partition,
+                first_offset,
+                last_offset,
+            });
+            self.context.output.rows(&[], &written.collect::<Vec<_>>())?;
         }
         let Some(mut failure) = self.failure.or(result.err()) else { return Ok(()) };
         if self.failed > 1 {

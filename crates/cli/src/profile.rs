@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     exit::Exit,
     failure::{Failure, Result},
+    files,
 };
 
 /// Size limit of the file.
@@ -73,14 +74,13 @@ impl Profiles {
         let invalid = |reason: String| {
             Failure::new(Exit::Configuration, format!("{}: {reason}", path.display()))
         };
-        let bytes = match env.disk.read(&path, FILE_BYTES_MAX) {
-            Ok(bytes) => bytes,
+        let text = match files::read_text(env, &path, FILE_BYTES_MAX) {
+            Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
                 return Ok(Self::default());
             }
             Err(error) => return Err(invalid(error.to_string())),
         };
-        let text = String::from_utf8(bytes).map_err(|error| invalid(error.to_string()))?;
         toml::from_str(&text).map_err(|error| invalid(error.to_string()))
     }
 

@@ -1,7 +1,8 @@
 //! `chronik profile`: named clusters.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::path::{Path, PathBuf};
 
+use chronik_env::{Env, env_var};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
@@ -10,8 +11,11 @@ use crate::{
     columns::{Align, Cell, Column},
     exit::Exit,
     failure::{Failure, Result},
+    files,
+    import::{self, Imported},
     output::Output,
     profile::{Profile, Profiles, Protection},
+    properties::{self, BOOTSTRAP, Properties},
     security,
     settings::parse_assignment,
 };
@@ -48,7 +52,7 @@ enum ProfileCommand {
         /// The profile
         name: String,
     },
-    /// Create a profile from a configuration file of rpk, kcat or a Java client
+    /// Create a profile from a configuration file of a Java client, librdkafka, kcat or rpk; `-b` and `-X` add to it
     Import {
         /// The file, such as rpk.yaml, kcat.conf or client.properties
         file: PathBuf,
@@ -100,47 +104,41 @@ const COLUMNS: [Column<Listed>; 4] = [
 
 /// Runs without the settings of a profile, which can be wrong.
 pub(crate) fn run(global: &Global, args: &ProfileArgs) -> Result<()> {
-    let env = chronik_env::Env::real();
+    let env = Env::real();
     let output = Output::new(global);
     let mut profiles = Profiles::read(&env)?;
+    let mut report = None;
     match &args.command {
         ProfileCommand::List => return list(&output, &profiles),
         ProfileCommand::Use { name } => {
             profiles.get(name)?;
             profiles.current = Some(name.clone());
             if !args.dry_run {
-                output.note(&format!("Commands now use {name}."));
+                report = Some(format!("Commands now use {name}."));
             }
         }
-        ProfileCommand::Set(args) => set(global, &mut profiles, args)?,
+        ProfileCommand::Set(args) => set(&env, global, &mut profiles, args)?,
         ProfileCommand::Delete { name } => {
             profiles.get(name)?;
             profiles.profiles.remove(name);
             profiles.current = profiles.current.take().filter(|current| current != name);
         }
         ProfileCommand::Import { file, name } => {
-            let read = env.disk.read(file, FILE_BYTES_MAX);
-            let text = read.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).map_err(
-                |error| Failure::new(Exit::NotFound, format!("{}: {error}", file.display())),
-            )?;
-            let profile = import(&text).ok_or_else(|| {
-                let message = format!("{} contains no broker addresses", file.display());
-                Failure::new(Exit::Configuration, message)
-                    .help("Expected `brokers:` (rpk), or `bootstrap.servers=` (Java, kcat).")
-            })?;
-            output.note(&format!("Profile {name}: {}", profile.bootstrap));
-            profiles.profiles.insert(name.clone(), profile);
+            report = Some(import(&env, global, &mut profiles, file, name)?);
         }
     }
     if profiles.current.is_none() && profiles.profiles.len() == 1 {
         profiles.current = profiles.profiles.keys().next().cloned();
     }
+    if !args.dry_run {
+        profiles.write(&env)?;
+    }
+    report.iter().for_each(|report| output.note(report));
     if args.dry_run {
         list(&output, &profiles)?;
         output.note("Nothing was changed.");
-        return Ok(());
     }
-    profiles.write(&env)
+    Ok(())
 }
 
 fn list(output: &Output, profiles: &Profiles) -> Result<()> {
@@ -157,85 +155,69 @@ fn list(output: &Output, profiles: &Profiles) -> Result<()> {
     output.rows(&COLUMNS, &listed)
 }
 
-fn set(global: &Global, profiles: &mut Profiles, args: &SetArgs) -> Result<()> {
-    let existing = profiles.profiles.get(&args.name).cloned();
-    let mut profile = match (existing, &global.bootstrap) {
-        (Some(profile), _) => profile,
-        (None, Some(_)) => Profile::default(),
-        (None, None) => {
-            return Err(Failure::usage("a new profile needs `--bootstrap HOST:PORT`"));
-        }
-    };
-    if let Some(bootstrap) = &global.bootstrap {
-        profile.bootstrap.clone_from(bootstrap);
-    }
+/// The properties of `-X` and the addresses of `-b`.
+fn typed_properties(global: &Global) -> Result<Vec<(String, String)>> {
+    let mut typed = properties::parse_all(&global.properties)?;
+    typed.extend(global.bootstrap.clone().map(|addresses| (BOOTSTRAP.to_owned(), addresses)));
+    Ok(typed)
+}
+
+/// The addresses of a new profile for which no others are given.
+fn default_properties() -> Properties {
+    let addresses = env_var("CHRONIK_BOOTSTRAP").filter(|addresses| !addresses.is_empty());
+    addresses.map(|addresses| (BOOTSTRAP.to_owned(), addresses)).into_iter().collect()
+}
+
+fn set(env: &Env, global: &Global, profiles: &mut Profiles, args: &SetArgs) -> Result<()> {
+    let new = || Profile { properties: default_properties(), ..Profile::default() };
+    let mut profile = profiles.profiles.get(&args.name).cloned().unwrap_or_else(new);
     profile.protection = args.protection.unwrap_or(profile.protection);
-    for (key, value) in &args.changes {
-        match value.is_empty() {
-            true => profile.properties.remove(key),
-            false => profile.properties.insert(key.clone(), value.clone()),
-        };
+    for (name, mut value) in args.changes.iter().cloned().chain(typed_properties(global)?) {
+        if value.is_empty() {
+            profile
+                .properties
+                .retain(|known, _| *known != name && known != properties::stored_name(&name));
+        } else {
+            import::make_absolute(env, &name, &mut value, None);
+            properties::set(&mut profile.properties, &name, &value)?;
+        }
     }
+    profile.bootstrap = profile.properties.remove(BOOTSTRAP).unwrap_or(profile.bootstrap);
+    if profile.bootstrap.is_empty() {
+        return Err(Failure::usage("a new profile needs `--bootstrap HOST:PORT`"));
+    }
+    properties::parse_bootstrap(&profile.bootstrap, &mut Properties::new())?;
     profiles.profiles.insert(args.name.clone(), profile);
     Ok(())
 }
 
-/// Reads the broker addresses of a configuration file, and the properties for TLS and SASL.
-fn import(text: &str) -> Option<Profile> {
-    let from_rpk = || {
-        let bootstrap = rpk_brokers(text).filter(|brokers| !brokers.is_empty())?;
-        Some((bootstrap, BTreeMap::new()))
-    };
-    let (bootstrap, properties) = properties(text).or_else(from_rpk)?;
-    Some(Profile { bootstrap, protection: Protection::None, properties })
-}
-
-/// The addresses and properties in a file with lines `key=value`. librdkafka also accepts
-/// `metadata.broker.list`.
-fn properties(text: &str) -> Option<(String, BTreeMap<String, String>)> {
-    let pairs = text.lines().filter_map(|line| line.trim().split_once('='));
-    let pairs = pairs.map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned()));
-    let mut pairs: BTreeMap<String, String> = pairs.collect();
-    let addresses = ["bootstrap.servers", "metadata.broker.list"];
-    let bootstrap = addresses.iter().find_map(|key| pairs.remove(*key))?;
-    pairs.retain(|key, _| security::PROPERTIES.contains(&key.as_str()));
-    Some((bootstrap, pairs))
-}
-
-/// The addresses in rpk.yaml: those of the current profile, or of the older `rpk.kafka_api` section.
-fn rpk_brokers(text: &str) -> Option<String> {
-    let file: serde_json::Value = serde_saphyr::from_str(text).ok()?;
-    let current = file.get("current_profile");
-    let profiles = file.get("profiles").and_then(|profiles| profiles.as_array());
-    let profile = profiles.and_then(|profiles| {
-        let is_current = |profile: &&serde_json::Value| profile.get("name") == current;
-        profiles.iter().find(is_current).or_else(|| profiles.first())
-    });
-    let section = profile.or_else(|| file.get("rpk"))?.get("kafka_api")?;
-    let brokers = section.get("brokers")?.as_array()?;
-    let brokers: Vec<&str> = brokers.iter().filter_map(|broker| broker.as_str()).collect();
-    Some(brokers.join(","))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn files_of_other_tools_are_imported() {
-        let rpk = "current_profile: b\nprofiles:\n- name: a\n  kafka_api:\n    brokers: [a:1]\n\
-                   - name: b\n  kafka_api:\n    brokers:\n    - b:1\n    - b:2\n";
-        for (text, expected) in [
-            ("# comment\nbootstrap.servers = a:1,b:2\nacks=all\n", "a:1,b:2"),
-            ("metadata.broker.list=a:1", "a:1"),
-            (rpk, "b:1,b:2"),
-            ("rpk:\n  kafka_api:\n    brokers:\n    - a:1\n", "a:1"),
-        ] {
-            assert_eq!(import(text).map(|profile| profile.bootstrap).as_deref(), Some(expected));
-        }
-        assert_eq!(import("acks=all"), None);
-        let text = "acks=all\nbootstrap.servers=a:1\nsecurity.protocol = SSL";
-        let imported = import(text).unwrap().properties;
-        assert_eq!(imported, BTreeMap::from([("security.protocol".into(), "SSL".into())]));
+/// Creates or replaces a profile. Returns the report.
+fn import(
+    env: &Env,
+    global: &Global,
+    profiles: &mut Profiles,
+    file: &Path,
+    name: &str,
+) -> Result<String> {
+    let text = files::read_text(env, file, FILE_BYTES_MAX)
+        .map_err(|error| Failure::new(Exit::NotFound, format!("{}: {error}", file.display())))?;
+    let imported =
+        import::convert(env, (file, &text), default_properties(), &typed_properties(global)?);
+    let Imported { bootstrap, properties, unused } = imported.map_err(|failure| Failure {
+        message: format!("{}: {}", file.display(), failure.message),
+        ..failure
+    })?;
+    let protocol = properties.get(security::PROTOCOL).map_or("PLAINTEXT", String::as_str);
+    let mut report = format!("Profile {name}: {bootstrap} with {protocol}");
+    if !unused.is_empty() {
+        report.push_str(&format!("\nNot needed by the command line: {}", unused.join(", ")));
     }
+    let old = profiles.profiles.get(name).map(|old| old.protection);
+    if old.is_some() {
+        report.push_str("\nIt replaces the profile of that name, and keeps its protection.");
+    }
+    report.push_str(&format!("\n`chronik doctor -P {name}` checks the connection."));
+    let protection = old.unwrap_or_default();
+    profiles.profiles.insert(name.to_owned(), Profile { bootstrap, protection, properties });
+    Ok(report)
 }

@@ -79,7 +79,7 @@ async fn change(
         context.confirm_change(plan.trim_end(), options.yes)?;
     }
     quotas::alter(client, entity, quotas, options.dry_run).await?;
-    context.output.text(&plan)?;
+    context.output.message(&plan)?;
     if options.dry_run {
         context.output.note("Valid. Nothing was changed.");
     }

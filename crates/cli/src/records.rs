@@ -2,4 +2,5 @@
 
 pub(crate) mod highlight;
 pub(crate) mod json;
+pub(crate) mod parse;
 pub(crate) mod print;

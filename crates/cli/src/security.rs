@@ -1,6 +1,6 @@
 //! Kafka's client properties for TLS and SASL.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{io, path::Path};
 
 use chronik_client::{ClientTls, Security, TlsSettings};
 use chronik_env::Env;
@@ -14,6 +14,7 @@ use chronik_types::Secret;
 use crate::{
     exit::Exit,
     failure::{Failure, Result},
+    properties::Properties,
 };
 
 /// Size limit of a store.
@@ -21,7 +22,7 @@ const STORE_BYTES_MAX: u64 = 16 << 20;
 
 /// The supported properties. The types of stores are recognized by their content.
 pub(crate) const PROPERTIES: &[&str] = &[
-    "security.protocol",
+    PROTOCOL,
     "sasl.mechanism",
     "sasl.jaas.config",
     "sasl.username",
@@ -33,19 +34,49 @@ pub(crate) const PROPERTIES: &[&str] = &[
     "ssl.keystore.location",
     "ssl.keystore.password",
     "ssl.keystore.type",
+    "ssl.keystore.key",
+    "ssl.keystore.certificate.chain",
+    "ssl.key.location",
+    "ssl.certificate.location",
     "ssl.key.password",
+    "enable.ssl.certificate.verification",
     "ssl.endpoint.identification.algorithm",
 ];
 
-type Properties = BTreeMap<String, String>;
+/// The properties with the key and the certificates of the client.
+const KEY_SOURCES: &[&str] = &[
+    "ssl.keystore.location",
+    "ssl.keystore.key",
+    "ssl.key.location",
+    "ssl.keystore.certificate.chain",
+    "ssl.certificate.location",
+];
+
+pub(crate) const PROTOCOL: &str = "security.protocol";
+pub(crate) const TOKEN_HELP: &str =
+    "The command line does not request tokens. With OAUTHBEARER, sasl.password is the token.";
 
 fn invalid(message: impl Into<String>) -> Failure {
     Failure::new(Exit::Configuration, message)
 }
 
+/// Whether a property is one of TLS or SASL.
+pub(crate) fn needs_protocol(name: &str) -> bool {
+    name.starts_with("ssl.") || name.starts_with("sasl.")
+}
+
+/// Fails if a property would be ignored, because the protocol is `PLAINTEXT` by default.
+pub(crate) fn require_protocol(name: &str, properties: &Properties) -> Result<()> {
+    if needs_protocol(name) && !properties.contains_key(PROTOCOL) {
+        return Err(invalid(format!("{name} has no effect without {PROTOCOL}"))
+            .help(format!("Add `-X {PROTOCOL}=` with SSL, SASL_SSL or SASL_PLAINTEXT.")));
+    }
+    Ok(())
+}
+
 /// Reads the properties and the stores.
 pub(crate) fn resolve(env: &Env, properties: &Properties) -> Result<Security> {
-    let protocol = properties.get("security.protocol").map_or("PLAINTEXT", String::as_str);
+    let protocol = properties.get(PROTOCOL).map_or("PLAINTEXT", String::as_str);
     let (tls, sasl) = match protocol.to_ascii_uppercase().as_str() {
         "PLAINTEXT" => (false, false),
         "SSL" => (true, false),
@@ -63,57 +94,112 @@ pub(crate) fn resolve(env: &Env, properties: &Properties) -> Result<Security> {
 }
 
 fn resolve_tls(env: &Env, properties: &Properties) -> Result<ClientTls> {
-    let secret = |key: &str| properties.get(key).map(Secret::new);
-    let key_password = secret("ssl.key.password");
-    let read = |key: &str, password: Option<Secret>| -> Result<Option<StoreContents>> {
-        let Some(path) = properties.get(key) else { return Ok(None) };
-        let error = |reason: String| invalid(format!("{key}: {path}: {reason}"));
-        let bytes = env.disk.read(Path::new(path), STORE_BYTES_MAX);
-        let bytes = bytes.map_err(|cause| error(cause.to_string()))?;
-        let contents = parse_store(&bytes, password.as_ref(), key_password.as_ref());
-        contents.map(Some).map_err(|cause| error(cause.to_string()))
-    };
-    let mut trusted = read("ssl.truststore.location", secret("ssl.truststore.password"))?;
-    if let Some(text) = properties.get("ssl.truststore.certificates") {
-        let contents = parse_store(text.as_bytes(), None, None);
-        let error = |error| invalid(format!("ssl.truststore.certificates: {error}"));
-        trusted = Some(contents.map_err(error)?);
+    let value = |key: &str| properties.get(key).map(String::as_str).filter(|text| !text.is_empty());
+    if value("enable.ssl.certificate.verification")
+        .is_some_and(|text| !["true", "t", "1"].contains(&&*text.to_lowercase()))
+    {
+        return Err(invalid("the certificates of brokers are always verified").help(
+            "Set enable.ssl.certificate.verification=true, and name the certificate of the broker or of its \
+             authority in ssl.ca.location. ssl.endpoint.identification.algorithm=none accepts any host name.",
+        ));
     }
+    // The sources of one store are joined, because a key and its certificates can be in different ones.
+    let read = |keys: &[&str], password: &str| -> Result<Option<StoreContents>> {
+        let (mut parts, mut names) = (Vec::new(), Vec::new());
+        for (key, value) in keys.iter().filter_map(|key| Some((key, value(key)?))) {
+            if key.ends_with(".location") {
+                let bytes = read_store(env, Path::new(value));
+                parts.push(bytes.map_err(|error| invalid(format!("{key}: {value}: {error}")))?);
+                names.push(format!("{key}: {value}"));
+            } else {
+                parts.push(value.into());
+                names.push((*key).to_owned());
+            }
+        }
+        if parts.is_empty() {
+            return Ok(None);
+        }
+        // One file can have both the key and the certificates.
+        parts.dedup();
+        let [password, key_password] =
+            [password, "ssl.key.password"].map(|key| properties.get(key).map(Secret::new));
+        let contents = parse_store(&parts.join(&b'\n'), password.as_ref(), key_password.as_ref());
+        contents.map(Some).map_err(|error| invalid(format!("{}: {error}", names.join(", "))))
+    };
+    let trusted: &[&str] = match value("ssl.truststore.location") {
+        _ if value("ssl.truststore.certificates").is_some() => &["ssl.truststore.certificates"],
+        // librdkafka's word for the certificates of the operating system.
+        Some("probe") => &[],
+        _ => &["ssl.truststore.location"],
+    };
     let algorithm = properties.get("ssl.endpoint.identification.algorithm");
     let settings = TlsSettings {
-        trusted,
-        key: read("ssl.keystore.location", secret("ssl.keystore.password"))?,
-        any_host_name: matches!(algorithm.map(String::as_str), Some("" | "none")),
+        trusted: read(trusted, "ssl.truststore.password")?,
+        key: read(KEY_SOURCES, "ssl.keystore.password")?,
+        any_host_name: algorithm
+            .is_some_and(|name| name.is_empty() || name.eq_ignore_ascii_case("none")),
     };
+    if settings.key.iter().flat_map(|store| &store.keys).any(|entry| entry.chain.is_empty()) {
+        return Err(invalid("the key of the client has no certificate")
+            .help("Set ssl.certificate.location."));
+    }
     ClientTls::new(settings).map_err(|error| invalid(format!("TLS: {error}")))
+}
+
+/// The content of a file, or as in librdkafka the certificates in a directory.
+fn read_store(env: &Env, path: &Path) -> io::Result<Vec<u8>> {
+    let read = |path: &Path| {
+        let bytes = env.disk.read(path, STORE_BYTES_MAX)?;
+        let text = chronik_config::properties::decode(&bytes);
+        // A binary store has no line that begins a section of PEM.
+        let is_pem = text.lines().any(|line| line.starts_with("-----BEGIN "));
+        Ok(if is_pem { text.into_bytes() } else { bytes })
+    };
+    let Ok(entries) = env.disk.read_dir(path) else { return read(path) };
+    let files = entries.iter().filter_map(|entry| read(&path.join(&entry.name)).ok());
+    let is_certificate = |bytes: &Vec<u8>| {
+        bytes.is_ascii() && parse_store(bytes, None, None).is_ok_and(|store| store.keys.is_empty())
+    };
+    Ok(files.filter(is_certificate).collect::<Vec<_>>().join(&b'\n'))
+}
+
+/// Replaces `sasl.jaas.config` by the user and password in it. Returns the class of its login module.
+pub(crate) fn expand_login_module(properties: &mut Properties) -> Result<Option<String>> {
+    let Some(text) = properties.remove("sasl.jaas.config") else { return Ok(None) };
+    let module = jaas::parse_value(&text);
+    let module = module.map_err(|error| invalid(format!("sasl.jaas.config: {error}")))?;
+    for (name, value) in module.options {
+        match name.as_str() {
+            "username" | "password" => {
+                properties.insert(format!("sasl.{name}"), value.expose().to_owned());
+            }
+            "tokenauth" if value.expose().eq_ignore_ascii_case("true") => {
+                return Err(invalid("sasl.jaas.config: delegation tokens are not supported"));
+            }
+            _ => {}
+        }
+    }
+    Ok(Some(module.class))
 }
 
 fn resolve_login(properties: &Properties) -> Result<ClientCredentials> {
     let name = properties.get("sasl.mechanism").map_or("PLAIN", String::as_str);
-    let mechanism = Mechanism::from_name(name).ok_or_else(|| {
+    let mechanism = Mechanism::from_name(&name.to_ascii_uppercase()).ok_or_else(|| {
         let known = Mechanism::ALL.map(Mechanism::name).join(", ");
         invalid(format!("sasl.mechanism {name} is not supported")).help(format!("Use {known}."))
     })?;
-    let mut user = properties.get("sasl.username").cloned();
-    let mut password = properties.get("sasl.password").map(Secret::new);
-    if let Some(text) = properties.get("sasl.jaas.config") {
-        let module = jaas::parse_value(text);
-        let module = module.map_err(|error| invalid(format!("sasl.jaas.config: {error}")))?;
-        for (name, value) in module.options {
-            match name.as_str() {
-                "username" => user = Some(value.expose().to_owned()),
-                "password" => password = Some(value),
-                _ => {}
-            }
-        }
-    }
+    let mut properties = properties.clone();
+    expand_login_module(&mut properties)?;
+    let mut user = properties.remove("sasl.username");
+    let mut help = "Set sasl.username and sasl.password, or sasl.jaas.config.";
     if mechanism == Mechanism::OAuthBearer {
         // The token contains the name.
         user = user.or_else(|| Some(String::new()));
+        help = TOKEN_HELP;
     }
-    let (Some(user), Some(password)) = (user, password) else {
-        return Err(invalid("the cluster requires a login, but the user or password is missing")
-            .help("Set sasl.username and sasl.password, or sasl.jaas.config."));
+    let (Some(user), Some(password)) = (user, properties.get("sasl.password")) else {
+        let message = "the cluster requires a login, but the user or password is missing";
+        return Err(invalid(message).help(help));
     };
-    Ok(ClientCredentials { mechanism, user, password })
+    Ok(ClientCredentials { mechanism, user, password: Secret::new(password) })
 }

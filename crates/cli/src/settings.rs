@@ -5,6 +5,7 @@ pub(crate) use chronik_admin::settings::{Setting, Target, alter, describe, descr
 use crate::{
     columns::{Align, Cell, Column},
     style,
+    units::plain_setting,
 };
 
 pub(crate) const COLUMNS: &[Column<Setting>] = &[
@@ -37,4 +38,11 @@ fn value(value: Option<&str>) -> Cell {
 pub(crate) fn parse_assignment(text: &str) -> Result<(String, String), String> {
     let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
     Ok((key.trim().to_owned(), value.trim().to_owned()))
+}
+
+/// Parses `KEY=VALUE` of a configuration, whose value can have a unit.
+pub(crate) fn parse_setting(text: &str) -> Result<(String, String), String> {
+    let (key, value) = parse_assignment(text)?;
+    let value = plain_setting(&key, &value)?;
+    Ok((key, value))
 }

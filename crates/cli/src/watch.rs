@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{context::Context, failure::Result};
+use crate::{context::Context, failure::Result, output::closed_pipe};
 
 /// Moves the cursor to the top left corner and deletes everything after it.
 const CLEAR: &str = "\x1b[H\x1b[J";
@@ -15,10 +15,12 @@ pub(crate) async fn watch(
 ) -> Result<()> {
     let Some(interval) = interval else { return print().await };
     let mut ticks = tokio::time::interval(interval.max(Duration::from_millis(100)));
+    let mut closed = std::pin::pin!(closed_pipe());
     loop {
         tokio::select! {
             _ = ticks.tick() => {}
             _ = tokio::signal::ctrl_c() => return Ok(()),
+            () = &mut closed => return Ok(()),
         }
         if context.output.is_terminal() {
             context.output.bytes(CLEAR.as_bytes())?;

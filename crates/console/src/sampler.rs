@@ -377,6 +377,8 @@ impl Sampler {
                 .filter_map(|(group, offsets)| Some((group, offsets.ok()?)))
                 .collect();
             let mut lags = lag::compare(&committed, |partition| self.snapshot.end(partition));
+            // A leader that does not respond is reported with the ends.
+            let _ = timeout(LEADER_TIMEOUT, lag::exclude_deleted(&self.client, &mut lags)).await;
             self.add_ages(&mut lags, times).await;
             for group in part {
                 let lags = lags.get(&*group.id);
@@ -406,10 +408,8 @@ impl Sampler {
             TIMESTAMPS_AT_ONCE.saturating_sub(times.len().saturating_sub(self.times.len()));
         let mut affordable = BTreeMap::new();
         for (group, lags) in &mut *lags {
-            let key = |one: &PartitionLag| {
-                (PartitionName::new(one.topic.as_str(), one.partition), one.committed)
-            };
-            let behind = lags.iter().filter(|one| one.lag > Some(0)).map(key);
+            let behind =
+                lags.iter().filter(|one| one.lag > Some(0)).map(PartitionLag::first_unread);
             let mut unknown = 0;
             for key in behind {
                 match self.times.get(&key) {
@@ -423,8 +423,7 @@ impl Sampler {
             }
         }
         let now = self.snapshot.time;
-        // Without ages, the lag in records is still known.
-        let _ = lag::add_known_ages(&self.client, &mut affordable, now, times).await;
+        lag::add_known_ages(&self.client, &mut affordable, now, times).await;
         lags.extend(affordable);
     }
 

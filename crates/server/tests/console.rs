@@ -306,7 +306,7 @@ fn topics_and_groups_are_listed_and_changed() {
     let row = &listed["rows"][0];
     assert_eq!((&row["topic"], &row["retention_ms"]), (&json!("orders"), &json!(3_600_000)));
 
-    browser.change("PATCH", "/topics/orders/settings", &json!({"set": {"retention.ms": "5000"}}));
+    browser.change("PATCH", "/topics/orders/settings", &json!({"set": {"retention.ms": "5s"}}));
     browser.change("POST", "/topics/orders/partitions", &json!({"partitions": 3}));
     browser.change("POST", "/topics/orders/trim", &json!({"before": {"1": 1}}));
     let topic = browser.wait("/topics/orders", |topic| topic["partition_count"] == json!(3));
@@ -334,6 +334,12 @@ fn topics_and_groups_are_listed_and_changed() {
     assert!(text.contains("will be deleted") || text.contains("no members"), "{text}");
     let topics = browser.wait("/topics?with_lag=true", |page| page["matched"] == json!(1));
     assert_eq!(topics["rows"][0]["lag_group"], json!("billing"));
+    let time = seek("1798200000000", false);
+    assert_eq!(browser.send("POST", "/groups/billing/seek", &time).status, 400);
+    let trim = |offset: i64| json!({"before": {"1": offset}});
+    assert_eq!(browser.send("POST", "/topics/orders/trim", &trim(-1)).status, 400);
+    browser.change("POST", "/topics/orders/trim", &trim(2));
+    browser.wait("/groups", |page| page["rows"][0]["lag"] == json!(1));
 
     browser.change("DELETE", "/groups/billing", &json!({}));
     browser.change("DELETE", "/topics/orders", &json!({}));

@@ -45,7 +45,10 @@ fn a_bundle_has_no_secrets_and_no_records() {
     run("chronik consume orders -g billing --from start -n 1", 0);
     run("echo hush-user > password; chronik user create ann --password-file password", 0);
     run("until chronik events | grep group/billing; do sleep 0.1; done", 0);
-    run("chronik doctor --bundle report.tar.gz -X sasl.password=hush-client", 0);
+    run(
+        "chronik doctor --bundle report.tar.gz -X security.protocol=PLAINTEXT -X sasl.password=hush-client",
+        0,
+    );
     let names = run("tar -tzf report.tar.gz", 0);
     for name in
         ["bundle", "doctor", "events", "problems", "settings-1", "status", "topics", "versions"]

@@ -20,6 +20,7 @@ mod disks;
 mod failures;
 mod health;
 mod identity_provider;
+mod inputs;
 mod interfaces;
 mod journal;
 mod large_records;

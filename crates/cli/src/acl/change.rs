@@ -82,7 +82,7 @@ pub(super) async fn grant(context: &Context, args: &GrantArgs) -> Result<()> {
     };
     let acls = grant.entries();
     if args.options.dry_run {
-        return context.output.text(&lines("Would add", &acls));
+        return context.output.message(&lines("Would add", &acls));
     }
     context.confirm_change(lines("Add", &acls).trim_end(), args.options.yes)?;
     let client = context.client().await?;
@@ -104,7 +104,7 @@ pub(super) async fn revoke(context: &Context, args: &RevokeArgs) -> Result<()> {
             .help(format!("`chronik acl list {}` shows the entries.", args.user)));
     }
     if args.options.dry_run {
-        return context.output.text(&lines("Would remove", &acls));
+        return context.output.message(&lines("Would remove", &acls));
     }
     context.confirm_change(lines("Remove", &acls).trim_end(), args.options.yes)?;
     report(context, "Removed", acls::remove(&client, acls).await?)
@@ -120,6 +120,6 @@ fn report(context: &Context, verb: &str, results: Results<Acl, ()>) -> Result<()
             Err(rejection) => failures.push(rejection.about(Entry::from(&acl).text()).into()),
         }
     }
-    context.output.text(&lines(verb, &changed))?;
+    context.output.message(&lines(verb, &changed))?;
     Failure::summary(failures, total)
 }

@@ -35,7 +35,7 @@ pub(super) async fn run(context: &Context, args: &DrainArgs) -> Result<()> {
     let moves = Placement::read(&client).await?.drain(node);
     if moves.is_empty() {
         reassignment::end_throttle(context, &client, args.throttle.is_some() && !dry_run).await?;
-        return context.output.text(&format!("Node {node} has no replicas.\n"));
+        return context.output.message(&format!("Node {node} has no replicas.\n"));
     }
     let not_met = |text: String| Failure::new(Exit::ConditionNotMet, text);
     if moves.iter().any(|one| one.to.is_empty()) {
@@ -50,13 +50,13 @@ pub(super) async fn run(context: &Context, args: &DrainArgs) -> Result<()> {
     }
     let moves = Moves::checked(context, &client, moves, args.throttle).await?;
     if dry_run {
-        context.output.text(&moves.plan())?;
+        context.output.message(&moves.plan())?;
         return moves.result();
     }
     let effect = format!("{} of node {node} to other brokers.", moves.partitions());
     context.confirm_change(&format!("Move {effect}"), yes)?;
     let moves = moves.start().await?;
-    context.output.text(&format!("Moving {effect}\n"))?;
+    context.output.message(&format!("Moving {effect}\n"))?;
     if args.wait {
         return moves.complete().await;
     }

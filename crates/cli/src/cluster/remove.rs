@@ -37,13 +37,13 @@ pub(super) async fn run(context: &Context, args: &RemoveArgs) -> Result<()> {
     }
     let vote = if node.controller { " and its vote in the metadata quorum" } else { "" };
     if dry_run {
-        return context.output.text(&format!("Would remove node {id}{vote}.\n"));
+        return context.output.message(&format!("Would remove node {id}{vote}.\n"));
     }
     context.confirm_change(&format!("Remove node {id}{vote}."), yes)?;
     // Before the node stops, because the majority can depend on it.
     if node.controller {
         membership::remove_voter(&client, id).await?;
-        context.output.text(&format!("Node {id} is no longer a voter.\n"))?;
+        context.output.message(&format!("Node {id} is no longer a voter.\n"))?;
     }
     if node.broker {
         let removal = async {
@@ -54,7 +54,7 @@ pub(super) async fn run(context: &Context, args: &RemoveArgs) -> Result<()> {
         };
         removal.await.map_err(|failure: Failure| failure.after_changes(node.controller))?;
     }
-    context.output.text(&format!("Removed node {id}.\n"))
+    context.output.message(&format!("Removed node {id}.\n"))
 }
 
 fn check_drained(node: i32, replicas: usize) -> Result<()> {

@@ -77,18 +77,18 @@ pub(super) async fn finish(context: &Context, args: &FinishArgs) -> Result<()> {
         return Err(Failure::new(Exit::ConditionNotMet, format!("the {finding}")).help(help));
     }
     if versions.finished {
-        return context.output.text("All features already have their highest level.\n");
+        return context.output.message("All features already have their highest level.\n");
     }
     let change = |one: &Feature| format!("{} from {} to {}", one.name, one.level, one.supported);
     let changes = versions.pending().map(change).collect::<Vec<_>>().join(", ");
     raise(&client, &versions, true).await?;
     if args.dry_run {
-        return context.output.text(&format!("Would raise {changes}.\n"));
+        return context.output.message(&format!("Would raise {changes}.\n"));
     }
     let effect = format!("Raise {changes}. Afterwards, no node can go back to an older version.");
     context.confirm_loss(&effect, "finish", args.yes)?;
     raise(&client, &versions, false).await?;
-    context.output.text(&format!("Raised {changes}. The upgrade is finished.\n"))
+    context.output.message(&format!("Raised {changes}. The upgrade is finished.\n"))
 }
 
 async fn raise(client: &Client, versions: &Versions, validate_only: bool) -> Result<()> {

@@ -79,7 +79,7 @@ pub(super) async fn change(context: &Context, command: &VotersCommand) -> Result
     let client = context.client().await?;
     check(&client, node, kind).await?;
     if dry_run {
-        return context.output.text(&format!("Node {node} would become {role}.\n"));
+        return context.output.message(&format!("Node {node} would become {role}.\n"));
     }
     context.confirm_change(&format!("Node {node} will become {role}."), yes)?;
     match command {
@@ -88,7 +88,7 @@ pub(super) async fn change(context: &Context, command: &VotersCommand) -> Result
         }
         VotersCommand::Remove(_) => membership::remove_voter(&client, node).await?,
     }
-    context.output.text(&format!("Node {node} is {role}.\n"))
+    context.output.message(&format!("Node {node} is {role}.\n"))
 }
 
 /// Fails if the change is not possible, or would stop the metadata quorum.

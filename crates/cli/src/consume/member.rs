@@ -3,15 +3,16 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use chronik_client::{
-    Client, Committed, Fetched, GroupOffsets, Isolation, Member, PartitionName, Position, Range,
-    ReadOptions, Reader,
+    Client, Committed, Fetched, GroupOffsets, Member, PartitionName, Position, Range, ReadOptions,
+    Reader,
 };
 use chronik_types::ErrorCode;
 
-use super::{ConsumeArgs, Sink, closed_pipe};
+use super::{ConsumeArgs, Sink};
 use crate::{
     context::Context,
     failure::{Failure, Result},
+    output::closed_pipe,
     position::Place,
 };
 
@@ -43,6 +44,9 @@ pub(super) async fn run(
             return Err(Failure::usage("with --group, --from can only be start or end").help(help));
         }
     };
+    if sink.left == 0 {
+        return Ok(());
+    }
     let mut member = Member::new(client, group, args.topics.clone());
     let end = tokio::signal::ctrl_c();
     tokio::pin!(end);
@@ -53,8 +57,8 @@ pub(super) async fn run(
         };
         let names: Vec<String> = assigned.iter().map(ToString::to_string).collect();
         context.output.note(&format!("Assigned partitions: {}", names.join(", ")));
-        let mut next = positions(client, &member, &assigned, default).await?;
-        let reading = read(client, &mut member, &mut next, sink);
+        let mut next = positions(context, client, &member, args, &assigned, default).await?;
+        let reading = read(client, &mut member, args.read_options(), &mut next, sink);
         let ended = tokio::select! {
             ended = reading => ended,
             _ = &mut end => Ok(End::Done),
@@ -71,15 +75,22 @@ pub(super) async fn run(
 
 /// The committed offsets, or the start or end of partitions without one.
 async fn positions(
+    context: &Context,
     client: &Client,
     member: &Member,
+    args: &ConsumeArgs,
     assigned: &[PartitionName],
     default: Position,
 ) -> Result<BTreeMap<PartitionName, i64>> {
     let committed = member.committed_offsets().await?;
+    if args.from.is_some() && assigned.iter().any(|name| committed.contains_key(name)) {
+        context.output.note(
+            "The group continues at its committed offsets, not at --from. `chronik group seek` moves them.",
+        );
+    }
     let request = assigned.iter().map(|partition| (partition.clone(), default)).collect();
     let mut next = BTreeMap::new();
-    for (partition, found) in client.list_offsets(request, Isolation::ReadUncommitted).await? {
+    for (partition, found) in client.list_offsets(request, args.isolation()).await? {
         let found = found.map_err(|rejection| rejection.about(partition.to_string()))?;
         let default = found.map_or(0, |found| found.offset);
         let offset = committed.get(&partition).map_or(default, |committed| committed.offset);
@@ -93,6 +104,7 @@ async fn positions(
 async fn read(
     client: &Client,
     member: &mut Member,
+    options: ReadOptions,
     next: &mut BTreeMap<PartitionName, i64>,
     sink: &mut Sink,
 ) -> Result<End> {
@@ -102,7 +114,7 @@ async fn read(
         end: None,
     };
     let ranges = next.iter().map(range).collect();
-    let mut reader = Reader::new(client, ranges, ReadOptions::default());
+    let mut reader = Reader::new(client, ranges, options);
     let mut commits = tokio::time::interval(COMMIT_INTERVAL);
     loop {
         let fetched = tokio::select! {
@@ -123,6 +135,8 @@ async fn read(
                     }
                 }
                 sink.printer.flush()?;
+                // Markers and aborted records would remain as lag.
+                next.extend(reader.next_offset(&partition).map(|offset| (partition, offset)));
             }
             Some(Fetched::Reset { partition, to, .. }) => {
                 next.insert(partition, to);

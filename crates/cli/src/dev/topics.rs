@@ -8,7 +8,7 @@ use chronik_types::ErrorCode;
 
 use crate::{
     failure::{Failure, Result},
-    settings::parse_assignment,
+    settings::parse_setting,
 };
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(5);
@@ -25,7 +25,7 @@ pub(super) fn parse(text: &str) -> Result<NewTopic, String> {
     let partitions =
         partitions.map(|count| count.parse().ok().filter(|count| *count > 0).ok_or_else(help));
     let partitions = partitions.transpose()?;
-    let configs = parts.map(parse_assignment).collect::<Result<_, _>>().map_err(|_| help())?;
+    let configs = parts.map(parse_setting).collect::<Result<_, _>>().map_err(|_| help())?;
     if name.is_empty() || name.contains([',', '=']) {
         return Err(help());
     }

@@ -15,6 +15,7 @@ use chronik_admin::{
     status, versions,
 };
 use chronik_client::{Client, Partition, Position, Topic, Topics};
+use chronik_env::stream;
 use chronik_types::Timestamp;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -35,11 +36,11 @@ const SECRET_WORDS: [&str; 7] =
     ["password", "secret", "jaas", "credential", "token", "key", "users"];
 const HIDDEN: &str = "(hidden)";
 
-/// The file for the archive. It must not exist yet.
+/// The file for the archive. It must not exist yet, unless it is a pipe.
 pub(super) fn path(context: &Context, chosen: Option<&Path>) -> Result<PathBuf> {
     let default = || format!("chronik-bundle-{}.tar.gz", context.now().0 / 1_000).into();
     let path = Path::new(".").join(chosen.map_or_else(default, Path::to_path_buf));
-    match context.env.disk.exists(&path) {
+    match context.env.disk.exists(&path) && !stream::is_stream(&path) {
         true => Err(Failure::usage(format!("{} exists", path.display())).help("Name a new file.")),
         false => Ok(path),
     }
@@ -90,7 +91,7 @@ pub(super) async fn write(
         json!({ "version": env!("CARGO_PKG_VERSION"), "time_ms": now.0, "missing": missing });
     files.add("bundle", Ok(about));
     let bytes = archive::tar_gz(&files.files, now.0 / 1_000)?;
-    let written = context.env.disk.write_atomically(path, &bytes);
+    let written = stream::write(path, &bytes);
     written.map_err(|error| Failure::other(format!("cannot write {}: {error}", path.display())))?;
     for (name, reason) in &missing {
         context.output.note(&format!("The archive lacks {name}.json: {reason}"));

@@ -56,7 +56,7 @@ pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {
     }
     let effects = effects.join("\n");
     if args.dry_run {
-        return context.output.text(&format!("{effects}\nNothing was deleted.\n"));
+        return context.output.message(&format!("{effects}\nNothing was deleted.\n"));
     }
     let word = match args.groups.as_slice() {
         [group] => group.clone(),
@@ -73,7 +73,7 @@ pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {
             }
         }
     }
-    context.output.text(&deleted)?;
+    context.output.message(&deleted)?;
     Failure::summary(failures, args.groups.len())
 }
 
@@ -93,7 +93,7 @@ pub(super) async fn forget(context: &Context, args: &ForgetArgs) -> Result<()> {
     let effect =
         format!("The committed offsets of group {group} for topic {name} will be deleted.");
     if args.dry_run {
-        return context.output.text(&format!("{effect}\nNothing was deleted.\n"));
+        return context.output.message(&format!("{effect}\nNothing was deleted.\n"));
     }
     context.confirm_loss(&effect, "yes", args.yes)?;
     let partitions = topic.partitions.iter();
@@ -111,5 +111,5 @@ pub(super) async fn forget(context: &Context, args: &ForgetArgs) -> Result<()> {
     for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {
         Rejection::check(partition.error_code, None).map_err(about)?;
     }
-    context.output.text(&format!("Deleted the committed offsets of group {group} for {name}.\n"))
+    context.output.message(&format!("Deleted the committed offsets of group {group} for {name}.\n"))
 }

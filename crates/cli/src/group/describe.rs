@@ -23,7 +23,7 @@ pub struct DescribeArgs {
     #[arg(long)]
     topic: Option<String>,
     /// Only partitions that are more than this number of records behind
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = units::parse_count)]
     lag_over: Option<i64>,
     /// Repeat every 2 seconds, or at this interval
     #[arg(long, value_name = "INTERVAL", value_parser = units::parse_duration, num_args = 0..=1, default_missing_value = "2s")]
@@ -98,6 +98,11 @@ pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
     watch(context, args.watch, async || {
         let (group, mut lags) = groups::read(&client, &args.group, context.now()).await?;
         lags.retain(|one| args.topic.as_ref().is_none_or(|topic| one.topic == *topic));
+        let deleted: i64 = lags.iter().map(|one| one.first_unread().1 - one.committed).sum();
+        if deleted > 0 {
+            let records = units::plural(usize::try_from(deleted).unwrap_or(0), "record");
+            context.output.note(&format!("Deleted before the group has read them: {records}."));
+        }
         let mut described = Description::new(&args.group, group, lags);
         let is_behind =
             |one: &AssignedLag| args.lag_over.is_none_or(|limit| one.lag.lag.unwrap_or(0) > limit);

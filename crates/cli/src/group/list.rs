@@ -25,7 +25,7 @@ pub struct ListArgs {
     #[arg(long)]
     topic: Option<String>,
     /// Only groups that are more than this number of records behind
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = units::parse_count)]
     lag_over: Option<i64>,
     /// Repeat every 2 seconds, or at this interval
     #[arg(long, value_name = "INTERVAL", value_parser = units::parse_duration, num_args = 0..=1, default_missing_value = "2s")]
@@ -96,7 +96,7 @@ async fn listed(context: &Context, client: &Client, args: &ListArgs) -> Result<V
         groups.retain(|group| offsets.get(&group.id).is_some_and(|offsets| !offsets.is_empty()));
     }
     let mut lags = lag::read(client, &offsets).await?;
-    if !lag::add_ages(client, &mut lags, context.now()).await? {
+    if !lag::add_ages(client, &mut lags, context.now()).await {
         context.output.note("Too many partitions have unread records, so BEHIND is not known.");
     }
     let row = |group: chronik_client::GroupListing| {

@@ -12,6 +12,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    files,
     partition::{TopicPart, find},
     position::Place,
     units::{count, plural},
@@ -22,7 +23,7 @@ const FILE_BYTES_MAX: u64 = 64 << 20;
 
 const AFTER_HELP: &str = "\
 Positions: start, end, an offset, a time such as 15m or 2026-01-31T08:00Z, +N or -N records from the
-committed offset, or a file that was written by `chronik group describe GROUP --json`.";
+committed offset, or a file that was written by `chronik group describe GROUP -f json`.";
 
 /// Arguments of `group seek`.
 #[derive(Args, Debug)]
@@ -57,7 +58,7 @@ impl FromStr for Target {
     fn from_str(text: &str) -> Result<Self, String> {
         match text.parse() {
             Ok(place) => Ok(Self::Place(place)),
-            Err(_) if text.contains(['/', '.']) => Ok(Self::File(text.into())),
+            Err(_) if text == "-" || text.contains(['/', '.']) => Ok(Self::File(text.into())),
             Err(reason) => Err(reason),
         }
     }
@@ -76,7 +77,8 @@ const COLUMNS: [Column<Move>; 5] = [
         title: "EFFECT",
         align: Align::Left,
         cell: |row| match row.difference {
-            Some(0) => "unchanged".into(),
+            Some(0) if row.old == Some(row.new) => "unchanged".into(),
+            Some(0) => "same records".into(),
             Some(skipped) if skipped > 0 => format!("{} skipped", count(skipped)).into(),
             Some(repeated) => format!("{} repeated", count(-repeated)).into(),
             None => "first offset".into(),
@@ -92,8 +94,11 @@ pub(super) async fn run(context: &Context, args: &SeekArgs) -> Result<()> {
     let committed =
         committed.map_err(|rejection| rejection.about(format!("group {}", args.group)))?;
     let partitions = partitions(&client, args, &committed).await?;
-    let new = match &args.to {
-        Target::File(path) => read_file(context, path, &args.topics)?,
+    let moves = match &args.to {
+        Target::File(path) => {
+            let saved = read_file(context, path, &args.topics)?;
+            groups::plan_restore(&client, &saved, &committed).await??
+        }
         Target::Place(place) => {
             let to = match place {
                 Place::Start => Destination::Start,
@@ -103,19 +108,18 @@ pub(super) async fn run(context: &Context, args: &SeekArgs) -> Result<()> {
                 Place::Forward(records) => Destination::Relative(*records),
                 Place::Time(moment) => Destination::Time(moment.resolve(context.now())),
             };
-            groups::resolve(&client, to, &partitions, &committed).await?
+            groups::plan_seek(&client, to, &partitions, &committed).await??
         }
     };
-    if new.is_empty() {
+    if moves.is_empty() {
         return Err(Failure::new(Exit::NotFound, "the file has no offsets of these partitions"));
     }
-    let moves = groups::moves(&new, &committed);
     if args.dry_run {
         return context.output.rows(&COLUMNS, &moves);
     }
     let preview = table(&COLUMNS, &moves, context.output.width());
     context.confirm_loss(&format!("{preview}\nMove group {}?", args.group), "yes", args.yes)?;
-    let results = groups::commit(&client, &args.group, new).await?;
+    let results = groups::commit(&client, &args.group, &moves).await?;
     let total = results.len();
     let failures = results.into_iter().filter_map(|(partition, result)| {
         let rejection = result.err()?;
@@ -166,10 +170,10 @@ fn read_file(
     topics: &[TopicPart],
 ) -> Result<BTreeMap<PartitionName, i64>> {
     let failed = |reason: String| Failure::other(format!("{}: {reason}", path.display()));
-    let bytes =
-        context.env.disk.read(path, FILE_BYTES_MAX).map_err(|error| failed(error.to_string()))?;
+    let text = files::read_text(&context.env, path, FILE_BYTES_MAX);
+    let text = text.map_err(|error| failed(error.to_string()))?;
     let saved: SavedGroup =
-        serde_json::from_slice(&bytes).map_err(|error| failed(error.to_string()))?;
+        serde_json::from_str(&text).map_err(|error| failed(error.to_string()))?;
     let is_selected = |one: &SavedOffset| {
         topics.is_empty() || topics.iter().any(|part| part.contains(&one.topic, one.partition))
     };

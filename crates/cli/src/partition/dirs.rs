@@ -180,13 +180,13 @@ pub(super) async fn r#move(context: &Context, args: &MoveDirArgs) -> Result<()> 
     }
     replicas.retain(|replica| replica.directory != *to || replica.moving_to.is_some());
     if replicas.is_empty() {
-        return context.output.text(&format!("The replicas are in {to} already.\n"));
+        return context.output.message(&format!("The replicas are in {to} already.\n"));
     }
     let (count, size) =
         (replicas.len(), units::bytes(replicas.iter().map(|one| one.size_bytes).sum::<i64>()));
     let what = format!("{} ({size}) of node {node} to {to}", plural(count, "replica"));
     if args.dry_run {
-        return context.output.text(&format!("Would move {what}.\n"));
+        return context.output.message(&format!("Would move {what}.\n"));
     }
     context.confirm_change(&format!("Move {what}."), args.yes)?;
     let (accepted, mut failures) = request(&client, node, to, &replicas).await?;
@@ -196,7 +196,7 @@ pub(super) async fn r#move(context: &Context, args: &MoveDirArgs) -> Result<()> 
     if failures.len() < count {
         let verb = if args.wait { "Moved" } else { "Moving" };
         let moved = plural(count - failures.len(), "replica");
-        context.output.text(&format!("{verb} {moved} of node {node} to {to}.\n"))?;
+        context.output.message(&format!("{verb} {moved} of node {node} to {to}.\n"))?;
     }
     Failure::summary(failures, count)
 }

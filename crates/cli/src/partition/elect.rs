@@ -37,11 +37,11 @@ pub(super) async fn run(context: &Context, args: &ElectArgs) -> Result<()> {
     });
     if partitions.is_empty() {
         let leader = if args.unclean { "a leader" } else { "its preferred leader" };
-        return context.output.text(&format!("Every partition has {leader}.\n"));
+        return context.output.message(&format!("Every partition has {leader}.\n"));
     }
     let count = plural(partitions.len(), "partition");
     if args.dry_run {
-        return context.output.text(&format!("Would elect leaders for {count}.\n"));
+        return context.output.message(&format!("Would elect leaders for {count}.\n"));
     }
     match args.unclean {
         true => {
@@ -56,6 +56,6 @@ pub(super) async fn run(context: &Context, args: &ElectArgs) -> Result<()> {
     let election = if args.unclean { Election::Unclean } else { Election::Preferred };
     let failures = reassignment::failures(elections::elect(&client, &names, election).await?);
     let elected = partitions.len() - failures.len();
-    context.output.text(&format!("Elected leaders for {}.\n", plural(elected, "partition")))?;
+    context.output.message(&format!("Elected leaders for {}.\n", plural(elected, "partition")))?;
     Failure::summary(failures, partitions.len())
 }

@@ -98,17 +98,17 @@ pub(super) async fn run(context: &Context, args: &MoveArgs) -> Result<()> {
     if moves.is_empty() {
         reassignment::end_throttle(context, &client, args.throttle.is_some() && !args.dry_run)
             .await?;
-        return context.output.text("All replicas are there already.\n");
+        return context.output.message("All replicas are there already.\n");
     }
     let moves = Moves::checked(context, &client, moves, args.throttle).await?;
     let plan = moves.plan();
     if args.dry_run {
-        context.output.text(&plan)?;
+        context.output.message(&plan)?;
         return moves.result();
     }
     context.confirm_change(plan.trim_end(), args.yes)?;
     let moves = moves.start().await?;
-    context.output.text(&plan)?;
+    context.output.message(&plan)?;
     moves.complete().await
 }
 

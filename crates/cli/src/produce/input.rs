@@ -5,7 +5,7 @@ use chronik_admin::filter::Filter;
 use chronik_client::{Record, RecordHeader};
 use chronik_types::Timestamp;
 
-use crate::records::json;
+use crate::records::parse::{Item, parse};
 
 /// The form of the lines, and what is added to their records.
 pub(super) struct Form {
@@ -17,13 +17,6 @@ pub(super) struct Form {
     pub is_tombstone: bool,
     /// The header that contains the topic.
     pub to_header: Option<String>,
-}
-
-/// A record, and the topic that it contains.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct Item {
-    pub topic: Option<String>,
-    pub record: Record,
 }
 
 impl Form {
@@ -42,16 +35,14 @@ impl Form {
     }
 
     fn parse_json(&self, line: &[u8], now: Timestamp) -> Result<Item, String> {
-        let mut input = json::Input::parse(line).map_err(|error| error.to_string())?;
-        let mut topic = input.topic.take();
-        let record = input.into_record(now);
+        let mut item = parse(line, now)?;
         if let Some(name) = &self.to_header {
-            let header = record.headers.iter().rfind(|header| header.key == name.as_bytes());
+            let header = item.record.headers.iter().rfind(|header| header.key == name.as_bytes());
             let value = header.and_then(|header| header.value.as_deref());
             let value = value.ok_or_else(|| format!("the record has no header {name}"))?;
-            topic = Some(String::from_utf8_lossy(value).into_owned());
+            item.topic = Some(String::from_utf8_lossy(value).into_owned());
         }
-        Ok(Item { topic, record })
+        Ok(item)
     }
 
     fn parse_text(&self, line: &[u8], now: Timestamp) -> Result<Item, String> {
@@ -69,6 +60,9 @@ impl Form {
         if let Some(filter) = &self.key_from {
             let extracted =
                 filter.extract(line).map_err(|reason| format!("--key-from: {reason}"))?;
+            if extracted.is_none() && self.is_tombstone {
+                return Err("--key-from finds no key for the tombstone".to_owned());
+            }
             key = extracted.map(Bytes::from);
         }
         // Without another source of keys, each line is the key of a tombstone.
@@ -76,7 +70,8 @@ impl Form {
             key = Some(Bytes::copy_from_slice(line));
         }
         let value = (!self.is_tombstone).then(|| Bytes::copy_from_slice(value));
-        Ok(Item { topic: None, record: Record { timestamp: now, key, value, headers: Vec::new() } })
+        let record = Record { timestamp: now, key, value, headers: Vec::new() };
+        Ok(Item { topic: None, partition: None, is_copy: false, record })
     }
 }
 

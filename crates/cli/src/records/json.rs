@@ -4,13 +4,8 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use chronik_client::{ConsumedRecord, Record, RecordHeader};
-use chronik_types::Timestamp;
-use serde::{
-    Deserialize, Deserializer, Serialize, Serializer,
-    de::{Error as _, IgnoredAny},
-    ser::SerializeMap,
-};
+use chronik_client::ConsumedRecord;
+use serde::{Serialize, Serializer, ser::SerializeMap};
 
 /// A consumed record, as in the output.
 #[derive(Serialize)]
@@ -75,78 +70,14 @@ pub(crate) fn write(out: &mut Vec<u8>, consumed: &ConsumedRecord) {
     out.push(b'\n');
 }
 
-/// A record to produce. Unknown fields, such as the offset, are ignored.
-#[derive(Deserialize)]
-pub(crate) struct Input {
-    pub topic: Option<String>,
-    pub timestamp: Option<i64>,
-    #[serde(default)]
-    key: Option<InputContent>,
-    #[serde(default)]
-    value: Option<InputContent>,
-    #[serde(default)]
-    headers: Vec<InputHeader>,
-}
-
-#[derive(Deserialize)]
-struct InputHeader {
-    key: InputContent,
-    #[serde(default)]
-    value: Option<InputContent>,
-}
-
-struct InputContent(Bytes);
-
-impl<'de> Deserialize<'de> for InputContent {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        #[derive(Deserialize)]
-        #[serde(untagged)]
-        enum Form {
-            Text(String),
-            Base64 { base64: String },
-            Other(IgnoredAny),
-        }
-        match Form::deserialize(deserializer)? {
-            Form::Text(text) => Ok(Self(text.into())),
-            Form::Base64 { base64 } => {
-                let bytes = STANDARD.decode(base64).map_err(D::Error::custom)?;
-                Ok(Self(bytes.into()))
-            }
-            Form::Other(_) => Err(D::Error::custom(
-                "key, value and headers must be strings, null or {\"base64\": \"…\"}",
-            )),
-        }
-    }
-}
-
-impl Input {
-    /// Parses one line.
-    pub fn parse(line: &[u8]) -> Result<Self, serde_json::Error> {
-        serde_json::from_slice(line)
-    }
-
-    /// The record. `now` is its timestamp if the input has none.
-    pub fn into_record(self, now: Timestamp) -> Record {
-        let bytes = |content: Option<InputContent>| content.map(|content| content.0);
-        let headers = self
-            .headers
-            .into_iter()
-            .map(|header| RecordHeader { key: header.key.0, value: bytes(header.value) });
-        Record {
-            timestamp: self.timestamp.map_or(now, Timestamp),
-            key: bytes(self.key),
-            value: bytes(self.value),
-            headers: headers.collect(),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use chronik_client::PartitionName;
+    use chronik_client::{PartitionName, Record, RecordHeader};
+    use chronik_types::Timestamp;
     use proptest::prelude::*;
 
     use super::*;
+    use crate::records::parse::parse;
 
     fn written(record: &Record) -> String {
         let partition = PartitionName::new("t", 3);
@@ -166,10 +97,6 @@ mod tests {
         };
         let expected = r#"{"topic":"t","partition":3,"offset":1042,"timestamp":5,"key":null,"value":"{\"id\": 9007199254740993}","headers":[{"key":"h","value":{"base64":"/w=="}}]}"#;
         assert_eq!(written(&record), format!("{expected}\n"));
-        assert!(
-            Input::parse(br#"{"value": 5}"#)
-                .is_err_and(|error| error.to_string().contains("strings"))
-        );
     }
 
     fn bytes() -> impl Strategy<Value = Bytes> {
@@ -189,7 +116,7 @@ mod tests {
         ) {
             let headers = headers.into_iter().map(|(key, value)| RecordHeader { key, value }).collect();
             let record = Record { timestamp: Timestamp(timestamp), key, value, headers };
-            let read = Input::parse(written(&record).as_bytes()).unwrap().into_record(Timestamp(0));
+            let read = parse(written(&record).as_bytes(), Timestamp(0)).unwrap().record;
             prop_assert_eq!(read, record);
         }
     }

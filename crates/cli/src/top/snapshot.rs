@@ -59,7 +59,8 @@ impl Snapshot {
         let committed = client.committed_offsets(&ids).await?;
         let committed =
             committed.into_iter().filter_map(|(group, offsets)| Some((group, offsets.ok()?)));
-        let lags = lag::compare(&committed.collect(), |partition| ends.get(partition).copied());
+        let mut lags = lag::compare(&committed.collect(), |partition| ends.get(partition).copied());
+        lag::exclude_deleted(client, &mut lags).await?;
         let states = groups.into_iter().map(|group| (group.id, group.state.unwrap_or_default()));
         let mut snapshot = Self {
             time: context.env.clock.monotonic(),

@@ -8,7 +8,7 @@ use super::{replicas, select::Selection};
 use crate::{
     context::Context,
     failure::{Failure, Result},
-    settings::{self, Target, parse_assignment},
+    settings::{self, Target, parse_setting},
     units::plural,
 };
 
@@ -26,8 +26,8 @@ pub struct AlterArgs {
     /// Limit the replication traffic of each broker per second, such as 50MB
     #[arg(long, value_name = "SIZE", value_parser = throttle::parse, requires = "replicas")]
     throttle: Option<u64>,
-    /// Set a configuration key, such as retention.ms=3600000; can be repeated
-    #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = parse_assignment, required_unless_present_any = ["partitions", "replicas"])]
+    /// Set a configuration key, such as retention.ms=7d; can be repeated
+    #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = parse_setting, required_unless_present_any = ["partitions", "replicas"])]
     configs: Vec<(String, String)>,
     /// Check the request without changing topics
     #[arg(long)]
@@ -83,7 +83,7 @@ pub(super) async fn run(context: &Context, args: &AlterArgs) -> Result<()> {
     let altered = alter_all(&client, &topics, args, args.dry_run).await;
     altered.map_err(|failure| failure.after_changes(has_moved))?;
     let prefix = if args.dry_run { "Would change " } else { "Changed " };
-    context.output.text(&plan.iter().map(|line| format!("{prefix}{line}\n")).collect::<String>())
+    context.output.message(&plan.iter().map(|line| format!("{prefix}{line}\n")).collect::<String>())
 }
 
 /// Adds the partitions and changes the settings.

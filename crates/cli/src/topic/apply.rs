@@ -16,8 +16,10 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    files,
     settings::{self, Setting, Target},
     style,
+    units::plain_setting,
 };
 
 /// Size limit of the file.
@@ -30,7 +32,7 @@ Example of a file:
     partitions: 6
     replicas: 3
     config:
-      retention.ms: 3600000
+      retention.ms: 7d
 
 Topics and settings that the file does not name stay unchanged, unless `--prune` is set.";
 
@@ -70,11 +72,26 @@ struct WantedTopic {
 impl WantedTopic {
     /// The settings as texts. Numbers and booleans need no quotation marks in the file.
     fn settings(&self) -> Vec<(String, String)> {
-        let text = |value: &serde_json::Value| match value {
-            serde_json::Value::String(text) => text.clone(),
-            value => value.to_string(),
-        };
         self.config.iter().map(|(key, value)| (key.clone(), text(value))).collect()
+    }
+
+    /// Converts values such as `7d` to the numbers that the cluster reports.
+    fn remove_units(&mut self) -> Result<(), String> {
+        for (key, value) in &mut self.config {
+            if value.is_null() {
+                return Err(format!("{key} has no value"));
+            }
+            *value = plain_setting(key, &text(value))?.into();
+        }
+        Ok(())
+    }
+}
+
+fn text(value: &serde_json::Value) -> String {
+    match value {
+        serde_json::Value::String(text) => text.clone(),
+        serde_json::Value::Array(values) => values.iter().map(text).collect::<Vec<_>>().join(","),
+        value => value.to_string(),
     }
 }
 
@@ -183,11 +200,15 @@ pub(super) async fn run(context: &Context, args: &ApplyArgs) -> Result<()> {
 fn read(context: &Context, args: &ApplyArgs) -> Result<Vec<WantedTopic>> {
     let name = args.file.display();
     let invalid = |reason: String| Failure::new(Exit::Configuration, format!("{name}: {reason}"));
-    let bytes = context.env.disk.read(&args.file, FILE_BYTES_MAX);
-    let bytes = bytes.map_err(|error| invalid(error.to_string()))?;
-    let text = String::from_utf8(bytes).map_err(|error| invalid(error.to_string()))?;
-    let file: WantedFile =
+    let text = files::read_text(&context.env, &args.file, FILE_BYTES_MAX);
+    let text = text.map_err(|error| invalid(error.to_string()))?;
+    let mut file: WantedFile =
         serde_saphyr::from_str(&text).map_err(|error| invalid(error.to_string()))?;
+    for topic in &mut file.topics {
+        topic
+            .remove_units()
+            .map_err(|reason| invalid(format!("topic {}: {reason}", topic.name)))?;
+    }
     let mut names = BTreeSet::new();
     if let Some(topic) = file.topics.iter().find(|topic| topic.replicas == Some(0)) {
         return Err(invalid(format!("topic {} needs at least one replica", topic.name)));

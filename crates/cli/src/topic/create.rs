@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::{
     context::Context,
     failure::{Failure, Result},
-    settings::parse_assignment,
+    settings::parse_setting,
     units::plural,
 };
 
@@ -23,13 +23,13 @@ pub struct CreateArgs {
     #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
     /// Number of replicas [default: default.replication.factor of the cluster]
-    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
+    #[arg(short, long, alias = "replication-factor", value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     replicas: Option<i16>,
-    /// Set a configuration key, such as retention.ms=3600000; can be repeated
-    #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = parse_assignment)]
+    /// Set a configuration key, such as retention.ms=7d; can be repeated
+    #[arg(short, long = "config", alias = "topic-config", value_name = "KEY=VALUE", value_parser = parse_setting)]
     configs: Vec<(String, String)>,
     /// Succeed if a topic exists already
-    #[arg(long)]
+    #[arg(long, alias = "if-not-exists")]
     if_missing: bool,
     /// Check the request without creating topics
     #[arg(long)]

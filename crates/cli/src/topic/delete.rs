@@ -6,13 +6,16 @@ use chronik_admin::topics::delete_topics;
 use chronik_client::{Client, Isolation, Topic};
 use clap::Args;
 
-use super::{describe::group_offsets, select::Selection};
+use super::{
+    describe::{count_records, group_offsets},
+    select::Selection,
+};
 use crate::{
     context::Context,
     extent::{self, Extent},
     failure::{Failure, Result},
     sizes,
-    units::{bytes, plural},
+    units::bytes,
 };
 
 /// Arguments of `topic delete`.
@@ -33,7 +36,7 @@ pub(super) async fn run(context: &Context, args: &DeleteArgs) -> Result<()> {
     let topics = args.topics.find(&client).await?;
     let effects = effects(&client, &topics).await?;
     if args.dry_run {
-        return context.output.text(&format!("{effects}\nNothing was deleted.\n"));
+        return context.output.message(&format!("{effects}\nNothing was deleted.\n"));
     }
     let (word, what) = match topics.as_slice() {
         [topic] => (topic.name.to_string(), "Deletion cannot be undone."),
@@ -52,7 +55,7 @@ pub(super) async fn run(context: &Context, args: &DeleteArgs) -> Result<()> {
             Err(error) => failures.push(error.into()),
         }
     }
-    context.output.text(&deleted)?;
+    context.output.message(&deleted)?;
     Failure::summary(failures, topics.len())
 }
 
@@ -64,8 +67,9 @@ async fn effects(client: &Client, topics: &[Topic]) -> Result<String> {
         let partitions = extent::partitions(topic);
         let extents = extent::read(client, &partitions, Isolation::ReadUncommitted).await?;
         let records: i64 = extents.into_values().map(Extent::records).sum();
-        let records = plural(usize::try_from(records).unwrap_or(0), "record");
-        let size = bytes(partitions.iter().filter_map(|partition| sizes.get(partition)).sum());
+        let records = count_records(client, &topic.name, records).await;
+        let size: Option<i64> = partitions.iter().map(|partition| sizes.get(partition)).sum();
+        let size = size.map(|size| format!(" ({})", bytes(size))).unwrap_or_default();
         let groups: BTreeSet<String> =
             group_offsets(client, &topic.name).await?.into_keys().collect();
         let readers = match groups.len() {
@@ -73,7 +77,7 @@ async fn effects(client: &Client, topics: &[Topic]) -> Result<String> {
             1 => format!(" Group {} is reading it.", list(&groups)),
             _ => format!(" Groups {} are reading it.", list(&groups)),
         };
-        lines.push(format!("Topic {} contains {records} ({size}).{readers}", topic.name));
+        lines.push(format!("Topic {} contains {records}{size}.{readers}", topic.name));
     }
     Ok(lines.join("\n"))
 }

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
+use chronik_admin::retention::{self, Retention};
 use chronik_client::{Client, GroupOffsets, Isolation, PartitionName, Topic};
 use clap::Args;
 use serde::Serialize;
@@ -11,7 +12,7 @@ use crate::{
     columns::{Align, Cell, Column, table},
     context::Context,
     extent,
-    failure::Result,
+    failure::{Failure, Result},
     lag::{self, Total},
     settings::{self, Setting, Target},
     sizes, style, units,
@@ -115,13 +116,17 @@ pub(crate) fn ids(ids: &[i32]) -> String {
 pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
     let client = context.client().await?;
     let topic = find_one(&client, &args.name).await?;
-    let settings = settings::describe_one(&client, &Target::Topic(args.name.clone())).await?;
+    let settings = settings::describe_one(&client, &Target::Topic(args.name.clone())).await;
+    let settings = settings.unwrap_or_else(|error| {
+        context.output.note(&format!("The settings are unknown: {}", Failure::from(error).message));
+        Vec::new()
+    });
     let partitions = partition_rows(&client, &topic).await?;
     let described = Described {
         topic: topic.name.to_string(),
         id: topic.id.to_string(),
         replicas: topic.partitions.first().map_or(0, |partition| partition.replicas.len()),
-        records: partitions.iter().map(|row| row.end.unwrap_or(0) - row.start.unwrap_or(0)).sum(),
+        records: partitions.iter().filter_map(|row| Some(row.end? - row.start?)).sum(),
         size_bytes: partitions.iter().map(|row| row.size_bytes).sum(),
         under_replicated: topic.partitions.iter().filter(|one| one.is_under_replicated()).count(),
         offline: topic.partitions.iter().filter(|one| one.leader.is_none()).count(),
@@ -129,7 +134,18 @@ pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
         settings,
         groups: group_rows(context, &client, &topic).await?,
     };
-    context.output.object(&described, || text(context, &described, args.partitions))
+    let records = count_records(&client, &args.name, described.records).await;
+    context.output.object(&described, || text(context, &described, &records, args.partitions))
+}
+
+/// The records in a number of offsets, such as `5 records`. Compaction leaves offsets without a record.
+pub(super) async fn count_records(client: &Client, topic: &str, offsets: i64) -> String {
+    let records = units::plural(usize::try_from(offsets).unwrap_or(0), "record");
+    let retention = retention::read(client, &[topic]).await.unwrap_or_default();
+    match offsets > 1 && retention.iter().any(Retention::is_compacted) {
+        true => format!("up to {records}"),
+        false => records,
+    }
 }
 
 async fn partition_rows(client: &Client, topic: &Topic) -> Result<Vec<PartitionRow>> {
@@ -156,7 +172,7 @@ async fn partition_rows(client: &Client, topic: &Topic) -> Result<Vec<PartitionR
 async fn group_rows(context: &Context, client: &Client, topic: &Topic) -> Result<Vec<GroupRow>> {
     let offsets = group_offsets(client, &topic.name).await?;
     let mut lags = lag::read(client, &offsets).await?;
-    lag::add_ages(client, &mut lags, context.now()).await?;
+    lag::add_ages(client, &mut lags, context.now()).await;
     let row = |(group, partitions): (String, Vec<lag::PartitionLag>)| {
         let total = Total::of(&partitions);
         GroupRow { group, lag: total.lag, behind_ms: total.behind_ms }
@@ -180,9 +196,9 @@ pub(super) async fn group_offsets(
     Ok(of_topic.collect())
 }
 
-fn text(context: &Context, described: &Described, with_partitions: bool) -> String {
+fn text(context: &Context, described: &Described, records: &str, with_partitions: bool) -> String {
     let width = context.output.width();
-    let mut text = summary(described);
+    let mut text = summary(described, records);
     let changed: Vec<Setting> =
         described.settings.iter().filter(|setting| setting.is_own()).cloned().collect();
     if with_partitions {
@@ -197,12 +213,11 @@ fn text(context: &Context, described: &Described, with_partitions: bool) -> Stri
     text
 }
 
-fn summary(described: &Described) -> String {
-    let Described { topic, replicas, records, .. } = described;
+fn summary(described: &Described, records: &str) -> String {
+    let Described { topic, replicas, .. } = described;
     let (name, reset) = (style::NAME.render(), style::NAME.render_reset());
     let partitions = units::plural(described.partitions.len(), "partition");
     let replicas = units::plural(*replicas, "replica");
-    let records = units::plural(usize::try_from(*records).unwrap_or(0), "record");
     let size = described.size_bytes.map(|size| format!(" ({})", units::bytes(size)));
     let mut text = format!("{name}{topic}{reset}: {partitions}, {replicas}, {records}");
     text.push_str(&size.unwrap_or_default());

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use chronik_client::{Client, Topics};
+use chronik_client::{Client, PartitionName, Topics};
 use clap::{Args, ValueEnum};
 use regex::Regex;
 use serde::Serialize;
@@ -111,10 +111,7 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
 }
 
 async fn add_details(client: &Client, listed: &mut [Listed]) -> Result<()> {
-    let mut sizes: HashMap<String, i64> = HashMap::new();
-    for (partition, size) in sizes::read(client).await? {
-        *sizes.entry(partition.topic.to_string()).or_default() += size;
-    }
+    let sizes = sizes::read(client).await?;
     let targets: Vec<Target> = listed.iter().map(|row| Target::Topic(row.topic.clone())).collect();
     let policies = settings::describe(client, &targets, Some(&["cleanup.policy"])).await?;
     let groups: Vec<String> =
@@ -135,7 +132,8 @@ async fn add_details(client: &Client, listed: &mut [Listed]) -> Result<()> {
         }
     }
     for (row, policy) in listed.iter_mut().zip(policies) {
-        row.size_bytes = sizes.get(&row.topic).copied();
+        let size = |index| sizes.get(&PartitionName::new(row.topic.as_str(), index));
+        row.size_bytes = (0..).take(row.partitions).map(size).sum();
         row.cleanup_policy =
             policy.ok().and_then(|settings| settings.into_iter().next()).and_then(|one| one.value);
         let (groups, lag) = lags.get(&row.topic).copied().unwrap_or_default();

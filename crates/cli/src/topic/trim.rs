@@ -7,10 +7,10 @@ use chronik_client::{Isolation, PartitionName, Position, Rejection};
 use chronik_types::ErrorCode;
 use clap::Args;
 
-use super::select::find_one;
+use super::{describe::count_records, select::find_one};
 use crate::{
     context::Context,
-    extent,
+    extent::{self, OutOfRange},
     failure::{Failure, Result},
     partition::require_partition,
     position::Place,
@@ -55,21 +55,30 @@ pub(super) async fn run(context: &Context, args: &TrimArgs) -> Result<()> {
     match &args.before {
         Place::Start => ends.clear(),
         Place::End => {}
-        Place::Offset(offset) => ends.values_mut().for_each(|end| *end = (*end).min(*offset)),
+        Place::Offset(offset) => {
+            let short = extent::decisive(&extents).find(|(_, extent)| extent.end < Some(*offset));
+            if let Some((partition, extent)) = short {
+                return Err(OutOfRange::offset(partition, *offset, extent).into());
+            }
+            ends.values_mut().for_each(|end| *end = (*end).min(*offset));
+        }
         Place::Back(records) => {
             ends.values_mut().for_each(|end| *end = end.saturating_sub(*records))
         }
         Place::Forward(_) => return Err(Failure::usage("`--before` needs an offset or a time")),
         Place::Time(moment) => {
-            let position = Position::Time(moment.resolve(context.now()));
-            let request =
-                partitions.iter().map(|partition| (partition.clone(), position)).collect();
+            let time = moment.resolve(context.now());
+            let request = ends.keys().map(|name| (name.clone(), Position::Time(time))).collect();
             for (partition, found) in
                 client.list_offsets(request, Isolation::ReadUncommitted).await?
             {
                 let found = found.map_err(|rejection| rejection.about(partition.to_string()))?;
                 if let Some(found) = found {
                     ends.insert(partition, found.offset);
+                } else if time > context.now()
+                    && extents.get(&partition).is_some_and(|extent| extent.records() > 0)
+                {
+                    return Err(OutOfRange::future(&partition).into());
                 }
             }
         }
@@ -79,20 +88,20 @@ pub(super) async fn run(context: &Context, args: &TrimArgs) -> Result<()> {
     };
     ends.retain(|partition, end| *end > start(partition));
     let records: i64 = ends.iter().map(|(partition, end)| end - start(partition)).sum();
-    let records = plural(usize::try_from(records).unwrap_or(0), "record");
+    let records = count_records(&client, &args.name, records).await;
     if ends.is_empty() {
         Failure::summary(failures, partitions.len())?;
         return context
             .output
-            .text(&format!("{} has no records before that position.\n", args.name));
+            .message(&format!("{} has no records before that position.\n", args.name));
     }
     let parts = plural(ends.len(), "partition");
     if args.dry_run {
-        context.output.text(&format!("Would delete {records} from {parts}.\n"))?;
+        context.output.message(&format!("Would delete {records} from {parts}.\n"))?;
         return Failure::summary(failures, partitions.len());
     }
     let effect = format!(
-        "The oldest {records} of topic {} will be deleted from {parts}. This cannot be undone.",
+        "Topic {} will lose {records} in {parts}, the oldest ones. This cannot be undone.",
         args.name
     );
     context.confirm_loss(&effect, &args.name, args.yes)?;
@@ -100,7 +109,7 @@ pub(super) async fn run(context: &Context, args: &TrimArgs) -> Result<()> {
     let results = topics::trim(&client, ends.into_iter().collect()).await?;
     let rejected = reassignment::failures(results);
     if rejected.is_empty() {
-        context.output.text(&format!("Deleted {records} from {parts}.\n"))?;
+        context.output.message(&format!("Deleted {records} from {parts}.\n"))?;
     }
     failures.extend(rejected);
     Failure::summary(failures, total)

@@ -72,7 +72,7 @@ async fn abort_hanging(
     let producer = check().await?.producer_id;
     let what = format!("the transaction of producer {producer} at offset {offset} of {partition}");
     if args.dry_run {
-        return context.output.text(&format!("Would abort {what}.\n"));
+        return context.output.message(&format!("Would abort {what}.\n"));
     }
     let effect = format!(
         "This aborts {what}. Consumers with read_committed never receive its records. This cannot be undone."
@@ -80,7 +80,7 @@ async fn abort_hanging(
     context.confirm_loss(&effect, &partition.topic, args.yes)?;
     // The confirmation can take any time.
     hanging::abort(client, &check().await?).await?;
-    context.output.text(&format!("Aborted {what}.\n"))
+    context.output.message(&format!("Aborted {what}.\n"))
 }
 
 async fn abort_open(context: &Context, client: &Client, id: &str, args: &AbortArgs) -> Result<()> {
@@ -100,7 +100,7 @@ async fn abort_open(context: &Context, client: &Client, id: &str, args: &AbortAr
     let partitions = plural(ongoing().await?.partitions.len(), "partition");
     let what = format!("the transaction of {name} in {partitions}");
     if args.dry_run {
-        return context.output.text(&format!("Would abort {what}.\n"));
+        return context.output.message(&format!("Would abort {what}.\n"));
     }
     let effect = format!(
         "This aborts {what}. Its producer is fenced and must be restarted. This cannot be undone."
@@ -111,11 +111,11 @@ async fn abort_open(context: &Context, client: &Client, id: &str, args: &AbortAr
     loop {
         let Transaction { state, .. } = transactions::describe(client, id).await?;
         match state.as_str() {
-            "CompleteAbort" => return context.output.text(&format!("Aborted {what}.\n")),
+            "CompleteAbort" => return context.output.message(&format!("Aborted {what}.\n")),
             // The coordinator has started a new epoch, and no longer knows how the transaction ended.
             "Empty" => {
                 let text = format!("Aborted {what}, unless its producer had just committed it.\n");
-                return context.output.text(&text);
+                return context.output.message(&text);
             }
             "CompleteCommit" | "PrepareCommit" => {
                 let message = format!("the producer has ended the transaction meanwhile ({state})");

@@ -48,11 +48,11 @@ pub(super) async fn create(context: &Context, args: &PasswordArgs) -> Result<()>
         mechanisms => mechanisms,
     };
     if args.options.dry_run {
-        return context.output.text(&format!("Would create user {}.\n", args.name));
+        return context.output.message(&format!("Would create user {}.\n", args.name));
     }
     context.confirm_change(&format!("Create user {}.", args.name), args.options.yes)?;
     set_password(context, &client, args, mechanisms).await?;
-    context.output.text(&format!("Created user {}.\n", args.name))
+    context.output.message(&format!("Created user {}.\n", args.name))
 }
 
 pub(super) async fn change_password(context: &Context, args: &PasswordArgs) -> Result<()> {
@@ -60,12 +60,12 @@ pub(super) async fn change_password(context: &Context, args: &PasswordArgs) -> R
     let known = users::mechanisms(&client, &args.name).await?;
     let mechanisms = if args.mechanism.is_empty() { &known } else { &args.mechanism };
     if args.options.dry_run {
-        return context.output.text(&format!("Would change the password of {}.\n", args.name));
+        return context.output.message(&format!("Would change the password of {}.\n", args.name));
     }
     context.confirm_change(&format!("Change the password of {}.", args.name), args.options.yes)?;
     set_password(context, &client, args, mechanisms).await?;
     let text = format!("Changed the password of {}. Existing connections remain.\n", args.name);
-    context.output.text(&text)
+    context.output.message(&text)
 }
 
 pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {
@@ -76,11 +76,11 @@ pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {
         args.name
     );
     if args.options.dry_run {
-        return context.output.text(&format!("Would delete user {}.\n", args.name));
+        return context.output.message(&format!("Would delete user {}.\n", args.name));
     }
     context.confirm_loss(&effect, &args.name, args.options.yes)?;
     users::delete(&client, &args.name, &mechanisms).await?;
-    context.output.text(&format!("Deleted user {}.\n", args.name))
+    context.output.message(&format!("Deleted user {}.\n", args.name))
 }
 
 async fn set_password(

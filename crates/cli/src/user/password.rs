@@ -2,7 +2,7 @@
 //! processes can read.
 
 use std::{
-    io::{self, IsTerminal, Write},
+    io::{self, IsTerminal},
     path::Path,
 };
 
@@ -10,7 +10,11 @@ use chronik_env::{Env, env_var};
 use chronik_types::Secret;
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 
-use crate::failure::{Failure, Result};
+use crate::{
+    failure::{Failure, Result},
+    files,
+    output::write_error,
+};
 
 /// The variable with the password.
 const VARIABLE: &str = "CHRONIK_USER_PASSWORD";
@@ -19,11 +23,9 @@ const FILE_BYTES_MAX: u64 = 4096;
 pub(super) fn read(env: &Env, user: &str, file: Option<&Path>) -> Result<Secret> {
     let password = match (file, env_var(VARIABLE)) {
         (Some(path), _) => {
-            let failure = |reason: &dyn std::fmt::Display| {
-                Failure::usage(format!("{}: {reason}", path.display()))
-            };
-            let bytes = env.disk.read(path, FILE_BYTES_MAX).map_err(|error| failure(&error))?;
-            let text = String::from_utf8(bytes).map_err(|error| failure(&error))?;
+            let text = files::read_text(env, path, FILE_BYTES_MAX);
+            let text =
+                text.map_err(|error| Failure::usage(format!("{}: {error}", path.display())))?;
             text.trim_end_matches(['\r', '\n']).to_owned()
         }
         (None, Some(password)) => password,
@@ -51,13 +53,12 @@ fn prompt(text: &str) -> Result<String> {
     let shown = tcgetattr(&terminal).map_err(io::Error::from)?;
     let mut hidden = shown.clone();
     hidden.local_modes.remove(LocalModes::ECHO);
-    eprint!("{text}");
-    let _ = io::stderr().flush();
+    write_error(text);
     tcsetattr(&terminal, OptionalActions::Flush, &hidden).map_err(io::Error::from)?;
     let mut line = String::new();
     let read = terminal.read_line(&mut line);
     let _ = tcsetattr(&terminal, OptionalActions::Flush, &shown);
-    eprintln!();
+    write_error("\n");
     read?;
     Ok(line.trim_end_matches(['\r', '\n']).to_owned())
 }

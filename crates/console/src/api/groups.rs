@@ -234,10 +234,10 @@ async fn seek(
                 .hint("Select a topic to create the first ones."),
         });
     }
-    let new = groups::resolve(client, to, &partitions, &committed).await?;
-    let moves = groups::moves(&new, &committed);
+    let moves = groups::plan_seek(client, to, &partitions, &committed).await?;
+    let moves = moves.map_err(|refusal| ApiError::invalid(refusal.message).hint(refusal.help))?;
     if !seek.dry_run {
-        check(groups::commit(client, &group, new).await?)?;
+        check(groups::commit(client, &group, &moves).await?)?;
         view.changed().await;
     }
     Ok(Json(Moves { moves }))

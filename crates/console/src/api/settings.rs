@@ -3,13 +3,19 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{Extension, Json, extract::Path};
-use chronik_admin::settings::{self, Setting, Target};
+use chronik_admin::{
+    settings::{self, Setting, Target},
+    units::plain_setting,
+};
 use serde::Deserialize;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{Caller, DONE, Done};
-use crate::{failure::Result, view::View};
+use crate::{
+    failure::{ApiError, Result},
+    view::View,
+};
 
 /// Changes of settings.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -25,9 +31,18 @@ pub(crate) struct Changes {
     dry_run: bool,
 }
 
+/// Converts values such as `7d` to the numbers that a cluster expects.
+pub(super) fn without_units(settings: BTreeMap<String, String>) -> Result<Vec<(String, String)>> {
+    let plain = |(key, value): (String, String)| {
+        let value = plain_setting(&key, &value).map_err(ApiError::invalid)?;
+        Ok((key, value))
+    };
+    settings.into_iter().map(plain).collect()
+}
+
 impl Changes {
     pub async fn apply(self, view: &Arc<View>, target: &Target) -> Result<Json<Done>> {
-        let set = self.set.into_iter().map(|(key, value)| (key, Some(value)));
+        let set = without_units(self.set)?.into_iter().map(|(key, value)| (key, Some(value)));
         let changes: Vec<_> = set.chain(self.unset.into_iter().map(|key| (key, None))).collect();
         settings::alter(view.client().await?, target, &changes, self.dry_run).await?;
         view.changed().await;

@@ -24,7 +24,7 @@ use super::{
     settings::Changes,
 };
 use crate::{
-    failure::{Result, check},
+    failure::{ApiError, Result, check},
     history::{Figure, History, HistoryQuery, Key, Measure, Series},
     snapshot::TopicState,
     table::Row,
@@ -294,11 +294,12 @@ struct Creation {
 #[utoipa::path(post, path = "/topics", responses((status = OK, body = Done)))]
 async fn create(Extension(view): Caller, Json(creation): Json<Creation>) -> Result<Json<Done>> {
     let about = format!("topic {}", creation.topic);
+    let configs = super::settings::without_units(creation.config)?;
     let topic = NewTopic {
         name: creation.topic,
         partitions: creation.partitions,
         replicas: creation.replicas,
-        configs: creation.config.into_iter().collect(),
+        configs,
     };
     let results = create_topics(view.client().await?, &[topic], creation.dry_run).await?;
     for result in results {
@@ -351,6 +352,10 @@ async fn delete_records(
     Path(topic): Path<String>,
     Json(request): Json<Trim>,
 ) -> Result<Json<Done>> {
+    // In Kafka's protocol, -1 deletes all records.
+    if request.before.values().any(|offset| *offset < 0) {
+        return Err(ApiError::invalid("an offset must not be negative"));
+    }
     let end = |(partition, offset)| (PartitionName::new(topic.as_str(), partition), offset);
     let ends = request.before.into_iter().map(end).collect();
     check(trim(view.client().await?, ends).await?)?;

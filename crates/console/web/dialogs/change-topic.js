@@ -80,7 +80,10 @@ export function TrimTopic({ detail: { topic, partitions } }) {
   const [before, setBefore] = useState("end");
   const selected = partitions.filter((row) => row.end !== null && (partition === "" || String(row.partition) === partition));
   const limit = before.trim() === "end" ? Infinity : /^\d+$/.test(before.trim()) ? Number(before) : null;
-  const offsets = selected
+  // A larger number, such as a time, would delete all records.
+  const short = selected.find((row) => limit !== Infinity && (limit ?? 0) > (row.end ?? 0) && row.end !== row.start);
+  const hint = short ? `Partition ${short.partition} ends at offset ${short.end}` : "A number, or end for all records";
+  const offsets = (short ? [] : selected)
     .map((row) => ({ ...row, start: row.start ?? 0, to: Math.min(limit ?? 0, row.end ?? 0) }))
     .filter((row) => row.to > row.start);
   const deleted = offsets.reduce((sum, row) => sum + row.to - row.start, 0);
@@ -106,7 +109,7 @@ export function TrimTopic({ detail: { topic, partitions } }) {
       el(
         "div",
         { class: "pair" },
-        use(Field, { label: "Before offset", value: before, change: setBefore, hint: "A number, or end for all records" }),
+        use(Field, { label: "Before offset", value: before, change: setBefore, hint }),
         use(Field, {
           label: "Partition",
           value: partition,

@@ -61,10 +61,12 @@ const HEALTHY: &[Sample] = &[
     ("partition list orders", ""),
     ("partition repair orders", ""),
     ("partition verify orders", ""),
+    ("produce orders x", "first_offset"),
     ("profile list", "other"),
     ("quota list", "ann"),
     ("topic apply topics.yaml --dry-run", ""),
     ("topic create payments --dry-run", ""),
+    ("topic delete orders --dry-run", "message"),
     ("topic describe orders", "reports"),
     ("topic list", "orders"),
     ("user list", "ann"),
@@ -81,14 +83,14 @@ const AFTER_FAILURE: &[Sample] = &[
 /// Commands whose subcommands have the same fields.
 const WITH_COMMON_FIELDS: [&str; 2] = ["bench", "why"];
 
-/// Commands that are not run: they print no JSON, except `dev` and `transaction describe`.
+/// Commands that are not run: they print no JSON or only the `message` of `topic delete`, except `dev` and `transaction describe`.
 const NOT_RUN: &str = "\
     acl grant, acl revoke, cluster drain, cluster finish-upgrade, cluster remove, \
     cluster voters add, cluster voters remove, completion, config set, config unset, console, \
     dev, group delete, group forget, journal inspect, journal skip, manual, partition elect, \
     partition move-dir, quorum inspect, quorum recover, \
-    partition move, produce, profile delete, profile import, profile set, profile use, \
-    quota set, quota unset, start, top, topic alter, topic delete, topic trim, user create, \
+    partition move, profile delete, profile import, profile set, profile use, \
+    quota set, quota unset, start, top, topic alter, topic trim, user create, \
     transaction abort, transaction describe, user delete, user password, version";
 
 /// Objects whose keys are data.

@@ -1,0 +1,275 @@
+//! Profiles from the configuration files of other clients.
+//!
+//! **Invariant:** a profile is created only if a command could use it: its stores are readable, its login is complete, and
+//! nothing is left out that decides how the other client connects.
+
+mod rpk;
+
+use std::path::Path;
+
+use chronik_config::properties as java;
+use chronik_env::Env;
+
+use crate::{
+    exit::Exit,
+    failure::{Failure, Result},
+    properties::{self, BOOTSTRAP, Properties},
+    security::{self, PROTOCOL},
+};
+
+/// Names that show a file of librdkafka or kcat, unless it has one of [`OF_JAVA`].
+const OF_LIBRDKAFKA: &[&str] = &[
+    "metadata.broker.list",
+    "sasl.mechanisms",
+    "sasl.username",
+    "sasl.password",
+    "ssl.ca.location",
+    "ssl.key.location",
+];
+const OF_JAVA: &[&str] = &["sasl.jaas.config", "ssl.truststore.location"];
+
+/// Prefixes of client properties in the files of applications. The first one that has a property applies.
+const PREFIXES: &[&str] = &[
+    "",
+    "spring.kafka.properties.",
+    "spring.kafka.",
+    "kafka.",
+    "admin.",
+    "consumer.",
+    "producer.",
+];
+
+/// A client file, converted.
+pub(crate) struct Imported {
+    pub bootstrap: String,
+    pub properties: Properties,
+    /// The names in the file that have no effect on the command line.
+    pub unused: Vec<String>,
+}
+
+fn invalid(message: impl Into<String>) -> Failure {
+    Failure::new(Exit::Configuration, message)
+}
+
+/// Converts the text of the file at `path`. `defaults` and `changes` have a lower and a higher precedence than it.
+pub(crate) fn convert(
+    env: &Env,
+    (path, text): (&Path, &str),
+    defaults: Properties,
+    changes: &[(String, String)],
+) -> Result<Imported> {
+    let entries = if rpk::is_its_file(text) { rpk::parse(text)? } else { parse(text)? };
+    if !entries.iter().any(|(name, _)| known_name(name).is_some()) {
+        return Err(invalid("it contains no broker addresses and no properties for TLS or SASL")
+            .help(
+                "Expected the properties of a Java client, librdkafka or kcat, or the YAML of rpk.",
+            ));
+    }
+    let mut properties = defaults;
+    let mut unused = select(&entries, &mut properties)?;
+    if !changes.iter().any(|(name, _)| name == "sasl.jaas.config") {
+        expand_login_module(&mut properties)?;
+    }
+    changes.iter().try_for_each(|(name, value)| properties::set(&mut properties, name, value))?;
+    let is_from_file = |value: &String| !changes.iter().any(|(_, typed)| typed == value);
+    let unresolved =
+        properties.iter().find(|(_, value)| is_placeholder(value) && is_from_file(value));
+    if let Some((name, _)) = unresolved {
+        return Err(invalid(format!("{name} contains a placeholder"))
+            .help(format!("Add its value with `-X {name}=…`.")));
+    }
+    let bootstrap = properties.remove(BOOTSTRAP).ok_or_else(|| {
+        invalid("it contains no broker addresses").help("Add them with `-b HOST:PORT`.")
+    })?;
+    properties::parse_bootstrap(&bootstrap, &mut properties)
+        .map_err(|failure| Failure { exit: Exit::Configuration, ..failure })?;
+    properties.keys().try_for_each(|name| security::require_protocol(name, &properties))?;
+    for (name, value) in &mut properties {
+        make_absolute(env, name, value, path.parent());
+    }
+    security::resolve(env, &properties)?;
+    unused.sort();
+    unused.dedup();
+    Ok(Imported { bootstrap, properties, unused })
+}
+
+/// The entries of a file of Java, or of librdkafka, in which a backslash is an ordinary character.
+fn parse(text: &str) -> Result<Vec<(String, String)>> {
+    let lines = text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';']));
+    let literal: Vec<_> = lines.filter_map(|line| line.split_once('=')).collect();
+    let has = |names: &[&str]| literal.iter().any(|(name, _)| names.contains(&name.trim()));
+    let entry = |name: &str, value: &str| (name.trim().to_owned(), value.trim().to_owned());
+    if has(OF_LIBRDKAFKA) && !has(OF_JAVA) {
+        return Ok(literal.iter().map(|(name, value)| entry(name, value)).collect());
+    }
+    let entries = java::parse(text.as_bytes()).into_iter().map(|parsed| match parsed {
+        Ok(parsed) => Ok(entry(&parsed.key, &parsed.value)),
+        Err(error) => Err(invalid(format!("line {}: {}", error.line, error.reason))),
+    });
+    entries.collect()
+}
+
+/// The property that a name in a file means, and the rank of its prefix.
+fn known_name(name: &str) -> Option<(usize, &'static str)> {
+    PREFIXES.iter().enumerate().find_map(|(rank, prefix)| {
+        let name = name.strip_prefix(prefix)?.replace("bootstrap-servers", BOOTSTRAP);
+        Some((rank, properties::names().find(|known| *known == name)?))
+    })
+}
+
+/// Sets the known properties. Returns the names of the others.
+fn select(entries: &[(String, String)], properties: &mut Properties) -> Result<Vec<String>> {
+    let (mut known, mut unused) = (Vec::new(), Vec::new());
+    for (name, value) in entries {
+        match known_name(name) {
+            // Only for the host name, an empty value differs from the default.
+            Some((_, name)) if value.is_empty() && !name.ends_with(".algorithm") => {}
+            Some((rank, name)) => known.push((rank, name, value)),
+            None if value.is_empty() => {}
+            None => {
+                check_unused(name)?;
+                unused.push(name.clone());
+            }
+        }
+    }
+    known.sort_by_key(|(rank, ..)| std::cmp::Reverse(*rank));
+    known.into_iter().try_for_each(|(_, name, value)| properties::set(properties, name, value))?;
+    Ok(unused)
+}
+
+/// Fails if a connection would be another one without this property.
+fn check_unused(name: &str) -> Result<()> {
+    let bare = PREFIXES
+        .iter()
+        .filter_map(|prefix| name.strip_prefix(prefix))
+        .min_by_key(|rest| rest.len());
+    let bare = bare.unwrap_or(name).to_lowercase().replace(['_', '-'], ".");
+    if bare == "sasl.oauthbearer.token.endpoint.url" {
+        return Err(invalid(format!("{name} is not supported")).help(security::TOKEN_HELP));
+    }
+    let is_plugin = security::needs_protocol(&bare) && bare.ends_with(".class");
+    if is_plugin || ["ssl.crl.location", "ssl.engine.location"].contains(&bare.as_str()) {
+        return Err(invalid(format!("{name} is not supported"))
+            .help("Import a copy of the file without it."));
+    }
+    let is_meant = |known: &&str| {
+        (security::needs_protocol(known) || *known == PROTOCOL)
+            && strsim::damerau_levenshtein(&bare, known) <= 2
+    };
+    if let Some(known) = properties::names().find(is_meant) {
+        return Err(invalid(format!("unknown client property {name}"))
+            .help(format!("Did you mean {known}?")));
+    }
+    Ok(())
+}
+
+/// Java's clients use Kerberos without a mechanism, and the command line PLAIN.
+fn expand_login_module(properties: &mut Properties) -> Result<()> {
+    if properties.get("sasl.jaas.config").is_some_and(|text| text.starts_with("${")) {
+        return Ok(());
+    }
+    match security::expand_login_module(properties)? {
+        Some(class)
+            if !class.ends_with("PlainLoginModule")
+                && !properties.contains_key("sasl.mechanism") =>
+        {
+            Err(invalid(format!("sasl.mechanism is missing for {class}"))
+                .help("Add it to the file. Kerberos is not supported."))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Whether a value stands for another one: `${NAME}`, `${file:PATH:KEY}`, `{{ NAME }}` or `<NAME>`.
+fn is_placeholder(value: &str) -> bool {
+    let is_between =
+        |(first, last): &(&str, &str)| value.starts_with(first) && value.ends_with(last);
+    [("${", "}"), ("{{", "}}"), ("<", ">")].iter().any(is_between)
+        || ["${file:", "${env:", "${directory:"].iter().any(|start| value.contains(start))
+}
+
+/// Makes the path of a store independent of the working directory, if it exists there or in `other`.
+pub(crate) fn make_absolute(env: &Env, name: &str, value: &mut String, other: Option<&Path>) {
+    if !name.ends_with(".location") {
+        return;
+    }
+    let paths = [Some(Path::new(".")), other].into_iter().flatten().map(|base| base.join(&*value));
+    let found =
+        paths.filter_map(|path| std::path::absolute(path).ok()).find(|path| env.disk.exists(path));
+    if let Some(path) = found.as_deref().and_then(Path::to_str) {
+        path.clone_into(value);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LOGIN: &str = "bootstrap.servers=a:1\nsecurity.protocol=SASL_PLAINTEXT\n";
+
+    fn import(text: &str) -> Result<String> {
+        let imported = convert(&Env::real(), (Path::new("f"), text), Properties::new(), &[])?;
+        let values = imported.properties.into_values();
+        Ok([imported.bootstrap].into_iter().chain(values).collect::<Vec<_>>().join(" "))
+    }
+
+    #[test]
+    fn each_client_has_its_own_syntax() {
+        let java = "bootstrap.servers : a:1\r\nsecurity.protocol SASL_PLAINTEXT \r\nacks=all\r\n\
+            sasl.mechanism=SCRAM-SHA-256\r\nsasl.jaas.config=a.ScramLoginModule required \\\r\n\
+            \tusername=\"ann\" \\\r\n password=\"p\\\\\\\\t#=\";\r\nssl.protocol=TLSv1.2\r\n";
+        let kcat = "# a=b\nmetadata.broker.list=a:1\nsecurity.protocol=SASL_PLAINTEXT\n\
+            sasl.mechanisms=SCRAM-SHA-256\nsasl.username=ann\nsasl.password=p\\t#=\n";
+        let spring = "spring.kafka.bootstrap-servers=a:1\nconsumer.security.protocol=SSL\n\
+            spring.kafka.security.protocol=SASL_PLAINTEXT\nspring.kafka.properties.sasl.mechanism=SCRAM-SHA-256\n\
+            spring.kafka.properties.sasl.jaas.config=a.B required username=ann password='p\\\\\\\\t#=';";
+        let api = "kafka_api: {brokers: ['a:1'], sasl: {user: ann, password: 'p\\t#='}}";
+        let rpk = format!(
+            "current_profile: b\nprofiles:\n- name: a\n  kafka_api: {{brokers: [x]}}\n- name: b\n  {api}\n"
+        );
+        let node = format!("redpanda:\n  kafka_api:\n  - port: 1\nrpk:\n  {api}\n");
+        for text in [java, kcat, spring, api, &rpk, &node] {
+            assert_eq!(
+                import(text).unwrap(),
+                "a:1 SCRAM-SHA-256 p\\t#= ann SASL_PLAINTEXT",
+                "{text}"
+            );
+        }
+        let numbers =
+            "kafka_api:\n  brokers: a:1\n  sasl: {user: 1, password: 0123, mechanism: PLAIN}";
+        assert_eq!(import(numbers).unwrap(), "a:1 PLAIN 0123 1 SASL_PLAINTEXT");
+    }
+
+    #[test]
+    fn unusable_files_are_refused_with_their_cause() {
+        let login = |rest: &str| format!("{LOGIN}{rest}");
+        let jaas = |rest: &str| login(&format!("sasl.jaas.config=a.{rest}"));
+        for (text, cause) in [
+            ("acks=all".to_owned(), "no broker addresses"),
+            ("bootstrap.servers=a:b".to_owned(), "not a list of addresses"),
+            ("bootstrap.servers=a\nsasl.username=ann".to_owned(), "without security.protocol"),
+            ("bootstrap.servers=a\nsecurity_protocol=SSL".to_owned(), "Did you mean"),
+            (login(""), "user or password is missing"),
+            (login("sasl.mechanism=GSSAPI"), "not supported"),
+            (login("sasl.username=a\nsasl.password={{ SECRET }}"), "placeholder"),
+            (login("sasl.login.callback.handler.class=a.B"), "not supported"),
+            (login("sasl.oauthbearer.token.endpoint.url=https://a"), "does not request tokens"),
+            (login("security.protocol=SSL\nssl.ca.location=/missing.pem"), "/missing.pem"),
+            (jaas("PlainLoginModule required\n username=a password=b;"), "sasl.jaas.config"),
+            (jaas("PlainLoginModule required username=a password=\"${env:P}\";"), "placeholder"),
+            (jaas("Krb5LoginModule required useKeyTab=true;"), "Kerberos"),
+            (
+                "kafka_api: {brokers: [a], tls: {insecure_skip_verify: true}}".to_owned(),
+                "always verified",
+            ),
+            (
+                "current_profile: x\nprofiles:\n- name: a\n  kafka_api: {brokers: [a]}".to_owned(),
+                "current_profile",
+            ),
+        ] {
+            let failure = import(&text).unwrap_err();
+            assert!(failure.to_string().contains(cause), "{text}: {failure}");
+            assert_eq!(failure.exit, Exit::Configuration);
+        }
+    }
+}
