@@ -260,14 +260,14 @@ impl Admission {
         class: WriteClass,
         bytes: usize,
     ) -> Result<Option<AppendPermit>, AdmitError> {
-        // A request above the limit is admitted when it is the only one. The metadata log and
-        // internal topics are limited by their journal reserve.
+        // Flushes stop at a quarter of the limit, so a request of any size is admitted from there on. The
+        // metadata log and internal topics are limited by their journal reserve.
         let bytes_max = match class {
             WriteClass::Client => self.bytes_max,
             WriteClass::Replica => self.bytes_max.saturating_add(self.bytes_max / 4),
             WriteClass::Metadata | WriteClass::Internal => usize::MAX,
         };
-        if state.used.saturating_add(bytes) > bytes_max && state.used > 0 {
+        if state.used.saturating_add(bytes) > bytes_max && state.used > self.bytes_max / 4 {
             return Ok(None);
         }
         let reservation = match self.journal.try_reserve(class, bytes) {
