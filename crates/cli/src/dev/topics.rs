@@ -25,7 +25,8 @@ pub(super) fn parse(text: &str) -> Result<NewTopic, String> {
     let partitions =
         partitions.map(|count| count.parse().ok().filter(|count| *count > 0).ok_or_else(help));
     let partitions = partitions.transpose()?;
-    let configs = parts.map(parse_setting).collect::<Result<_, _>>().map_err(|_| help())?;
+    let setting = |part: &str| if part.contains('=') { parse_setting(part) } else { Err(help()) };
+    let configs = parts.map(setting).collect::<Result<_, String>>()?;
     if name.is_empty() || name.contains([',', '=']) {
         return Err(help());
     }
