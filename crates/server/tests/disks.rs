@@ -130,12 +130,14 @@ fn a_running_survivor_keeps_the_logs_that_the_recovered_image_lacks() {
     cluster.start_node(1, &[]);
     wait_for_exit(&mut cluster, 3, "was recovered while this node was running");
     cluster.start_node(3, &[]);
-    cluster.wait_for_log(3, "-stray");
-    let logs =
-        fs::read_dir(cluster.directory.0.join("3")).unwrap().map(|entry| entry.unwrap().path());
-    let strays = logs.filter(|dir| dir.to_string_lossy().ends_with("-stray"));
-    let mut segments = strays.filter_map(|dir| fs::read(dir.join("00000000000000000000.log")).ok());
-    assert!(segments.any(|bytes| String::from_utf8_lossy(&bytes).contains("unknown")));
+    // The logs are moved one by one, in any order.
+    wait_until("the record is in a stray log", || {
+        let logs = fs::read_dir(cluster.directory.0.join("3")).unwrap();
+        logs.map(|entry| entry.unwrap().path())
+            .filter(|dir| dir.to_string_lossy().ends_with("-stray"))
+            .filter_map(|dir| fs::read(dir.join("00000000000000000000.log")).ok())
+            .any(|bytes| String::from_utf8_lossy(&bytes).contains("unknown"))
+    });
     wait_for_voters(&cluster, 2);
     cluster.run("produce orders second");
     assert!(cluster.run_until("consume orders --all", "second").contains("first"));
