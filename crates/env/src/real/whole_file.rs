@@ -12,6 +12,7 @@ use std::sync::{Mutex, PoisonError};
 /// reads a key store for each listener, and again to detect changes.
 static STREAMS: Mutex<BTreeMap<(u64, u64), Vec<u8>>> = Mutex::new(BTreeMap::new());
 
+#[expect(clippy::disallowed_methods, reason = "the only access to the filesystem")]
 pub(super) fn read(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
     let metadata = fs::metadata(path)?;
     if metadata.is_dir() {
