@@ -9,6 +9,8 @@ use std::{
 
 use rustix::process::{Pid, Signal, kill_process};
 
+use crate::program::free_port;
+
 fn binary() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_chronik-server"));
     command.env_clear();
@@ -38,11 +40,6 @@ impl Drop for Directory {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
-}
-
-/// A port that is not in use.
-fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }
 
 /// A node with its own ports.

@@ -4,14 +4,14 @@ mod limits;
 
 use std::{
     io::{BufRead, BufReader, Read, Write},
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     process::{Command, Stdio},
     thread::sleep,
     time::{Duration, Instant},
 };
 
 use crate::identity_provider::{Behavior, CLIENT_ID, CLIENT_SECRET, IdentityProvider, fields};
-use crate::program::{Directory, Node};
+use crate::program::{Directory, Node, free_port};
 use chronik_client::{
     Client, ConnectionOptions, Options, PartitionName, Producer, ProducerOptions, Record,
     RecordHeader,
@@ -54,7 +54,7 @@ impl Browser {
     }
 
     fn start_command(directory: Directory, command: &mut Command, settings: &[&str]) -> Self {
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = free_port();
         let admin = format!("admin.listener=127.0.0.1:{port}");
         let settings = [&["listeners=PLAINTEXT://127.0.0.1:0", &admin], settings].concat();
         let node = Node::start_command(command, &directory.0.join("data"), &settings);
@@ -444,7 +444,7 @@ fn a_new_log_level_of_the_cluster_is_applied() {
 #[test]
 fn the_command_line_logs_in_over_tls() {
     let stores = concat!(env!("CARGO_MANIFEST_DIR"), "/../net/src/tls/tests/stores");
-    let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let address = format!("127.0.0.1:{}", free_port());
     let settings = [
         "listeners=SASL_PLAINTEXT://127.0.0.1:0",
         "sasl.enabled.mechanisms=SCRAM-SHA-512",
@@ -454,7 +454,7 @@ fn the_command_line_logs_in_over_tls() {
     ];
     let directory = Directory::new("console-tls");
     let node = Node::start_with(&directory.0.join("data"), &settings);
-    let _without_handshake = TcpStream::connect(address).unwrap();
+    let _without_handshake = TcpStream::connect(&address).unwrap();
     for (scheme, trusted, password, expected) in [
         ("https", "ca", "secret", r#""about": "cluster""#),
         ("https", "ca", "wrong", "the user or the password is wrong"),

@@ -1,12 +1,11 @@
 //! Findings of `chronik why`, caused at real nodes.
 
 use std::{
-    net::TcpListener,
     thread::sleep,
     time::{Duration, Instant},
 };
 
-use crate::program::{Cluster, Directory, Node};
+use crate::program::{Cluster, Directory, Node, free_port};
 use chronik_client::{
     Client, Committed, ConnectionOptions, GroupOffsets, Member, Options, PartitionName, Producer,
     ProducerOptions, Range, ReadOptions, Reader, Record,
@@ -44,7 +43,7 @@ async fn late_consumer(node: &Node) -> (Member, Reader) {
 #[test]
 fn a_slow_consumer_is_found() {
     let directory = Directory::new("slow-consumer");
-    let console = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let console = format!("127.0.0.1:{}", free_port());
     let settings = ["listeners=PLAINTEXT://127.0.0.1:0", &format!("admin.listener={console}")];
     let node = Node::start_with(&directory.0.join("data"), &settings);
     let created = node.shell("chronik topic create orders -p 1 --timeout 60s", &directory.0);

@@ -11,11 +11,11 @@ mod routes;
 use std::{
     collections::BTreeSet,
     io::{Read, Write},
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     path::{Path, PathBuf},
 };
 
-use crate::program::{Cluster, SETTINGS};
+use crate::program::{Cluster, SETTINGS, free_port};
 
 /// The command that writes the generated files.
 const UPDATE: &str = "UPDATE=1 cargo test --workspace --test program interfaces::";
@@ -55,8 +55,7 @@ fn http(port: u16, request: &str) -> (String, String) {
 
 /// A cluster with an authorizer, and the ports of its admin listeners.
 fn start_cluster() -> (Cluster, [u16; 3]) {
-    let reserved = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let ports = reserved.map(|listener| listener.local_addr().unwrap().port());
+    let ports = [(); 3].map(|()| free_port());
     let admin = ports.map(|port| format!("admin.listener=127.0.0.1:{port}"));
     let common = ["group.initial.rebalance.delay.ms=0", "default.replication.factor=3"];
     let settings = admin.each_ref().map(|admin| [&[&**admin], &SETTINGS[..], &common].concat());

@@ -3,7 +3,6 @@
 use std::{
     fs::File,
     io::{BufRead, BufReader},
-    net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     thread::sleep,
@@ -12,6 +11,17 @@ use std::{
 
 /// Limit for events that are expected.
 const TIMEOUT: Duration = Duration::from_secs(40);
+
+/// A port on which a node can listen. A socket that is bound but does not listen reserves it until this process
+/// ends, so that the system gives it to no other test.
+pub fn free_port() -> u16 {
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.set_reuseaddr(true).unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let port = socket.local_addr().unwrap().port();
+    std::mem::forget(socket);
+    port
+}
 
 /// A directory that is removed after the test.
 pub struct Directory(pub PathBuf);
@@ -59,9 +69,7 @@ impl Node {
     /// Starts Apache Kafka instead of the program.
     pub fn start_kafka(data: &Path) -> Self {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/clients/kafka.sh");
-        let reserved = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let [port, controller] =
-            reserved.map(|listener| listener.local_addr().unwrap().port().to_string());
+        let [port, controller] = [(); 2].map(|()| free_port().to_string());
         let formatted = Command::new(&script)
             .args(["format", &port])
             .arg(data)
@@ -149,11 +157,7 @@ impl Cluster {
 
     /// Starts each node with its own settings.
     pub fn start_each(name: &str, settings: [&[&str]; 3]) -> Self {
-        // The ports are reserved until all are known.
-        let reserved: Vec<_> = (0..6).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        let port = |listener: &TcpListener| listener.local_addr().unwrap().port();
-        let ports = reserved.chunks(2).map(|pair| (port(&pair[0]), port(&pair[1]))).collect();
-        drop(reserved);
+        let ports = (0..3).map(|_| (free_port(), free_port())).collect();
         let mut cluster =
             Self { directory: Directory::new(name), ports, nodes: vec![None, None, None] };
         for (id, settings) in (1..).zip(settings) {
@@ -193,7 +197,7 @@ impl Cluster {
 
     /// Starts another node, which is only a broker.
     pub fn add_broker(&mut self) {
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = free_port();
         self.ports.push((port, 0));
         self.nodes.push(None);
         let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{port}");

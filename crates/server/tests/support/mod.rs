@@ -1,7 +1,6 @@
 //! Nodes in the test process, and a client that sends one request per connection.
 
 use std::collections::BTreeMap;
-use std::net::TcpListener;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -13,6 +12,8 @@ use chronik_protocol::header;
 use chronik_server::Running;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+
+use crate::program::free_port;
 
 /// Time limit of a test.
 const TEST_TIMEOUT: Duration = Duration::from_secs(60);
@@ -39,11 +40,6 @@ pub struct Cluster {
 pub struct Node {
     pub id: i32,
     pub running: Running,
-}
-
-/// A port that is not in use.
-fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }
 
 impl Cluster {
