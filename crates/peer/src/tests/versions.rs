@@ -113,7 +113,7 @@ async fn calls_are_encoded_for_the_version_of_each_connection() {
     let one = TestNode::start(1).await;
     let two = TestNode::start(2).await;
     one.set_address_of(&two);
-    assert_eq!(call_two(&one).await, Ok((3, 3)));
+    assert_eq!(call_two(&one).await, Ok((VERSIONS.max, VERSIONS.max as u8)));
 
     // The node goes back to the previous release.
     two.stop().await;
