@@ -27,7 +27,8 @@ pub fn names(mut data: &[u8]) {
         assert_ne!(principal, Principal::anonymous());
     }
     if let Ok(mapping) = PrincipalMapping::parse(&format!("RULE:{rules}/$1x$0/L,DEFAULT")) {
-        assert!(mapping.apply(&subject).is_some(), "DEFAULT matches every subject");
+        let has_line_break = subject.contains(['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}']);
+        assert_eq!(mapping.apply(&subject).is_none(), has_line_break, "DEFAULT matches every line");
     }
 }
 
