@@ -94,7 +94,8 @@ fn contains(line: &str, word: &str) -> bool {
                 && before.is_some_and(char::is_lowercase));
         let ends =
             after.is_none_or(|c| !joins(c)) || (!exact && after.is_some_and(char::is_uppercase));
-        starts && ends
+        // A path can name an item of a library. Our own items are found at their definition.
+        starts && ends && !(exact && line[..at].ends_with("::"))
     })
 }
 
