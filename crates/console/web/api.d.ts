@@ -478,7 +478,7 @@ committed: number,
  */
 end: number | null, 
 /**
- * The number of offsets after the committed one.
+ * The number of offsets after the committed one, without those of deleted records.
  */
 lag: number | null, 
 /**
@@ -507,7 +507,7 @@ committed: number,
  */
 end: number | null, 
 /**
- * The number of offsets after the committed one.
+ * The number of offsets after the committed one, without those of deleted records.
  */
 lag: number | null, 
 /**
