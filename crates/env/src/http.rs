@@ -128,7 +128,7 @@ impl Client {
         Self { tls, variables: Box::new(env_var) }
     }
 
-    /// Follows redirects, because ureq would keep the proxy of the first URL. Only that URL receives the cookie.
+    /// Handles redirects, because ureq would keep the proxy of the first URL. Only that URL receives the cookie.
     fn get(&self, url: &str, mut cookie: Option<&str>) -> Result<Vec<u8>, String> {
         let clock = RealClock::new();
         let deadline = clock.monotonic().after(TIMEOUT);
