@@ -29,6 +29,7 @@ use axum::{
 };
 use chronik_broker::Node;
 use chronik_config::AdminUsers;
+#[cfg(not(chronik_sim))]
 use chronik_env::net::{ListenOptions, listen};
 use chronik_net::TlsAcceptor;
 use prometheus_client::encoding::text;
@@ -63,6 +64,10 @@ pub struct AdminBindError {
 
 /// Binds the admin listener.
 pub(crate) async fn bind(host: &str, port: u16) -> Result<net::TcpListener, AdminBindError> {
+    // A simulation has no admin listener, and `listen` returns a simulated socket there.
+    #[cfg(chronik_sim)]
+    let bound = TcpListener::bind((host, port)).await;
+    #[cfg(not(chronik_sim))]
     let bound = if ["", "0.0.0.0", "::"].contains(&host) {
         listen((net::Ipv6Addr::UNSPECIFIED, port).into(), ListenOptions::default()).await
     } else {
