@@ -10,6 +10,7 @@
 //! the sync phase, which the membership requests share.
 
 mod admin;
+mod assignor;
 mod call;
 mod classic_group;
 mod config;
@@ -22,6 +23,7 @@ mod offset_commit;
 mod offset_expiry;
 mod offset_fetch;
 mod offsets;
+mod pattern;
 mod rebalance;
 mod rebalance_report;
 mod record;
@@ -35,10 +37,12 @@ pub(crate) mod tests;
 use std::borrow::Cow;
 use std::sync::Arc;
 
+pub use assignor::Assignor;
 pub use config::GroupCoordinatorConfig;
 pub use join::JoinGroup;
 pub use offset_commit::TransactionalOffsetCommit;
 pub use offset_fetch::OffsetFetch;
+pub use pattern::{PatternError, TopicPattern};
 pub use rebalance_report::Rebalance;
 pub use shard::{GroupPosition, GroupShard};
 

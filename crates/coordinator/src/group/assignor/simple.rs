@@ -1,0 +1,153 @@
+//! Assignor `simple` of share groups: every partition has a member, and every member has a partition.
+//!
+//! Topics with the same subscribers form a pool. In a pool, all partitions have the same number of members: the
+//! smallest that leaves no member idle. The numbers of partitions of the members differ by at most one, and
+//! members keep their partitions as far as these two rules permit.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use chronik_types::TopicPartition;
+
+use super::subscriptions::Subscriptions;
+use super::{Assignment, Subscriber, into_assignments};
+
+/// The name in requests and configurations.
+pub(in crate::group) const NAME: &str = "simple";
+
+/// The target assignment of each of the `members`, which are ordered by member ID. Only `initialized`
+/// partitions are assigned.
+pub(in crate::group) fn assign(
+    members: &[Subscriber<'_>],
+    initialized: &Assignment,
+) -> Vec<Assignment> {
+    let subscriptions = Subscriptions::new(members);
+    let mut pools: Vec<Pool> = Vec::new();
+    let mut pool_numbers = BTreeMap::new();
+    // The pool of each topic, the position of its first partition there, and its partitions.
+    let mut places = Vec::with_capacity(subscriptions.topics.len());
+    for topic in &subscriptions.topics {
+        let number = *pool_numbers.entry(&topic.subscriptions).or_insert_with(|| {
+            let members = subscriptions.subscribers(topic).flatten().copied().collect();
+            pools.push(Pool { members, ..Pool::default() });
+            pools.len() - 1
+        });
+        let Some(pool) = pools.get_mut(number) else { continue };
+        let partitions = initialized.partitions(topic.id);
+        places.push((number, pool.partitions.len(), partitions));
+        let convert = |&partition| TopicPartition { topic_id: topic.id, partition };
+        pool.partitions.extend(partitions.iter().map(convert));
+    }
+    for (number, member) in members.iter().enumerate() {
+        for (id, previous) in member.previous.topics() {
+            let place = subscriptions.topic_of(number, id).and_then(|topic| places.get(topic));
+            let Some(&(pool, first, partitions)) = place else { continue };
+            let Some(pool) = pools.get_mut(pool) else { continue };
+            let positions = previous.iter().filter_map(|each| partitions.binary_search(each).ok());
+            pool.previous.extend(positions.map(|position| (number, first + position)));
+        }
+    }
+
+    let mut assigned =
+        Assigned { partitions: vec![Vec::new(); members.len()], counts: vec![0; members.len()] };
+    for pool in pools.iter().filter(|pool| !pool.partitions.is_empty()) {
+        pool.assign(&mut assigned);
+    }
+    into_assignments(members, assigned.partitions)
+}
+
+/// Partitions with the same subscribers.
+#[derive(Default)]
+struct Pool {
+    /// Not empty.
+    members: Vec<usize>,
+    partitions: Vec<TopicPartition>,
+    /// The previous assignment: members with positions in `partitions`.
+    previous: Vec<(usize, usize)>,
+}
+
+/// The assignment under construction, by member.
+struct Assigned {
+    partitions: Vec<Vec<TopicPartition>>,
+    /// The number of partitions from the current pool.
+    counts: Vec<usize>,
+}
+
+impl Assigned {
+    fn count(&self, member: usize) -> usize {
+        self.counts.get(member).copied().unwrap_or_default()
+    }
+
+    fn last(&self, member: usize) -> Option<&TopicPartition> {
+        self.partitions.get(member)?.last()
+    }
+
+    fn add(&mut self, member: usize, partition: TopicPartition) {
+        if let Some((all, count)) = self.partitions.get_mut(member).zip(self.counts.get_mut(member))
+        {
+            all.push(partition);
+            *count += 1;
+        }
+    }
+}
+
+impl Pool {
+    fn assign(&self, assigned: &mut Assigned) {
+        for &member in &self.members {
+            if let Some(count) = assigned.counts.get_mut(member) {
+                *count = 0;
+            }
+        }
+        let members_each = self.members.len().div_ceil(self.partitions.len());
+        let places = members_each * self.partitions.len();
+        // Each member gets `quota` partitions, and `extras` members one more.
+        let quota = places / self.members.len();
+        let mut extras = places % self.members.len();
+        let mut vacancies: Vec<_> =
+            self.partitions.iter().map(|partition| (*partition, members_each)).collect();
+
+        let mut surplus = Vec::new();
+        for &(member, position) in &self.previous {
+            if assigned.count(member) == quota {
+                surplus.push((member, position));
+            } else if let Some(partition) = occupy(&mut vacancies, position) {
+                assigned.add(member, partition);
+            }
+        }
+        for (member, position) in surplus {
+            if extras > 0
+                && assigned.count(member) == quota
+                && let Some(partition) = occupy(&mut vacancies, position)
+            {
+                assigned.add(member, partition);
+                extras -= 1;
+            }
+        }
+
+        // Partitions are shared only if the quota is 1, so only an extra can be a member's partition again.
+        let mut vacant =
+            vacancies.into_iter().flat_map(|(each, count)| std::iter::repeat_n(each, count));
+        let mut queue: VecDeque<_> = self.members.iter().copied().collect();
+        while let Some(member) = queue.pop_front() {
+            if assigned.count(member) < quota
+                && let Some(partition) = vacant.next()
+            {
+                assigned.add(member, partition);
+                queue.push_back(member);
+            }
+        }
+        queue.extend(self.members.iter().filter(|member| assigned.count(**member) == quota));
+        for partition in vacant {
+            let position = queue.iter().position(|each| assigned.last(*each) != Some(&partition));
+            if let Some(member) = position.and_then(|position| queue.remove(position)) {
+                assigned.add(member, partition);
+            }
+        }
+    }
+}
+
+/// Takes one of the places of a partition, if it has one left.
+fn occupy(vacancies: &mut [(TopicPartition, usize)], position: usize) -> Option<TopicPartition> {
+    let (partition, count) = vacancies.get_mut(position)?;
+    *count = count.checked_sub(1)?;
+    Some(*partition)
+}
