@@ -19,6 +19,7 @@ mod mutations;
 mod partition;
 mod request;
 mod shard;
+pub mod share_state;
 #[cfg(test)]
 mod tests;
 mod timers;
