@@ -128,10 +128,22 @@ apis! {
     UnregisterBroker = 64: Api::new(0, 0, Some(0));
     DescribeTransactions = 65: Api::new(0, 0, Some(0));
     ListTransactions = 66: Api::new(0, 2, Some(0));
+    ConsumerGroupHeartbeat = 68: Api::new(0, 1, Some(0));
+    ConsumerGroupDescribe = 69: Api::new(0, 1, Some(0));
     ListConfigResources = 74: Api::new(0, 1, Some(0));
     DescribeTopicPartitions = 75: Api::new(0, 0, Some(0));
+    ShareGroupHeartbeat = 76: Api::new(1, 1, Some(0));
+    ShareGroupDescribe = 77: Api::new(1, 1, Some(0));
+    ShareFetch = 78: Api::new(1, 2, Some(0));
+    ShareAcknowledge = 79: Api::new(1, 2, Some(0));
     AddRaftVoter = 80: Api::new(0, 1, Some(0));
     RemoveRaftVoter = 81: Api::new(0, 0, Some(0));
+    StreamsGroupHeartbeat = 88: Api::new(0, 1, Some(0));
+    StreamsGroupDescribe = 89: Api::new(0, 1, Some(0));
+    DescribeShareGroupOffsets = 90: Api::new(0, 1, Some(0));
+    AlterShareGroupOffsets = 91: Api::new(0, 0, Some(0));
+    DeleteShareGroupOffsets = 92: Api::new(0, 0, Some(0));
+    StreamsGroupTopologyDescriptionUpdate = 93: Api::new(0, 0, Some(0));
 }
 
 /// The API key in the first frame of a connection between nodes. Not used by Kafka and its extensions,

@@ -112,6 +112,17 @@ kinds! {
         DESCRIBE_UNREAD = 0x0250,
         /// The response, an optional `Unread` for each position.
         UNREAD = 0x0251,
+        /// Calls for the share state shards of a node, from protocol version 5 on.
+        SHARE_STATE = 0x0260,
+        /// The response, a result for each call.
+        SHARE_STATE_RESULTS = 0x0261,
+        /// A request for the share partitions that a node leads, from protocol version 5 on.
+        DESCRIBE_QUEUES = 0x0264,
+        /// The response, the numbers of records by state.
+        QUEUES = 0x0265,
+        /// A batch of dead letters for the partition in the head, from protocol version 5 on. The response is
+        /// [`APPENDED`].
+        APPEND_DEAD_LETTERS = 0x0270,
     }
 
     /// Messages between the leader and the followers of a partition: `0x03xx`.

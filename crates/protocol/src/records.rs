@@ -1,4 +1,5 @@
-//! Records of `__consumer_offsets` and `__transaction_state`, and the consumer protocol of classic groups.
+//! Records of `__consumer_offsets`, `__share_group_state` and `__transaction_state`, and the consumer protocol of
+//! classic groups.
 //!
 //! **Invariants**: keys and values start with a two-byte version. The version of a key determines the
 //! record type. Keys have no flexible versions. The encoding is that of Kafka, so that its tools can
@@ -6,8 +7,13 @@
 //!
 //! **Not here**: writing and replaying the records (the coordinator).
 
+mod consumer_group;
 mod consumer_protocol;
 mod group;
+mod key;
+mod share_group;
+mod share_state;
+mod streams_group;
 #[cfg(test)]
 mod tests;
 mod transaction;
@@ -15,39 +21,14 @@ mod transaction;
 use bytes::Bytes;
 
 use crate::codec::{Decode, DecodeError, Encode, EncodeError, Reader, Versioned, Writer};
+pub use consumer_group::*;
 pub use consumer_protocol::*;
 pub use group::*;
+pub use key::*;
+pub use share_group::*;
+pub use share_state::*;
+pub use streams_group::*;
 pub use transaction::*;
-
-/// The key of a record in `__consumer_offsets`.
-#[derive(Clone, Debug, PartialEq)]
-pub enum RecordKey<'a> {
-    /// A committed offset.
-    OffsetCommit(OffsetCommitKey<'a>),
-    /// A classic group.
-    GroupMetadata(GroupMetadataKey<'a>),
-    /// A record of another type, such as those of KIP-848 groups. The value is the key version.
-    Other(i16),
-}
-
-impl<'a> RecordKey<'a> {
-    /// The key version of committed offsets. Version 0 has the same type.
-    pub const OFFSET_COMMIT: i16 = 1;
-    /// The key version of classic groups.
-    pub const GROUP_METADATA: i16 = 2;
-
-    /// Decodes a key.
-    ///
-    /// # Errors
-    /// The bytes are not a valid key.
-    pub fn decode(key: &'a [u8]) -> Result<Self, DecodeError> {
-        match Reader::new(key).i16()? {
-            0 | Self::OFFSET_COMMIT => decode_versioned(key).map(Self::OffsetCommit),
-            Self::GROUP_METADATA => decode_versioned(key).map(Self::GroupMetadata),
-            other => Ok(Self::Other(other)),
-        }
-    }
-}
 
 /// Encodes a message with its version as prefix.
 ///

@@ -193,4 +193,11 @@ error_codes! {
     VoterNotFound = 127, "VOTER_NOT_FOUND", false;
     InvalidRegularExpression = 128, "INVALID_REGULAR_EXPRESSION", false;
     RebootstrapRequired = 129, "REBOOTSTRAP_REQUIRED", false;
+    StreamsInvalidTopology = 130, "STREAMS_INVALID_TOPOLOGY", false;
+    StreamsInvalidTopologyEpoch = 131, "STREAMS_INVALID_TOPOLOGY_EPOCH", false;
+    StreamsTopologyFenced = 132, "STREAMS_TOPOLOGY_FENCED", false;
+    ShareSessionLimitReached = 133, "SHARE_SESSION_LIMIT_REACHED", true;
+    GroupDeletionFailed = 134, "GROUP_DELETION_FAILED", false;
+    StreamsTopologyDescriptionUpdateFailed = 135, "STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED", false;
+    ControllerIdNotRegistered = 136, "CONTROLLER_ID_NOT_REGISTERED", false;
 }

@@ -83,7 +83,7 @@ pub(super) fn decode(
             let value = value.map(|value| decode_group(&key.group, value)).transpose()?;
             Ok(DecodedRecord::Group { group: key.group.as_ref().into(), value })
         }
-        RecordKey::Other(kind) => Err(ReplayError::UnknownType(kind)),
+        other => Err(ReplayError::UnknownType(other.version())),
     }
 }
 

@@ -8,6 +8,9 @@ use super::{DecodeError, EncodeError, Reader, Version, Writer};
 
 /// A field type that can be decoded.
 pub(crate) trait ReadField<'a>: Sized {
+    /// Whether the type is a struct of a schema.
+    const IS_STRUCT: bool = false;
+
     /// The minimum encoded length of a value in this version.
     fn min_bytes(v: Version) -> usize;
 
@@ -19,6 +22,11 @@ pub(crate) trait ReadField<'a>: Sized {
         if r.i8()? < 0 { Ok(None) } else { Self::read(r, v).map(Some) }
     }
 
+    /// Reads the value of a tagged field.
+    fn read_tagged(r: &mut Reader<'a>, v: Version) -> Result<Self, DecodeError> {
+        Self::read(r, v)
+    }
+
     /// The minimum encoded length of a nullable value.
     fn min_nullable_bytes(_: Version) -> usize {
         1
@@ -27,6 +35,9 @@ pub(crate) trait ReadField<'a>: Sized {
 
 /// A field type that can be encoded.
 pub(crate) trait WriteField {
+    /// Whether the type is a struct of a schema.
+    const IS_STRUCT: bool = false;
+
     /// Writes a value.
     fn write(&self, w: &mut Writer, v: Version) -> Result<(), EncodeError>;
 
@@ -40,6 +51,11 @@ pub(crate) trait WriteField {
             }
         }
         Ok(())
+    }
+
+    /// Writes the value of a tagged field.
+    fn write_tagged(&self, w: &mut Writer, v: Version) -> Result<(), EncodeError> {
+        self.write(w, v)
     }
 
     /// Whether the value is null.
@@ -209,11 +225,27 @@ impl<'a, T: ReadField<'a>> ReadField<'a> for Option<T> {
     fn read(r: &mut Reader<'a>, v: Version) -> Result<Self, DecodeError> {
         T::read_nullable(r, v)
     }
+
+    /// In a tagged field, the prefix of a nullable struct is a varint, which is 0 for null.
+    fn read_tagged(r: &mut Reader<'a>, v: Version) -> Result<Self, DecodeError> {
+        if !T::IS_STRUCT {
+            return Self::read(r, v);
+        }
+        (r.unsigned_varint()? > 0).then(|| T::read(r, v)).transpose()
+    }
 }
 
 impl<T: WriteField> WriteField for Option<T> {
     fn write(&self, w: &mut Writer, v: Version) -> Result<(), EncodeError> {
         T::write_nullable(self.as_ref(), w, v)
+    }
+
+    fn write_tagged(&self, w: &mut Writer, v: Version) -> Result<(), EncodeError> {
+        if T::IS_STRUCT && self.is_none() {
+            w.unsigned_varint(0);
+            return Ok(());
+        }
+        self.write(w, v)
     }
 
     fn is_null(&self) -> bool {

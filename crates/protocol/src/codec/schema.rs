@@ -117,6 +117,8 @@ macro_rules! structs {
 
         #[allow(unused_variables, unused_mut, reason = "some structs have no fields or no tags")]
         impl<'a> $crate::codec::ReadField<'a> for $name $(<$l>)? {
+            const IS_STRUCT: bool = true;
+
             fn min_bytes(v: $crate::codec::Version) -> usize {
                 let mut bytes = usize::from(v.flexible);
                 $($crate::codec::field! {
@@ -148,6 +150,8 @@ macro_rules! structs {
 
         #[allow(unused_variables, unused_mut, reason = "some structs have no fields or no tags")]
         impl $(<$l>)? $crate::codec::WriteField for $name $(<$l>)? {
+            const IS_STRUCT: bool = true;
+
             fn write(
                 &self,
                 w: &mut $crate::codec::Writer,
@@ -283,7 +287,7 @@ macro_rules! field {
         [$tag:literal] ($($in:tt)*)
     ) => {
         if $tag_read == $tag && $crate::codec::versions!($v $($in)*) {
-            $this.$field = $crate::codec::ReadField::read($r, $v)?;
+            $this.$field = $crate::codec::ReadField::read_tagged($r, $v)?;
             return Ok(true);
         }
     };
@@ -355,7 +359,7 @@ macro_rules! field {
             && $crate::codec::differs(&$this.$field, $crate::codec::default!($($default)*))
         {
             let mark = $w.begin_tag($tag);
-            $crate::codec::WriteField::write(&$this.$field, $w, $v)?;
+            $crate::codec::WriteField::write_tagged(&$this.$field, $w, $v)?;
             $w.end_tag(&mark)?;
         }
     };

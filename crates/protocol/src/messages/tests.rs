@@ -2,6 +2,7 @@
 //! bytes.
 
 mod compatibility;
+mod kafka_samples;
 mod malformed;
 
 use std::fmt::Debug;

@@ -28,9 +28,42 @@ fn keys_have_kafkas_encoding() {
     assert_eq!(hex(&bytes), "0002000772656164657273");
     assert_eq!(RecordKey::decode(&bytes), Ok(RecordKey::GroupMetadata(group)));
 
-    assert_eq!(RecordKey::decode(&[0, 3, 1, 2]), Ok(RecordKey::Other(3)));
+    assert_eq!(RecordKey::decode(&[0, 9, 1, 2]), Ok(RecordKey::Other(9)));
     assert!(RecordKey::decode(&[0]).is_err());
     assert_eq!(RecordKey::decode(&[0, 2, 0, 0, 9]), Err(DecodeError::TrailingBytes(1)));
+}
+
+#[test]
+fn keys_of_all_group_types_have_kafkas_encoding() {
+    let (of_groups, with_a_second_string) =
+        ([3, 4, 6, 11, 12, 15, 17, 20, 23], [5, 7, 8, 10, 13, 14, 16, 19, 21, 22]);
+    let keys = of_groups.map(|version| vec![0, version, 0, 1, b'g']).into_iter();
+    let longer = with_a_second_string.map(|version| vec![0, version, 0, 1, b'g', 0, 1, b'm']);
+    for bytes in keys.chain(longer) {
+        let key = RecordKey::decode(&bytes).unwrap();
+        assert_eq!((key.version(), key.group_id()), (bytes[1].into(), Some("g")));
+        assert_eq!(key.encode().unwrap(), bytes);
+    }
+    assert_eq!(RecordKey::decode(&[0, 18]), Ok(RecordKey::Other(18)));
+}
+
+#[test]
+fn the_version_of_a_share_state_key_is_its_type() {
+    let key = ShareStateKey { group_id: "g".into(), topic_id: Uuid([1; 16]), partition: 7 };
+    let bytes = encode_versioned(&key, ShareStateKey::UPDATE).unwrap();
+    assert_eq!(hex(&bytes), format!("0001000167{}00000007", "01".repeat(16)));
+    assert_eq!(ShareStateKey::decode_with_version(&bytes), Ok((ShareStateKey::UPDATE, key)));
+    let unknown = ShareStateKey::decode_with_version(&[0, 2]);
+    assert_eq!(unknown, Err(DecodeError::UnsupportedVersion(2)));
+}
+
+#[test]
+fn a_null_struct_in_a_tagged_field_has_kafkas_encoding() {
+    let value =
+        ConsumerGroupMemberMetadataValue { classic_member_metadata: None, ..Default::default() };
+    let bytes = encode_versioned(&value, 0).unwrap();
+    assert_eq!(hex(&bytes), "0000010101010101ffffffff0101000100");
+    assert_eq!(decode_versioned(&bytes), Ok(value));
 }
 
 #[test]
@@ -213,6 +246,13 @@ proptest! {
         decodes_damaged!(OffsetCommitValue, seed, flips);
         decodes_damaged!(GroupMetadataKey, seed, flips);
         decodes_damaged!(GroupMetadataValue, seed, flips);
+        decodes_damaged!(ConsumerGroupMemberMetadataValue, seed, flips);
+        decodes_damaged!(ConsumerGroupCurrentMemberAssignmentValue, seed, flips);
+        decodes_damaged!(ShareGroupStatePartitionMetadataValue, seed, flips);
+        decodes_damaged!(StreamsGroupMetadataValue, seed, flips);
+        decodes_damaged!(StreamsGroupTopologyValue, seed, flips);
+        decodes_damaged!(ShareStateKey, seed, flips);
+        decodes_damaged!(ShareSnapshotValue, seed, flips);
         decodes_damaged!(TransactionLogKey, seed, flips);
         decodes_damaged!(TransactionLogValue, seed, flips);
         decodes_damaged!(ConsumerProtocolSubscription, seed, flips);

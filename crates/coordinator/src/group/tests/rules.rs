@@ -230,8 +230,8 @@ fn values_of_a_higher_version_are_called_newer() {
 fn unknown_record_types_and_malformed_records_are_different_errors() {
     let mut shard = GroupShard::new(config());
     assert_eq!(
-        shard.replay(Offset(0), None, &[0, 5, 1, 2], None),
-        Err(ReplayError::UnknownType(5))
+        shard.replay(Offset(0), None, &[0, 99, 1, 2], None),
+        Err(ReplayError::UnknownType(99))
     );
     let malformed = shard.replay(Offset(0), None, &[0, 2, 9, 9], None);
     assert!(matches!(malformed, Err(ReplayError::Malformed(_))));

@@ -103,46 +103,64 @@ macro_rules! defaults_agree {
     };
 }
 
+/// Omits the checks of APIs that the `kafka-protocol` crate does not have.
+macro_rules! if_theirs {
+    (StreamsGroupHeartbeat $checks:block) => {};
+    (StreamsGroupDescribe $checks:block) => {};
+    (StreamsGroupTopologyDescriptionUpdate $checks:block) => {};
+    ($api:ident $checks:block) => {
+        $checks
+    };
+}
+
 macro_rules! tests {
     ($($api:ident: $request:ident $(<$q:lifetime>)?, $response:ident $(<$s:lifetime>)?;)+) => {
         #[test]
         fn messages_round_trip_through_kafka_protocol() {
             for_seeds(24, |seed| {
-                $(round_trips!($request, seed);)+
-                $(round_trips!($response, seed);)+
+                $(if_theirs!($api {
+                    round_trips!($request, seed);
+                    round_trips!($response, seed);
+                });)+
             });
         }
 
         #[test]
         fn messages_of_other_versions_encode_like_kafka_protocol() {
             for_seeds(8, |seed| {
-                $(changes_version!($request, seed);)+
-                $(changes_version!($response, seed);)+
+                $(if_theirs!($api {
+                    changes_version!($request, seed);
+                    changes_version!($response, seed);
+                });)+
             });
         }
 
         #[test]
         fn defaults_equal_those_of_kafka_protocol() {
-            $(defaults_agree!($request);)+
-            $(defaults_agree!($response);)+
+            $(if_theirs!($api {
+                defaults_agree!($request);
+                defaults_agree!($response);
+            });)+
         }
 
         #[test]
         fn header_versions_equal_those_of_kafka_protocol() {
-            $(for version in versions!($request) {
-                let key = ApiKey::$api;
-                assert_eq!(
-                    api::request_header_version(key, version),
-                    theirs::$request::header_version(version),
-                    "{key:?} {version}"
-                );
-                assert_eq!(
-                    api::response_header_version(key, version),
-                    theirs::$response::header_version(version),
-                    "{key:?} {version}"
-                );
-                assert_eq!(key.code(), theirs::ApiKey::$api as i16);
-            })+
+            $(if_theirs!($api {
+                for version in versions!($request) {
+                    let key = ApiKey::$api;
+                    assert_eq!(
+                        api::request_header_version(key, version),
+                        theirs::$request::header_version(version),
+                        "{key:?} {version}"
+                    );
+                    assert_eq!(
+                        api::response_header_version(key, version),
+                        theirs::$response::header_version(version),
+                        "{key:?} {version}"
+                    );
+                    assert_eq!(key.code(), theirs::ApiKey::$api as i16);
+                }
+            });)+
         }
     };
 }
