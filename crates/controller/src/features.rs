@@ -1,7 +1,7 @@
 //! Features of a cluster: the levels that this version supports, and changes of a level.
 
 use chronik_metadata::record::{Change, Config, FeatureLevel};
-use chronik_metadata::{ConfigResource, FeatureRange};
+use chronik_metadata::{ConfigResource, FeatureRange, GroupFeature};
 
 use crate::config_rules::MIN_INSYNC_REPLICAS;
 use crate::metadata_update::MetadataUpdate;
@@ -47,7 +47,19 @@ pub const FEATURES: &[SupportedFeature] = &[
         max: ADDRESS_RANGES_LEVEL,
         initial: ADDRESS_RANGES_LEVEL,
     },
+    up_to(GroupFeature::ConsumerGroups),
+    up_to(GroupFeature::DeadLetters),
+    up_to(GroupFeature::StreamsGroups),
 ];
+
+const fn up_to(feature: GroupFeature) -> SupportedFeature {
+    SupportedFeature {
+        name: feature.name(),
+        min: 0,
+        max: feature.level(),
+        initial: feature.level(),
+    }
+}
 
 /// The supported levels, for the registration of a broker.
 #[must_use]

@@ -30,7 +30,7 @@ pub mod snapshot;
 pub use batch::{DecodeBatchError, decode_batch, encode_batch};
 pub use delta::{MetadataDelta, TopicDelta};
 pub use image::{
-    BatchId, BrokerList, BrokerRegistration, ConfigMap, ConfigResource, FeatureRange,
+    BatchId, BrokerList, BrokerRegistration, ConfigMap, ConfigResource, FeatureRange, GroupFeature,
     InternalEndpoint, Listener, MetadataImage, Partition, PartitionExtra, Partitions,
     ProducerIdBlock, ScramUser, StorageHealth, Topic,
 };

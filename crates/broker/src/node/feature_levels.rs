@@ -14,7 +14,7 @@ use chronik_controller::{
     ADDRESS_RANGES_LEVEL, FEATURES, JOURNAL_2_LEVEL, OPERATIONS_LEVEL, RECORD_VERSION,
 };
 use chronik_env::Env;
-use chronik_metadata::MetadataImage;
+use chronik_metadata::{GroupFeature, MetadataImage};
 use chronik_peer::Peers;
 use chronik_raft::CommittedImage;
 use chronik_types::NewerFormat;
@@ -67,7 +67,10 @@ impl FeatureFile {
     /// Refuses nodes that are too old for these levels. Nodes that are only controllers do not register, so the
     /// controller cannot refuse them.
     pub fn refuse_older_nodes(&self, peers: &Peers) {
-        if self.level(RECORD_VERSION) >= ADDRESS_RANGES_LEVEL {
+        // Also after such a feature is disabled again: an older coordinator would ignore the stored groups.
+        if GroupFeature::ALL.iter().any(|feature| self.level(feature.name()) > 0) {
+            peers.require_version(5);
+        } else if self.level(RECORD_VERSION) >= ADDRESS_RANGES_LEVEL {
             peers.require_version(4);
         } else if self.level(RECORD_VERSION) >= OPERATIONS_LEVEL {
             peers.require_version(3);

@@ -8,6 +8,7 @@
 
 mod brokers;
 mod configs;
+mod group_features;
 mod partition;
 mod scram;
 mod topics;
@@ -25,6 +26,7 @@ use crate::record::QuorumRecovery;
 pub use brokers::{BrokerRegistration, FeatureRange, InternalEndpoint, Listener, StorageHealth};
 pub(crate) use configs::empty_configs;
 pub use configs::{ConfigMap, ConfigResource};
+pub use group_features::GroupFeature;
 pub use partition::{BrokerList, Partition, PartitionExtra};
 pub use scram::ScramUser;
 pub(crate) use scram::to_record as scram_record;
