@@ -15,7 +15,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("metadata", &["types", "security"]),
     ("planner", &[]),
     ("controller", &["types", "metadata", "config-keys", "security", "planner"]),
-    ("coordinator", &["types", "protocol", "metadata"]),
+    ("coordinator", &["types", "protocol", "metadata", "config-keys"]),
     ("replication", &["types", "protocol"]),
     ("raft", &["types", "protocol", "env", "journal", "log", "metadata", "peer"]),
     ("net", &["types", "protocol", "env", "config", "security"]),

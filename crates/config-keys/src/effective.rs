@@ -2,7 +2,7 @@
 //! DescribeConfigs.
 //!
 //! ```text
-//! topic  >  dynamic broker  >  dynamic default (cluster)  >  static broker  >  default
+//! topic or group  >  dynamic broker  >  dynamic default (cluster)  >  static broker  >  default
 //! ```
 //! Within a layer, the first synonym has precedence (`log.retention.ms`, then `.minutes`, then `.hours`).
 
@@ -20,6 +20,8 @@ pub type ConfigMap = BTreeMap<String, String>;
 pub enum ConfigSource {
     /// Dynamic configuration of the topic.
     Topic,
+    /// Dynamic configuration of the group.
+    Group,
     /// Dynamic configuration of this broker.
     DynamicBroker,
     /// Dynamic configuration of all brokers.
@@ -40,6 +42,7 @@ impl ConfigSource {
             Self::DynamicDefault => 3,
             Self::StaticBroker => 4,
             Self::Default => 5,
+            Self::Group => 8,
         }
     }
 }
@@ -47,7 +50,7 @@ impl ConfigSource {
 /// The layers above the defaults, in order of precedence.
 #[derive(Clone, Copy, Debug)]
 pub struct Layers<'a> {
-    /// The configuration of the topic; empty for broker values.
+    /// The configuration of the topic or group; empty for broker values.
     pub topic: &'a ConfigMap,
     /// The dynamic configuration of this broker.
     pub dynamic_broker: &'a ConfigMap,
@@ -106,7 +109,7 @@ impl<'a> Effective<'a> {
     #[must_use]
     pub fn described(&self) -> (Vec<&SynonymValue<'a>>, ConfigSource) {
         let (own, chain): (Vec<_>, Vec<_>) =
-            self.synonyms.iter().partition(|synonym| synonym.source == ConfigSource::Topic);
+            self.synonyms.iter().partition(|synonym| synonym.source <= ConfigSource::Group);
         let first = self.key.synonyms.first().map_or(self.key.name, |synonym| synonym.name);
         let described = chain.into_iter().skip_while(|synonym| synonym.name != first);
         let described: Vec<_> = own.into_iter().chain(described).collect();
@@ -127,6 +130,17 @@ impl<'a> Layers<'a> {
         });
         let names = key.synonyms.iter().map(|synonym| (synonym.name, synonym.factor));
         effective(key, own.into_iter().chain(self.broker_chain(names)).collect())
+    }
+
+    /// The value of a group key as it is set, without the bounds of the broker.
+    #[must_use]
+    pub fn group_value(&self, key: &'static ConfigKey) -> Effective<'a> {
+        let named = |value, source| SynonymValue { name: key.name, value, source, factor: 1 };
+        let own = set_in(self.topic, key.name).map(|value| named(value, ConfigSource::Group));
+        let default = key.default.filter(|_| key.synonyms.is_empty());
+        let default = default.map(|value| named(value, ConfigSource::Default));
+        let names = key.synonyms.iter().map(|synonym| (synonym.name, synonym.factor));
+        effective(key, own.into_iter().chain(self.broker_chain(names)).chain(default).collect())
     }
 
     /// The effective value of a broker key. The synonyms include other keys for the same setting, but the

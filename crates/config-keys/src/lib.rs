@@ -1,7 +1,7 @@
 //! Configuration keys: names, types, defaults and validation. Pure.
 //!
 //! The crate also resolves effective values from the configuration layers, and the typed configuration
-//! of a topic.
+//! of a topic and of a group.
 //!
 //! **Invariants**
 //! - Names are unique within a table.
@@ -14,6 +14,9 @@
 mod broker;
 mod effective;
 mod group;
+mod group_config;
+mod group_rules;
+mod offset_reset;
 mod topic;
 mod topic_config;
 mod types;
@@ -23,6 +26,11 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 pub use effective::{ConfigMap, ConfigSource, Effective, Layers, SynonymValue};
+pub use group_config::{
+    DeadLetterConfig, GroupConfig, MembershipConfig, MigrationPolicy, QueueConfig,
+};
+pub use group_rules::{group_default_notices, validate_group_configs};
+pub use offset_reset::OffsetReset;
 pub use topic_config::{
     CleanupPolicy, InvalidTopicConfig, TimestampType, TopicCompression, TopicConfig,
     validate_topic_config, validate_topic_configs,
@@ -50,7 +58,7 @@ pub fn group_keys() -> impl Iterator<Item = &'static ConfigKey> {
 /// The group key with this name.
 #[must_use]
 pub fn group_key(name: &str) -> Option<&'static ConfigKey> {
-    group_keys().find(|key| key.name == name)
+    group::GROUP.get(group::GROUP.binary_search_by_key(&name, |key| key.name).ok()?)
 }
 
 /// The broker key with this name. A name can have the prefix of a listener (`listener.name.<listener>.`),
@@ -155,6 +163,19 @@ mod tests {
                     Err(_) => broker.to_owned(),
                 };
                 assert_eq!(key.default, Some(scaled.as_str()), "{}", key.name);
+            }
+        }
+    }
+
+    #[test]
+    fn group_keys_are_sorted_and_have_the_defaults_of_their_broker_keys() {
+        assert!(group_keys().is_sorted_by_key(|key| key.name));
+        for key in group_keys().filter(|key| key.has_effect()) {
+            for synonym in key.synonyms {
+                assert_eq!(broker_key(synonym.name).unwrap().default, key.default, "{}", key.name);
+            }
+            if let Some((min, max)) = group::bounds(key.name) {
+                assert!(min.into_iter().chain([max]).all(|name| broker_key(name).is_some()));
             }
         }
     }

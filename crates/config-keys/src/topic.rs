@@ -36,7 +36,7 @@ topic_table! {
     "delete.retention.ms": Long = Some("86400000"), AtLeast(0), ["log.cleaner.delete.retention.ms" SAME],
         "The retention time of tombstones in a compacted topic.";
     "errors.deadletterqueue.group.enable": Bool = Some("false"), Any, [],
-        "Accepted for compatibility: share groups are not supported.";
+        "Whether share groups may write their dead letters to this topic.";
     "file.delete.delay.ms": Long = Some("60000"), AtLeast(0), ["log.segment.delete.delay.ms" SAME],
         "The delay before the file of a deleted segment is removed.";
     "flush.messages": Long = Some("9223372036854775807"), AtLeast(1), ["log.flush.interval.messages" SAME],

@@ -88,6 +88,8 @@ pub enum Check {
     ThrottledReplicas,
     /// A list of `address:count`.
     AddressCounts,
+    /// An [`OffsetReset`](crate::OffsetReset).
+    OffsetReset,
 }
 
 /// Whether a broker key can be changed at run time, and for which brokers.
@@ -111,7 +113,7 @@ impl DynamicScope {
     }
 }
 
-/// A broker key with the default of a topic key.
+/// A broker key with the default of a topic key or group key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Synonym {
     /// The broker key.
@@ -134,7 +136,7 @@ pub struct ConfigKey {
     pub check: Check,
     /// Whether it can be changed at run time. Topic keys can always be changed.
     pub scope: DynamicScope,
-    /// For a topic key, the broker keys with its default, in order of precedence; empty for a broker key.
+    /// For a topic or group key, the broker keys with its default, in order of precedence; empty for a broker key.
     pub synonyms: &'static [Synonym],
     /// Description for users, in one or two sentences.
     pub doc: &'static str,

@@ -10,6 +10,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::net::IpAddr;
 
+use crate::OffsetReset;
 use crate::types::{Check, ConfigKey, ConfigType};
 
 /// A typed value.
@@ -197,6 +198,10 @@ fn check_message(key: &ConfigKey, value: &Value) -> Option<String> {
                 key.name
             ))
         }
+        (Check::OffsetReset, Value::Text(text)) if OffsetReset::parse(text).is_none() => Some(
+            "The value must be 'earliest', 'latest' or of the format 'by_duration:PnDTnHnMn.nS'"
+                .to_owned(),
+        ),
         (Check::AddressCounts, Value::Text(text)) => address_counts(text).err(),
         _ => None,
     }

@@ -18,7 +18,7 @@ mod without_effect;
 
 use std::{collections::BTreeMap, num::NonZeroUsize, path::PathBuf, sync::Arc, time::Duration};
 
-use chronik_config_keys::ConfigMap;
+use chronik_config_keys::{ConfigMap, group_default_notices};
 use chronik_env::net::ListenOptions;
 use chronik_security::{jaas, quota::Windows};
 use chronik_types::{BrokerId, Secret};
@@ -489,6 +489,8 @@ fn groups(values: &mut Values<'_>) -> Groups {
         let reason = "it is greater than group.max.session.timeout.ms".to_owned();
         values.reject("group.min.session.timeout.ms", reason);
     }
+    let set = values.set_values().map(|(key, value)| (key.to_owned(), value.to_owned()));
+    values.notices.extend(group_default_notices(&set.collect()));
     groups
 }
 

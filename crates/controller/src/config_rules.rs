@@ -2,11 +2,12 @@
 //!
 //! **Invariants**
 //! - The stored configuration of a topic is valid as a whole, together with the broker defaults.
-//! - A new value of a broker has a known key that can be changed at run time, and is valid by itself. A stored
-//!   value never prevents the change of another one, also if only the release that stored it accepts it.
+//! - A new value of a broker has a known key that can be changed at run time, and is valid by itself.
+//! - A stored value of a broker or group never prevents the change of another one, also if only the release that
+//!   stored it accepts it.
 
 use chronik_config_keys::{
-    ConfigKey, ConfigMap, DynamicScope, Layers, broker_key, group_key, listener_key,
+    ConfigKey, ConfigMap, DynamicScope, Layers, broker_key, listener_key, validate_group_configs,
     validate_topic_configs,
 };
 use chronik_metadata::{ConfigResource, MetadataImage};
@@ -56,7 +57,10 @@ pub(crate) fn check_configs(
             Ok(())
         }
         ConfigResource::DefaultBroker => check_broker_configs(options, &changed(), false),
-        ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => check_group_configs(configs),
+        ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => {
+            let check = |layers: Layers<'_>| validate_group_configs(&layers, &changed());
+            options.with_layers(image, configs, check).map_err(invalid_config)
+        }
     }
 }
 
@@ -149,16 +153,6 @@ fn check_security_config(options: &Options, name: &str, value: &str) -> Result<(
              restart it; the content of key stores and trust stores is reloaded automatically."
         );
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
-    }
-    Ok(())
-}
-
-fn check_group_configs(configs: &ConfigMap) -> Result<(), ApiError> {
-    for (name, value) in configs {
-        let invalid = |message| ApiError::new(ErrorCode::InvalidConfig, message);
-        let key =
-            group_key(name).ok_or_else(|| invalid(format!("Unknown group config name: {name}")))?;
-        key.parse(value).map_err(|error| invalid(error.to_string()))?;
     }
     Ok(())
 }

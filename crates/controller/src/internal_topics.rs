@@ -86,6 +86,36 @@ pub fn transaction_state(
     }
 }
 
+/// The definition of `__share_group_state`, which is created when the first share group needs it. All updates of a share
+/// partition have one key, so the topic must not be compacted; its coordinator advances the log start offset.
+#[must_use]
+pub fn share_group_state(
+    options: &Options,
+    image: &MetadataImage,
+    topic_id: TopicId,
+) -> CreatableTopic {
+    let factor =
+        replication_factor(options, "share.coordinator.state.topic.replication.factor", image);
+    let min_isr = options.number("share.coordinator.state.topic.min.isr").min(factor.into());
+    let segment_bytes =
+        options.number("share.coordinator.state.topic.segment.bytes").max(SEGMENT_BYTES_MIN);
+    CreatableTopic {
+        name: SHARE_GROUP_STATE.to_owned(),
+        topic_id,
+        num_partitions: int(options.number("share.coordinator.state.topic.num.partitions")),
+        replication_factor: factor,
+        assignments: Vec::new(),
+        configs: configs(&[
+            ("cleanup.policy", "delete"),
+            ("compression.type", "producer"),
+            ("min.insync.replicas", &min_isr.to_string()),
+            ("retention.bytes", "-1"),
+            ("retention.ms", "-1"),
+            ("segment.bytes", &segment_bytes.to_string()),
+        ]),
+    }
+}
+
 /// The definition of the audit log, which is created with its first event. Each broker writes to a partition that it
 /// leads.
 #[must_use]

@@ -90,7 +90,9 @@ pub use features::{
     SupportedFeature, initial_features, supported_features,
 };
 pub use handlers::*;
-pub use internal_topics::{audit_log, consumer_offsets, event_log, is_internal, transaction_state};
+pub use internal_topics::{
+    audit_log, consumer_offsets, event_log, is_internal, share_group_state, transaction_state,
+};
 pub use mutation_quota::MutatingClient;
 pub use options::Options;
 pub use overridden_settings::{OverriddenSetting, StoredIn, overridden_settings};

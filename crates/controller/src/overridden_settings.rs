@@ -4,7 +4,9 @@
 //! A node that first ran alone would otherwise keep one copy of everything, unnoticed.
 
 use chronik_metadata::{ConfigResource, MetadataImage};
-use chronik_types::internal_topics::{AUDIT, CONSUMER_OFFSETS, HISTORY, TRANSACTION_STATE};
+use chronik_types::internal_topics::{
+    AUDIT, CONSUMER_OFFSETS, HISTORY, SHARE_GROUP_STATE, TRANSACTION_STATE,
+};
 
 use crate::config_rules::MIN_INSYNC_REPLICAS;
 use crate::options::Options;
@@ -56,6 +58,7 @@ pub fn overridden_settings(options: &Options, image: &MetadataImage) -> Vec<Over
     for (name, key) in [
         (CONSUMER_OFFSETS, "offsets.topic.replication.factor"),
         (TRANSACTION_STATE, "transaction.state.log.replication.factor"),
+        (SHARE_GROUP_STATE, "share.coordinator.state.topic.replication.factor"),
         (AUDIT, "offsets.topic.replication.factor"),
         (HISTORY, "offsets.topic.replication.factor"),
     ] {
@@ -65,13 +68,14 @@ pub fn overridden_settings(options: &Options, image: &MetadataImage) -> Vec<Over
             count(partitions.map(|partition| partition.replicas.len()).min().unwrap_or(0));
         let factor = Some(setting(key, replicas, StoredIn::Replicas(name)));
         found.extend(factor.filter(|one| is_too_low(one, count(image.brokers().count()))));
-        if name == TRANSACTION_STATE {
-            let stored = number(topic.configs.get(MIN_INSYNC_REPLICAS));
-            let stored = stored.map(|stored| {
-                setting("transaction.state.log.min.isr", stored, StoredIn::MinIsr(name))
-            });
-            found.extend(stored.filter(|one| is_too_low(one, replicas)));
-        }
+        let key = match name {
+            TRANSACTION_STATE => "transaction.state.log.min.isr",
+            SHARE_GROUP_STATE => "share.coordinator.state.topic.min.isr",
+            _ => continue,
+        };
+        let stored = number(topic.configs.get(MIN_INSYNC_REPLICAS));
+        let stored = stored.map(|stored| setting(key, stored, StoredIn::MinIsr(name)));
+        found.extend(stored.filter(|one| is_too_low(one, replicas)));
     }
     found
 }

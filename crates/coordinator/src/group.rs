@@ -27,6 +27,7 @@ mod pattern;
 mod rebalance;
 mod rebalance_report;
 mod record;
+mod settings;
 mod shard;
 mod sync;
 mod undo;
@@ -44,6 +45,7 @@ pub use offset_commit::TransactionalOffsetCommit;
 pub use offset_fetch::OffsetFetch;
 pub use pattern::{PatternError, TopicPattern};
 pub use rebalance_report::Rebalance;
+pub use settings::GroupSettings;
 pub use shard::{GroupPosition, GroupShard};
 
 type GroupId = Arc<str>;

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use chronik_config::{ConsoleMode, HostPort, NodeAuthentication, NodeConfig};
-use chronik_coordinator::group::GroupCoordinatorConfig;
+use chronik_coordinator::group::{GroupCoordinatorConfig, GroupSettings};
 use chronik_coordinator::transaction::TransactionCoordinatorConfig;
 use chronik_net::{ListenerInfo, Server};
 use chronik_raft::ElectionTimeouts;
@@ -197,6 +197,10 @@ fn groups(config: &NodeConfig) -> GroupCoordinatorConfig {
         offset_metadata_max: groups.offset_metadata_max,
         offsets_retention: groups.offsets_retention,
         offsets_retention_check_interval: groups.offsets_retention_check_interval,
+        settings: GroupSettings {
+            node_id: config.node_id,
+            static_configs: config.static_configs.clone().into(),
+        },
         ..GroupCoordinatorConfig::default()
     }
 }

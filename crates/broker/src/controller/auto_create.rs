@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::{CreatableTopic, CreateTopics, Request, Response};
-use chronik_types::internal_topics::{AUDIT, CONSUMER_OFFSETS, HISTORY, TRANSACTION_STATE};
+use chronik_types::internal_topics::{
+    AUDIT, CONSUMER_OFFSETS, HISTORY, SHARE_GROUP_STATE, TRANSACTION_STATE,
+};
 use chronik_types::{ErrorCode, TopicId};
 
 use crate::Broker;
@@ -21,7 +23,9 @@ pub(crate) async fn auto_create(ctx: &RequestContext, names: Vec<String>) {
     let mut topics = Vec::with_capacity(names.len());
     for name in names {
         topics.push(match name.as_str() {
-            AUDIT | HISTORY | CONSUMER_OFFSETS | TRANSACTION_STATE => internal_topic(broker, &name),
+            AUDIT | HISTORY | CONSUMER_OFFSETS | SHARE_GROUP_STATE | TRANSACTION_STATE => {
+                internal_topic(broker, &name)
+            }
             _ => CreatableTopic {
                 name,
                 topic_id: TopicId(broker.env.rng.uuid()),
@@ -51,6 +55,7 @@ fn internal_topic(broker: &Broker, name: &str) -> CreatableTopic {
     let options = broker.options.controller();
     match name {
         TRANSACTION_STATE => chronik_controller::transaction_state(&options, &image, topic_id),
+        SHARE_GROUP_STATE => chronik_controller::share_group_state(&options, &image, topic_id),
         AUDIT => chronik_controller::audit_log(&options, &image, topic_id),
         HISTORY => chronik_controller::event_log(&options, &image, topic_id),
         _ => chronik_controller::consumer_offsets(&options, &image, topic_id),

@@ -57,6 +57,11 @@ impl<'s> Values<'s> {
         self.settings.keys().map(String::as_str)
     }
 
+    /// The keys that are set, with their texts.
+    pub(super) fn set_values(&self) -> impl Iterator<Item = (&'s str, &'s str)> + use<'s> {
+        self.settings.iter().map(|(key, set)| (key.as_str(), set.value.as_str()))
+    }
+
     pub(super) fn is_set(&self, key: &str) -> bool {
         self.settings.contains_key(key)
     }

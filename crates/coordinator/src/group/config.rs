@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use super::GroupSettings;
+
 /// Settings of the group coordinator. The defaults are those of Kafka.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupCoordinatorConfig {
@@ -29,6 +31,8 @@ pub struct GroupCoordinatorConfig {
     pub offsets_retention_check_interval: Duration,
     /// The maximum number of tombstones in one batch of an expiry check or topic deletion.
     pub tombstones_max: usize,
+    /// The settings of consumer, share and streams groups.
+    pub settings: GroupSettings,
 }
 
 impl Default for GroupCoordinatorConfig {
@@ -44,6 +48,7 @@ impl Default for GroupCoordinatorConfig {
             offsets_retention: Duration::from_secs(7 * 24 * 3600),
             offsets_retention_check_interval: Duration::from_secs(600),
             tombstones_max: 1000,
+            settings: GroupSettings::default(),
         }
     }
 }

@@ -56,7 +56,11 @@ fn type_of(key: &ConfigKey) -> String {
         Check::GzipLevel => format!("{name}, 1 to 9, or -1"),
         Check::OneOf(words) | Check::OneOfIgnoringCase(words) => format!("one of {}", code(words)),
         Check::EachOf(words) => format!("list of {}", code(words)),
-        Check::Any | Check::NonEmpty | Check::ThrottledReplicas | Check::AddressCounts => name,
+        Check::Any
+        | Check::NonEmpty
+        | Check::ThrottledReplicas
+        | Check::AddressCounts
+        | Check::OffsetReset => name,
     }
 }
 

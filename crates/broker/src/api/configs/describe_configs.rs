@@ -124,7 +124,17 @@ fn describe(
             this_broker(broker, name)?;
             Ok(Vec::new())
         }
-        CLIENT_METRICS | GROUP => Ok(Vec::new()),
+        GROUP if name.is_empty() => {
+            let message = "Group name must not be empty".to_owned();
+            Err(RequestError::with_message(ErrorCode::InvalidRequest, message))
+        }
+        GROUP => {
+            let configs = image.configs(&ConfigResource::Group(name.to_owned()));
+            let layers = broker_layers.layers(&configs);
+            let keys = keys::group_keys().filter(|key| requested(key.name));
+            Ok(keys.map(|key| entry(&layers.group_value(key), false, details)).collect())
+        }
+        CLIENT_METRICS => Ok(Vec::new()),
         other => Err(RequestError::with_message(
             ErrorCode::InvalidRequest,
             format!("Unsupported resource type: {other}"),
