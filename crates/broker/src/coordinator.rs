@@ -1,7 +1,7 @@
 //! Coordinator runtime: runs the shards of an internal topic whose partitions this broker leads.
 //!
 //! ```text
-//! request ─► Shard::handle ─► records ─► append ─► replicated ─► responses
+//! request ─► Shard::handle ─► records ─► append ─► replicated ─► responses, actions
 //!               ▲
 //!            timers
 //! ```
@@ -29,14 +29,25 @@ pub(crate) mod tests;
 mod transactions;
 
 use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
 
-use chronik_coordinator::ClientInfo;
+use chronik_coordinator::{ClientInfo, Shard};
 
 pub(crate) use groups::GroupCoordinator;
+pub(crate) use marker_queue::ShardTerm;
 pub(crate) use marker_sender::MarkerSender;
 pub(crate) use running_clock::RunningClock;
 pub(crate) use runtime::{Coordinator, PendingResponse};
 pub(crate) use transactions::TransactionCoordinator;
+
+use crate::Broker;
+
+/// A shard whose actions the broker carries out.
+pub(crate) trait ExecuteActions: Shard {
+    /// Starts the actions of a call; their records are replicated. The shard can be locked, so work that waits or
+    /// sends a request to it needs a task.
+    fn execute(broker: &Arc<Broker>, shard: ShardTerm, actions: Vec<Self::Action>);
+}
 
 /// The client of requests that a broker sends to a coordinator.
 fn internal_client() -> ClientInfo<'static> {

@@ -1,45 +1,70 @@
-//! Effects of a call on a shard: records to append, and responses and markers to send.
+//! Effects of a call on a shard: records to append, responses to send and actions to carry out.
 
 use std::any::Any;
 
 use bytes::Bytes;
 use chronik_types::ErrorCode;
 
-use crate::group::Rebalance;
-use crate::transaction::{ProducerIdentity, TransactionMarkers};
+use crate::transaction::ProducerIdentity;
 use crate::{RequestId, Response};
 
-/// The result of a call on a shard.
-#[derive(Debug, Default)]
+/// The result of a call on a shard whose [actions](crate::Shard::Action) have type `A`.
+#[derive(Debug)]
 #[must_use]
-pub struct Effects {
+pub struct Effects<A> {
     /// Records for the shard's partition, to be appended as one batch.
     pub records: Vec<Record>,
     /// The producer whose transaction contains the records, if any.
     pub transaction: Option<ProducerIdentity>,
     /// Responses to the request of this call and to earlier requests that were waiting.
     pub responses: Vec<CompletedResponse>,
-    /// Transaction markers for the leaders of other partitions.
-    pub markers: Vec<TransactionMarkers>,
-    /// Groups whose rebalance is complete.
-    pub rebalances: Vec<Rebalance>,
+    /// Work for the driver.
+    pub actions: Vec<A>,
     /// Whether a new group or transactional ID was refused, because the shard has its share of them.
     pub is_full: bool,
-    /// The condition for sending the responses and markers.
+    /// The condition for sending the responses and carrying out the actions.
     pub release: Release,
 }
 
-impl Effects {
+impl<A> Default for Effects<A> {
+    fn default() -> Self {
+        Self {
+            records: Vec::new(),
+            transaction: None,
+            responses: Vec::new(),
+            actions: Vec::new(),
+            is_full: false,
+            release: Release::default(),
+        }
+    }
+}
+
+impl<A> Effects<A> {
     /// Whether there is nothing to append or send.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.records.is_empty() && self.responses.is_empty() && self.markers.is_empty()
+        self.records.is_empty() && self.responses.is_empty() && self.actions.is_empty()
     }
 
     /// Adds the response to a request.
     pub fn respond<R: Response>(&mut self, id: RequestId<R>, response: R) {
         let response = Box::new(response);
         self.responses.push(CompletedResponse { request: id.number, response });
+    }
+
+    /// Adds an action, to be carried out when all records so far are replicated.
+    pub fn act(&mut self, action: A) {
+        self.actions.push(action);
+        self.release = Release::WhenReplicated;
+    }
+
+    /// The effects after a failed append: the responses become errors, and the actions are dropped.
+    pub(crate) fn into_failed(self, failure: AppendFailure) -> Self {
+        let mut responses = self.responses;
+        for completed in &mut responses {
+            completed.response.append_failed(failure);
+        }
+        Self { responses, release: Release::WhenReplicated, ..Self::default() }
     }
 }
 
@@ -52,7 +77,7 @@ pub struct Record {
     pub value: Option<Bytes>,
 }
 
-/// The condition for sending the responses and markers of a call.
+/// The condition for sending the responses and carrying out the actions of a call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Release {
     /// No condition: they contain no state that a failover could revert.
@@ -91,11 +116,6 @@ impl CompletedResponse {
     pub(crate) fn get<R: Response>(&self) -> Option<&R> {
         let response: &dyn Any = &*self.response;
         response.downcast_ref()
-    }
-
-    /// See [`Response::append_failed`].
-    pub(crate) fn append_failed(&mut self, failure: AppendFailure) {
-        self.response.append_failed(failure);
     }
 }
 

@@ -9,6 +9,7 @@
 //! Each request has a file with its handler and its error response. `rebalance` contains the join phase and
 //! the sync phase, which the membership requests share.
 
+mod action;
 mod admin;
 mod assignor;
 mod call;
@@ -38,6 +39,7 @@ pub(crate) mod tests;
 use std::borrow::Cow;
 use std::sync::Arc;
 
+pub use action::GroupAction;
 pub use assignor::Assignor;
 pub use config::GroupCoordinatorConfig;
 pub use join::JoinGroup;
@@ -48,6 +50,7 @@ pub use rebalance_report::Rebalance;
 pub use settings::GroupSettings;
 pub use shard::{GroupPosition, GroupShard};
 
+type Effects = crate::Effects<GroupAction>;
 type GroupId = Arc<str>;
 type MemberId = Arc<str>;
 /// `group.instance.id`: the ID that a static member keeps when it restarts (KIP-345).

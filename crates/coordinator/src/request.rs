@@ -21,7 +21,7 @@ pub trait Request<S: Shard>: Sync {
         ctx: CallContext<'_>,
         id: RequestId<Self::Response>,
         client: &ClientInfo<'_>,
-    ) -> Effects;
+    ) -> Effects<S::Action>;
 
     /// Builds a response with this error code, for example if the shard is not active.
     fn error_response(&self, code: ErrorCode, api_version: i16) -> Self::Response;

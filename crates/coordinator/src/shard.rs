@@ -6,7 +6,9 @@ use chronik_protocol::codec::{Decode, DecodeError, Versioned};
 use chronik_protocol::records::decode_versioned;
 use chronik_types::{ErrorCode, Monotonic, NewerFormat, Offset, ProducerId, Timestamp};
 
-use crate::{AppendFailure, ClientInfo, Effects, PendingRequests, Request, RequestId};
+use crate::{
+    AppendFailure, ClientInfo, Effects, PendingRequests, Request, RequestId, TopicChanges,
+};
 
 /// The state whose records are in one partition of [`Shard::TOPIC`].
 ///
@@ -21,6 +23,10 @@ use crate::{AppendFailure, ClientInfo, Effects, PendingRequests, Request, Reques
 pub trait Shard: Sized + Send + 'static {
     /// The settings of the coordinator.
     type Config: Clone + Send + Sync + 'static;
+
+    /// Work that the shard asks its driver to do, such as a message to another node. A result returns as a
+    /// [`Request`]. Actions are lost when the shard resigns, so [`Shard::activate`] repeats the unfinished ones.
+    type Action: std::fmt::Debug + Send + 'static;
 
     /// The internal topic that holds the records.
     const TOPIC: &'static str;
@@ -52,7 +58,7 @@ pub trait Shard: Sized + Send + 'static {
     fn end_transaction(&mut self, _producer: ProducerId, _is_committed: bool) {}
 
     /// Starts to serve requests. The whole log must have been replayed.
-    fn activate(&mut self, ctx: CallContext<'_>) -> Effects;
+    fn activate(&mut self, ctx: CallContext<'_>) -> Effects<Self::Action>;
 
     /// Handles a request, or rejects it if the shard is not active.
     fn handle<R: Request<Self>>(
@@ -61,7 +67,7 @@ pub trait Shard: Sized + Send + 'static {
         id: RequestId<R::Response>,
         request: &R,
         client: &ClientInfo<'_>,
-    ) -> Effects {
+    ) -> Effects<Self::Action> {
         let code = match self.phase() {
             Phase::Active => return request.handle(self, ctx, id, client),
             Phase::Loading => ErrorCode::CoordinatorLoadInProgress,
@@ -72,24 +78,33 @@ pub trait Shard: Sized + Send + 'static {
         effects
     }
 
+    /// Notifies an active shard of changed topics, in the order of the changes. Earlier calls can already have
+    /// seen them in their image.
+    fn on_topics_changed(&mut self, _: CallContext<'_>, _: &TopicChanges) -> Effects<Self::Action> {
+        Effects::default()
+    }
+
     /// The time of the next call of [`Shard::on_deadline`].
     fn next_deadline(&self) -> Option<Monotonic>;
 
     /// Handles the earliest timer that is due, if any.
-    fn on_deadline(&mut self, ctx: CallContext<'_>) -> Effects;
+    fn on_deadline(&mut self, ctx: CallContext<'_>) -> Effects<Self::Action>;
 
     /// Reverts the call that returned `effects`, because its records were not appended. The
     /// responses become errors.
     fn append_failed(
         &mut self,
         ctx: CallContext<'_>,
-        effects: Effects,
+        effects: Effects<Self::Action>,
         failure: AppendFailure,
-    ) -> Effects;
+    ) -> Effects<Self::Action>;
 
     /// Stops the shard after a change of the partition leader: rejects all waiting requests and drops the
     /// state.
-    fn resign(&mut self) -> Effects;
+    fn resign(&mut self) -> Effects<Self::Action>;
+
+    /// Asserts the invariants of the shard. The time is proportional to its size.
+    fn check(&self);
 }
 
 /// The part of a limit for the cluster that applies to one shard of this topic.
@@ -117,6 +132,8 @@ pub struct CallContext<'c> {
     pub image: &'c MetadataImage,
     /// The log end offset. The first record of this call gets it.
     pub log_end: Offset,
+    /// The high watermark. A failover keeps the records below it.
+    pub high_watermark: Offset,
     /// The requests that have no response yet.
     pub requests: &'c dyn PendingRequests,
 }

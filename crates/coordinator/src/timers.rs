@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::Hash;
+use std::time::Duration;
 
 use chronik_types::Monotonic;
 
@@ -13,25 +14,29 @@ use chronik_types::Monotonic;
 pub(crate) struct Timers<T> {
     by_time: BTreeSet<(Monotonic, T)>,
     by_timer: HashMap<T, Monotonic>,
+    /// The previous deadline for each change since the last commit, in order.
+    previous: Vec<(T, Option<Monotonic>)>,
 }
 
 impl<T> Default for Timers<T> {
     fn default() -> Self {
-        Self { by_time: BTreeSet::new(), by_timer: HashMap::new() }
+        Self { by_time: BTreeSet::new(), by_timer: HashMap::new(), previous: Vec::new() }
     }
 }
 
 impl<T: Clone + Ord + Hash> Timers<T> {
     /// Sets the deadline of the timer.
     pub(crate) fn set(&mut self, timer: T, at: Monotonic) {
-        if let Some(old) = self.by_timer.insert(timer.clone(), at) {
-            if old == at {
-                return;
-            }
-            let was_present = self.by_time.remove(&(old, timer.clone()));
-            assert!(was_present, "a timer is in both collections");
+        let old = self.replace(timer.clone(), Some(at));
+        self.previous.push((timer, old));
+    }
+
+    /// Sets the deadline of a session. If it had one, a rollback keeps the new one: the client is alive even if
+    /// its request fails.
+    pub(crate) fn renew(&mut self, timer: T, at: Monotonic) {
+        if self.replace(timer.clone(), Some(at)).is_none() {
+            self.previous.push((timer, None));
         }
-        self.by_time.insert((at, timer));
     }
 
     /// Sets the deadline of the timer unless it has an earlier one.
@@ -42,9 +47,8 @@ impl<T: Clone + Ord + Hash> Timers<T> {
     }
 
     pub(crate) fn cancel(&mut self, timer: T) {
-        if let Some(at) = self.by_timer.remove(&timer) {
-            let was_present = self.by_time.remove(&(at, timer));
-            assert!(was_present, "a timer is in both collections");
+        if let Some(old) = self.replace(timer.clone(), None) {
+            self.previous.push((timer, Some(old)));
         }
     }
 
@@ -61,14 +65,41 @@ impl<T: Clone + Ord + Hash> Timers<T> {
         if self.next_deadline()? > now {
             return None;
         }
-        let (_, timer) = self.by_time.pop_first()?;
+        let (at, timer) = self.by_time.pop_first()?;
         self.by_timer.remove(&timer);
+        self.previous.push((timer.clone(), Some(at)));
         Some(timer)
     }
 
+    /// Makes all changes final. Each call starts with this.
+    pub(crate) fn commit(&mut self) {
+        self.previous = Vec::new();
+    }
+
+    /// Reverts all changes since the last commit. A timer that was due expires again after its `retry_delay`.
+    pub(crate) fn rollback(&mut self, now: Monotonic, retry_delay: impl Fn(&T) -> Duration) {
+        while let Some((timer, at)) = self.previous.pop() {
+            let at = at.map(|at| if at <= now { now.after(retry_delay(&timer)) } else { at });
+            self.replace(timer, at);
+        }
+    }
+
+    /// Sets or removes a deadline. Returns the previous one.
+    fn replace(&mut self, timer: T, at: Option<Monotonic>) -> Option<Monotonic> {
+        let old = match at {
+            Some(at) => self.by_timer.insert(timer.clone(), at),
+            None => self.by_timer.remove(&timer),
+        };
+        if let Some(old) = old {
+            let was_present = self.by_time.remove(&(old, timer.clone()));
+            assert!(was_present, "a timer is in both collections");
+        }
+        self.by_time.extend(at.map(|at| (at, timer)));
+        old
+    }
+
     pub(crate) fn clear(&mut self) {
-        self.by_time.clear();
-        self.by_timer.clear();
+        *self = Self::default();
     }
 
     /// The number of timers.
@@ -87,8 +118,6 @@ impl<T: Clone + Ord + Hash> Timers<T> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     fn at(ms: u64) -> Monotonic {
@@ -109,5 +138,22 @@ mod tests {
         assert_eq!(timers.pop_due(at(30)), Some("join"));
         assert_eq!(timers.next_deadline(), None);
         timers.check();
+    }
+
+    #[test]
+    fn a_rollback_retries_due_timers_and_keeps_renewals() {
+        let mut timers = Timers::default();
+        for (timer, ms) in [("due", 10), ("cancelled", 20), ("session", 30)] {
+            timers.set(timer, at(ms));
+        }
+        timers.commit();
+        assert_eq!(timers.pop_due(at(10)), Some("due"));
+        timers.cancel("cancelled");
+        timers.renew("session", at(40));
+        timers.renew("new", at(50));
+        timers.rollback(at(10), |_| Duration::from_millis(5));
+        timers.check();
+        let deadlines = ["due", "cancelled", "session", "new"].map(|timer| timers.get(&timer));
+        assert_eq!(deadlines, [Some(at(15)), Some(at(20)), Some(at(40)), None]);
     }
 }

@@ -56,6 +56,8 @@ use crate::{AppendFailure, Response};
 /// `transactional.id`: the ID that a producer keeps when it restarts.
 pub type TransactionalId = Arc<str>;
 
+type Effects = crate::Effects<TransactionMarkers>;
+
 /// The reason why a request of a producer has no result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rejection {

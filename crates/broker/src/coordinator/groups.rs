@@ -1,18 +1,28 @@
-//! Group coordinator: transaction markers in `__consumer_offsets`, and the positions of all groups.
+//! Group coordinator: its actions, transaction markers in `__consumer_offsets`, and the positions of all groups.
 
 use std::sync::Arc;
 
-use chronik_coordinator::group::{GroupPosition, GroupShard};
+use chronik_coordinator::group::{GroupAction, GroupPosition, GroupShard};
 use chronik_metadata::MetadataImage;
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{ErrorCode, Offset};
 
 use crate::Broker;
-use crate::coordinator::Coordinator;
+use crate::coordinator::{Coordinator, ExecuteActions, ShardTerm};
 use crate::transaction::messages::TransactionMarker;
 
 /// The coordinator of consumer groups.
 pub(crate) type GroupCoordinator = Coordinator<GroupShard>;
+
+impl ExecuteActions for GroupShard {
+    fn execute(broker: &Arc<Broker>, _: ShardTerm, actions: Vec<GroupAction>) {
+        for action in actions {
+            match action {
+                GroupAction::Report(rebalance) => broker.add_rebalance(&rebalance),
+            }
+        }
+    }
+}
 
 impl GroupCoordinator {
     /// The committed offsets in the loaded shards. Those of one group follow each other, by topic.

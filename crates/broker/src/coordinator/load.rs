@@ -10,6 +10,7 @@ use chronik_protocol::batch::{
 };
 
 use crate::Broker;
+use crate::coordinator::ExecuteActions;
 use crate::coordinator::shard_driver::ShardDriver;
 
 /// The maximum wait of a request for the load. After it, the response is COORDINATOR_LOAD_IN_PROGRESS.
@@ -22,7 +23,7 @@ const READ_BYTES: usize = 1 << 20;
 /// loads after a change of that key.
 const DECOMPRESSED_BYTES_MAX: usize = i32::MAX as usize;
 
-impl<S: Shard> ShardDriver<S> {
+impl<S: ExecuteActions> ShardDriver<S> {
     /// Waits until the shard is loaded, but not longer than [`LOAD_WAIT_TIMEOUT`]. Returns whether it is.
     pub async fn wait_for_load(&self, broker: &Broker) -> bool {
         let mut is_loaded = self.is_loaded.subscribe();
@@ -41,7 +42,7 @@ impl<S: Shard> ShardDriver<S> {
 
 /// Replays the log. The shard is locked only while it applies records, so that it can reject requests in
 /// between.
-pub(super) async fn replay_log<S: Shard>(
+pub(super) async fn replay_log<S: ExecuteActions>(
     broker: &Broker,
     driver: &ShardDriver<S>,
 ) -> Result<(), String> {

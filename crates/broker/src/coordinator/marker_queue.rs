@@ -28,9 +28,9 @@ const MESSAGES_MAX: usize = 2;
 /// The maximum number of markers in a message.
 const MARKERS_MAX: usize = 5_000;
 
-/// The shard that has sent a marker: its partition of `__transaction_state`, and the leader epoch of its load.
+/// The shard that has sent a marker or another action: its partition, and the leader epoch of its load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct ShardTerm {
+pub(crate) struct ShardTerm {
     pub partition: PartitionId,
     pub coordinator_epoch: LeaderEpoch,
 }

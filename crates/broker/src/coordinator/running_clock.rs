@@ -97,7 +97,13 @@ mod tests {
 
     fn context(clock: &RunningClock, image: &'static MetadataImage) -> CallContext<'static> {
         let now = Now { monotonic: clock.now(), wall: Timestamp(0) };
-        CallContext { now, image, log_end: Offset::ZERO, requests: &() }
+        CallContext {
+            now,
+            image,
+            log_end: Offset::ZERO,
+            high_watermark: Offset::ZERO,
+            requests: &(),
+        }
     }
 
     /// A shard with one member, whose session has just started.

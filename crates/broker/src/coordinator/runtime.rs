@@ -5,27 +5,28 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use chronik_coordinator::{
-    ClientInfo, CompletedResponse, Request, RequestId, Response, Shard, partition_of,
+    ClientInfo, CompletedResponse, Request, RequestId, Response, TopicChanges, partition_of,
 };
 use chronik_types::{ErrorCode, LeaderEpoch, PartitionId, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::Broker;
+use crate::coordinator::ExecuteActions;
 use crate::coordinator::marker_queue::ShardTerm;
 use crate::coordinator::running_clock::RunningClock;
 use crate::coordinator::shard_driver::ShardDriver;
 use crate::partition::Partition;
 
-/// The shards of [`Shard::TOPIC`] on this broker.
-pub(crate) struct Coordinator<S: Shard> {
+/// The shards of `S::TOPIC` on this broker.
+pub(crate) struct Coordinator<S: ExecuteActions> {
     config: S::Config,
     clock: Arc<RunningClock>,
     next_request: AtomicU64,
     shards: Mutex<HashMap<PartitionId, Arc<ShardDriver<S>>>>,
 }
 
-impl<S: Shard> Coordinator<S> {
+impl<S: ExecuteActions> Coordinator<S> {
     pub fn new(config: S::Config, clock: Arc<RunningClock>) -> Self {
         Self { config, clock, next_request: AtomicU64::new(0), shards: Mutex::default() }
     }
@@ -173,13 +174,20 @@ impl<S: Shard> Coordinator<S> {
         }
     }
 
+    /// Notifies all shards of changed topics.
+    pub fn on_topics_changed(&self, changes: &Arc<TopicChanges>) {
+        for shard in self.shards.lock().values() {
+            shard.on_topics_changed(changes);
+        }
+    }
+
     fn load(&self, broker: &Arc<Broker>, partition: PartitionId) {
         if let Err(code) = self.shard(broker, partition) {
             tracing::warn!(topic = S::TOPIC, partition, %code, "coordinator shard not loaded");
         }
     }
 
-    /// A partition of [`Shard::TOPIC`] that this broker leads.
+    /// A partition of `S::TOPIC` that this broker leads.
     ///
     /// # Errors
     /// The error code of a coordinator, if another broker leads the partition or it does not exist.

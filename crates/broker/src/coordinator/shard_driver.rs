@@ -1,14 +1,14 @@
-//! Driver of one shard: appends its records, sends its responses and runs its timers.
+//! Driver of one shard: appends its records, sends its responses, starts its actions and runs its timers.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use chronik_coordinator::transaction::TransactionMarkers;
 use chronik_coordinator::{
     AppendFailure, CallContext, ClientInfo, CompletedResponse, Effects, Now, PendingRequests,
-    Phase, Record, Release, Request, RequestId, Shard,
+    Phase, Record, Release, Request, RequestId, TopicChanges,
 };
+use chronik_env::LogLimit;
 use chronik_journal::WriteClass;
 use chronik_log::{AdmitError, AppendInfo, AppendOrigin};
 use chronik_protocol::batch::{BatchBuilder, BatchHeader};
@@ -17,9 +17,9 @@ use chronik_types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use tokio::sync::{Notify, oneshot, watch};
 
 use crate::Broker;
+use crate::coordinator::ExecuteActions;
 use crate::coordinator::load;
 use crate::coordinator::marker_queue::ShardTerm;
-use crate::coordinator::marker_sender::MarkerSender;
 use crate::coordinator::running_clock::RunningClock;
 use crate::monitoring::metrics::limits;
 use crate::mutations;
@@ -35,7 +35,7 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 const BATCH_BYTES_MAX: usize = 16 << 20;
 
 /// A shard and its partition.
-pub(super) struct ShardDriver<S: Shard> {
+pub(super) struct ShardDriver<S: ExecuteActions> {
     config: S::Config,
     pub(super) partition: Arc<Partition>,
     /// The leader epoch at the load. It identifies the shard in transaction markers, so it does not change when
@@ -44,8 +44,11 @@ pub(super) struct ShardDriver<S: Shard> {
     pub(super) state: Arc<tokio::sync::Mutex<ShardState<S>>>,
     pub(super) is_loaded: watch::Sender<bool>,
     clock: Arc<RunningClock>,
-    /// Notified when the earliest deadline may have changed.
+    /// The changes that the shard has not seen yet, in order.
+    topic_changes: parking_lot::Mutex<VecDeque<Arc<TopicChanges>>>,
+    /// Notified when the earliest deadline may have changed, and after changes of topics.
     deadline_changed: Notify,
+    failure_log: LogLimit,
 }
 
 pub(super) struct ShardState<S> {
@@ -65,7 +68,7 @@ impl PendingRequests for Waiting {
     }
 }
 
-impl<S: Shard> ShardDriver<S> {
+impl<S: ExecuteActions> ShardDriver<S> {
     pub fn new(config: S::Config, partition: Arc<Partition>, clock: Arc<RunningClock>) -> Self {
         let shard = S::new(config.clone());
         let appended_end = partition.log.end();
@@ -78,7 +81,9 @@ impl<S: Shard> ShardDriver<S> {
             state: Arc::new(tokio::sync::Mutex::new(state)),
             is_loaded: watch::Sender::new(false),
             clock,
+            topic_changes: parking_lot::Mutex::default(),
             deadline_changed: Notify::new(),
+            failure_log: LogLimit::default(),
         }
     }
 
@@ -146,6 +151,12 @@ impl<S: Shard> ShardDriver<S> {
         Ok(appended.last_offset.next())
     }
 
+    /// Passes changes of topics to the shard, soon after its load.
+    pub fn on_topics_changed(&self, changes: &Arc<TopicChanges>) {
+        self.topic_changes.lock().push_back(Arc::clone(changes));
+        self.deadline_changed.notify_one();
+    }
+
     /// Ends the shard, because another broker leads the partition.
     pub fn resign(self: Arc<Self>, broker: &Arc<Broker>) {
         let broker = Arc::clone(broker);
@@ -175,6 +186,7 @@ impl<S: Shard> ShardDriver<S> {
                 return;
             }
             state.shard = S::new(self.config.clone());
+            self.topic_changes.lock().clear();
         }
         let mut state = self.state.lock().await;
         if state.shard.phase() == Phase::Loading {
@@ -192,40 +204,47 @@ impl<S: Shard> ShardDriver<S> {
         &self,
         broker: &Broker,
         state: &mut ShardState<S>,
-        call: impl FnOnce(&mut S, CallContext<'_>) -> Effects,
-    ) -> Effects {
+        call: impl FnOnce(&mut S, CallContext<'_>) -> Effects<S::Action>,
+    ) -> Effects<S::Action> {
         let now = Now { monotonic: self.clock.now(), wall: broker.env.clock.wall() };
         let image = broker.committed.borrow().image.clone();
         let ShardState { shard, waiting, appended_end } = state;
-        call(shard, CallContext { now, image: &image, log_end: *appended_end, requests: waiting })
+        let (log_end, high_watermark) = (*appended_end, self.partition.replicated_end());
+        call(shard, CallContext { now, image: &image, log_end, high_watermark, requests: waiting })
     }
 
     /// Appends the records and sends the responses of a call.
-    pub async fn apply(&self, broker: &Arc<Broker>, state: &mut ShardState<S>, effects: Effects) {
+    pub async fn apply(
+        &self,
+        broker: &Arc<Broker>,
+        state: &mut ShardState<S>,
+        effects: Effects<S::Action>,
+    ) {
         let mut effects = effects;
         if !effects.records.is_empty() {
             let batch = build_batch(&effects, broker.env.clock.wall());
             if let Err(failure) = self.append(broker, state, batch).await {
                 let partition = self.partition.tp.partition;
-                tracing::warn!(
-                    topic = S::TOPIC,
-                    partition,
-                    ?failure,
-                    "coordinator records not appended"
-                );
+                if self.failure_log.allows(&*broker.env.clock) {
+                    tracing::warn!(
+                        topic = S::TOPIC,
+                        partition,
+                        ?failure,
+                        "coordinator records not appended"
+                    );
+                }
                 effects = self
                     .call(broker, state, |shard, ctx| shard.append_failed(ctx, effects, failure));
             }
         }
         self.deadline_changed.notify_one();
-        effects.rebalances.iter().for_each(|rebalance| broker.add_rebalance(rebalance));
         let responses: Vec<_> = effects
             .responses
             .into_iter()
             .filter_map(|response| Some((state.waiting.0.remove(&response.request())?, response)))
             .collect();
-        let released = Released { responses, markers: effects.markers };
-        if !released.responses.is_empty() || !released.markers.is_empty() {
+        let released = Released { responses, actions: effects.actions };
+        if !released.responses.is_empty() || !released.actions.is_empty() {
             self.send_when(broker, effects.release, state.appended_end, released);
         }
     }
@@ -235,7 +254,7 @@ impl<S: Shard> ShardDriver<S> {
         broker: &Arc<Broker>,
         release: Release,
         appended_end: Offset,
-        released: Released,
+        released: Released<S>,
     ) {
         let when = AckCondition::Replicated(appended_end);
         if release == Release::Immediately
@@ -245,7 +264,7 @@ impl<S: Shard> ShardDriver<S> {
             return released.send(broker, self.term());
         }
         // If the leadership ends first, or after a time without replication, the responses are dropped, and the
-        // requests return NOT_COORDINATOR. The markers are sent after the replication, or by the next coordinator.
+        // requests return NOT_COORDINATOR. The actions start after the replication, or by the next coordinator.
         let latch = Arc::new(Latch::new(1));
         if !self.partition.notify(when, &latch) {
             return;
@@ -257,7 +276,7 @@ impl<S: Shard> ShardDriver<S> {
             let deadline = broker.env.clock.monotonic().after(APPEND_TIMEOUT);
             if !broker.until(deadline, latch.opened()).await {
                 released.responses.clear();
-                if released.markers.is_empty() {
+                if released.actions.is_empty() {
                     return;
                 }
                 latch.opened().await;
@@ -310,14 +329,21 @@ impl<S: Shard> ShardDriver<S> {
     }
 }
 
-/// Runs the timers of a shard until it resigns or its topic is deleted.
-async fn run_timers<S: Shard>(broker: Weak<Broker>, driver: Weak<ShardDriver<S>>) {
+/// Runs the timers of a shard, and passes changes of topics to it, until it resigns or its topic is deleted.
+async fn run_timers<S: ExecuteActions>(broker: Weak<Broker>, driver: Weak<ShardDriver<S>>) {
     loop {
         let (Some(broker), Some(driver)) = (broker.upgrade(), driver.upgrade()) else { return };
         let changed = driver.deadline_changed.notified();
-        let state = driver.state.lock().await;
+        let mut state = driver.state.lock().await;
         if state.shard.phase() == Phase::Resigned || driver.has_ended() {
             return;
+        }
+        let changes = driver.topic_changes.lock().pop_front();
+        if let Some(changes) = changes {
+            let effects = driver
+                .call(&broker, &mut state, |shard, ctx| shard.on_topics_changed(ctx, &changes));
+            driver.apply(&broker, &mut state, effects).await;
+            continue;
         }
         let deadline = state.shard.next_deadline();
         drop(state);
@@ -335,26 +361,26 @@ async fn run_timers<S: Shard>(broker: Weak<Broker>, driver: Weak<ShardDriver<S>>
     }
 }
 
-/// The responses and markers of a call.
-struct Released {
+/// The responses and actions of a call.
+struct Released<S: ExecuteActions> {
     responses: Vec<(oneshot::Sender<CompletedResponse>, CompletedResponse)>,
-    markers: Vec<TransactionMarkers>,
+    actions: Vec<S::Action>,
 }
 
-impl Released {
+impl<S: ExecuteActions> Released<S> {
     fn send(self, broker: &Arc<Broker>, shard: ShardTerm) {
         for (sender, response) in self.responses {
             // Fails if the client has disconnected.
             let _ = sender.send(response);
         }
-        if !self.markers.is_empty() {
-            MarkerSender::send(broker, shard, self.markers);
+        if !self.actions.is_empty() {
+            S::execute(broker, shard, self.actions);
         }
     }
 }
 
 /// Builds a batch of the records; `None` if it is too large.
-fn build_batch(effects: &Effects, at: Timestamp) -> Option<ValidBatch> {
+fn build_batch<A>(effects: &Effects<A>, at: Timestamp) -> Option<ValidBatch> {
     let mut builder = BatchBuilder::new();
     if let Some(producer) = effects.transaction {
         // As in Kafka, batches of coordinators have no sequence numbers.

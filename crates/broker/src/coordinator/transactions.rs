@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_coordinator::transaction::{
-    AddPartitions, ProducerIdentity, Rejection, TransactionShard,
+    AddPartitions, ProducerIdentity, Rejection, TransactionMarkers, TransactionShard,
 };
 use chronik_types::{ErrorCode, PartitionId, ProducerEpoch, TopicId, TransactionProtocol};
 
 use crate::Broker;
-use crate::coordinator::{Coordinator, internal_client};
+use crate::coordinator::{Coordinator, ExecuteActions, MarkerSender, ShardTerm, internal_client};
 use crate::transaction::messages::{self, AddedPartitions};
 
 /// The maximum wait for a metadata image that contains the partitions of a request.
@@ -17,6 +17,12 @@ const IMAGE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The coordinator of transactions.
 pub(crate) type TransactionCoordinator = Coordinator<TransactionShard>;
+
+impl ExecuteActions for TransactionShard {
+    fn execute(broker: &Arc<Broker>, shard: ShardTerm, markers: Vec<TransactionMarkers>) {
+        MarkerSender::send(broker, shard, markers);
+    }
+}
 
 impl TransactionCoordinator {
     /// Adds partitions to a transaction, or verifies that they are part of it, for their leader.

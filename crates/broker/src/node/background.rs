@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use chronik_config::ConnectionLimits;
 use chronik_config_keys::ConfigMap;
+use chronik_coordinator::TopicChanges;
 use chronik_log::{LogError, Storage};
 use chronik_metadata::{MetadataDelta, MetadataImage};
 use chronik_raft::CommittedImage;
@@ -213,6 +214,9 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
         if topic.configs {
             broker.partitions.reconfigure(image, topic.new.id);
         }
+    }
+    if let Some(changes) = TopicChanges::of(changes, image).map(Arc::new) {
+        broker.groups.on_topics_changed(&changes);
     }
     broker.scram_sessions.close(&changes.deleted_users);
     if changes.quotas {

@@ -35,6 +35,11 @@ impl Partition {
         self.state.lock().waiters.is_released(when)
     }
 
+    /// The last high watermark of this term. That of the log continues with the records of the next leader.
+    pub fn replicated_end(&self) -> Offset {
+        self.state.lock().waiters.replicated_end()
+    }
+
     /// Passes an event to the leader state, which returns the high watermark if it advanced. Returns
     /// `false` if this is not a leader with followers, or the term has ended.
     pub fn update_leader(

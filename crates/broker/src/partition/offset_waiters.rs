@@ -70,6 +70,11 @@ impl OffsetWaiters {
         }
     }
 
+    /// The highest offset for which [`AckCondition::Replicated`] was met.
+    pub fn replicated_end(&self) -> Offset {
+        self.replicated.released
+    }
+
     /// Moves the waiters whose condition is now met to `woken`. The caller counts their latches down
     /// after it has unlocked the partition.
     pub fn release(&mut self, when: AckCondition, woken: &mut Vec<Arc<Latch>>) {

@@ -15,8 +15,8 @@ use super::call::Call;
 use super::classic_group::{Group, GroupState};
 use super::member::Member;
 use super::shard::Groups;
-use super::{GroupShard, offset_expiry, owned};
-use crate::{AppendFailure, CallContext, ClientInfo, Effects, Request, RequestId, Response};
+use super::{Effects, GroupShard, offset_expiry, owned};
+use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response};
 
 /// From this version on, the description of an unknown group is an error.
 const GROUP_ID_NOT_FOUND_FROM: i16 = 6;

@@ -13,10 +13,10 @@ use super::member::{Member, WaitingRequest};
 use super::rebalance_report::RebalanceCause;
 use super::shard::Groups;
 use super::undo::Undo;
-use super::{GroupCoordinatorConfig, GroupId, MemberId, rebalance, record};
+use super::{Effects, GroupCoordinatorConfig, GroupId, MemberId, rebalance, record};
 use crate::shard::share_of;
 use crate::timers::Timers;
-use crate::{Effects, Now, Record, Release, RequestId, Response};
+use crate::{Now, Record, Release, RequestId, Response};
 
 /// The inputs and effects of a call, except the groups.
 pub(super) struct Call<'s> {

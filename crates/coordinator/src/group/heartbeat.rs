@@ -3,10 +3,11 @@
 use chronik_protocol::messages::{HeartbeatRequest, HeartbeatResponse};
 use chronik_types::ErrorCode;
 
+use super::Effects;
 use super::GroupShard;
 use super::call::Call;
 use super::shard::Groups;
-use crate::{AppendFailure, CallContext, ClientInfo, Effects, Request, RequestId, Response};
+use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response};
 
 impl Request<GroupShard> for HeartbeatRequest<'_> {
     type Response = HeartbeatResponse;

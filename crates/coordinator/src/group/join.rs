@@ -16,8 +16,8 @@ use super::rebalance_report::RebalanceCause;
 use super::record::duration;
 use super::shard::Groups;
 use super::undo::Undo;
-use super::{GroupId, GroupShard, MemberId, owned};
-use crate::{AppendFailure, CallContext, ClientInfo, Effects, Request, RequestId, Response};
+use super::{Effects, GroupId, GroupShard, MemberId, owned};
+use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response};
 
 /// From this version on, a new dynamic member first gets a member ID (KIP-394).
 const MEMBER_ID_REQUIRED_FROM: i16 = 4;

@@ -10,8 +10,8 @@ use super::classic_group::{Group, GroupState};
 use super::member::Member;
 use super::rebalance_report::RebalanceCause;
 use super::shard::Groups;
-use super::{GroupShard, MemberId, owned, rebalance};
-use crate::{AppendFailure, CallContext, ClientInfo, Effects, Request, RequestId, Response};
+use super::{Effects, GroupShard, MemberId, owned, rebalance};
+use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response};
 
 /// From this version on, a request contains several members.
 const BATCH_FROM: i16 = 3;

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use chronik_protocol::messages::{JoinGroupResponse, SyncGroupResponse};
 use chronik_types::ErrorCode;
 
-use super::{InstanceId, MemberId, join, sync};
-use crate::{Effects, RequestId};
+use super::{Effects, InstanceId, MemberId, join, sync};
+use crate::RequestId;
 
 /// A member of a classic group.
 ///

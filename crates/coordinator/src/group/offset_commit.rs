@@ -11,9 +11,9 @@ use super::classic_group::{Group, GroupState};
 use super::deadline::Timer;
 use super::offsets::CommittedOffset;
 use super::shard::Groups;
-use super::{GroupId, GroupShard, owned, record};
+use super::{Effects, GroupId, GroupShard, owned, record};
 use crate::transaction::ProducerIdentity;
-use crate::{AppendFailure, CallContext, ClientInfo, Effects, Request, RequestId, Response};
+use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response};
 
 /// From this version on, a commit to an unknown group returns GROUP_ID_NOT_FOUND.
 const GROUP_ID_NOT_FOUND_FROM: i16 = 9;

@@ -9,8 +9,8 @@ use chronik_types::{ErrorCode, PartitionId, TopicId, Uuid};
 
 use super::classic_group::Group;
 use super::offsets::CommittedOffset;
-use super::{GroupShard, owned};
-use crate::{AppendFailure, CallContext, ClientInfo, Effects, Request, RequestId, Response};
+use super::{Effects, GroupShard, owned};
+use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response};
 
 /// One group of an OffsetFetch request.
 #[derive(Clone, Copy, Debug)]

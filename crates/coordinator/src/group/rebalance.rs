@@ -134,7 +134,7 @@ pub(super) fn on_sync_timer(call: &mut Call<'_>, group: &mut Group) {
 pub(super) fn report(call: &mut Call<'_>, group: &mut Group) {
     if let Some(started) = group.rebalance.take() {
         let rebalance = started.complete(&group.id, group.members().len(), call.now.monotonic);
-        call.effects.rebalances.push(rebalance);
+        call.effects.act(super::GroupAction::Report(rebalance));
     }
 }
 

@@ -13,9 +13,9 @@ use super::classic_group::{Group, GroupState};
 use super::deadline::{self, Timer};
 use super::record::{self, DecodedRecord};
 use super::undo::{self, Undo};
-use super::{GroupCoordinatorConfig, GroupId};
+use super::{Effects, GroupCoordinatorConfig, GroupId};
 use crate::timers::Timers;
-use crate::{AppendFailure, CallContext, Effects, Phase, ReplayError, Shard};
+use crate::{AppendFailure, CallContext, Phase, ReplayError, Shard};
 
 /// The groups of a shard.
 pub(super) type Groups = BTreeMap<GroupId, Group>;
@@ -40,6 +40,7 @@ pub struct GroupShard {
 
 impl Shard for GroupShard {
     type Config = GroupCoordinatorConfig;
+    type Action = super::GroupAction;
 
     const TOPIC: &'static str = CONSUMER_OFFSETS;
     const LIMIT_KEY: &'static str = "group.max.count";
@@ -134,6 +135,28 @@ impl Shard for GroupShard {
         self.undo.clear();
         effects
     }
+
+    fn check(&self) {
+        self.timers.check();
+        if self.phase != Phase::Active {
+            assert_eq!(self.timers.next_deadline(), None, "only an active shard has timers");
+            return;
+        }
+        let mut expected = 0;
+        for (id, group) in &self.groups {
+            assert_eq!(*id, group.id);
+            group.check();
+            for producer in group.offsets.producers() {
+                let groups = self.transactions.get(&producer);
+                assert!(groups.is_some_and(|groups| groups.contains(id)), "{producer} is known");
+            }
+            for timer in expected_timers(group) {
+                assert!(self.timers.get(&timer).is_some(), "{timer:?} is not set");
+                expected += 1;
+            }
+        }
+        assert_eq!(self.timers.len(), expected, "no other timer is set");
+    }
 }
 
 /// The offset at which a group continues to read a partition.
@@ -179,6 +202,7 @@ impl GroupShard {
         decide: impl FnOnce(&mut Call<'_>, &mut Groups),
     ) -> Effects {
         self.undo.clear();
+        self.timers.commit();
         let mut call = Call {
             now: ctx.now,
             image: ctx.image,
@@ -201,29 +225,6 @@ impl GroupShard {
         if self.groups.get(id).is_some_and(is_deleted) {
             self.groups.remove(id);
         }
-    }
-
-    /// Asserts the invariants of the shard, its groups and its timers.
-    pub fn check(&self) {
-        self.timers.check();
-        if self.phase != Phase::Active {
-            assert_eq!(self.timers.next_deadline(), None, "only an active shard has timers");
-            return;
-        }
-        let mut expected = 0;
-        for (id, group) in &self.groups {
-            assert_eq!(*id, group.id);
-            group.check();
-            for producer in group.offsets.producers() {
-                let groups = self.transactions.get(&producer);
-                assert!(groups.is_some_and(|groups| groups.contains(id)), "{producer} is known");
-            }
-            for timer in expected_timers(group) {
-                assert!(self.timers.get(&timer).is_some(), "{timer:?} is not set");
-                expected += 1;
-            }
-        }
-        assert_eq!(self.timers.len(), expected, "no other timer is set");
     }
 }
 

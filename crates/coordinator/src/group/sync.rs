@@ -13,8 +13,8 @@ use super::deadline::Timer;
 use super::member::{Member, WaitingRequest};
 use super::shard::Groups;
 use super::undo::Undo;
-use super::{GroupId, GroupShard, MemberId, owned, rebalance};
-use crate::{AppendFailure, CallContext, ClientInfo, Effects, Request, RequestId, Response};
+use super::{Effects, GroupId, GroupShard, MemberId, owned, rebalance};
+use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response};
 
 impl Request<GroupShard> for SyncGroupRequest<'_> {
     type Response = SyncGroupResponse<'static>;

@@ -9,8 +9,8 @@ use super::classic_group::{Group, GroupState, Replaced};
 use super::member::Member;
 use super::rebalance_report::RebalanceCause;
 use super::shard::Groups;
-use super::{GroupId, MemberId, rebalance};
-use crate::{AppendFailure, Effects, Release};
+use super::{Effects, GroupId, MemberId, rebalance};
+use crate::{AppendFailure, Release};
 
 /// A change to revert.
 #[derive(Debug)]
@@ -35,11 +35,8 @@ pub(super) fn append_failed(
     for change in undo.into_iter().rev() {
         revert(call, groups, change);
     }
-    for mut response in failed.responses {
-        response.append_failed(failure);
-        call.effects.responses.push(response);
-        call.effects.release = Release::WhenReplicated;
-    }
+    call.effects.responses.extend(failed.into_failed(failure).responses);
+    call.effects.release = Release::WhenReplicated;
 }
 
 fn revert(call: &mut Call<'_>, groups: &mut Groups, change: Undo) {

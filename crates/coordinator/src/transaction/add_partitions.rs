@@ -121,7 +121,7 @@ impl Call<'_> {
     /// connection. All V1 transactions of a producer have the same epoch, so a late copy of EndTxn would
     /// end the next transaction.
     pub(super) fn accept_connection(&mut self, id: &str, connection: u64) -> Result<(), Rejection> {
-        let Some(transaction) = self.transactions.get_mut(id) else { return Ok(()) };
+        let Some(transaction) = self.transactions.get_mut_untracked(id) else { return Ok(()) };
         let is_superseded = connection < transaction.connection;
         if is_superseded && !mutations::accept_superseded_connections() {
             return Err(Rejection::SupersededConnection);

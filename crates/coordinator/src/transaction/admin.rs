@@ -9,9 +9,10 @@ use chronik_protocol::messages::{
 };
 use chronik_types::{ErrorCode, Timestamp};
 
+use super::Effects;
 use super::TransactionShard;
 use super::state::{State, Transaction};
-use crate::{CallContext, ClientInfo, Effects, Request, RequestId, Response};
+use crate::{CallContext, ClientInfo, Request, RequestId, Response};
 
 /// The states by which ListTransactions can filter. In Kafka, the last two exist only in memory.
 const STATES: [&str; 8] = [

@@ -4,11 +4,11 @@ use chronik_types::Monotonic;
 
 use super::deadline::Timer;
 use super::markers::TransactionMarkers;
-use super::state::{self, State, StoredTransaction, Transaction, Transactions};
+use super::state::{self, State, StoredTransaction, Transactions};
 use super::waiting::WaitingRequests;
-use super::{TransactionCoordinatorConfig, TransactionalId, record};
+use super::{Effects, TransactionCoordinatorConfig, TransactionalId, record};
 use crate::timers::Timers;
-use crate::{AppendFailure, CallContext, Effects, Release, RequestId, Response};
+use crate::{AppendFailure, CallContext, Release, RequestId, Response};
 
 /// The inputs, the state and the effects of a call.
 pub struct Call<'s> {
@@ -17,15 +17,7 @@ pub struct Call<'s> {
     pub(super) transactions: &'s mut Transactions,
     pub(super) waiting: &'s mut WaitingRequests,
     pub(super) timers: &'s mut Timers<Timer>,
-    pub(super) undo: &'s mut Vec<Undo>,
     pub(super) effects: Effects,
-}
-
-/// A change to revert if its record is not appended: the previous state of a transactional ID.
-#[derive(Debug)]
-pub(super) struct Undo {
-    id: TransactionalId,
-    before: Option<Transaction>,
 }
 
 impl Call<'_> {
@@ -49,10 +41,7 @@ impl Call<'_> {
     pub(super) fn append(&mut self, id: &TransactionalId, stored: Option<StoredTransaction>) {
         let record = record::encode(id, stored.as_ref());
         let offset = self.ctx.log_end.after_records(self.effects.records.len());
-        let before = self.transactions.get(id).cloned();
-        let was_ongoing =
-            before.as_ref().is_some_and(|before| before.stored.state == State::Ongoing);
-        self.undo.push(Undo { id: TransactionalId::clone(id), before });
+        let was_ongoing = self.stored(id).is_some_and(|before| before.state == State::Ongoing);
         match record::decode(&record.key, record.value.as_ref()) {
             Ok((id, stored)) => state::replay(self.transactions, &id, stored, offset),
             Err(error) => assert_eq!(Some(error), None, "an encoded record can be decoded"),
@@ -67,7 +56,7 @@ impl Call<'_> {
 
     /// Starts the timeout of an ongoing transaction.
     fn start_timeout(&mut self, id: &str) {
-        if let Some(transaction) = self.transactions.get_mut(id)
+        if let Some(transaction) = self.transactions.get_mut_untracked(id)
             && transaction.stored.state == State::Ongoing
         {
             let timeout = transaction.stored.timeout();
@@ -78,7 +67,7 @@ impl Call<'_> {
     /// Sends the markers of a transaction in Prepare to all partitions that have none.
     pub(super) fn send_markers(&mut self, id: &TransactionalId) {
         let Some(transaction) = self.transactions.get(id) else { return };
-        self.effects.markers.extend(TransactionMarkers::outstanding(id, transaction));
+        self.effects.actions.extend(TransactionMarkers::outstanding(id, transaction));
         self.effects.release = Release::WhenReplicated;
     }
 
@@ -94,7 +83,7 @@ impl Call<'_> {
 
     /// Schedules another attempt to append the Complete record, if all partitions have a marker.
     pub(super) fn retry_if_marked(&mut self, id: &str, at: Monotonic) {
-        if let Some(transaction) = self.transactions.get_mut(id)
+        if let Some(transaction) = self.transactions.get_mut_untracked(id)
             && transaction.stored.state.is_prepare()
             && transaction.outstanding.is_empty()
         {
@@ -123,31 +112,24 @@ impl Call<'_> {
     }
 
     /// Reverts the changes of a call whose records were not appended. Its responses become errors.
-    pub(super) fn append_failed(
-        &mut self,
-        undo: Vec<Undo>,
-        failed: Effects,
-        failure: AppendFailure,
-    ) {
-        let retry_at = self.ctx.now.monotonic.after(self.config.append_retry_delay);
-        for Undo { id, before } in undo.into_iter().rev() {
-            match before {
-                Some(mut before) => {
-                    before.deadline = before.deadline.map(|deadline| deadline.max(retry_at));
-                    self.transactions.insert(TransactionalId::clone(&id), before);
-                    self.retry_if_marked(&id, retry_at);
-                }
-                None => _ = self.transactions.remove(&id),
+    pub(super) fn revert(&mut self, failed: Effects, failure: AppendFailure) {
+        let (now, config) = (self.ctx.now.monotonic, self.config);
+        self.timers.rollback(now, |timer| match timer {
+            Timer::Expiry => config.id_expiration_check_interval,
+            Timer::Transaction(_) | Timer::Wait(_) => config.append_retry_delay,
+        });
+        let retry_at = now.after(config.append_retry_delay);
+        for (id, _) in self.transactions.rollback() {
+            if let Some(restored) = self.transactions.get_mut_untracked(&id) {
+                restored.deadline = restored.deadline.map(|deadline| deadline.max(retry_at));
             }
+            self.retry_if_marked(&id, retry_at);
             if !self.is_preparing(&id) {
                 self.reject_waiting(&id, failure.code());
             }
             self.update_timers(&id);
         }
-        for mut response in failed.responses {
-            response.append_failed(failure);
-            self.effects.responses.push(response);
-            self.effects.release = Release::WhenReplicated;
-        }
+        self.effects.responses.extend(failed.into_failed(failure).responses);
+        self.effects.release = Release::WhenReplicated;
     }
 }

@@ -9,8 +9,8 @@ use chronik_types::{ErrorCode, Offset, PartitionId, TransactionProtocol};
 use super::call::Call;
 use super::partition_set::PartitionSet;
 use super::state::{State, StoredTransaction, Transaction};
-use super::{ProducerIdentity, TransactionShard, TransactionalId};
-use crate::{CallContext, ClientInfo, Effects, Request, RequestId, Response};
+use super::{Effects, ProducerIdentity, TransactionShard, TransactionalId};
+use crate::{CallContext, ClientInfo, Request, RequestId, Response};
 
 /// The markers that end a transaction, one for each partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,7 +94,7 @@ impl Response for () {}
 impl Call<'_> {
     /// Records that a partition has its marker. Returns whether all partitions of the transaction have one.
     fn mark(&mut self, marker: &WrittenMarker) -> bool {
-        let transaction = self.transactions.get_mut(&marker.transactional_id);
+        let transaction = self.transactions.get_mut_untracked(&marker.transactional_id);
         let is_current = |transaction: &&mut Transaction| {
             transaction.stored.state.is_prepare() && transaction.offset == marker.prepare_offset
         };

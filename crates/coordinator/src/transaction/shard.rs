@@ -4,17 +4,17 @@ use bytes::Bytes;
 use chronik_types::internal_topics::TRANSACTION_STATE;
 use chronik_types::{ErrorCode, Monotonic, Offset, ProducerId};
 
-use super::call::{Call, Undo};
+use super::call::Call;
 use super::deadline::{self, Timer};
 use super::state::{self, State, Transactions};
 use super::waiting::WaitingRequests;
-use super::{TransactionCoordinatorConfig, TransactionalId, record};
+use super::{Effects, TransactionCoordinatorConfig, TransactionMarkers, TransactionalId, record};
 use crate::timers::Timers;
-use crate::{AppendFailure, CallContext, Effects, Phase, ReplayError, Shard};
+use crate::{AppendFailure, CallContext, Phase, ReplayError, Shard};
 
 /// All transactional IDs whose records are in one partition of `__transaction_state`.
 ///
-/// **Invariants** (asserted by [`TransactionShard::check`])
+/// **Invariants** (asserted by [`Shard::check`])
 /// - Only an active shard has timers and waiting requests.
 /// - A transaction without a deadline makes progress when its client or the leader of a partition responds.
 #[derive(Debug)]
@@ -24,12 +24,11 @@ pub struct TransactionShard {
     pub(super) transactions: Transactions,
     waiting: WaitingRequests,
     timers: Timers<Timer>,
-    /// The changes to revert if the append of the last call fails.
-    undo: Vec<Undo>,
 }
 
 impl Shard for TransactionShard {
     type Config = TransactionCoordinatorConfig;
+    type Action = TransactionMarkers;
 
     const TOPIC: &'static str = TRANSACTION_STATE;
     const LIMIT_KEY: &'static str = "transactional.id.max.count";
@@ -38,10 +37,9 @@ impl Shard for TransactionShard {
         Self {
             config,
             phase: Phase::Loading,
-            transactions: Transactions::new(),
+            transactions: Transactions::default(),
             waiting: WaitingRequests::default(),
             timers: Timers::default(),
-            undo: Vec::new(),
         }
     }
 
@@ -63,6 +61,7 @@ impl Shard for TransactionShard {
             return Err(ReplayError::Inconsistent(error));
         }
         state::replay(&mut self.transactions, &id, stored, offset);
+        self.transactions.commit();
         Ok(())
     }
 
@@ -80,8 +79,11 @@ impl Shard for TransactionShard {
     }
 
     fn on_deadline(&mut self, ctx: CallContext<'_>) -> Effects {
-        let Some(timer) = self.timers.pop_due(ctx.now.monotonic) else { return Effects::default() };
-        self.call(ctx, |call| deadline::on_timer(call, &timer))
+        self.call(ctx, |call| {
+            if let Some(timer) = call.timers.pop_due(ctx.now.monotonic) {
+                deadline::on_timer(call, &timer);
+            }
+        })
     }
 
     fn append_failed(
@@ -90,44 +92,19 @@ impl Shard for TransactionShard {
         effects: Effects,
         failure: AppendFailure,
     ) -> Effects {
-        let undo = std::mem::take(&mut self.undo);
-        self.call(ctx, |call| call.append_failed(undo, effects, failure))
+        self.continue_call(ctx, |call| call.revert(effects, failure))
     }
 
     fn resign(&mut self) -> Effects {
         let mut effects = Effects::default();
         self.waiting.reject_all(&mut effects, ErrorCode::NotCoordinator);
         self.phase = Phase::Resigned;
-        self.transactions.clear();
+        self.transactions.committed_mut().clear();
         self.timers.clear();
-        self.undo.clear();
         effects
     }
-}
 
-impl TransactionShard {
-    /// Runs `decide`. Returns the effects of the call.
-    pub(super) fn call(
-        &mut self,
-        ctx: CallContext<'_>,
-        decide: impl FnOnce(&mut Call<'_>),
-    ) -> Effects {
-        self.undo.clear();
-        let mut call = Call {
-            ctx,
-            config: &self.config,
-            transactions: &mut self.transactions,
-            waiting: &mut self.waiting,
-            timers: &mut self.timers,
-            undo: &mut self.undo,
-            effects: Effects::default(),
-        };
-        decide(&mut call);
-        call.effects
-    }
-
-    /// Asserts the invariants of the shard.
-    pub fn check(&self) {
+    fn check(&self) {
         self.timers.check();
         if self.phase != Phase::Active {
             assert_eq!(self.timers.next_deadline(), None, "only an active shard has timers");
@@ -135,7 +112,7 @@ impl TransactionShard {
             return;
         }
         let mut expected = usize::from(!self.transactions.is_empty());
-        for (id, transaction) in &self.transactions {
+        for (id, transaction) in self.transactions.iter() {
             let stored = &transaction.stored;
             let timer = Timer::Transaction(TransactionalId::clone(id));
             assert_eq!(self.timers.get(&timer), transaction.deadline);
@@ -161,5 +138,35 @@ impl TransactionShard {
             expected += 1;
         }
         assert_eq!(self.timers.len(), expected, "no other timer is set");
+    }
+}
+
+impl TransactionShard {
+    /// Runs `decide`. Returns the effects of the call.
+    pub(super) fn call(
+        &mut self,
+        ctx: CallContext<'_>,
+        decide: impl FnOnce(&mut Call<'_>),
+    ) -> Effects {
+        self.transactions.commit();
+        self.timers.commit();
+        self.continue_call(ctx, decide)
+    }
+
+    fn continue_call(
+        &mut self,
+        ctx: CallContext<'_>,
+        decide: impl FnOnce(&mut Call<'_>),
+    ) -> Effects {
+        let mut call = Call {
+            ctx,
+            config: &self.config,
+            transactions: &mut self.transactions,
+            waiting: &mut self.waiting,
+            timers: &mut self.timers,
+            effects: Effects::default(),
+        };
+        decide(&mut call);
+        call.effects
     }
 }

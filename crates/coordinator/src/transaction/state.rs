@@ -1,6 +1,5 @@
 //! State of a transactional ID.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use chronik_protocol::batch::TransactionResult;
@@ -8,9 +7,10 @@ use chronik_types::{Monotonic, Offset, ProducerId, Timestamp, TransactionProtoco
 
 use super::partition_set::PartitionSet;
 use super::{ProducerIdentity, TransactionalId};
+use crate::undo::UndoMap;
 
 /// The transactional IDs of a shard.
-pub(super) type Transactions = BTreeMap<TransactionalId, Transaction>;
+pub(super) type Transactions = UndoMap<TransactionalId, Transaction>;
 
 /// The phase of a transactional ID. See the diagram in the [module](super).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,8 +9,8 @@ use std::fmt;
 use chronik_types::{ErrorCode, Monotonic};
 
 use super::call::Call;
-use super::{TransactionShard, TransactionalId};
-use crate::{CallContext, ClientInfo, Effects, Request, RequestId, Response};
+use super::{Effects, TransactionShard, TransactionalId};
+use crate::{CallContext, ClientInfo, Request, RequestId, Response};
 
 /// A request about one transactional ID.
 pub trait ProducerRequest: Clone + fmt::Debug + Send + Sync + 'static {

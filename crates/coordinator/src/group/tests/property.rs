@@ -148,6 +148,7 @@ impl History {
                         let version = if is_static { version.max(5) } else { version };
                         if !self
                             .harness
+                            .clients
                             .waiting
                             .values()
                             .any(|waiting| *waiting == client.to_string())
@@ -386,7 +387,7 @@ proptest! {
         history.harness.check_log();
         // Without further requests, all waiting requests get a response and all members expire.
         history.step(&Step::Wait { ms: 3_600_000 });
-        prop_assert!(history.harness.waiting.is_empty(), "every request has a response");
+        prop_assert!(history.harness.clients.waiting.is_empty(), "every request has a response");
         for group in history.harness.shard.groups.values() {
             prop_assert_eq!(group.members().len(), 0, "all members expire");
         }

@@ -70,7 +70,7 @@ fn a_full_group_rejects_new_members() {
 fn load_with_a_lowered_size_limit_rebalances_and_rejects_the_last_member() {
     let mut harness = Harness::new();
     let ids = stable_group(&mut harness, &["a", "b", "c"]);
-    harness.shard.config.group_members_max = 2;
+    harness.config.group_members_max = 2;
     harness.restart();
     assert!(matches!(harness.shard.groups["g"].state(), GroupState::PreparingRebalance(_)));
     let mut events = Vec::new();

@@ -11,7 +11,7 @@ use chronik_types::{ErrorCode, Offset, ProducerId};
 
 use super::harness::{Event, Harness, join_request};
 use crate::group::record::{self, DecodedRecord};
-use crate::group::{JoinGroup, OffsetFetch, TransactionalOffsetCommit};
+use crate::group::{GroupAction, JoinGroup, OffsetFetch, TransactionalOffsetCommit};
 use crate::tests::scenarios::{self, Arguments};
 use crate::transaction::ProducerIdentity;
 use crate::{AppendFailure, CompletedResponse, Record, Shard as _};
@@ -68,14 +68,8 @@ impl Scenario {
                 self.harness.next_failure = Some(AppendFailure::Unavailable);
                 Vec::new()
             }
-            "delete-topic" => {
-                self.harness.delete_topic(name);
-                Vec::new()
-            }
-            "recreate-topic" => {
-                self.harness.recreate_topic(name);
-                Vec::new()
-            }
+            "delete-topic" => self.harness.delete_topic(name),
+            "recreate-topic" => self.harness.recreate_topic(name),
             other => panic!("no command {other}"),
         };
         self.trace(&events)
@@ -275,7 +269,7 @@ impl Scenario {
         for event in events {
             let line = match event {
                 Event::AppendFailed => "the append fails".to_owned(),
-                Event::Rebalance(rebalance) => format!("event: {rebalance}"),
+                Event::Action(GroupAction::Report(rebalance)) => format!("event: {rebalance}"),
                 Event::Record(record) => format!("record {}", record_text(record)),
                 Event::Response(name, response) => {
                     if let Some(response) = response.get() {

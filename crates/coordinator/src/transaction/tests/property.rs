@@ -10,7 +10,8 @@ use chronik_types::{
 };
 use proptest::prelude::*;
 
-use super::harness::{Event, Harness, at, replayed};
+use super::harness::{Event, Harness, replayed};
+use crate::tests::harness::{Logged, at};
 use crate::transaction::partition_set::PartitionSet;
 use crate::transaction::state::{State, StoredTransaction};
 use crate::transaction::{
@@ -136,7 +137,7 @@ impl History {
             started_at: None,
             updated_at: Timestamp(0),
         };
-        harness.log.push(record::encode(ID, Some(&stored)));
+        harness.log.push(record::encode(ID, Some(&stored)).into());
         assert!(harness.restart().is_empty());
         Self {
             harness,
@@ -241,9 +242,9 @@ impl History {
 
     fn send(&mut self, name: &str, connection: u64, sent: &Sent) -> Vec<Event> {
         match sent {
-            Sent::Init(request) => self.harness.send(name, connection, request),
-            Sent::Add(request) => self.harness.send(name, connection, request),
-            Sent::End(request) => self.harness.send(name, connection, request),
+            Sent::Init(request) => self.harness.send_on(name, connection, request),
+            Sent::Add(request) => self.harness.send_on(name, connection, request),
+            Sent::End(request) => self.harness.send_on(name, connection, request),
         }
     }
 
@@ -279,7 +280,7 @@ impl History {
     fn observe(&mut self, events: Vec<Event>) {
         for event in events {
             match event {
-                Event::Markers(markers) => {
+                Event::Action(markers) => {
                     let decided = (markers.producer, markers.result);
                     let known = *self.results.entry(markers.prepare_offset).or_insert(decided);
                     assert_eq!(known, decided, "the result of a transaction does not change");
@@ -335,7 +336,7 @@ impl History {
     fn ended(&mut self, client: usize, result: TransactionResult, next: ProducerIdentity) {
         let open = std::mem::take(&mut self.clients[client].open);
         let records = &self.harness.log[self.clients[client].started_at..];
-        let ends = records.iter().any(|record| {
+        let ends = records.iter().filter_map(Logged::record).any(|record| {
             let (_, stored) = record::decode(&record.key, record.value.as_ref()).unwrap();
             let stored = stored.unwrap();
             stored.state == State::Prepare(result)

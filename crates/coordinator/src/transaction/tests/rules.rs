@@ -38,7 +38,7 @@ fn harness(current: ProducerIdentity, previous: ProducerIdentity) -> Harness {
         updated_at: Timestamp(0),
     };
     let mut harness = Harness::new();
-    harness.log.push(record::encode(ID, Some(&stored)));
+    harness.log.push(record::encode(ID, Some(&stored)).into());
     assert!(harness.restart().is_empty());
     harness
 }
@@ -55,7 +55,7 @@ fn init(harness: &mut Harness, expected: Option<ProducerIdentity>) -> Option<End
     let transactional_id = ID.into();
     let request =
         InitProducerId { transactional_id, timeout_ms: 60_000, expected, new_id: ProducerId(9) };
-    response(&harness.send("init", 1, &request))
+    response(&harness.send_on("init", 1, &request))
 }
 
 fn add(harness: &mut Harness, producer: ProducerIdentity, protocol: TransactionProtocol) {
@@ -66,7 +66,7 @@ fn add(harness: &mut Harness, producer: ProducerIdentity, protocol: TransactionP
         verify_only: false,
         partitions: vec![(Arc::from("t"), 0)],
     };
-    let added = response(&harness.send("add", 1, &request));
+    let added = response(&harness.send_on("add", 1, &request));
     assert_eq!(added, Some(Ok::<_, Rejection>(vec![Ok::<(), ErrorCode>(())])));
 }
 
@@ -79,7 +79,7 @@ fn end(
     let new_id = producer.is_exhausted().then_some(ProducerId(9));
     let transactional_id = ID.into();
     let request = EndTransaction { transactional_id, producer, result, protocol, new_id };
-    response(&harness.send("end", 1, &request))
+    response(&harness.send_on("end", 1, &request))
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn transaction_without_partitions_is_completed() {
         started_at: Some(Timestamp(0)),
         updated_at: Timestamp(0),
     };
-    harness.log.push(record::encode(ID, Some(&stored)));
+    harness.log.push(record::encode(ID, Some(&stored)).into());
     assert!(harness.restart().is_empty());
     let ended = end(&mut harness, producer(8, 5), TransactionProtocol::V2, Commit);
     assert_eq!(ended, Some(Ok(producer(8, 6))));
@@ -200,7 +200,7 @@ fn clients_never_get_the_last_epoch() {
     let mut harness_ = harness(last, before);
     add(&mut harness_, last, v2);
     assert_eq!(end(&mut harness_, last, v2, Commit), Some(Ok(producer(9, 0))));
-    assert_eq!(harness_.markers[0].producer, producer(8, i16::MAX));
+    assert_eq!(harness_.actions[0].producer, producer(8, i16::MAX));
     assert_eq!(end(&mut harness_, last, v2, Commit), None, "the retry waits");
     assert_eq!(end(&mut harness_, producer(9, 0), v2, Abort), None, "the next transaction waits");
     assert_eq!(end(&mut harness_, producer(8, i16::MAX), v2, Abort), Some(fenced()));
@@ -212,7 +212,7 @@ fn clients_never_get_the_last_epoch() {
     let mut harness_ = harness(last, before);
     add(&mut harness_, last, v2);
     harness_.advance(60_000);
-    assert_eq!(harness_.markers[0].producer, producer(8, i16::MAX));
+    assert_eq!(harness_.actions[0].producer, producer(8, i16::MAX));
     harness_.write_markers(&[]);
     assert_eq!(end(&mut harness_, last, v2, Abort), Some(Ok(producer(9, 0))));
     // An abort without a transaction.
@@ -244,7 +244,7 @@ fn a_transaction_of_an_external_coordinator_has_no_timeout() {
         expected: None,
         new_id: ProducerId(8),
     };
-    harness.send("init", 1, &request);
+    harness.send_on("init", 1, &request);
     add(&mut harness, producer(8, 0), TransactionProtocol::V2);
     harness.advance(u64::from(u32::MAX));
     assert_eq!(harness.state(ID), Some(State::Ongoing));
@@ -258,7 +258,7 @@ fn unused_ids_are_removed_in_bounded_batches() {
         let transactional_id = id.into();
         let new_id = ProducerId(8);
         let request = InitProducerId { transactional_id, timeout_ms: 1, expected: None, new_id };
-        harness.send("init", 1, &request);
+        harness.send_on("init", 1, &request);
     }
     let checks = harness.advance(8 * 24 * 3_600_000);
     let removed = checks.iter().map(|(_, events)| events.len()).filter(|count| *count > 0);

@@ -53,7 +53,7 @@ impl Scenario {
             "mark" => self.harness.write_markers(&partitions(&arguments.positional[1..])),
             "describe" => {
                 let transactional_ids = vec![arguments.take("id").unwrap_or("x").into()];
-                self.harness.send("admin", 0, &DescribeTransactionsRequest { transactional_ids })
+                self.harness.send_on("admin", 0, &DescribeTransactionsRequest { transactional_ids })
             }
             "list" => self.list(arguments),
             "wait" => return self.wait(name.parse().unwrap()),
@@ -91,7 +91,7 @@ impl Scenario {
             expected: arguments.take("expected").map(identity),
             new_id: self.new_id(),
         };
-        self.harness.send(client, 1, &request)
+        self.harness.send_on(client, 1, &request)
     }
 
     fn add(&mut self, client: &str, verify_only: bool, mut arguments: Arguments<'_>) -> Vec<Event> {
@@ -104,7 +104,7 @@ impl Scenario {
             partitions: partitions.into_iter().map(|(topic, p)| (Arc::from(topic), p)).collect(),
         };
         let connection = arguments.number("connection", 1).try_into().unwrap();
-        self.harness.send(client, connection, &request)
+        self.harness.send_on(client, connection, &request)
     }
 
     fn end(
@@ -122,7 +122,7 @@ impl Scenario {
             new_id: producer.is_exhausted().then(|| self.new_id()),
         };
         let connection = arguments.number("connection", 1).try_into().unwrap();
-        self.harness.send(client, connection, &request)
+        self.harness.send_on(client, connection, &request)
     }
 
     /// `list STATE ...` lists the transactional IDs in these states.
@@ -137,7 +137,7 @@ impl Scenario {
             duration_filter: arguments.number("duration", -1).into(),
             transactional_id_pattern: None,
         };
-        self.harness.send("admin", 0, &request)
+        self.harness.send_on("admin", 0, &request)
     }
 
     fn wait(&mut self, ms: u64) -> String {
@@ -158,7 +158,7 @@ impl Scenario {
             let line = match event {
                 Event::AppendFailed => "the append fails".to_owned(),
                 Event::Record(record) => format!("record {}", record_text(record)),
-                Event::Markers(markers) => format!("markers {}", markers_text(markers)),
+                Event::Action(markers) => format!("markers {}", markers_text(markers)),
                 Event::Response(name, response) => {
                     if let Some(Ok(producer)) =
                         response.get::<Result<ProducerIdentity, Rejection>>()
