@@ -1,14 +1,17 @@
-//! Consumer groups: listing, description, committed offsets.
+//! Groups: listing, description, committed offsets.
+
+pub(crate) mod description;
+pub(crate) mod positions;
+pub(crate) mod streams;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use chronik_protocol::{
     messages::{
-        DescribeGroupsRequest, DescribedGroup, ListGroupsRequest, OffsetCommitRequest,
-        OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetFetchRequest,
-        OffsetFetchRequestGroup,
+        ListGroupsRequest, OffsetCommitRequest, OffsetCommitRequestPartition,
+        OffsetCommitRequestTopic, OffsetFetchRequest, OffsetFetchRequestGroup,
     },
-    records::{ConsumerProtocolAssignment, decode_consumer_protocol},
+    records::ConsumerProtocolAssignment,
 };
 use futures_util::future::join_all;
 
@@ -26,6 +29,42 @@ const MANY_GROUPS: i16 = 8;
 /// Later versions of OffsetCommit and OffsetFetch identify topics by ID.
 const BY_NAME: i16 = 9;
 
+/// The protocol by which the members of a group receive their partitions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum GroupType {
+    /// All members join again in a rebalance, and one of them assigns the partitions.
+    #[default]
+    Classic,
+    /// The coordinator assigns the partitions (KIP-848).
+    Consumer,
+    /// Members share partitions, and acknowledge each record (KIP-932).
+    Share,
+    /// The coordinator assigns the tasks of Kafka Streams (KIP-1071).
+    Streams,
+}
+
+impl GroupType {
+    /// All types.
+    pub const ALL: [Self; 4] = [Self::Classic, Self::Consumer, Self::Share, Self::Streams];
+
+    /// The name in ListGroups, such as `classic`.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Classic => "classic",
+            Self::Consumer => "consumer",
+            Self::Share => "share",
+            Self::Streams => "streams",
+        }
+    }
+
+    /// The type with this name, in any case.
+    #[must_use]
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(name))
+    }
+}
+
 /// A group in a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupListing {
@@ -35,34 +74,8 @@ pub struct GroupListing {
     pub state: Option<String>,
     /// `consumer` for groups of consumers.
     pub protocol_type: String,
-    /// `classic`, `consumer` or `share`; `None` before Kafka 3.8.
-    pub kind: Option<String>,
-}
-
-/// The state of a group.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Group {
-    /// The state, such as `Stable`.
-    pub state: String,
-    /// The name of the assignment strategy.
-    pub assignor: String,
-    /// The members.
-    pub members: Vec<GroupMember>,
-}
-
-/// A member of a group.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct GroupMember {
-    /// The member ID.
-    pub id: String,
-    /// The configured ID of a static member.
-    pub instance_id: Option<String>,
-    /// The client ID.
-    pub client_id: String,
-    /// The address of the client.
-    pub host: String,
-    /// The assigned partitions.
-    pub partitions: Vec<PartitionName>,
+    /// The type. Before Kafka 3.8 all groups are classic.
+    pub kind: GroupType,
 }
 
 /// A committed offset.
@@ -120,20 +133,9 @@ impl Client {
             id: group.group_id.to_string(),
             state: known(&group.group_state),
             protocol_type: group.protocol_type.to_string(),
-            kind: known(&group.group_type),
+            kind: GroupType::from_name(&group.group_type).unwrap_or_default(),
         });
         Ok(groups.collect())
-    }
-
-    /// Describes groups.
-    ///
-    /// # Errors
-    /// See [`Error`]. The results can contain further errors.
-    pub async fn describe_groups(
-        &self,
-        groups: &[String],
-    ) -> Result<Results<String, Group>, Error> {
-        self.call_coordinators(with_unit(groups), describe).await
     }
 
     /// Requests the committed offsets of groups.
@@ -164,53 +166,10 @@ fn with_unit(groups: &[String]) -> Vec<(String, ())> {
     groups.iter().map(|group| (group.clone(), ())).collect()
 }
 
-async fn describe(
-    coordinator: Connection,
-    groups: Vec<(String, ())>,
-) -> Result<Results<String, Group>, Error> {
-    let request = DescribeGroupsRequest {
-        groups: groups.iter().map(|(group, ())| group.as_str().into()).collect(),
-        ..Default::default()
-    };
-    let reply = coordinator.call(&request).await?;
-    let groups = reply.decode()?.groups;
-    let results = groups.iter().map(|group| {
-        let check = Rejection::check(group.error_code, group.error_message.as_deref());
-        (group.group_id.to_string(), check.map(|()| description(group)))
-    });
-    Ok(results.collect())
-}
-
-fn description(group: &DescribedGroup<'_>) -> Group {
-    let members = group.members.iter().map(|member| {
-        // Groups of other programs, such as Kafka Connect, have assignments in other formats.
-        let assignment =
-            decode_consumer_protocol::<ConsumerProtocolAssignment<'_>>(&member.member_assignment);
-        GroupMember {
-            id: member.member_id.to_string(),
-            instance_id: member.group_instance_id.as_ref().map(ToString::to_string),
-            client_id: member.client_id.to_string(),
-            host: member.client_host.trim_start_matches('/').to_owned(),
-            partitions: assignment.map(|found| assigned(&found)).unwrap_or_default(),
-        }
-    });
-    Group {
-        state: group.group_state.to_string(),
-        assignor: group.protocol_data.to_string(),
-        members: members.collect(),
-    }
-}
-
 /// The partitions of an assignment.
 pub(crate) fn assigned(assignment: &ConsumerProtocolAssignment<'_>) -> Vec<PartitionName> {
-    let mut partitions = Vec::new();
-    for topic in &assignment.assigned_partitions {
-        let name: Arc<str> = (*topic.topic).into();
-        let names = topic.partitions.iter().map(|index| PartitionName::new(name.clone(), *index));
-        partitions.extend(names);
-    }
-    partitions.sort();
-    partitions
+    let topics = assignment.assigned_partitions.iter();
+    description::names(topics.map(|topic| (&*topic.topic, &*topic.partitions)))
 }
 
 async fn fetch_offsets(

@@ -1,8 +1,8 @@
 //! Kafka client: requests to any cluster of Kafka 2.8 or later, for the command line, benchmarks and tests.
 //!
 //! ```text
-//!  Producer   Reader   Member     records, groups
-//!       └───────┼────────┘
+//!  Producer   Reader   Member   ShareConsumer
+//!       └───────┼────────┴───────────┘
 //!            Client               partition leaders, group coordinators, controller; retries
 //!               │
 //!           Connection            TLS, version negotiation, login
@@ -52,6 +52,7 @@ mod reader;
 mod record;
 mod retry;
 mod routing;
+mod share;
 mod socket;
 mod tasks;
 mod tls;
@@ -61,7 +62,12 @@ pub use connection::{
     Connection, ConnectionOptions, EncodedRequest, Reply, Security, StartedRequest,
 };
 pub use error::{ConnectError, ConnectFailure, Error, Rejection};
-pub use groups::{Committed, Group, GroupListing, GroupMember, GroupOffsets};
+pub use groups::{
+    Committed, GroupListing, GroupOffsets, GroupType,
+    description::{Group, GroupMember},
+    positions::{GroupPosition, GroupPositions},
+    streams::{StreamsMember, Subtopology, Task, Tasks, Topology},
+};
 pub use member::Member;
 pub use metadata::{Broker, Metadata, Partition, PartitionName, Topic};
 pub use offsets::{FoundOffset, Isolation, Position};
@@ -70,4 +76,5 @@ pub use producer::{Acknowledgement, Producer, ProducerOptions};
 pub use reader::{Fetched, Range, ReadOptions, Reader};
 pub use record::{ConsumedRecord, Record, RecordHeader};
 pub use routing::Results;
+pub use share::{Confirmations, Delivery, Outcome, ShareConsumer, ShareOptions};
 pub use tls::{ClientTls, InvalidTls, TlsSettings};
