@@ -176,6 +176,22 @@ fn rejected(about: &str, rejection: &Rejection) -> Explanation {
             "the group has members",
             Some("Stop its consumers first. `chronik group describe` shows them."),
         ),
+        ErrorCode::InconsistentGroupProtocol => (
+            Cause::Other,
+            "the group has another type, or its members use another protocol",
+            Some("`chronik group list` shows the type. A share group needs a name of its own."),
+        ),
+        ErrorCode::GroupSubscribedToTopic => (
+            Cause::Other,
+            "members of the group read the topic",
+            Some("Stop them first. `chronik group describe` shows them."),
+        ),
+        ErrorCode::UnsupportedVersion => {
+            return Explanation::new(Cause::Other, format!("{about}: {rejection}")).help(
+                "The cluster is older than this feature, or has not enabled it. \
+                 `chronik cluster versions` shows the levels of its features.",
+            );
+        }
         ErrorCode::RequestTimedOut => {
             return unknown_outcome(Cause::Other, &format!("{about}: {rejection}"));
         }

@@ -3,13 +3,18 @@
 mod consumers;
 mod group;
 mod latency;
+mod members;
 mod partitions;
+mod queue;
+mod topics;
 
 pub use consumers::{CONSUMER_CHECKS, findings_of_consumers};
-pub use group::{GROUP_CHECKS, Trend, findings_of_group, is_behind};
+pub use group::{Trend, checks_of_group, findings_of_group, is_behind};
 pub(crate) use latency::findings_of_minute;
 pub use latency::{LATENCY_CHECKS, findings_of_latency, state_of_latency};
 pub use partitions::{PARTITION_CHECKS, findings_of_partitions};
+pub use queue::{QUEUE_CHECKS, findings_of_queue};
+pub use topics::findings_of_topics;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -56,6 +61,11 @@ fn enumerate(names: impl ExactSizeIterator<Item = String>) -> String {
         0 => named,
         _ => format!("{named} and {}", plural(others, "other")),
     }
+}
+
+/// The form of a word for this number of things.
+fn by_count<'w>(count: usize, one: &'w str, several: &'w str) -> &'w str {
+    if count == 1 { one } else { several }
 }
 
 /// A time that can be shorter than a millisecond.

@@ -1,10 +1,10 @@
-//! Lag of consumer groups: records after the committed offset, and the age of the first of them.
+//! Lag of groups: records after the committed offset that are not done, and the age of the first of them.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use chronik_client::{
-    Client, Committed, Error, Fetched, GroupOffsets, Isolation, PartitionName, Position, Range,
-    ReadOptions, Reader,
+    Client, Error, Fetched, GroupPosition, GroupPositions, Isolation, PartitionName, Position,
+    Range, ReadOptions, Reader,
 };
 use chronik_types::Timestamp;
 use serde::Serialize;
@@ -25,24 +25,31 @@ pub struct PartitionLag {
     pub topic: String,
     /// The partition index.
     pub partition: i32,
-    /// The offset of the next record.
+    /// The offset of the next record; the start offset of a share group.
     pub committed: i64,
     /// The offset after the last record; `None` if the partition has no leader or does not exist.
     pub end: Option<i64>,
-    /// The number of offsets after the committed one, without those of deleted records.
+    /// The number of offsets after the committed one, without those of deleted records and those that a share group has completed.
     pub lag: Option<i64>,
     /// The age of the first unread record.
     pub behind_ms: Option<i64>,
+    /// The number of offsets after the committed one whose records have been deleted.
+    #[serde(skip)]
+    pub deleted: i64,
 }
 
 impl PartitionLag {
+    /// The partition.
+    #[must_use]
+    pub fn name(&self) -> PartitionName {
+        PartitionName::new(self.topic.as_str(), self.partition)
+    }
+
     /// The partition, and the offset from which the group reads. It is after the committed one if unread records have
     /// been deleted.
     #[must_use]
     pub fn first_unread(&self) -> (PartitionName, i64) {
-        let first = self.end.zip(self.lag).map(|(end, lag)| end.saturating_sub(lag));
-        let offset = first.unwrap_or(self.committed).max(self.committed);
-        (PartitionName::new(self.topic.as_str(), self.partition), offset)
+        (self.name(), self.committed.saturating_add(self.deleted))
     }
 }
 
@@ -92,10 +99,10 @@ async fn read_offsets(
 /// Requests the ends of the partitions of groups, and compares them with the committed offsets.
 pub async fn read(
     client: &Client,
-    groups: &BTreeMap<String, GroupOffsets>,
+    groups: &BTreeMap<String, GroupPositions>,
 ) -> Result<BTreeMap<String, Vec<PartitionLag>>> {
     let partitions: BTreeSet<&PartitionName> =
-        groups.values().flat_map(GroupOffsets::keys).collect();
+        groups.values().flat_map(GroupPositions::keys).collect();
     let ends = read_ends(client, partitions.into_iter().cloned()).await?;
     let mut lags = compare(groups, |partition| ends.get(partition).copied());
     exclude_deleted(client, &mut lags).await?;
@@ -111,11 +118,12 @@ pub async fn exclude_deleted(
     groups: &mut BTreeMap<String, Vec<PartitionLag>>,
 ) -> Result<()> {
     let behind = groups.values().flatten().filter(|one| one.lag > Some(0));
-    let partitions: BTreeSet<_> = behind.map(|one| one.first_unread().0).collect();
+    let partitions: BTreeSet<_> = behind.map(PartitionLag::name).collect();
     let starts = read_offsets(client, partitions, Position::Start).await?;
     for one in groups.values_mut().flatten() {
-        if let (Some(start), Some(end)) = (starts.get(&one.first_unread().0), one.end) {
+        if let (Some(start), Some(end)) = (starts.get(&one.name()), one.end) {
             one.lag = one.lag.min(Some(end.saturating_sub(*start).max(0)));
+            one.deleted = end.min(*start).saturating_sub(one.committed).max(0);
         }
     }
     Ok(())
@@ -123,18 +131,20 @@ pub async fn exclude_deleted(
 
 /// Compares the committed offsets of groups with the ends of the partitions.
 pub fn compare(
-    groups: &BTreeMap<String, GroupOffsets>,
+    groups: &BTreeMap<String, GroupPositions>,
     end: impl Fn(&PartitionName) -> Option<i64>,
 ) -> BTreeMap<String, Vec<PartitionLag>> {
-    let lag = |(partition, committed): (&PartitionName, &Committed)| {
+    let lag = |(partition, committed): (&PartitionName, &GroupPosition)| {
         let end = end(partition);
         PartitionLag {
             topic: partition.topic.to_string(),
             partition: partition.partition,
             committed: committed.offset,
             end,
-            lag: end.map(|end| end.saturating_sub(committed.offset).max(0)),
+            lag: end
+                .map(|end| committed.lag.unwrap_or(end.saturating_sub(committed.offset).max(0))),
             behind_ms: None,
+            deleted: 0,
         }
     };
     groups

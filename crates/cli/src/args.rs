@@ -178,7 +178,7 @@ pub enum Command {
     Produce(ProduceArgs),
     /// Read records: the newest 10, then new ones
     Consume(ConsumeArgs),
-    /// Show consumer groups with their lag, and move their offsets
+    /// Show consumer, share and streams groups with their lag, and move their offsets
     #[command(subcommand, alias = "groups")]
     Group(GroupCommand),
     /// Show open transactions, and find and abort hanging ones

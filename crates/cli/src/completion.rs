@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chronik_client::Topics;
+use chronik_client::{GroupType, Topics};
 use chronik_env::{Env, arguments};
 use clap::{CommandFactory, ValueEnum};
 use clap_complete::{
@@ -68,9 +68,17 @@ pub(crate) fn topics() -> Vec<CompletionCandidate> {
 }
 
 pub(crate) fn groups() -> Vec<CompletionCandidate> {
+    groups_of(&GroupType::ALL)
+}
+
+pub(crate) fn share_groups() -> Vec<CompletionCandidate> {
+    groups_of(&[GroupType::Share])
+}
+
+fn groups_of(types: &[GroupType]) -> Vec<CompletionCandidate> {
     candidates(async |context| {
-        let groups = context.client().await?.list_groups_once().await?;
-        Ok(groups.into_iter().map(|group| group.id).collect())
+        let groups = context.client().await?.list_groups_once().await?.into_iter();
+        Ok(groups.filter(|group| types.contains(&group.kind)).map(|group| group.id).collect())
     })
 }
 

@@ -8,8 +8,10 @@ mod member;
 mod merge;
 mod newest;
 mod select;
+mod share;
 
 use std::{
+    borrow::Cow,
     collections::BTreeMap,
     io::{self, IsTerminal},
 };
@@ -49,7 +51,8 @@ Examples:
   chronik consume orders --from 1h                   the last hour, then new records
   chronik consume orders --filter '.value.amount > 900'
   chronik consume orders -f '%k %s\\n'                key and value
-  chronik consume orders --json --all > orders.jsonl";
+  chronik consume orders --json --all > orders.jsonl
+  chronik consume jobs --share workers -n 1          take one record from a queue";
 
 /// Arguments of `consume`.
 #[derive(Args, Debug)]
@@ -88,6 +91,13 @@ pub struct ConsumeArgs {
     /// Read as a member of this consumer group, and commit the offsets
     #[arg(short, long, conflicts_with_all = ["all", "to", "partitions"])]
     group: Option<String>,
+    /// Read as a member of this share group, and acknowledge each printed record
+    #[arg(long, value_name = "GROUP", conflicts_with_all = ["all", "to", "partitions", "key", "grep", "filter", "group", "committed"])]
+    #[arg(add = clap_complete::ArgValueCandidates::new(crate::completion::share_groups))]
+    share: Option<String>,
+    /// With `--share`, the outcome of printed records [default: accept]
+    #[arg(long, value_name = "OUTCOME", requires = "share")]
+    ack: Option<share::Ack>,
     /// Skip records of open and aborted transactions
     #[arg(long)]
     committed: bool,
@@ -127,6 +137,9 @@ pub(crate) async fn run(context: &Context, args: &ConsumeArgs) -> Result<()> {
     if let Some(group) = &args.group {
         return member::run(context, &consumption.client, group, args, &mut consumption.sink).await;
     }
+    if let Some(group) = &args.share {
+        return share::run(&mut consumption, group).await;
+    }
     tokio::select! {
         result = consumption.run() => result,
         _ = tokio::signal::ctrl_c() => Ok(()),
@@ -153,16 +166,26 @@ impl Sink {
     }
 
     fn print_selected(&mut self, record: &ConsumedRecord) -> Result<()> {
-        let Some(encoding) = self.selector.encoding else { return self.printer.print(record) };
+        let decoded = self.decode(record, RecordPrinter::flush)?;
+        self.printer.print(&decoded)
+    }
+
+    /// The record as it is printed. `before_note` runs before the message about a value that cannot be decoded.
+    fn decode<'r>(
+        &mut self,
+        record: &'r ConsumedRecord,
+        before_note: fn(&mut RecordPrinter) -> Result<()>,
+    ) -> Result<Cow<'r, ConsumedRecord>> {
+        let Some(encoding) = self.selector.encoding else { return Ok(Cow::Borrowed(record)) };
         let decoded = encoding.decode(record);
         if decoded.is_none() {
             let ConsumedRecord { partition, offset, .. } = record;
-            self.printer.flush()?;
+            before_note(&mut self.printer)?;
             self.output.note(&format!(
                 "{partition} offset {offset}: the value cannot be decoded and is printed unchanged"
             ));
         }
-        self.printer.print(decoded.as_ref().unwrap_or(record))
+        Ok(decoded.map_or(Cow::Borrowed(record), Cow::Owned))
     }
 }
 

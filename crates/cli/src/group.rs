@@ -1,8 +1,9 @@
-//! `chronik group`: consumer groups of the cluster.
+//! `chronik group`: groups of all types.
 
 mod change;
 mod describe;
 mod list;
+mod members;
 mod seek;
 
 use clap::Subcommand;
@@ -11,20 +12,20 @@ pub(crate) use describe::summary;
 
 use crate::{context::Context, failure::Result};
 
-/// A command for consumer groups.
+/// A command for groups.
 #[derive(Debug, Subcommand)]
 pub enum GroupCommand {
-    /// List groups with members and lag
+    /// List groups with members, lag and type
     #[command(visible_alias = "ls")]
     List(list::ListArgs),
     /// Show a group with its members and the lag of each topic
     Describe(describe::DescribeArgs),
-    /// Move the committed offsets of a group without members
+    /// Move the offsets of a group without members
     Seek(seek::SeekArgs),
-    /// Delete groups with their committed offsets
+    /// Delete groups with their offsets
     #[command(visible_alias = "rm")]
     Delete(change::DeleteArgs),
-    /// Delete the committed offsets of one topic
+    /// Delete the offsets of one topic
     Forget(change::ForgetArgs),
 }
 

@@ -22,6 +22,8 @@ const STATUS: &str =
 /// A word that the command line must contain or none, the rejected words, and the pointer. The first match applies.
 const POINTERS: &[(&str, &str, &str)] = &[
     ("", "consume consumer console-consumer -C", CONSUME),
+    ("", "share-consumer console-share-consumer", "use `chronik consume TOPIC --share GROUP`"),
+    ("consume", "--release --reject", "use `--share GROUP` with `--ack release` or `--ack reject`"),
     ("", "produce producer console-producer -P --profile", PRODUCE),
     ("", "-L metadata info brokers broker", STATUS),
     ("", "-Q", "`chronik topic describe TOPIC --partitions` shows offsets"),
@@ -66,7 +68,7 @@ const POINTERS: &[(&str, &str, &str)] = &[
     ("", "offset-delete --delete-offsets", "use `chronik group forget GROUP --topic TOPIC`"),
     (
         "",
-        "consumer-groups --reset-offsets --to-earliest --to-latest --to-offset --to-datetime --shift-by",
+        "consumer-groups share-groups streams-groups --reset-offsets --to-earliest --to-latest --to-offset --to-datetime --shift-by",
         GROUPS,
     ),
     ("group", "--list --describe --delete --group --all-groups", GROUPS),

@@ -23,6 +23,7 @@ mod cluster;
 mod columns;
 mod completion;
 mod config;
+mod console_api;
 mod consume;
 mod context;
 mod dev;

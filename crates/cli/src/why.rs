@@ -1,6 +1,5 @@
 //! `chronik why`: reasons for the state of a group, of a partition or of requests, with the next command.
 
-mod console;
 mod group;
 mod history;
 mod latency;
@@ -88,9 +87,9 @@ impl Diagnosis {
         }
         let quiet = style::QUIET;
         for finding in &self.findings {
-            let _ = writeln!(text, "\n{}", finding.text);
+            // Findings contain names that clients choose.
+            let _ = writeln!(text, "\n{}", printable(finding.text.as_bytes()));
             if let Some(evidence) = &finding.evidence {
-                // Events contain names that clients choose.
                 let evidence = printable(evidence.as_bytes());
                 let _ = writeln!(text, "  {quiet}{evidence}{quiet:#}");
             }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use chronik_client::GroupType;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -222,13 +223,15 @@ fn groups(snapshot: &Snapshot, history: &History) -> Vec<Problem> {
     let mut slow: Vec<_> = snapshot
         .groups
         .busy()
-        .filter_map(|group| growth(group).map(|(behind, growth)| (behind, growth, &group.id)))
+        .filter_map(|group| growth(group).map(|(behind, growth)| (behind, growth, group)))
         .collect();
     slow.sort_by_key(|(behind, _, _)| std::cmp::Reverse(*behind));
-    let problem = |(behind, growth, id): (i64, f64, &std::sync::Arc<str>)| {
+    let problem = |(behind, growth, group): (i64, f64, &GroupState)| {
+        let id = &group.id;
+        let kind = if group.kind == GroupType::Share { "Share" } else { "Consumer" };
         let (behind, growth) = (duration(behind), count(growth.round() as i64));
         let text = format!(
-            "Consumer group {id} is {behind} behind and falling further behind ({growth} records/s)."
+            "{kind} group {id} is {behind} behind and falling further behind ({growth} records/s)."
         );
         let command = command(&["why", "group", id]);
         Problem::new(Severity::Warn, text, &format!("/groups/{}", encode(id)), &command)

@@ -10,13 +10,12 @@ use std::{
 };
 
 use chronik_admin::{
+    groups,
     lag::{self, PartitionLag, Times, Total},
     retention, sizes,
     status::{self, Node},
 };
-use chronik_client::{
-    Client, GroupOffsets, Isolation, Metadata, PartitionName, Position, Topic, Topics,
-};
+use chronik_client::{Client, Isolation, Metadata, PartitionName, Position, Topic, Topics};
 use chronik_types::Monotonic;
 use futures_util::future::join_all;
 use tokio::time::timeout;
@@ -315,7 +314,7 @@ impl Sampler {
             groups.extend(part.iter().map(|group| {
                 GroupState {
                     id: group.id.as_str().into(),
-                    kind: group.kind.clone().unwrap_or_else(|| "classic".to_owned()),
+                    kind: group.kind,
                     state: group.state.clone(),
                     members: is_empty(group.state.as_deref())
                         .then_some(0)
@@ -370,12 +369,8 @@ impl Sampler {
     ) -> Result<Readers, ApiError> {
         let mut readers = Readers::new();
         for part in groups.chunks_mut(GROUPS_AT_ONCE) {
-            let ids: Vec<String> = part.iter().map(|group| group.id.to_string()).collect();
-            let committed = self.client.committed_offsets(&ids).await?;
-            let committed: BTreeMap<String, GroupOffsets> = committed
-                .into_iter()
-                .filter_map(|(group, offsets)| Some((group, offsets.ok()?)))
-                .collect();
+            let ids: Vec<_> = part.iter().map(|group| (&*group.id, group.kind)).collect();
+            let committed = groups::positions_of(&self.client, ids).await?;
             let mut lags = lag::compare(&committed, |partition| self.snapshot.end(partition));
             // A leader that does not respond is reported with the ends.
             let _ = timeout(LEADER_TIMEOUT, lag::exclude_deleted(&self.client, &mut lags)).await;

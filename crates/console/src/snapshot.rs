@@ -7,7 +7,7 @@ use chronik_admin::{
     retention::Retention,
     status::Node,
 };
-use chronik_client::{PartitionName, Topic};
+use chronik_client::{GroupType, PartitionName, Topic};
 use chronik_types::{Monotonic, Timestamp, internal_topics::HISTORY};
 
 use crate::{
@@ -73,11 +73,11 @@ pub(crate) struct Totals {
     pub offline: usize,
 }
 
-/// A consumer group.
+/// A group.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupState {
     pub id: Arc<str>,
-    pub kind: String,
+    pub kind: GroupType,
     pub state: Option<String>,
     pub members: Option<usize>,
     /// The number of topics with committed offsets; `None` if unknown.

@@ -65,11 +65,9 @@ mod tests {
     #[test]
     fn the_slowest_side_is_named() {
         let member = MemberLag {
-            member: String::new(),
             client_id: "a".to_owned(),
             host: "10.0.0.1".to_owned(),
-            partitions: 1,
-            lag: None,
+            ..MemberLag::default()
         };
         let client = |pause, response| ClientUsage {
             client_id: Some("a".to_owned()),

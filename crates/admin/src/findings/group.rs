@@ -1,21 +1,13 @@
 //! Reasons why a group is behind, from its members, its lag and the retention of its topics.
 
-use super::{Finding, enumerate};
+use chronik_client::GroupType;
+
+use super::{Finding, enumerate, members::findings_of_members};
 use crate::{
     groups::Description,
     retention::Retention,
     units::{count, duration, plural},
 };
-
-/// What [`findings_of_group`] checks.
-pub const GROUP_CHECKS: &[&str] = &[
-    "leaders of the partitions",
-    "retention",
-    "rebalances",
-    "members without partitions",
-    "trend of the lag",
-    "distribution over the partitions",
-];
 
 /// The part of the unread records that a quarter of the partitions has if the keys are uneven.
 const UNEVEN: f64 = 0.8;
@@ -37,6 +29,24 @@ pub struct Trend {
     pub is_stalled: bool,
 }
 
+/// What [`findings_of_group`] and [`super::findings_of_topics`] check.
+#[must_use]
+pub fn checks_of_group(kind: GroupType) -> Vec<&'static str> {
+    let of_owners = [
+        "rebalances",
+        "members without partitions",
+        "trend of the lag",
+        "distribution over the partitions",
+    ];
+    let own: &[&[&str]] = match kind {
+        GroupType::Classic => &[&of_owners],
+        GroupType::Consumer => &[&of_owners, &["revocations", "subscribed topics"]],
+        GroupType::Share => &[&["trend of the lag", "subscribed topics", "dead-letter topic"]],
+        GroupType::Streams => &[&of_owners, &["revocations", "topology and its topics"]],
+    };
+    [vec!["leaders of the partitions", "retention"], own.concat()].concat()
+}
+
 /// Whether a group is so far behind that the trend of its lag matters.
 #[must_use]
 pub fn is_behind(group: &Description) -> bool {
@@ -53,6 +63,7 @@ pub fn findings_of_group<'r>(
     trend: Option<Trend>,
 ) -> Vec<Finding> {
     let mut findings: Vec<Finding> = unreadable(group).into_iter().collect();
+    findings.extend(findings_of_members(group));
     let Some(lag) = group.lag.filter(|lag| *lag > 0) else {
         findings.extend(idle(group));
         return findings;
@@ -66,7 +77,8 @@ pub fn findings_of_group<'r>(
     }
     findings.extend(trend.and_then(|trend| change(lag, trend.growth)));
     findings.extend(idle(group));
-    findings.extend(uneven(group, lag).filter(|_| is_slow));
+    findings
+        .extend(uneven(group, lag).filter(|_| is_slow && group.group_type() != GroupType::Share));
     findings
 }
 
@@ -83,7 +95,7 @@ fn unreadable(group: &Description) -> Option<Finding> {
 
 /// No member, or a rebalance.
 fn without_readers(group: &Description) -> Option<Finding> {
-    if group.members.is_empty() {
+    if group.members.is_empty() && !group.hides_members() {
         let text = "The group has no members, so its records are not read.".to_owned();
         return Some(Finding::new(text));
     }
@@ -96,6 +108,12 @@ fn without_readers(group: &Description) -> Option<Finding> {
 
 fn stalled(group: &Description) -> Finding {
     let members = plural(group.members.len(), "member");
+    if group.group_type() == GroupType::Share {
+        let text = format!("The group has {members}, but its start offsets do not advance.");
+        let evidence = "A record that is locked or retried holds the start offset. At most \
+                        share.partition.max.record.locks records after it are delivered.";
+        return Finding::new(text).evidence(evidence.to_owned());
+    }
     let text = format!("The group has {members}, but commits no offsets.");
     let evidence = "The consumers are blocked, or fail at the same record again and again.";
     Finding::new(text).evidence(evidence.to_owned())
@@ -147,8 +165,9 @@ fn change(lag: i64, growth: f64) -> Option<Finding> {
 fn idle(group: &Description) -> Option<Finding> {
     let idle = group.members.iter().filter(|member| member.partitions == 0).count();
     let assigned: usize = group.members.iter().map(|member| member.partitions).sum();
-    // During a rebalance, no member has partitions.
-    (idle > 0 && assigned > 0).then(|| {
+    // During a rebalance, members wait for their partitions. Those of a share group have them together.
+    let is_settled = !matches!(&*group.state, "Assigning" | "Reconciling");
+    (idle > 0 && assigned > 0 && is_settled && group.group_type() != GroupType::Share).then(|| {
         let members = group.members.len();
         let verb = if idle == 1 { "is" } else { "are" };
         let reason = "because each partition has only one reader";
@@ -193,6 +212,7 @@ mod tests {
             end: Some(*lag),
             lag: Some(*lag),
             behind_ms: Some(behind_ms),
+            deleted: 0,
         };
         let member = |count: &usize| GroupMember {
             partitions: (0..*count).map(|_| PartitionName::new("orders", 0)).collect(),
@@ -241,6 +261,15 @@ mod tests {
         assert!(texts(&current, Some(5.0)).is_empty());
         let rebalancing = texts(&description(&[25, 25, 25, 25], &[0, 0], 5), None);
         assert!(rebalancing.is_empty());
+    }
+
+    #[test]
+    fn members_of_a_share_group_are_neither_idle_nor_limited_by_partitions() {
+        let queue = Description { kind: "share", ..description(&[1, 97, 1, 1], &[2, 2, 0], HOUR) };
+        assert!(texts(&queue, None).is_empty());
+        let found =
+            findings_of_group(&queue, |_| None, Some(Trend { growth: 0.0, is_stalled: true }));
+        assert_eq!(found[0].text, "The group has 3 members, but its start offsets do not advance.");
     }
 
     #[test]

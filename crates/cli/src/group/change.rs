@@ -1,10 +1,9 @@
 //! `chronik group delete` and `chronik group forget`.
 
+use std::collections::BTreeMap;
+
 use chronik_admin::groups;
-use chronik_client::Rejection;
-use chronik_protocol::messages::{
-    OffsetDeleteRequest, OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
-};
+use chronik_client::GroupType;
 use clap::Args;
 
 use crate::{
@@ -32,7 +31,7 @@ pub struct DeleteArgs {
 /// Arguments of `group forget`.
 #[derive(Args, Debug)]
 pub struct ForgetArgs {
-    /// The group, which must not read the topic
+    /// The group, which must not read the topic; a share group must have no members
     #[arg(value_name = "GROUP", add = clap_complete::ArgValueCandidates::new(crate::completion::groups))]
     group: String,
     /// The topic
@@ -49,10 +48,15 @@ pub struct ForgetArgs {
 pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {
     let client = context.client().await?;
     let mut effects = Vec::new();
-    for (group, offsets) in client.committed_offsets(&args.groups).await? {
+    let described = client.describe_groups(&args.groups).await?.into_iter();
+    let types =
+        described.map(|(group, found)| (group, found.map(|one| one.kind).unwrap_or_default()));
+    let types: BTreeMap<String, GroupType> = types.collect();
+    for (group, offsets) in client.group_positions(types.clone().into_iter().collect()).await? {
         let offsets = offsets.map_err(|rejection| rejection.about(format!("group {group}")))?;
-        let partitions = plural(offsets.len(), "partition");
-        effects.push(format!("Group {group} has committed offsets for {partitions}."));
+        let name = groups::offsets_name(types.get(&group).copied().unwrap_or_default());
+        effects
+            .push(format!("Group {group} has {name} for {}.", plural(offsets.len(), "partition")));
     }
     let effects = effects.join("\n");
     if args.dry_run {
@@ -81,35 +85,19 @@ pub(super) async fn forget(context: &Context, args: &ForgetArgs) -> Result<()> {
     let client = context.client().await?;
     let topic = find_one(&client, &args.topic).await?;
     let ForgetArgs { group, topic: name, .. } = args;
-    for (_, offsets) in client.committed_offsets(std::slice::from_ref(group)).await? {
-        let offsets = offsets.map_err(|rejection| rejection.about(format!("group {group}")))?;
-        if !offsets.keys().any(|partition| *partition.topic == **name) {
-            let text = format!("group {group} has no committed offsets for {name}");
-            return Err(
-                Failure::new(Exit::NotFound, text).help("`chronik group list` shows all groups.")
-            );
-        }
+    let (kind, positions) = groups::find(&client, group, GroupType::Classic).await?;
+    let offsets = groups::offsets_name(kind);
+    if !positions.keys().any(|partition| *partition.topic == **name) {
+        let text = format!("group {group} has no {offsets} for {name}");
+        return Err(
+            Failure::new(Exit::NotFound, text).help("`chronik group list` shows all groups.")
+        );
     }
-    let effect =
-        format!("The committed offsets of group {group} for topic {name} will be deleted.");
+    let effect = format!("The {offsets} of group {group} for topic {name} will be deleted.");
     if args.dry_run {
         return context.output.message(&format!("{effect}\nNothing was deleted.\n"));
     }
     context.confirm_loss(&effect, "yes", args.yes)?;
-    let partitions = topic.partitions.iter();
-    let partitions = partitions
-        .map(|partition| OffsetDeleteRequestPartition { partition_index: partition.index })
-        .collect();
-    let request = OffsetDeleteRequest {
-        group_id: group.as_str().into(),
-        topics: vec![OffsetDeleteRequestTopic { name: name.as_str().into(), partitions }],
-    };
-    let reply = client.coordinator(group).await?.call(&request).await?;
-    let response = reply.decode()?;
-    let about = |rejection: Rejection| rejection.about(format!("group {group}, topic {name}"));
-    Rejection::check(response.error_code, None).map_err(about)?;
-    for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {
-        Rejection::check(partition.error_code, None).map_err(about)?;
-    }
-    context.output.message(&format!("Deleted the committed offsets of group {group} for {name}.\n"))
+    groups::forget(&client, group, kind, &topic).await?;
+    context.output.message(&format!("Deleted the {offsets} of group {group} for {name}.\n"))
 }

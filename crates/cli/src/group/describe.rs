@@ -2,13 +2,18 @@
 
 use std::{fmt::Write as _, time::Duration};
 
-use chronik_admin::groups::{self, AssignedLag, Description, MemberLag, TopicLag};
+use chronik_admin::groups::{self, AssignedLag, Description, Queue, TopicLag};
+use chronik_client::GroupType;
 use clap::Args;
+use serde::Serialize;
 
+use super::members;
 use crate::{
     columns::{Align, Cell, Column, table},
+    console_api,
     context::Context,
     failure::Result,
+    records::highlight::printable,
     style, units,
     watch::watch,
 };
@@ -19,12 +24,18 @@ pub struct DescribeArgs {
     /// The group
     #[arg(value_name = "GROUP", add = clap_complete::ArgValueCandidates::new(crate::completion::groups))]
     group: String,
+    /// Show each partition
+    #[arg(long)]
+    partitions: bool,
     /// Show each partition of this topic
     #[arg(long)]
     topic: Option<String>,
     /// Only partitions that are more than this number of records behind
     #[arg(long, value_name = "N", value_parser = units::parse_count)]
     lag_over: Option<i64>,
+    /// The console of a Chronik Stream node, which knows the waiting, locked, retried and dead records of a share group
+    #[arg(long, value_name = "URL", env = "CHRONIK_CONSOLE", hide_env = true)]
+    console: Option<String>,
     /// Repeat every 2 seconds, or at this interval
     #[arg(long, value_name = "INTERVAL", value_parser = units::parse_duration, num_args = 0..=1, default_missing_value = "2s")]
     watch: Option<Duration>,
@@ -49,56 +60,55 @@ const TOPICS: [Column<TopicLag>; 4] = [
     },
 ];
 
-const MEMBERS: [Column<MemberLag>; 4] = [
-    Column { title: "MEMBER", align: Align::Left, cell: |row| row.client_id.as_str().into() },
-    Column { title: "HOST", align: Align::Left, cell: |row| row.host.as_str().into() },
-    Column {
-        title: "PARTITIONS",
-        align: Align::Right,
-        cell: |row| match row.partitions {
-            0 => Cell::new("0", style::WARN),
-            count => count.to_string().into(),
-        },
-    },
-    Column {
-        title: "LAG",
-        align: Align::Right,
-        cell: |row| Cell::known(row.lag.map(units::count)),
-    },
-];
+const TOPIC: Column<AssignedLag> =
+    Column { title: "TOPIC", align: Align::Left, cell: |row| row.lag.topic.as_str().into() };
+const PARTITION: Column<AssignedLag> = Column {
+    title: "PARTITION",
+    align: Align::Right,
+    cell: |row| row.lag.partition.to_string().into(),
+};
+const COMMITTED: Column<AssignedLag> = Column {
+    title: "COMMITTED",
+    align: Align::Right,
+    cell: |row| row.lag.committed.to_string().into(),
+};
+const END: Column<AssignedLag> =
+    Column { title: "END", align: Align::Right, cell: |row| Cell::known(row.lag.end) };
+const LAG: Column<AssignedLag> = Column {
+    title: "LAG",
+    align: Align::Right,
+    cell: |row| Cell::known(row.lag.lag.map(units::count)),
+};
+const BEHIND: Column<AssignedLag> = Column {
+    title: "BEHIND",
+    align: Align::Right,
+    cell: |row| Cell::known(row.lag.behind_ms.map(units::duration)),
+};
+const MEMBER: Column<AssignedLag> =
+    Column { title: "MEMBER", align: Align::Left, cell: |row| Cell::known(row.member.as_deref()) };
+const MEMBERS: Column<AssignedLag> =
+    Column { title: "MEMBERS", align: Align::Right, cell: |row| row.members.to_string().into() };
 
-const PARTITIONS: [Column<AssignedLag>; 7] = [
-    Column { title: "TOPIC", align: Align::Left, cell: |row| row.lag.topic.as_str().into() },
-    Column {
-        title: "PARTITION",
-        align: Align::Right,
-        cell: |row| row.lag.partition.to_string().into(),
-    },
-    Column {
-        title: "COMMITTED",
-        align: Align::Right,
-        cell: |row| row.lag.committed.to_string().into(),
-    },
-    Column { title: "END", align: Align::Right, cell: |row| Cell::known(row.lag.end) },
-    Column {
-        title: "LAG",
-        align: Align::Right,
-        cell: |row| Cell::known(row.lag.lag.map(units::count)),
-    },
-    Column {
-        title: "BEHIND",
-        align: Align::Right,
-        cell: |row| Cell::known(row.lag.behind_ms.map(units::duration)),
-    },
-    Column { title: "MEMBER", align: Align::Left, cell: |row| Cell::known(row.member.as_deref()) },
-];
+const PARTITIONS: [Column<AssignedLag>; 7] =
+    [TOPIC, PARTITION, COMMITTED, END, LAG, BEHIND, MEMBER];
+const SHARE_PARTITIONS: [Column<AssignedLag>; 7] =
+    [TOPIC, PARTITION, Column { title: "START", ..COMMITTED }, END, LAG, BEHIND, MEMBERS];
+
+#[derive(Serialize)]
+struct Described {
+    #[serde(flatten)]
+    group: Description,
+    /// The records of a share group, with `--console`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    queue: Option<Queue>,
+}
 
 pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
     let client = context.client().await?;
     watch(context, args.watch, async || {
         let (group, mut lags) = groups::read(&client, &args.group, context.now()).await?;
         lags.retain(|one| args.topic.as_ref().is_none_or(|topic| one.topic == *topic));
-        let deleted: i64 = lags.iter().map(|one| one.first_unread().1 - one.committed).sum();
+        let deleted: i64 = lags.iter().map(|one| one.deleted).sum();
         if deleted > 0 {
             let records = units::plural(usize::try_from(deleted).unwrap_or(0), "record");
             context.output.note(&format!("Deleted before the group has read them: {records}."));
@@ -107,31 +117,75 @@ pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
         let is_behind =
             |one: &AssignedLag| args.lag_over.is_none_or(|limit| one.lag.lag.unwrap_or(0) > limit);
         described.partitions.retain(is_behind);
-        let with_partitions = args.topic.is_some() || args.lag_over.is_some();
+        if described.hides_members() {
+            context
+                .output
+                .note("The members are not shown, because you may not describe all their topics.");
+        }
+        let queue = match &args.console {
+            Some(url) if described.group_type() == GroupType::Share => {
+                let all: Queue =
+                    console_api::get(context, url, &["groups", &args.group, "queue"]).await?;
+                Some(Queue::new(&described, &all.partitions, false))
+            }
+            _ => None,
+        };
+        let with_partitions = args.partitions || args.topic.is_some() || args.lag_over.is_some();
+        let described = Described { group: described, queue };
         context.output.object(&described, || text(context, &described, with_partitions))
     })
     .await
 }
 
-fn text(context: &Context, described: &Description, with_partitions: bool) -> String {
+fn text(
+    context: &Context,
+    Described { group, queue }: &Described,
+    with_partitions: bool,
+) -> String {
     let width = context.output.width();
     let name = style::NAME;
-    let mut text = format!("{name}{}{name:#}: {}\n", described.group, summary(described));
-    if with_partitions && !described.partitions.is_empty() {
-        let _ = write!(text, "\n{}", table(&PARTITIONS, &described.partitions, width));
-    } else if !described.topics.is_empty() {
-        let _ = write!(text, "\n{}", table(&TOPICS, &described.topics, width));
+    let mut text =
+        format!("{name}{}{name:#}: {}\n{}\n", group.group, summary(group), protocol(group));
+    if let Some(Queue { total, .. }) = queue {
+        let counts = [total.waiting, total.in_flight, total.retried, total.dead];
+        let [waiting, in_flight, retried, dead] =
+            counts.map(|count| count.map_or("-".to_owned(), units::count));
+        let _ = writeln!(
+            text,
+            "Records: {waiting} waiting, {in_flight} in flight, {retried} retried, {dead} dead"
+        );
     }
-    if !described.members.is_empty() {
-        let _ = write!(text, "\n{}", table(&MEMBERS, &described.members, width));
+    if with_partitions && !group.partitions.is_empty() {
+        let is_share = group.group_type() == GroupType::Share;
+        let columns = if is_share { &SHARE_PARTITIONS } else { &PARTITIONS };
+        let _ = write!(text, "\n{}", table(columns, &group.partitions, width));
+    } else if !group.topics.is_empty() {
+        let _ = write!(text, "\n{}", table(&TOPICS, &group.topics, width));
     }
-    text
+    text + &members::tables(group, width)
+}
+
+/// Type, epochs and assignor.
+fn protocol(group: &Description) -> String {
+    let target_epoch = group.target_epoch.filter(|_| group.target_epoch != group.epoch);
+    let assignor = Some(printable(group.assignor.as_bytes())).filter(|name| !name.is_empty());
+    let parts = [
+        Some(format!("Type {}", group.kind)),
+        group.epoch.map(|epoch| format!("epoch {epoch}")),
+        target_epoch.map(|epoch| format!("target assignment of epoch {epoch}")),
+        assignor.map(|name| format!("assignor {name}")),
+        group.topology.as_ref().map(|topology| format!("topology epoch {}", topology.epoch)),
+    ];
+    parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
 /// State, members and lag.
 pub(crate) fn summary(described: &Description) -> String {
     let Description { state, members, lag, behind_ms, .. } = described;
-    let members = units::plural(members.len(), "member");
+    let members = match described.hides_members() {
+        true => "unknown members".to_owned(),
+        false => units::plural(members.len(), "member"),
+    };
     let behind = match (lag, behind_ms) {
         (Some(0), _) => "no unread records".to_owned(),
         (Some(lag), behind) => {
@@ -140,7 +194,7 @@ pub(crate) fn summary(described: &Description) -> String {
             let age = age.map(|age| format!("; the oldest unread record is {age} old"));
             format!("{records} behind{}", age.unwrap_or_default())
         }
-        (None, _) => "no committed offsets".to_owned(),
+        (None, _) => format!("no {}", groups::offsets_name(described.group_type())),
     };
     format!("{state}, {members}, {behind}")
 }

@@ -2,8 +2,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use chronik_client::{Client, GroupOffsets};
-use clap::Args;
+use chronik_admin::groups;
+use chronik_client::{Client, GroupType};
+use clap::{Args, builder::PossibleValuesParser};
 use regex::Regex;
 use serde::Serialize;
 
@@ -24,6 +25,10 @@ pub struct ListArgs {
     /// Only groups with committed offsets of this topic, and only their lag in it
     #[arg(long)]
     topic: Option<String>,
+    /// Only groups of these types
+    #[arg(long = "type", value_name = "TYPE", value_delimiter = ',', ignore_case = true)]
+    #[arg(value_parser = PossibleValuesParser::new(GroupType::ALL.map(GroupType::name)))]
+    types: Vec<String>,
     /// Only groups that are more than this number of records behind
     #[arg(long, value_name = "N", value_parser = units::parse_count)]
     lag_over: Option<i64>,
@@ -39,9 +44,10 @@ struct Listed {
     members: Option<usize>,
     lag: Option<i64>,
     behind_ms: Option<i64>,
+    kind: &'static str,
 }
 
-const COLUMNS: [Column<Listed>; 5] = [
+const COLUMNS: [Column<Listed>; 6] = [
     Column { title: "GROUP", align: Align::Left, cell: |row| row.group.as_str().into() },
     Column { title: "STATE", align: Align::Left, cell: |row| state(row.state.as_deref()) },
     Column { title: "MEMBERS", align: Align::Right, cell: |row| Cell::known(row.members) },
@@ -55,13 +61,18 @@ const COLUMNS: [Column<Listed>; 5] = [
         align: Align::Right,
         cell: |row| Cell::known(row.behind_ms.map(units::duration)),
     },
+    Column { title: "TYPE", align: Align::Left, cell: |row| row.kind.into() },
 ];
 
 /// The state of a group. Groups that rebalance do not read.
 pub(super) fn state(state: Option<&str>) -> Cell {
     match state {
         Some(state @ ("Stable" | "stable")) => Cell::new(state, style::GOOD),
-        Some(state) if state.contains("ebalanc") || state.contains("ssigning") => {
+        Some(state)
+            if ["ebalanc", "ssigning", "econciling", "otReady"]
+                .iter()
+                .any(|part| state.contains(part)) =>
+        {
             Cell::new(state, style::WARN)
         }
         state => Cell::known(state),
@@ -84,11 +95,11 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
 async fn listed(context: &Context, client: &Client, args: &ListArgs) -> Result<Vec<Listed>> {
     let mut groups = client.list_groups().await?;
     groups.retain(|group| args.pattern.as_ref().is_none_or(|pattern| pattern.is_match(&group.id)));
+    let types: Vec<_> = args.types.iter().filter_map(|name| GroupType::from_name(name)).collect();
+    groups.retain(|group| types.is_empty() || types.contains(&group.kind));
     let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
     let described: BTreeMap<_, _> = client.describe_groups(&ids).await?.into_iter().collect();
-    let committed = client.committed_offsets(&ids).await?;
-    let mut offsets: BTreeMap<String, GroupOffsets> =
-        committed.into_iter().filter_map(|(group, offsets)| Some((group, offsets.ok()?))).collect();
+    let mut offsets = groups::positions_of_listed(client, &groups).await?;
     if let Some(topic) = &args.topic {
         for offsets in offsets.values_mut() {
             offsets.retain(|partition, _| *partition.topic == **topic);
@@ -107,6 +118,7 @@ async fn listed(context: &Context, client: &Client, args: &ListArgs) -> Result<V
             members: details.map(|group| group.members.len()),
             lag: total.lag,
             behind_ms: total.behind_ms,
+            kind: group.kind.name(),
             group: group.id,
         }
     };

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::PathBuf, str::FromStr};
 
 use chronik_admin::groups::{self, Destination, Move};
-use chronik_client::{Client, GroupOffsets, PartitionName};
+use chronik_client::{Client, GroupPositions, GroupType, PartitionName};
 use clap::Args;
 use serde::Deserialize;
 
@@ -23,7 +23,9 @@ const FILE_BYTES_MAX: u64 = 64 << 20;
 
 const AFTER_HELP: &str = "\
 Positions: start, end, an offset, a time such as 15m or 2026-01-31T08:00Z, +N or -N records from the
-committed offset, or a file that was written by `chronik group describe GROUP -f json`.";
+committed offset, or a file that was written by `chronik group describe GROUP -f json`.
+
+A share group gets new start offsets, and delivers all records after them again.";
 
 /// Arguments of `group seek`.
 #[derive(Args, Debug)]
@@ -38,6 +40,9 @@ pub struct SeekArgs {
     /// Only this topic, or one partition of it; the group needs no committed offsets for it
     #[arg(long = "topic", value_name = "TOPIC[:PARTITION]")]
     topics: Vec<TopicPart>,
+    /// Create a share group if the group does not exist
+    #[arg(long)]
+    share: bool,
     /// Only show the new offsets
     #[arg(long)]
     dry_run: bool,
@@ -88,12 +93,13 @@ const COLUMNS: [Column<Move>; 5] = [
 
 pub(super) async fn run(context: &Context, args: &SeekArgs) -> Result<()> {
     let client = context.client().await?;
-    let group = [args.group.clone()];
-    let committed = client.committed_offsets(&group).await?.into_iter().next();
-    let committed = committed.map_or_else(|| Ok(GroupOffsets::new()), |(_, offsets)| offsets);
-    let committed =
-        committed.map_err(|rejection| rejection.about(format!("group {}", args.group)))?;
-    let partitions = partitions(&client, args, &committed).await?;
+    let default = if args.share { GroupType::Share } else { GroupType::Classic };
+    let (kind, committed) = groups::find(&client, &args.group, default).await?;
+    if args.share && kind != GroupType::Share {
+        let text = format!("group {} is a {} group, not a share group", args.group, kind.name());
+        return Err(Failure::other(text).help("A share group needs a name of its own."));
+    }
+    let partitions = partitions(&client, args, kind, &committed).await?;
     let moves = match &args.to {
         Target::File(path) => {
             let saved = read_file(context, path, &args.topics)?;
@@ -119,7 +125,7 @@ pub(super) async fn run(context: &Context, args: &SeekArgs) -> Result<()> {
     }
     let preview = table(&COLUMNS, &moves, context.output.width());
     context.confirm_loss(&format!("{preview}\nMove group {}?", args.group), "yes", args.yes)?;
-    let results = groups::commit(&client, &args.group, &moves).await?;
+    let results = groups::commit(&client, &args.group, kind, &moves).await?;
     let total = results.len();
     let failures = results.into_iter().filter_map(|(partition, result)| {
         let rejection = result.err()?;
@@ -138,11 +144,12 @@ pub(super) async fn run(context: &Context, args: &SeekArgs) -> Result<()> {
 async fn partitions(
     client: &Client,
     args: &SeekArgs,
-    committed: &GroupOffsets,
+    kind: GroupType,
+    committed: &GroupPositions,
 ) -> Result<Vec<PartitionName>> {
     if args.topics.is_empty() {
         if committed.is_empty() && matches!(args.to, Target::Place(_)) {
-            let message = format!("group {} has no committed offsets", args.group);
+            let message = format!("group {} has no {}", args.group, groups::offsets_name(kind));
             return Err(Failure::new(Exit::NotFound, message)
                 .help("Add `--topic TOPIC` to create the first ones."));
         }

@@ -18,6 +18,9 @@ struct Output<'a> {
     key: Option<Content<'a>>,
     value: Option<Content<'a>>,
     headers: Vec<OutputHeader<'a>>,
+    /// The attempt, in a share group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    delivery_count: Option<i16>,
 }
 
 #[derive(Serialize)]
@@ -47,7 +50,7 @@ fn content(bytes: Option<&Bytes>) -> Option<Content<'_>> {
 }
 
 /// Appends the record as one line.
-pub(crate) fn write(out: &mut Vec<u8>, consumed: &ConsumedRecord) {
+pub(crate) fn write(out: &mut Vec<u8>, consumed: &ConsumedRecord, delivery_count: Option<i16>) {
     let record = &consumed.record;
     let output = Output {
         topic: &consumed.partition.topic,
@@ -64,6 +67,7 @@ pub(crate) fn write(out: &mut Vec<u8>, consumed: &ConsumedRecord) {
                 value: content(header.value.as_ref()),
             })
             .collect(),
+        delivery_count,
     };
     // Writing to memory does not fail.
     let _ = serde_json::to_writer(&mut *out, &output);
@@ -83,7 +87,7 @@ mod tests {
         let partition = PartitionName::new("t", 3);
         let consumed = ConsumedRecord { partition, offset: 1042, record: record.clone() };
         let mut line = Vec::new();
-        write(&mut line, &consumed);
+        write(&mut line, &consumed, None);
         String::from_utf8(line).unwrap()
     }
 

@@ -44,6 +44,8 @@ struct Line {
     _timestamp_type: Option<IgnoredAny>,
     #[serde(rename = "broker")]
     _broker: Option<IgnoredAny>,
+    #[serde(rename = "delivery_count")]
+    _delivery_count: Option<IgnoredAny>,
 }
 
 fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Option<T>, D::Error> {

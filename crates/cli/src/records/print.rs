@@ -44,6 +44,7 @@ enum Form {
 enum TemplatePart {
     Text(Vec<u8>),
     Field(WriteField),
+    DeliveryCount,
 }
 
 /// Appends a field of a record to the output.
@@ -72,6 +73,12 @@ impl RecordPrinter {
 
     /// Adds a record to the output.
     pub fn print(&mut self, consumed: &ConsumedRecord) -> Result<()> {
+        self.add(consumed, None)?;
+        if self.buffer.len() >= BUFFER_BYTES { self.flush() } else { Ok(()) }
+    }
+
+    /// Adds a record without writing it. Only share groups have a `delivery_count`.
+    pub fn add(&mut self, consumed: &ConsumedRecord, delivery_count: Option<i16>) -> Result<()> {
         let out = &mut self.buffer;
         match &self.form {
             Form::Value => {
@@ -79,41 +86,60 @@ impl RecordPrinter {
                 out.push(b'\n');
             }
             Form::Line { times, with_topic, with_headers } => {
-                line(out, consumed, times, *with_topic, *with_headers);
+                line(out, (consumed, delivery_count), times, *with_topic, *with_headers);
             }
-            Form::Json => json::write(out, consumed),
-            Form::Yaml => yaml(out, consumed)?,
+            Form::Json => json::write(out, consumed, delivery_count),
+            Form::Yaml => yaml(out, consumed, delivery_count)?,
             Form::Template(parts) => {
                 for part in parts {
                     match part {
                         TemplatePart::Text(text) => out.extend_from_slice(text),
                         TemplatePart::Field(write) => write(consumed, out),
+                        TemplatePart::DeliveryCount => match delivery_count {
+                            Some(count) => number(i64::from(count), out),
+                            None => out.push(b'-'),
+                        },
                     }
                 }
             }
         }
-        if self.buffer.len() >= BUFFER_BYTES { self.flush() } else { Ok(()) }
+        Ok(())
+    }
+
+    /// The size of the records that are not written yet.
+    pub fn buffered_bytes(&self) -> usize {
+        self.buffer.len()
     }
 
     /// Writes the buffered output.
     pub fn flush(&mut self) -> Result<()> {
-        if self.buffer.is_empty() {
-            return Ok(());
-        }
-        // Contents of records are written unchanged, so that colours are removed only from our own lines.
-        match self.has_lines() {
-            true => anstream::stdout().lock().write_all(&self.buffer)?,
-            false => io::stdout().lock().write_all(&self.buffer)?,
-        }
-        io::stdout().flush()?;
+        write(&self.buffer, self.has_lines())?;
         self.buffer.clear();
         Ok(())
     }
+
+    /// Writes the buffered output on another thread, because the reader of a pipe can take any time.
+    pub fn flush_in_background(&mut self) -> impl Future<Output = io::Result<()>> + use<> {
+        let (bytes, has_lines) = (std::mem::take(&mut self.buffer), self.has_lines());
+        chronik_env::blocking(move || write(&bytes, has_lines))
+    }
+}
+
+fn write(bytes: &[u8], has_lines: bool) -> io::Result<()> {
+    if bytes.is_empty() {
+        return Ok(());
+    }
+    // Contents of records are written unchanged, so that colours are removed only from our own lines.
+    match has_lines {
+        true => anstream::stdout().lock().write_all(bytes)?,
+        false => io::stdout().lock().write_all(bytes)?,
+    }
+    io::stdout().flush()
 }
 
 fn line(
     out: &mut Vec<u8>,
-    consumed: &ConsumedRecord,
+    (consumed, delivery_count): (&ConsumedRecord, Option<i16>),
     times: &TimeFormat,
     with_topic: bool,
     with_headers: bool,
@@ -125,6 +151,9 @@ fn line(
         text.push_str(&format!("{}  ", partition.topic));
     }
     text.push_str(&format!("{}:{offset}  ", partition.partition));
+    if let Some(attempt @ 2..) = delivery_count {
+        text.push_str(&format!("{warn}attempt {attempt}{warn:#}  ", warn = style::WARN));
+    }
     match record.key.as_deref() {
         Some(key) => text.push_str(&format!("{name}{}{name:#}  ", printable(key))),
         None => text.push_str(&format!("{quiet}-{quiet:#}  ")),
@@ -150,9 +179,9 @@ fn headers(record: &Record) -> Vec<u8> {
 }
 
 /// One YAML document with the fields of the JSON output.
-fn yaml(out: &mut Vec<u8>, consumed: &ConsumedRecord) -> Result<()> {
+fn yaml(out: &mut Vec<u8>, consumed: &ConsumedRecord, delivery_count: Option<i16>) -> Result<()> {
     let mut line = Vec::new();
-    json::write(&mut line, consumed);
+    json::write(&mut line, consumed, delivery_count);
     let failed = |error: &dyn std::fmt::Display| Failure::other(format!("output: {error}"));
     let value: serde_json::Value = serde_json::from_slice(&line).map_err(|error| failed(&error))?;
     let text = serde_saphyr::to_string(&value).map_err(|error| failed(&error))?;
@@ -163,11 +192,13 @@ fn yaml(out: &mut Vec<u8>, consumed: &ConsumedRecord) -> Result<()> {
 fn resolve(template: &Template) -> Result<Vec<TemplatePart>> {
     let part = |part: &Part| match part {
         Part::Text(text) => Ok(TemplatePart::Text(text.clone())),
+        Part::Field(name) if name == DELIVERY_COUNT => Ok(TemplatePart::DeliveryCount),
         Part::Field(name) => {
             let field = FIELDS.iter().find(|(known, _)| known == name);
             let field = field.map(|(_, write)| TemplatePart::Field(*write));
             field.ok_or_else(|| {
-                let known: Vec<&str> = FIELDS.iter().map(|(name, _)| *name).collect();
+                let known: Vec<&str> =
+                    FIELDS.iter().map(|(name, _)| *name).chain([DELIVERY_COUNT]).collect();
                 Failure::usage(format!("the template contains the unknown field `{name}`"))
                     .help(format!("The fields are {}.", known.join(", ")))
             })
@@ -176,7 +207,9 @@ fn resolve(template: &Template) -> Result<Vec<TemplatePart>> {
     template.parts.iter().map(part).collect()
 }
 
-/// The fields of a template, with the names of the JSON output.
+const DELIVERY_COUNT: &str = "delivery_count";
+
+/// The other fields of a template, with the names of the JSON output.
 const FIELDS: &[(&str, WriteField)] = &[
     ("topic", |one, out| out.extend_from_slice(one.partition.topic.as_bytes())),
     ("partition", |one, out| number(i64::from(one.partition.partition), out)),

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use chronik_admin::status::Node;
-use chronik_client::{Client, Metadata, PartitionName, Topics};
+use chronik_admin::{groups, status::Node};
+use chronik_client::{Client, GroupListing, GroupType, Metadata, PartitionName, Topics};
 use chronik_types::Monotonic;
 
 use crate::{
@@ -41,7 +41,7 @@ pub(super) struct Snapshot {
     metadata: Metadata,
     ends: Ends,
     lags: BTreeMap<String, Vec<PartitionLag>>,
-    states: BTreeMap<String, String>,
+    groups: BTreeMap<String, GroupListing>,
     /// New records per second, by topic.
     rates: BTreeMap<String, i64>,
     /// Change of the lag per second, by group.
@@ -55,13 +55,10 @@ impl Snapshot {
         let partitions = metadata.topics.iter().flat_map(extent::partitions);
         let ends = lag::read_ends(client, partitions).await?;
         let groups = client.list_groups_once().await?;
-        let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
-        let committed = client.committed_offsets(&ids).await?;
-        let committed =
-            committed.into_iter().filter_map(|(group, offsets)| Some((group, offsets.ok()?)));
-        let mut lags = lag::compare(&committed.collect(), |partition| ends.get(partition).copied());
+        let committed = groups::positions_of_listed(client, &groups).await?;
+        let mut lags = lag::compare(&committed, |partition| ends.get(partition).copied());
         lag::exclude_deleted(client, &mut lags).await?;
-        let states = groups.into_iter().map(|group| (group.id, group.state.unwrap_or_default()));
+        let groups = groups.into_iter().map(|group| (group.id.clone(), group));
         let mut snapshot = Self {
             time: context.env.clock.monotonic(),
             cluster: metadata.cluster_id.clone().unwrap_or_default(),
@@ -70,7 +67,7 @@ impl Snapshot {
             metadata,
             ends,
             lags,
-            states: states.collect(),
+            groups: groups.collect(),
             rates: BTreeMap::new(),
             lag_changes: BTreeMap::new(),
         };
@@ -103,7 +100,7 @@ impl Snapshot {
         match view {
             View::Nodes => &["STATE", "LEADS", "IN SYNC", "ADDRESS"],
             View::Topics => &["PARTITIONS", "RECORDS/S", "GROUPS", "LAG"],
-            View::Groups => &["STATE", "TOPICS", "LAG", "CHANGE/S"],
+            View::Groups => &["TYPE", "STATE", "TOPICS", "LAG", "CHANGE/S"],
         }
     }
 
@@ -142,8 +139,10 @@ impl Snapshot {
                     topics.dedup();
                     let change = self.lag_changes.get(name).copied();
                     let sign = if change > Some(0) { "+" } else { "" };
+                    let listed = self.groups.get(name);
                     let cells = vec![
-                        self.states.get(name).cloned().unwrap_or_default(),
+                        listed.map_or("-", |group| group.kind.name()).to_owned(),
+                        listed.and_then(|group| group.state.clone()).unwrap_or_default(),
                         topics.len().to_string(),
                         known(lag),
                         format!("{sign}{}", known(change)),
@@ -186,7 +185,10 @@ impl Snapshot {
                         one.lag.map_or_else(|| "-".to_owned(), count),
                     ],
                 });
-                (&["COMMITTED", "END", "LAG"], lines.collect())
+                match self.groups.get(name).map(|group| group.kind) {
+                    Some(GroupType::Share) => (&["START", "END", "LAG"], lines.collect()),
+                    _ => (&["COMMITTED", "END", "LAG"], lines.collect()),
+                }
             }
         }
     }

@@ -2,8 +2,11 @@
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
-use chronik_admin::retention::{self, Retention};
-use chronik_client::{Client, GroupOffsets, Isolation, PartitionName, Topic};
+use chronik_admin::{
+    groups,
+    retention::{self, Retention},
+};
+use chronik_client::{Client, GroupPositions, Isolation, PartitionName, Topic};
 use clap::Args;
 use serde::Serialize;
 
@@ -184,12 +187,9 @@ async fn group_rows(context: &Context, client: &Client, topic: &Topic) -> Result
 pub(super) async fn group_offsets(
     client: &Client,
     topic: &str,
-) -> Result<BTreeMap<String, GroupOffsets>> {
-    let groups: Vec<String> =
-        client.list_groups().await?.into_iter().map(|group| group.id).collect();
-    let committed = client.committed_offsets(&groups).await?;
-    let of_topic = committed.into_iter().filter_map(|(group, offsets)| {
-        let mut offsets = offsets.ok()?;
+) -> Result<BTreeMap<String, GroupPositions>> {
+    let committed = groups::positions_of_listed(client, &client.list_groups().await?).await?;
+    let of_topic = committed.into_iter().filter_map(|(group, mut offsets)| {
         offsets.retain(|partition, _| *partition.topic == *topic);
         (!offsets.is_empty()).then_some((group, offsets))
     });

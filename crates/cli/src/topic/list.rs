@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use chronik_admin::groups;
 use chronik_client::{Client, PartitionName, Topics};
 use clap::{Args, ValueEnum};
 use regex::Regex;
@@ -114,11 +115,7 @@ async fn add_details(client: &Client, listed: &mut [Listed]) -> Result<()> {
     let sizes = sizes::read(client).await?;
     let targets: Vec<Target> = listed.iter().map(|row| Target::Topic(row.topic.clone())).collect();
     let policies = settings::describe(client, &targets, Some(&["cleanup.policy"])).await?;
-    let groups: Vec<String> =
-        client.list_groups().await?.into_iter().map(|group| group.id).collect();
-    let committed = client.committed_offsets(&groups).await?;
-    let committed: BTreeMap<_, _> =
-        committed.into_iter().filter_map(|(group, offsets)| Some((group, offsets.ok()?))).collect();
+    let committed = groups::positions_of_listed(client, &client.list_groups().await?).await?;
     let mut lags: HashMap<String, (usize, i64)> = HashMap::new();
     for partitions in lag::read(client, &committed).await?.values() {
         let mut topics: BTreeMap<&str, i64> = BTreeMap::new();

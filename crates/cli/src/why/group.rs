@@ -3,16 +3,21 @@
 use std::time::Duration;
 
 use chronik_admin::{
-    findings::{CONSUMER_CHECKS, GROUP_CHECKS, Trend, findings_of_group, is_behind},
+    findings::{
+        CONSUMER_CHECKS, QUEUE_CHECKS, Trend, checks_of_group, findings_of_group,
+        findings_of_topics, is_behind,
+    },
     groups::{self, Description},
     history::Scope,
     retention::{self, Retention},
 };
-use chronik_client::Client;
+use chronik_client::{Client, GroupType};
 use clap::Args;
 
-use super::{Diagnosis, console, history::Period, observe};
-use crate::{context::Context, failure::Result, group::summary, units::parse_duration};
+use super::{Diagnosis, history::Period, observe};
+use crate::{
+    console_api, context::Context, failure::Result, group::summary, units::parse_duration,
+};
 
 /// Arguments of `why group`.
 #[derive(Args, Debug)]
@@ -23,7 +28,8 @@ pub struct GroupArgs {
     /// How long the progress of a late group is measured. Most consumers commit every 5 s
     #[arg(long = "for", value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
     time: Duration,
-    /// The console of a Chronik Stream node, which also knows how fast the consumers fetch
+    /// The console of a Chronik Stream node, which also knows how fast the consumers fetch, and the locks and
+    /// retries of a share group
     #[arg(long, value_name = "URL", env = "CHRONIK_CONSOLE", hide_env = true)]
     console: Option<String>,
     #[command(flatten)]
@@ -47,12 +53,18 @@ pub(super) async fn diagnose(context: &Context, args: &GroupArgs) -> Result<Diag
     let of_topic = |name: &str| -> Option<&Retention> {
         retention.get(topics.iter().position(|topic| *topic == name)?)
     };
-    let mut findings = findings_of_group(&group, of_topic, trend);
-    let mut checks = GROUP_CHECKS.to_vec();
+    let mut findings = findings_of_topics(&client, &group).await?;
+    findings.extend(findings_of_group(&group, of_topic, trend));
+    let mut checks = checks_of_group(group.group_type());
     if let Some(url) = &args.console {
-        findings
-            .append(&mut console::get(context, url, &["groups", &args.group, "consumers"]).await?);
-        checks.extend(CONSUMER_CHECKS);
+        findings.append(
+            &mut console_api::get(context, url, &["groups", &args.group, "consumers"]).await?,
+        );
+        checks.extend(if group.group_type() == GroupType::Share {
+            QUEUE_CHECKS
+        } else {
+            CONSUMER_CHECKS
+        });
     }
     let about = format!("group/{}", args.group);
     let objects = topics.iter().map(|topic| format!("topic/{topic}")).chain([about.clone()]);

@@ -8,8 +8,8 @@ use chronik_types::HostPort;
 use clap::Args;
 use serde::Deserialize;
 
-use super::{Diagnosis, console, history::Period};
-use crate::{context::Context, failure::Result};
+use super::{Diagnosis, history::Period};
+use crate::{console_api, context::Context, failure::Result};
 
 /// The default port of `admin.listener`.
 const CONSOLE_PORT: u16 = 9644;
@@ -43,6 +43,6 @@ pub(super) async fn diagnose(context: &Context, args: &LatencyArgs) -> Result<Di
         let host = context.bootstrap().first().map(|first| first.host.clone()).unwrap_or_default();
         format!("http://{}", HostPort { host, port: CONSOLE_PORT })
     });
-    let Latency { state, findings } = console::get(context, &url, &["latency"]).await?;
+    let Latency { state, findings } = console_api::get(context, &url, &["latency"]).await?;
     Ok(Diagnosis { about, state, findings, checks: LATENCY_CHECKS.to_vec(), history: None })
 }

@@ -1,4 +1,4 @@
-//! Consumer groups: list, description, moves and deletion.
+//! Groups: list, description, settings, moves and deletion.
 
 use std::sync::Arc;
 
@@ -8,10 +8,13 @@ use axum::{
 };
 use chronik_admin::{
     extent,
-    findings::{Finding, Trend, findings_of_consumers, findings_of_group, is_behind},
+    findings::{
+        Finding, Trend, findings_of_consumers, findings_of_group, findings_of_topics, is_behind,
+    },
     groups::{self, Description, Destination, Move},
+    settings::{self, Setting, Target},
 };
-use chronik_client::{GroupOffsets, PartitionName, Rejection, Topics};
+use chronik_client::{GroupType, PartitionName, Rejection, Topics};
 use chronik_types::{ErrorCode, Timestamp};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -20,6 +23,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use super::{
     Caller, DONE, Done,
     list::{ListQuery, Order, Page},
+    settings::Changes,
 };
 
 use crate::{
@@ -41,6 +45,7 @@ enum Sort {
     BehindMs,
     Members,
     State,
+    Kind,
 }
 
 /// A group in the list.
@@ -48,8 +53,8 @@ enum Sort {
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct GroupRow {
     group: String,
-    /// `classic`, `consumer` or `share`.
-    kind: String,
+    /// `classic`, `consumer`, `share` or `streams`.
+    kind: &'static str,
     state: Option<String>,
     members: Option<usize>,
     topics: Option<usize>,
@@ -65,7 +70,6 @@ pub(crate) struct GroupRow {
 pub(crate) struct GroupDetail {
     #[serde(flatten)]
     description: Description,
-    kind: String,
     /// The node that manages the group.
     coordinator: Option<i32>,
     lag_history: Series,
@@ -80,6 +84,8 @@ pub(crate) fn routes() -> OpenApiRouter {
         .routes(routes!(describe, delete))
         .routes(routes!(describe_consumers))
         .routes(routes!(seek))
+        .routes(routes!(forget))
+        .routes(routes!(describe_settings, alter_settings))
 }
 
 /// Lists the groups.
@@ -99,7 +105,7 @@ async fn list(
     };
     let row = |group: &GroupState| GroupRow {
         group: group.id.to_string(),
-        kind: group.kind.clone(),
+        kind: group.kind.name(),
         state: group.state.clone(),
         members: group.members,
         topics: group.topics,
@@ -116,6 +122,7 @@ async fn list(
 fn order(sort: Sort, group: &GroupState) -> Order<'_> {
     match sort {
         Sort::Group => Order::Text(&group.id),
+        Sort::Kind => Order::Text(group.kind.name()),
         Sort::Lag => Order::of(group.total.lag),
         Sort::BehindMs => Order::of(group.total.behind_ms),
         Sort::Members => group.members.map_or(Order::Unknown, |count| Order::Number(count as f64)),
@@ -143,14 +150,14 @@ async fn describe(
         let history = view.history.lock();
         (history.figure(&key, lag, query.hours), history.slope(&key, GROWTH_STEPS))
     };
-    let mut findings = findings_of_group(
+    let mut findings = findings_of_topics(client, &description).await?;
+    findings.extend(findings_of_group(
         &description,
         |topic| snapshot.topic(topic).map(|topic| &topic.retention),
         growth.map(|growth| Trend { growth, is_stalled: false }),
-    );
+    ));
     findings.extend(diagnose_consumers(&view, &description).await?);
     Ok(Json(GroupDetail {
-        kind: snapshot.group(&id).map_or_else(|| "classic".to_owned(), |group| group.kind.clone()),
         coordinator: snapshot.nodes.iter().find(is_coordinator).map(|node| node.id),
         lag_history: figure.series,
         lag_growth: growth.map(Measure),
@@ -186,6 +193,42 @@ async fn delete(Extension(view): Caller, Path(group): Path<String>) -> Result<Js
     Ok(DONE)
 }
 
+/// Deletes the offsets of a group in one topic.
+#[utoipa::path(delete, path = "/groups/{group}/topics/{topic}", responses((status = OK, body = Done)))]
+async fn forget(
+    Extension(view): Caller,
+    Path((group, name)): Path<(String, String)>,
+) -> Result<Json<Done>> {
+    let client = view.client().await?;
+    let (kind, _) = groups::find(client, &group, GroupType::Classic).await?;
+    let metadata = client.metadata(Topics::Named(&[&name])).await?;
+    let topic = metadata.topic(&name).ok_or(ErrorCode::UnknownTopicOrPartition);
+    let topic = topic.and_then(|one| if one.error.is_error() { Err(one.error) } else { Ok(one) });
+    let topic = topic.map_err(|code| Rejection::from(code).about(format!("topic {name}")))?;
+    groups::forget(client, &group, kind, topic).await?;
+    view.changed().await;
+    Ok(DONE)
+}
+
+/// Lists the settings of a group.
+#[utoipa::path(get, path = "/groups/{group}/settings", responses((status = OK, body = Vec<Setting>)))]
+async fn describe_settings(
+    Extension(view): Caller,
+    Path(group): Path<String>,
+) -> Result<Json<Vec<Setting>>> {
+    Ok(Json(settings::describe_one(view.client().await?, &Target::Group(group)).await?))
+}
+
+/// Changes settings of a group.
+#[utoipa::path(patch, path = "/groups/{group}/settings", responses((status = OK, body = Done)))]
+async fn alter_settings(
+    Extension(view): Caller,
+    Path(group): Path<String>,
+    Json(changes): Json<Changes>,
+) -> Result<Json<Done>> {
+    changes.apply(&view, &Target::Group(group)).await
+}
+
 #[derive(Debug, Deserialize, ToSchema)]
 struct Seek {
     topic: Option<String>,
@@ -203,7 +246,7 @@ pub(crate) struct Moves {
     moves: Vec<Move>,
 }
 
-/// Moves the committed offsets of a group.
+/// Moves the committed offsets of a group, or the start offsets of a share group.
 #[utoipa::path(post, path = "/groups/{group}/seek", responses((status = OK, body = Moves)))]
 async fn seek(
     Extension(view): Caller,
@@ -214,10 +257,7 @@ async fn seek(
         ApiError::invalid(format!("`{}` is not start, end, an offset, +N, -N or @TIME", seek.to))
     })?;
     let client = view.client().await?;
-    let committed =
-        client.committed_offsets(std::slice::from_ref(&group)).await?.into_iter().next();
-    let committed = committed.map_or_else(|| Ok(GroupOffsets::new()), |(_, offsets)| offsets);
-    let committed = committed.map_err(|rejection| rejection.about(format!("group {group}")))?;
+    let (kind, committed) = groups::find(client, &group, GroupType::Classic).await?;
     let mut partitions: Vec<PartitionName> = match &seek.topic {
         None => committed.keys().cloned().collect(),
         Some(name) => {
@@ -230,14 +270,16 @@ async fn seek(
         let missing = Rejection::from(ErrorCode::UnknownTopicOrPartition);
         return Err(match &seek.topic {
             Some(topic) => missing.about(format!("topic {topic}")).into(),
-            None => ApiError::invalid(format!("group {group} has no committed offsets"))
-                .hint("Select a topic to create the first ones."),
+            None => {
+                ApiError::invalid(format!("group {group} has no {}", groups::offsets_name(kind)))
+                    .hint("Select a topic to create the first ones.")
+            }
         });
     }
     let moves = groups::plan_seek(client, to, &partitions, &committed).await?;
     let moves = moves.map_err(|refusal| ApiError::invalid(refusal.message).hint(refusal.help))?;
     if !seek.dry_run {
-        check(groups::commit(client, &group, &moves).await?)?;
+        check(groups::commit(client, &group, kind, &moves).await?)?;
         view.changed().await;
     }
     Ok(Json(Moves { moves }))

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Reads a document of the API at `url`, with the login of the command.
-pub(super) async fn get<T: DeserializeOwned>(
+pub(crate) async fn get<T: DeserializeOwned>(
     context: &Context,
     url: &str,
     path: &[&str],
