@@ -16,6 +16,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("planner", &[]),
     ("controller", &["types", "metadata", "config-keys", "security", "planner"]),
     ("coordinator", &["types", "protocol", "metadata", "config-keys"]),
+    ("share", &["types", "coordinator"]),
     ("replication", &["types", "protocol"]),
     ("raft", &["types", "protocol", "env", "journal", "log", "metadata", "peer"]),
     ("net", &["types", "protocol", "env", "config", "security"]),
@@ -38,6 +39,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "controller",
             "coordinator",
             "replication",
+            "share",
             "security",
             "raft",
             "net",
@@ -80,6 +82,7 @@ const PURE: &[&str] = &[
     "controller",
     "coordinator",
     "replication",
+    "share",
 ];
 /// What a pure crate must not depend on.
 const ACTING: &[&str] = &["tokio", "rustix", "chronik-env", "parking_lot", "rand", "tracing"];

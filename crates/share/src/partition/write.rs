@@ -1,0 +1,151 @@
+//! Stored state of a share partition: its load, and the writes of changes.
+
+use std::time::Duration;
+
+use chronik_coordinator::share_state::{StateChange, StoredDelivery, StoredRange};
+use chronik_types::{Monotonic, Offset};
+
+use super::{SharePartition, available_after};
+use crate::ranges::{
+    DeadLetterCause, Delivery, Outcome, Ranges, RecordState, Span, WriteStatus, len,
+};
+use crate::{Counts, ShareConfig, mutations};
+
+impl SharePartition {
+    /// A share partition with the stored state. Records between the ranges are available. Retry delays start again,
+    /// because their ends are not stored.
+    #[must_use]
+    pub fn load(
+        start: Offset,
+        stored: &[StoredRange],
+        now: Monotonic,
+        config: &ShareConfig,
+    ) -> Self {
+        let ranges = Ranges::new(start);
+        let counts = Counts::default();
+        let mut this = Self { ranges, next_deadline: None, has_unwritten: false, counts };
+        for range in stored {
+            let (span, count) = (range.first..range.last.next(), range.delivery_count);
+            let state = match range.state {
+                StoredDelivery::Available => available_after(count, now, config),
+                // The cause is not stored.
+                StoredDelivery::Archiving if count >= config.delivery_limit => {
+                    RecordState::Archiving(DeadLetterCause::OutOfAttempts)
+                }
+                StoredDelivery::Archiving => RecordState::Archiving(DeadLetterCause::Rejected),
+                StoredDelivery::Acknowledged => RecordState::Acknowledged,
+                StoredDelivery::Archived => RecordState::Archived,
+            };
+            let loaded =
+                written(&Delivery { state, count, batch_len: len(&span), ..Delivery::NEW });
+            let from = if mutations::complete_gaps() { this.ranges.end() } else { span.start };
+            this.ranges.extend_to(span.end);
+            this.change(from..span.start, |_, _, gap| Some(gap.with(RecordState::Archived)));
+            this.change(span, |_, _, _| Some(loaded.clone()));
+        }
+        this.advance_start();
+        this
+    }
+
+    /// Whether [`Self::begin_write`] has changes to return.
+    #[must_use]
+    pub fn has_unwritten(&self) -> bool {
+        self.has_unwritten
+    }
+
+    /// The changes that are not written, with the start offset that results from them. [`Self::end_write`] must follow
+    /// before the next call.
+    pub fn begin_write(&mut self) -> StateChange {
+        let start = self.expected_start();
+        let changed = self.ranges.within(start..self.ranges.end());
+        let changed = changed.filter(|(_, delivery)| delivery.write == WriteStatus::Unwritten);
+        let mut ranges: Vec<StoredRange> = Vec::new();
+        for next in changed.map(|(span, delivery)| stored(&span, delivery)) {
+            let is_continued = |last: &StoredRange| {
+                (last.last.next(), last.state, last.delivery_count)
+                    == (next.first, next.state, next.delivery_count)
+            };
+            match ranges.last_mut().filter(|last| is_continued(last)) {
+                Some(last) => last.last = next.last,
+                None => ranges.push(next),
+            }
+        }
+        self.change(self.ranges.all(), |_, _, delivery| {
+            let is_included = delivery.write == WriteStatus::Unwritten;
+            is_included.then(|| Delivery { write: WriteStatus::Writing, ..delivery.clone() })
+        });
+        self.has_unwritten = false;
+        if mutations::advance_start_before_write() {
+            self.ranges.remove_below(start);
+        }
+        StateChange { start: Some(start), ranges }
+    }
+
+    /// Applies the result of the write in flight. After a failure, the records of its acknowledgements are acquired
+    /// again, and its other changes become part of the next write.
+    pub fn end_write(&mut self, is_written: bool) {
+        self.change(self.ranges.all(), |counts, records, delivery| {
+            if delivery.write != WriteStatus::Writing {
+                return None;
+            }
+            Some(match (is_written, &delivery.pending) {
+                (true, None) => written(delivery),
+                (true, Some((outcome, _))) => {
+                    count(counts, records, *outcome, &delivery.state);
+                    written(delivery)
+                }
+                (false, None) => delivery.changed_to(delivery.state.clone()),
+                (false, Some((_, lock))) => {
+                    let mut lock = lock.clone();
+                    if mutations::lose_lock_after_failed_write() {
+                        lock.deadline = Monotonic(Duration::MAX);
+                    }
+                    written(&delivery.with(RecordState::Acquired(lock)))
+                }
+            })
+        });
+        self.advance_start();
+    }
+
+    fn advance_start(&mut self) {
+        let is_done = |state: &Delivery| state.is_complete() && state.write == WriteStatus::Written;
+        let done = self.ranges.iter().take_while(|(_, delivery)| is_done(delivery)).last();
+        if let Some(end) = done.map(|(span, _)| span.end) {
+            self.ranges.remove_below(end);
+        }
+    }
+}
+
+fn written(delivery: &Delivery) -> Delivery {
+    // Completed ranges can then be joined.
+    let batch_len = if delivery.is_complete() { 0 } else { delivery.batch_len };
+    Delivery { batch_len, write: WriteStatus::Written, pending: None, ..delivery.clone() }
+}
+
+fn stored(span: &Span, delivery: &Delivery) -> StoredRange {
+    let (state, delivery_count) = match delivery.state {
+        RecordState::Available | RecordState::Delayed(_) => {
+            (StoredDelivery::Available, delivery.count)
+        }
+        // The previous delivery has failed, and the next one began before that was written.
+        RecordState::Acquired(_) => (StoredDelivery::Available, delivery.count - 1),
+        RecordState::Archiving(_) => (StoredDelivery::Archiving, delivery.count),
+        RecordState::Acknowledged => (StoredDelivery::Acknowledged, delivery.count),
+        RecordState::Archived => (StoredDelivery::Archived, delivery.count),
+    };
+    StoredRange { first: span.start, last: Offset(span.end.0 - 1), state, delivery_count }
+}
+
+fn count(counts: &mut Counts, records: u64, outcome: Outcome, state: &RecordState) {
+    match outcome {
+        Outcome::Gap => {}
+        Outcome::Accept => counts.accepted += records,
+        Outcome::Reject => counts.rejected += records,
+        Outcome::Release => {
+            counts.released += records;
+            if matches!(state, RecordState::Archiving(_) | RecordState::Archived) {
+                counts.out_of_attempts += records;
+            }
+        }
+    }
+}
