@@ -25,10 +25,10 @@ RECORD_BYTES = 1000
 PERCENTILES = [50, 75, 90, 95, 97.5, 99, 99.5, 99.75, 99.9]
 
 
-def prepare(directory):
+def prepare(directory, is_built=False):
     """Installs Kafka and builds Chronik. Brokers will have their data in `directory`."""
     subprocess.run([KAFKA_SH, "install"], check=True)
-    if CHRONIK.is_relative_to(rig.ROOT / "target"):
+    if not is_built and CHRONIK.is_relative_to(rig.ROOT / "target"):
         rig.build()
     tempfile.tempdir = str(directory)
 

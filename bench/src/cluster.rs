@@ -1,7 +1,7 @@
 //! Cluster operations for the measurements: leaders, coordinators, topics, configurations.
 
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use chronik_client::{Client, Connection, ConnectionOptions, Metadata, Options, Partition, Topics};
 use chronik_env::Env;
@@ -10,7 +10,7 @@ use chronik_protocol::messages::{
     FindCoordinatorRequest, IncrementalAlterConfigsAlterableConfig, IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResource,
 };
-use chronik_types::HostPort;
+use chronik_types::{HostPort, Uuid};
 
 use crate::failed::{Failed, Retries, check_code};
 
@@ -18,6 +18,7 @@ const DELETE_TOPICS_VERSION: i16 = 5;
 const FIND_COORDINATOR_VERSION: i16 = 4;
 const TOPIC_RESOURCE: i8 = 2;
 const BROKER_RESOURCE: i8 = 4;
+const GROUP_RESOURCE: i8 = 32;
 /// Key types of [`coordinator`].
 pub const GROUP: i8 = 0;
 pub const TRANSACTION: i8 = 1;
@@ -30,6 +31,16 @@ const CLIENT_ID: &str = "chronik-bench";
 
 pub fn host_port(address: SocketAddr) -> HostPort {
     HostPort { host: address.ip().to_string(), port: address.port() }
+}
+
+/// A name for a topic or a group that no earlier measurement has used.
+pub fn unique_name(stem: &str) -> Result<String, Failed> {
+    Ok(format!("bench-{stem}-{}", UNIX_EPOCH.elapsed()?.as_micros()))
+}
+
+/// An ID of the form that Kafka's client uses. The order of the IDs is not that of the numbers.
+pub fn member_id(number: usize) -> String {
+    Uuid::from_entropy((number as u128).reverse_bits().to_be_bytes()).to_string()
 }
 
 /// A connection for measured requests, which are neither routed nor repeated.
@@ -186,6 +197,27 @@ pub async fn set_config(
     key: &str,
     value: &str,
 ) -> Result<(), Failed> {
+    let resource_type = if topic.is_some() { TOPIC_RESOURCE } else { BROKER_RESOURCE };
+    alter_config(bootstrap, resource_type, topic.unwrap_or_default(), key, value).await
+}
+
+/// Sets a configuration key of a group.
+pub async fn set_group_config(
+    bootstrap: SocketAddr,
+    group: &str,
+    key: &str,
+    value: &str,
+) -> Result<(), Failed> {
+    alter_config(bootstrap, GROUP_RESOURCE, group, key, value).await
+}
+
+async fn alter_config(
+    bootstrap: SocketAddr,
+    resource_type: i8,
+    name: &str,
+    key: &str,
+    value: &str,
+) -> Result<(), Failed> {
     let client = client(controller(bootstrap).await?).await?;
     let config = IncrementalAlterConfigsAlterableConfig {
         name: key.into(),
@@ -193,8 +225,8 @@ pub async fn set_config(
         value: Some(value.into()),
     };
     let resource = IncrementalAlterConfigsResource {
-        resource_type: if topic.is_some() { TOPIC_RESOURCE } else { BROKER_RESOURCE },
-        resource_name: topic.unwrap_or_default().into(),
+        resource_type,
+        resource_name: name.into(),
         configs: vec![config],
     };
     let request =

@@ -9,11 +9,12 @@ use chronik_protocol::messages::{
 };
 
 use crate::cluster::{self, Leader};
+use crate::consumer_group::Member;
 use crate::failed::{Failed, Retries, check_code};
 use crate::failover::{self, Target};
 use crate::transactional_producer::init_producer_id;
 
-const OFFSET_COMMIT_VERSION: i16 = 8;
+const OFFSET_COMMIT_VERSION: i16 = 9;
 const CLIENTS: usize = 64;
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
@@ -41,7 +42,7 @@ struct Key {
 impl Target for Key {
     async fn write(&self, connection: &Connection) -> Result<(), Failed> {
         match self.kind {
-            Kind::Groups => commit_offset(connection, &self.name, &self.topic).await,
+            Kind::Groups => commit_offset(connection, &self.name, &self.topic, None).await,
             Kind::Transactions => init_producer_id(connection, &self.name).await.map(|_| ()),
         }
     }
@@ -87,12 +88,24 @@ async fn write_all(bootstrap: SocketAddr, keys: Vec<Key>) -> Result<(), Failed> 
     Ok(())
 }
 
-async fn commit_offset(connection: &Connection, group: &str, topic: &str) -> Result<(), Failed> {
+/// Commits an offset of the first partition, as a member or for a group without members.
+pub async fn commit_offset(
+    connection: &Connection,
+    group: &str,
+    topic: &str,
+    member: Option<&Member>,
+) -> Result<(), Failed> {
     let partition = OffsetCommitRequestPartition { committed_offset: 1, ..Default::default() };
     let partitions = vec![partition];
     let topics =
         vec![OffsetCommitRequestTopic { name: topic.into(), partitions, ..Default::default() }];
-    let request = OffsetCommitRequest { group_id: group.into(), topics, ..Default::default() };
+    let request = OffsetCommitRequest {
+        group_id: group.into(),
+        member_id: member.map_or("", |member| &member.id).into(),
+        generation_id_or_member_epoch: member.map_or(-1, |member| member.epoch),
+        topics,
+        ..Default::default()
+    };
     let reply = connection.call_up_to(OFFSET_COMMIT_VERSION, &request, Duration::ZERO).await?;
     let response = reply.decode()?;
     let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);

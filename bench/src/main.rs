@@ -9,17 +9,22 @@ mod authorization;
 mod cluster;
 mod compaction;
 mod consume;
+mod consumer_group;
 mod controller;
 mod coordinators;
 mod failed;
 mod failover;
 mod floors;
 mod hand_overs;
+mod idle_groups;
 mod keyed;
+mod large_group;
 mod produce;
+mod queue;
 mod rebalance_plan;
 mod reconnects;
 mod replicated;
+mod share_group;
 mod stats;
 mod topics;
 mod transactional_producer;
@@ -104,6 +109,27 @@ enum Command {
         topic: String,
         #[command(flatten)]
         records: keyed::Records,
+    },
+    /// Measure a share group on one node.
+    Queue {
+        #[arg(long, default_value = "127.0.0.1:9092")]
+        bootstrap: SocketAddr,
+        #[command(subcommand)]
+        command: queue::Command,
+    },
+    /// Measure the time until a group with many new members is stable.
+    LargeGroup {
+        #[arg(long, default_value = "127.0.0.1:9092")]
+        bootstrap: SocketAddr,
+        #[command(flatten)]
+        load: large_group::Load,
+    },
+    /// Create groups without members on one node, or wait until it has loaded them.
+    IdleGroups {
+        #[arg(long, default_value = "127.0.0.1:9092")]
+        bootstrap: SocketAddr,
+        #[command(subcommand)]
+        command: idle_groups::Command,
     },
     /// Measure topic creation on the controller.
     Topics {
@@ -208,6 +234,9 @@ async fn run(command: Command) -> Result<(), Failed> {
         Command::Keyed { bootstrap, topic, records } => {
             keyed::run(bootstrap, &topic, records).await
         }
+        Command::Queue { bootstrap, command } => queue::run(bootstrap, command).await,
+        Command::LargeGroup { bootstrap, load } => large_group::run(bootstrap, load).await,
+        Command::IdleGroups { bootstrap, command } => idle_groups::run(bootstrap, command).await,
         Command::Topics { bootstrap, load } => topics::run(bootstrap, load).await,
         Command::Controller(load) => controller::run(load),
         Command::Compaction(load) => compaction::run(load).await,
