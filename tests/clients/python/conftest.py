@@ -17,7 +17,7 @@ def bootstrap():
 
 @pytest.fixture(scope="session")
 def clients(bootstrap):
-    started = {name: client(bootstrap) for name, client in adapters.ALL.items()}
+    started = {name: client(bootstrap) for name, client in adapters.ALL_PROTOCOLS.items()}
     for client in started.values():
         client.probe = started["confluent-kafka"]
     yield started

@@ -1,9 +1,15 @@
-"""Consumer groups of the classic protocol: members join, share, leave, commit and resume."""
+"""Consumer groups of both protocols: members join, share, leave, commit and resume."""
 
 import pytest
 
+import adapters
 from adapters.base import BrokerError, Record, closing, drive
 from adapters.waiting import eventually
+
+
+@pytest.fixture(params=list(adapters.ALL_PROTOCOLS))
+def client(request, clients):
+    return clients[request.param]
 
 
 def values(records):
@@ -78,7 +84,7 @@ def test_a_group_is_listed_described_and_deleted(client, clients, topic, name):
     assert client.committed(group, name) is None
 
 
-@pytest.mark.parametrize("client", ["kafka-python", "confluent-kafka"], indirect=True)
+@pytest.mark.parametrize("client", ["kafka-python", "confluent-kafka", "confluent-kafka-consumer-protocol"], indirect=True)
 def test_a_group_with_members_cannot_be_deleted(client, topic, name):
     topic()
     group = f"g-{name}"

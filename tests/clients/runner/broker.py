@@ -31,6 +31,14 @@ REPLICATED = {
     "transaction.state.log.replication.factor": "3",
     "transaction.state.log.min.isr": "2",
 }
+# Members of consumer and share groups learn of changes only from their heartbeats, by default every 5 s.
+QUICK_GROUPS = {
+    **{f"group.{kind}.{key}": "200" for kind in ("consumer", "share") for key in ("heartbeat.interval.ms", "min.heartbeat.interval.ms")},
+    **{f"group.{kind}.assignment.interval.ms": "100" for kind in ("consumer", "share")},
+    **{f"group.{kind}.min.session.timeout.ms": "1000" for kind in ("consumer", "share")},
+    "group.share.min.record.lock.duration.ms": "1000",
+    "share.coordinator.state.topic.num.partitions": "8",
+}
 
 
 class Node(Process):
@@ -83,6 +91,8 @@ class KafkaNode(Node):
         cluster = urlsafe_b64encode(uuid.UUID(int=nodes[0].port).bytes).decode().rstrip("=")
         voters = zip(nodes, controllers, directories)
         settings = {
+            "share.coordinator.state.topic.replication.factor": len(nodes),
+            "share.coordinator.state.topic.min.isr": min(len(nodes), 2),
             **self.settings,
             "node.id": self.number,
             "controller.quorum.bootstrap.servers": ",".join(controllers),

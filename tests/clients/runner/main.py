@@ -9,7 +9,7 @@ import time
 from collections import Counter
 from pathlib import Path
 
-from .broker import TARGETS, new_broker
+from .broker import QUICK_GROUPS, TARGETS, new_broker
 from .common import CACHE, HERE, KAFKA_SH, Failure, SetupError, command
 from .results import FAILED, PASSED, SKIPPED
 from .suites import JAVA_CLASSES, SUITES
@@ -20,6 +20,7 @@ def parse(arguments):
     parser.add_argument("--target", choices=TARGETS, required=True)
     parser.add_argument("--suite", action="append", choices=SUITES, metavar="NAME", help=f"one of {', '.join(SUITES)}; may be repeated (default: all)")
     parser.add_argument("--test", metavar="PATTERN", help="only tests whose name contains it (a pattern of the suite's own test runner)")
+    parser.add_argument("--long", action="store_true", help="also the slow tests, and groups of 10,000 members")
     parser.add_argument("--keep", action="store_true", help="keep the broker's data and logs")
     parser.add_argument("--install-only", action="store_true", help="install what the suites need and stop")
     parser.add_argument("--slowest", type=int, default=0, metavar="N", help="list the N slowest tests")
@@ -74,6 +75,7 @@ def report(table, slowest):
 
 def main(arguments=None):
     options = parse(arguments)
+    os.environ["LONG"] = "1" if options.long else ""
     # The security suite starts brokers of its own.
     shared = [name for name in SUITES if name != "security"]
     names = options.suite or (shared if options.target.endswith("cluster") else list(SUITES))
@@ -84,7 +86,7 @@ def main(arguments=None):
             command([KAFKA_SH, "install"])
         if options.install_only:
             return 0
-        broker = new_broker(options.target)
+        broker = new_broker(options.target, QUICK_GROUPS)
         try:
             return run_against(broker, names, options)
         finally:

@@ -97,7 +97,7 @@ def install_go():
     sources = [*folder.rglob("*.go"), folder / "go.mod", folder / "go.sum"]
 
     def build():
-        for program in ("interop", "roundtrip", "teller"):
+        for program in ("interop", "member", "roundtrip", "teller"):
             command(["go", "build", "-o", CACHE / "go" / program, f"./{program}"], cwd=folder)
         for package in ("franz", "sarama"):
             command(["go", "test", "-c", "-o", CACHE / f"go/{package}.test", f"./{package}"], cwd=folder)

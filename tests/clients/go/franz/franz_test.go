@@ -256,16 +256,21 @@ func pollAll(seen map[string]bool, members ...*member) {
 }
 
 func TestTwoMembersShareAndOneInheritsAll(t *testing.T) {
-	for _, balancer := range []kgo.GroupBalancer{kgo.CooperativeStickyBalancer(), kgo.RangeBalancer()} {
-		t.Run(balancer.ProtocolName(), func(t *testing.T) {
+	sticky, ranges := kgo.Balancers(kgo.CooperativeStickyBalancer()), kgo.Balancers(kgo.RangeBalancer())
+	for name, options := range map[string][]kgo.Opt{
+		"classic cooperative-sticky": {sticky}, "classic range": {ranges},
+		"consumer uniform": {sticky, kgo.ServerSideBalancer()}, "consumer range": {ranges, kgo.ServerSideBalancer()},
+	} {
+		t.Run(name, func(t *testing.T) {
 			topic, group, seen := makeTopic(t, 4, nil), common.Unique("group"), map[string]bool{}
-			first := join(t, group, topic, kgo.Balancers(balancer))
+			first := join(t, group, topic, options...)
 			must(t, common.Eventually(func() bool { pollAll(seen, first); return len(first.assigned()) == 4 }))
-			second := join(t, group, topic, kgo.Balancers(balancer))
+			second := join(t, group, topic, options...)
 			must(t, common.Eventually(func() bool {
 				pollAll(seen, first, second)
 				return len(first.assigned()) == 2 && len(second.assigned()) == 2
 			}))
+			equal(t, typeAndAssignor(t, group), name)
 			for p := range int32(4) {
 				equal(t, first.assigned()[p] != second.assigned()[p], true)
 				must(t, send(t, topic, p, common.Numbers(0, 5)))

@@ -50,11 +50,10 @@ def consume(consumer, timeout):
 
 
 class ConfluentMember(Member):
-    def __init__(self, bootstrap, group, topic, reset):
+    def __init__(self, bootstrap, group, topic, reset, settings):
         self.consumer = Consumer({
             "bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": reset, "enable.auto.commit": False,
-            "session.timeout.ms": SESSION_TIMEOUT_MS, "heartbeat.interval.ms": HEARTBEAT_MS,
-            "group.protocol": "classic",
+            **settings,
         })
         self.consumer.subscribe([topic])
 
@@ -74,6 +73,7 @@ class ConfluentMember(Member):
 
 class Confluent(Client):
     name = "confluent-kafka"
+    membership = {"group.protocol": "classic", "session.timeout.ms": SESSION_TIMEOUT_MS, "heartbeat.interval.ms": HEARTBEAT_MS}
 
     def __init__(self, bootstrap):
         super().__init__(bootstrap)
@@ -131,8 +131,8 @@ class Confluent(Client):
             (found,) = consumer.offsets_for_times([TopicPartition(topic, partition, timestamp)], CALL_TIMEOUT_S)
             return found.offset if found.offset >= 0 else None
 
-    def join(self, group, topic, *, reset="earliest"):
-        return ConfluentMember(self.bootstrap, group, topic, reset)
+    def join(self, group, topic, *, reset="earliest", settings=None):
+        return ConfluentMember(self.bootstrap, group, topic, reset, self.membership | (settings or {}))
 
     def _result(self, futures):
         with broker_errors():
@@ -165,6 +165,10 @@ class Confluent(Client):
         resource = ConfigResource(ConfigResource.Type.TOPIC, topic, incremental_configs=[entry])
         self._result(self.admin.incremental_alter_configs([resource]))
 
+    def configure_group(self, group, config):
+        entries = [ConfigEntry(key, value, incremental_operation=AlterConfigOpType.SET) for key, value in config.items()]
+        self._result(self.admin.incremental_alter_configs([ConfigResource(ConfigResource.Type.GROUP, group, incremental_configs=entries)]))
+
     def delete_records(self, topic, before, partition=0):
         self._result(self.admin.delete_records([TopicPartition(topic, partition, before)]))
 
@@ -172,8 +176,11 @@ class Confluent(Client):
         found = self.admin.list_consumer_groups().result(timeout=CALL_TIMEOUT_S)
         return {group.group_id for group in found.valid}
 
+    def describe_group(self, group):
+        return self._result(self.admin.describe_consumer_groups([group]))
+
     def group(self, group):
-        found = self._result(self.admin.describe_consumer_groups([group]))
+        found = self.describe_group(group)
         return found.state.name.replace("_", "").title(), len(found.members)
 
     def committed(self, group, topic, partition=0):
@@ -183,3 +190,10 @@ class Confluent(Client):
 
     def delete_group(self, group):
         self._result(self.admin.delete_consumer_groups([group]))
+
+
+class ConfluentConsumerProtocol(Confluent):
+    """Members use the consumer protocol, in which the broker sets their timeouts."""
+
+    name = "confluent-kafka-consumer-protocol"
+    membership = {"group.protocol": "consumer"}

@@ -67,21 +67,20 @@ final class Broker {
         new ByteArrayDeserializer());
   }
 
-  /** A member of a classic group that notices a rebalance soon. */
+  /** A member of a group that notices a rebalance soon. Its protocol is classic, unless the settings name another one. */
   static KafkaConsumer<byte[], byte[]> member(String group, String topic, Object... settings) {
-    Object[] all = new Object[settings.length + 10];
-    System.arraycopy(
-        new Object[] {
-          "group.id", group, "group.protocol", "classic", "auto.offset.reset", "earliest",
-          "session.timeout.ms", 10_000, "heartbeat.interval.ms", 300,
-        }, 0, all, 0, 10);
-    System.arraycopy(settings, 0, all, 10, settings.length);
-    KafkaConsumer<byte[], byte[]> consumer = consumer(all);
+    Properties all = properties(settings, "bootstrap.servers", BOOTSTRAP, "enable.auto.commit", false,
+        "group.id", group, "group.protocol", "classic", "auto.offset.reset", "earliest", "fetch.max.wait.ms", 50);
+    if (all.get("group.protocol").equals("classic")) {
+      all.putIfAbsent("session.timeout.ms", 10_000);
+      all.putIfAbsent("heartbeat.interval.ms", 300);
+    }
+    KafkaConsumer<byte[], byte[]> consumer = new KafkaConsumer<>(all, new ByteArrayDeserializer(), new ByteArrayDeserializer());
     consumer.subscribe(List.of(topic));
     return consumer;
   }
 
-  private static Properties properties(Object[] settings, Object... defaults) {
+  static Properties properties(Object[] settings, Object... defaults) {
     Properties properties = new Properties();
     for (Object[] pairs : new Object[][] {defaults, settings}) {
       for (int i = 0; i < pairs.length; i += 2) {

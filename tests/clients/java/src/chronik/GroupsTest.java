@@ -43,7 +43,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Classic consumer groups: rebalances, static members, commits, and the administration of groups. */
+/** Classic groups: rebalances and static members. With both protocols: commits and the administration of groups. */
 class GroupsTest {
   private static Admin admin;
 
@@ -57,7 +57,7 @@ class GroupsTest {
     admin.close();
   }
 
-  private static void poll(List<KafkaConsumer<byte[], byte[]>> members, Set<String> seen) {
+  static void poll(List<KafkaConsumer<byte[], byte[]>> members, Set<String> seen) {
     for (KafkaConsumer<byte[], byte[]> member : members) {
       for (ConsumerRecord<byte[], byte[]> record : member.poll(Duration.ofMillis(50))) {
         seen.add(record.partition() + ":" + new String(record.value()));
@@ -65,7 +65,7 @@ class GroupsTest {
     }
   }
 
-  private static void settle(List<KafkaConsumer<byte[], byte[]>> members, int each, Set<String> seen) {
+  static void settle(List<KafkaConsumer<byte[], byte[]>> members, int each, Set<String> seen) {
     eventually(() -> {
       poll(members, seen);
       return members.stream().allMatch(member -> member.assignment().size() == each);
@@ -149,18 +149,19 @@ class GroupsTest {
     get(admin.removeMembersFromConsumerGroup(group, new RemoveMembersFromConsumerGroupOptions()).all());
   }
 
-  @Test
-  void aRestartedMemberResumesWhereItCommitted() {
+  @ParameterizedTest
+  @ValueSource(strings = {"classic", "consumer"})
+  void aRestartedMemberResumesWhereItCommitted(String protocol) {
     String topic = topic(admin, "resume", 1);
     String group = unique("resume");
     TopicPartition tp = new TopicPartition(topic, 0);
     sendNumbers(topic, 0, 0, 20);
-    try (var member = member(group, topic)) {
+    try (var member = member(group, topic, "group.protocol", protocol)) {
       Broker.poll(member, 20);
       member.commitSync(Map.of(tp, new OffsetAndMetadata(12, Optional.of(0), "a note")));
       assertEquals(new OffsetAndMetadata(12, Optional.of(0), "a note"), member.committed(Set.of(tp)).get(tp));
     }
-    try (var member = member(group, topic)) {
+    try (var member = member(group, topic, "group.protocol", protocol)) {
       assertEquals(12, Broker.poll(member, 8).get(0).offset());
       member.commitAsync();
       member.commitSync();
@@ -168,12 +169,13 @@ class GroupsTest {
     assertEquals(20, get(admin.listConsumerGroupOffsets(group).partitionsToOffsetAndMetadata()).get(tp).offset());
   }
 
-  @Test
-  void automaticCommitOnClose() {
+  @ParameterizedTest
+  @ValueSource(strings = {"classic", "consumer"})
+  void automaticCommitOnClose(String protocol) {
     String topic = topic(admin, "auto-commit", 1);
     String group = unique("auto-commit");
     sendNumbers(topic, 0, 0, 5);
-    try (var member = member(group, topic, "enable.auto.commit", true)) {
+    try (var member = member(group, topic, "group.protocol", protocol, "enable.auto.commit", true)) {
       Broker.poll(member, 5);
     }
     assertEquals(
@@ -211,11 +213,12 @@ class GroupsTest {
     }
   }
 
-  @Test
-  void groupsAreListedByStateAndDeleted() {
+  @ParameterizedTest
+  @ValueSource(strings = {"classic", "consumer"})
+  void groupsAreListedByStateAndDeleted(String protocol) {
     String topic = topic(admin, "list", 1);
     String group = unique("list");
-    try (var member = member(group, topic)) {
+    try (var member = member(group, topic, "group.protocol", protocol)) {
       settle(List.of(member), 1, new HashSet<>());
       member.commitSync(Map.of(new TopicPartition(topic, 0), new OffsetAndMetadata(0)));
       assertTrue(listed(group, ListGroupsOptions.forConsumerGroups()));
@@ -235,8 +238,9 @@ class GroupsTest {
     return get(admin.listGroups(options).all()).stream().anyMatch(listing -> listing.groupId().equals(group));
   }
 
-  @Test
-  void offsetsAreAlteredAndDeletedByTheAdministrator() {
+  @ParameterizedTest
+  @ValueSource(strings = {"classic", "consumer"})
+  void offsetsAreAlteredAndDeletedByTheAdministrator(String protocol) {
     String topic = topic(admin, "offsets", 2);
     String group = unique("offsets");
     TopicPartition zero = new TopicPartition(topic, 0);
@@ -251,7 +255,7 @@ class GroupsTest {
     assertInstanceOf(
         UnknownTopicOrPartitionException.class,
         failure(admin.alterConsumerGroupOffsets(group, Map.of(absent, new OffsetAndMetadata(1))).all()));
-    try (var member = member(group, topic)) {
+    try (var member = member(group, topic, "group.protocol", protocol)) {
       settle(List.of(member), 2, new HashSet<>());
       assertInstanceOf(
           GroupSubscribedToTopicException.class,

@@ -26,6 +26,8 @@ import org.apache.kafka.common.errors.ProducerFencedException;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Transactions with the reference client. */
 class TransactionsTest {
@@ -127,8 +129,9 @@ class TransactionsTest {
     }
   }
 
-  @Test
-  void offsetsAreCommittedWithTheRecords() {
+  @ParameterizedTest
+  @ValueSource(strings = {"classic", "consumer"})
+  void offsetsAreCommittedWithTheRecords(String protocol) {
     String input = topic(admin, "input", 1);
     String output = topic(admin, "output", 1);
     String group = unique("group");
@@ -136,7 +139,7 @@ class TransactionsTest {
     sendNumbers(input, 0, 0, 30);
     try (KafkaProducer<byte[], byte[]> producer = transactional(unique("id"))) {
       for (boolean commits : new boolean[] {false, true}) {
-        try (KafkaConsumer<byte[], byte[]> consumer = Broker.member(group, input)) {
+        try (KafkaConsumer<byte[], byte[]> consumer = Broker.member(group, input, "group.protocol", protocol)) {
           List<ConsumerRecord<byte[], byte[]>> records = Broker.poll(consumer, 30);
           assertEquals(0, records.get(0).offset(), "an aborted transaction commits no offsets");
           producer.beginTransaction();
