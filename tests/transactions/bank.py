@@ -2,6 +2,7 @@
 
 An order moves money from one account to another: a teller reads it from `orders`, writes two legs to `accounts` and commits them
 together with the offset of the order in one transaction. Some transactions are aborted on purpose.
+The tellers begin with the consumer protocol, and change to the classic one after half of the faults.
 
 Checked from the view of a read_committed consumer:
 - Every order is executed exactly once: both legs become visible, and none appears twice. So the total of all accounts stays 0.
@@ -44,17 +45,18 @@ class Bank:
     def __init__(self, environment):
         self.broker, self.random, self.long = environment.broker, environment.random, environment.long
         bootstrap = self.broker.bootstrap
-        self.admin = clients.admin(bootstrap)
+        self.kill_leader_of = environment.kill_leader
         commands = {
             "java": programs.java("chronik.transactions.Teller", bootstrap, "teller-java"),
             "python": programs.python("teller.py", bootstrap, "teller-python"),
             "go": programs.go("teller", bootstrap, "teller-go"),
         }
-        self.tellers = {name: programs.Program(environment.dir / name, command) for name, command in commands.items()}
+        self.tellers = {name: programs.Program(environment.dir / name, [*command, "consumer"]) for name, command in commands.items()}
         self.replaced = []
 
     def open(self):
         clients.create_topics(self.broker.bootstrap, [ORDERS, ACCOUNTS], PARTITIONS)
+        clients.configure_group(self.broker.bootstrap, "tellers", {"consumer.session.timeout.ms": 3000})
         self.ledger = Ledger(self.broker.bootstrap)
         for teller in self.tellers.values():
             teller.launch()
@@ -63,9 +65,8 @@ class Bank:
 
     def plan(self):
         faults = [self.kill_teller, self.kill_coordinator, self.replace_teller, self.kill_leader]
-        if self.long:
-            return self.random.choices(faults, k=60)
-        return self.random.sample(faults, len(faults))
+        consumer, classic = (self.random.choices(faults, k=40) if self.long else self.random.sample(faults, len(faults)) for _ in range(2))
+        return [*consumer, self.change_protocol, *classic]
 
     def round(self, fault):
         """Places orders, disturbs their execution, and waits until all are executed."""
@@ -93,6 +94,17 @@ class Bank:
         self.tellers[name].kill()
         self.tellers[name].launch()
         return f"killed the {name} teller"
+
+    def change_protocol(self):
+        if (kind := clients.group_type(self.broker.bootstrap, "tellers")) != "consumer":
+            raise Failure(f"the group of the tellers has the type {kind}")
+        for teller in self.tellers.values():
+            teller.kill()
+            teller.command[-1] = "classic"
+            teller.launch()
+        for name in self.tellers:
+            self.await_commit(name)
+        return "changed to the classic protocol"
 
     def replace_teller(self):
         """Starts a teller with the transactional ID of a running one, which must end."""
@@ -124,17 +136,11 @@ class Bank:
         name = self.random.choice(list(self.tellers))
         topic = self.random.choice(["__transaction_state", "__consumer_offsets"])
         key = f"teller-{name}" if topic == "__transaction_state" else "tellers"
-        return f"{self.restart_leader(topic, partition_of(key, 8))}, coordinator of {key}"
+        return f"{self.kill_leader_of(topic, clients.partition_of(key, 8))}, coordinator of {key}"
 
     def kill_leader(self):
         partition = self.random.randrange(PARTITIONS)
-        return f"{self.restart_leader(ACCOUNTS, partition)}, leader of {ACCOUNTS}-{partition}"
-
-    def restart_leader(self, topic, partition):
-        leader = self.admin.list_topics(topic, clients.TIMEOUT_S).topics[topic].partitions[partition].leader
-        node = next(node for node in self.broker.nodes if node.number == leader)
-        node.kill()
-        return f"killed node {leader} (ready again after {node.start():.1f} s)"
+        return f"{self.kill_leader_of(ACCOUNTS, partition)}, leader of {ACCOUNTS}-{partition}"
 
     def close(self):
         """Compares the tellers' own records, and checks that no transaction is open."""
@@ -153,7 +159,6 @@ class Bank:
             successor.init_transactions(clients.TIMEOUT_S)
         latest = {TopicPartition(ACCOUNTS, partition): OffsetSpec.latest() for partition in range(PARTITIONS)}
 
-        # The other admin client can have an old leader, and does not ask for the new one.
         admin = clients.admin(self.broker.bootstrap)
 
         def ends(isolation):
@@ -234,11 +239,3 @@ class Ledger:
             if (position in self.positions) != (outcome == "commit"):
                 raise Failure(f"the {teller} teller {outcome}ed order {order} at {position}, "
                               f"which is {'visible' if outcome == 'abort' else 'not visible'}")
-
-
-def partition_of(key, partitions):
-    """The partition of an internal topic for a key: Java's String.hashCode, modulo their number."""
-    code = 0
-    for character in key:
-        code = (31 * code + ord(character)) & 0xFFFFFFFF
-    return min(code, (1 << 32) - code) % (1 << 31) % partitions

@@ -1,7 +1,7 @@
 """Clients of the tests themselves."""
 
 from confluent_kafka import Consumer, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
 from runner.common import Failure
 
@@ -12,12 +12,30 @@ def admin(bootstrap):
     return AdminClient({"bootstrap.servers": bootstrap, "log_level": 0})
 
 
-def create_topics(bootstrap, names, partitions):
+def create_topics(bootstrap, names, partitions, config=None):
     """Creates topics with the default replication factor."""
     # The client must live until the results are there.
     client = admin(bootstrap)
-    for created in client.create_topics([NewTopic(name, partitions, -1) for name in names]).values():
+    for created in client.create_topics([NewTopic(name, partitions, -1, config=config or {}) for name in names]).values():
         created.result(TIMEOUT_S)
+
+
+def configure_group(bootstrap, group, config):
+    entries = [ConfigEntry(key, str(value), incremental_operation=AlterConfigOpType.SET) for key, value in config.items()]
+    client = admin(bootstrap)
+    for altered in client.incremental_alter_configs([ConfigResource(ConfigResource.Type.GROUP, group, incremental_configs=entries)]).values():
+        altered.result(TIMEOUT_S)
+
+
+def group_type(bootstrap, group):
+    """`classic` or `consumer`."""
+    client = admin(bootstrap)
+    return client.describe_consumer_groups([group])[group].result(TIMEOUT_S).type.name.lower()
+
+
+def leader(bootstrap, topic, partition):
+    """The node ID of the leader of a partition."""
+    return admin(bootstrap).list_topics(topic, TIMEOUT_S).topics[topic].partitions[partition].leader
 
 
 def write(bootstrap, records):
@@ -46,3 +64,11 @@ class Reader:
                 yield message
             elif not message.error().retriable():
                 raise Failure(f"the read_committed consumer failed: {message.error()}")
+
+
+def partition_of(key, partitions):
+    """The partition of an internal topic for a key: Java's String.hashCode, modulo their number."""
+    code = 0
+    for character in key:
+        code = (31 * code + ord(character)) & 0xFFFFFFFF
+    return min(code, (1 << 32) - code) % (1 << 31) % partitions

@@ -7,14 +7,15 @@ import traceback
 from dataclasses import dataclass
 from pathlib import Path
 
-import programs
-from runner.broker import Broker, new_broker
-from runner.common import Failure
+import clients
+from runner.broker import QUICK_GROUPS, Broker, new_broker
+from runner.common import Failure, await_state
 
 # Short timeouts, so that a killed broker is replaced and can return soon.
 SETTINGS = {
     "broker.session.timeout.ms": "3000", "broker.heartbeat.interval.ms": "500", "group.min.session.timeout.ms": "1000",
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "500",
+    **QUICK_GROUPS,
 }
 
 
@@ -29,7 +30,16 @@ class Environment:
 
     def kill_node(self):
         """Kills a random node and starts it again."""
-        node = self.random.choice(self.broker.nodes)
+        return self.restart(self.random.choice(self.broker.nodes))
+
+    def kill_leader(self, topic, partition):
+        """Kills the leader of a partition and starts it again."""
+        def leading():
+            leader = clients.leader(self.broker.bootstrap, topic, partition)
+            return [node for node in self.broker.nodes if node.number == leader]
+        return self.restart(*await_state(f"a leader of {topic}-{partition}", leading, clients.TIMEOUT_S, every_s=0.1))
+
+    def restart(self, node):
         node.kill()
         return f"killed node {node.number} (ready again after {node.start():.1f} s)"
 
@@ -78,8 +88,6 @@ def run_target(target, options):
 
 def main(options):
     print(f"seed {options.seed}", flush=True)
-    if options.test != ["restarts"]:
-        programs.install()
     failed = sum(run_target(target, options) for target in options.target)
     print(f"{len(options.target) * len(options.test) - failed} passed, {failed} failed")
     return 1 if failed else 0

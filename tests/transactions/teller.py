@@ -1,6 +1,6 @@
 """Teller on librdkafka: executes the orders of `orders` in transactions. See bank.py.
 
-teller.py BOOTSTRAP TRANSACTIONAL_ID
+teller.py BOOTSTRAP TRANSACTIONAL_ID classic|consumer
 """
 
 import random
@@ -19,18 +19,22 @@ ABORTED = 0.1
 FENCED = 3
 
 
-def main(bootstrap, transactional_id):
+def main(bootstrap, transactional_id, protocol):
     common = {
         "bootstrap.servers": bootstrap, "reconnect.backoff.max.ms": 200, "log_level": 0,
         # After a new bootstrap, librdkafka 2.16 sends offsets of transactions to a connection that is closed, and waits forever.
         "metadata.recovery.strategy": "none",
     }
     producer = Producer({**common, "transactional.id": transactional_id, "transaction.timeout.ms": 20_000, "linger.ms": 0})
-    consumer = Consumer({
-        **common, "group.id": GROUP, "group.instance.id": transactional_id, "isolation.level": "read_committed",
-        "auto.offset.reset": "earliest", "enable.auto.commit": False, "heartbeat.interval.ms": 1000, "partition.assignment.strategy": "range",
+    # With the consumer protocol, a new process cannot take the instance ID of a killed one.
+    classic = {
+        "group.instance.id": transactional_id, "heartbeat.interval.ms": 1000, "partition.assignment.strategy": "range",
         # Longer than any failover. If the session ends between two polls, librdkafka 2.16 sends heartbeats without its member ID, and is fenced.
         "session.timeout.ms": 30_000,
+    }
+    consumer = Consumer({
+        **common, "group.id": GROUP, "group.protocol": protocol, "isolation.level": "read_committed",
+        "auto.offset.reset": "earliest", "enable.auto.commit": False, **(classic if protocol == "classic" else {}),
     })
     until_done(producer.init_transactions)
     consumer.subscribe([ORDERS])

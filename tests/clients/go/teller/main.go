@@ -1,6 +1,6 @@
 // Teller on franz-go: executes the orders of `orders` in transactions. See tests/transactions/bank.py.
 //
-//	teller BOOTSTRAP TRANSACTIONAL_ID
+//	teller BOOTSTRAP TRANSACTIONAL_ID classic|consumer
 package main
 
 import (
@@ -27,7 +27,7 @@ const (
 
 func main() {
 	for {
-		err := run(strings.Split(os.Args[1], ","), os.Args[2])
+		err := run(strings.Split(os.Args[1], ","), os.Args[2], os.Args[3])
 		fmt.Fprintln(os.Stderr, err)
 		if errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch) || errors.Is(err, kerr.FencedInstanceID) {
 			os.Exit(fenced)
@@ -39,14 +39,16 @@ func main() {
 	}
 }
 
-func run(bootstrap []string, transactionalID string) error {
+func run(bootstrap []string, transactionalID, protocol string) error {
+	// With the consumer protocol, a new process cannot take the instance ID of a killed one.
+	membership := map[string]kgo.Opt{"classic": kgo.InstanceID(transactionalID), "consumer": kgo.ServerSideBalancer()}[protocol]
 	session, err := kgo.NewGroupTransactSession(
 		kgo.SeedBrokers(bootstrap...),
 		kgo.TransactionalID(transactionalID),
 		kgo.TransactionTimeout(20*time.Second),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ConsumerGroup("tellers"),
-		kgo.InstanceID(transactionalID),
+		membership,
 		kgo.Balancers(kgo.RangeBalancer()),
 		kgo.ConsumeTopics("orders"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),

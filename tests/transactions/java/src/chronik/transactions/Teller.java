@@ -34,20 +34,24 @@ public final class Teller {
     private final KafkaConsumer<String, String> consumer;
     private final Random random = new Random();
 
-    private Teller(String bootstrap, String transactionalId) {
+    private Teller(String bootstrap, String transactionalId, String protocol) {
         producer = new KafkaProducer<>(Map.of(
             "bootstrap.servers", bootstrap, "transactional.id", transactionalId, "transaction.timeout.ms", 20_000,
             "reconnect.backoff.max.ms", 200, "max.block.ms", 20_000), new StringSerializer(), new StringSerializer());
         // A dynamic member: after its end the group rebalances.
-        consumer = new KafkaConsumer<>(Map.of(
+        Map<String, Object> settings = new HashMap<>(Map.of(
             "bootstrap.servers", bootstrap, "group.id", "tellers", "isolation.level", "read_committed", "auto.offset.reset", "earliest",
-            "enable.auto.commit", false, "session.timeout.ms", 3000, "heartbeat.interval.ms", 500, "max.poll.records", 20,
-            "partition.assignment.strategy", RangeAssignor.class.getName()), new StringDeserializer(), new StringDeserializer());
+            "enable.auto.commit", false, "max.poll.records", 20, "group.protocol", protocol));
+        if (protocol.equals("classic")) {
+            settings.putAll(Map.of(
+                "session.timeout.ms", 3000, "heartbeat.interval.ms", 500, "partition.assignment.strategy", RangeAssignor.class.getName()));
+        }
+        consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
     }
 
     public static void main(String[] arguments) {
         try {
-            new Teller(arguments[0], arguments[1]).run();
+            new Teller(arguments[0], arguments[1], arguments[2]).run();
         } catch (ProducerFencedException | InvalidProducerEpochException fenced) {
             System.err.println(fenced);
             Runtime.getRuntime().halt(FENCED);
