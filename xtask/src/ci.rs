@@ -19,7 +19,7 @@ const PROGRAMS: &[(&str, &str)] = &[
 const STEPS: &[&[Lane]] = &[
     &[&[TESTS]],
     &[
-        &[CLIENTS, RELEASES, FIXTURE],
+        &[CLIENTS, GROUPS, RELEASES, FIXTURE],
         &[DIFFERENTIAL, AUTHORIZATION, CLUSTER, SECURE, TRANSACTIONS, CONSOLE],
     ],
     &[&[CHAOS, OUTAGES]],
@@ -51,6 +51,7 @@ const TRANSACTIONS: Stage = suite(
     "tests/transactions/run --test bank --test restarts --test streams",
     &["clients"],
 );
+const GROUPS: Stage = suite("groups", "tests/groups/run", &["clients"]);
 const RELEASES: Stage = suite("releases", "tests/upgrade/run --fixtures", &["programs", "clients"]);
 const FIXTURE: Stage = suite("fixture", "tests/packages/run fixture", &["clients"]);
 const CONSOLE: Stage = suite("console", "tests/console/run", &["console"]);
@@ -78,13 +79,14 @@ const SOAK: Lane = &[
         60,
         "cargo xtask sim --damage --detect retention_trusts_index,ignore_segment_gaps",
     ),
-    suite("cluster-clients", "tests/clients/run --target cluster", &["clients"]),
+    suite("cluster-clients", "tests/clients/run --target cluster --long", &["clients"]),
     Stage::new("upgrade", 60, "tests/upgrade/run").needs(&["clients"]),
     Stage::new("chaos-full", 180, "tests/chaos/run --full").needs(&["programs", "clients"]),
     Stage::new("outages-full", 90, "tests/chaos/outages.py --full")
         .needs(&["programs", "clients", "promtool"]),
     Stage::new("false-alarms", 90, "tests/chaos/false_alarms.py").needs(&["programs"]),
     Stage::new("transactions-long", 120, "tests/transactions/run --long").needs(&["clients"]),
+    Stage::new("groups-long", 60, "tests/groups/run --long").needs(&["clients"]).isolated(),
     Stage::new("wheel", 60, "tests/packages/run wheel").needs(&["programs"]),
     Stage::new("cargo-install", 60, "tests/packages/run cargo").needs(&["programs"]),
     Stage::new("deb", 90, "tests/packages/run deb").needs(&["programs", "cargo-deb"]),

@@ -1,0 +1,49 @@
+"""Two running classic groups change to the consumer protocol member by member, and back.
+
+history.py has the checks. In the cooperative group, the other members also never pause: each keeps a partition during the whole step.
+Members of the eager group give up all partitions in each rebalance, as long as they have the classic protocol.
+"""
+
+import time
+
+import clients
+from application import COMMANDS, Application
+from runner.common import Failure
+
+CLASSIC = {"eager": "eager", "cooperative": "cooperative"}
+CONSUMER = dict.fromkeys(CLASSIC, "consumer")
+
+
+def run(environment):
+    with Application(environment, "conversion", CLASSIC) as application:
+        kinds = dict.fromkeys(COMMANDS, CLASSIC)
+        for name in COMMANDS:
+            application.start(name, CLASSIC)
+        application.await_work()
+        for protocol, new in [("consumer", CONSUMER), ("classic", CLASSIC)] * (5 if environment.long else 1):
+            for name in environment.random.sample(list(COMMANDS), len(COMMANDS)):
+                began = time.monotonic()
+                kinds[name] = new
+                restart(application, name, kinds)
+                print(f"  {name} has the {protocol} protocol: all members work after {time.monotonic() - began:.1f} s", flush=True)
+                if environment.long and environment.random.random() < 0.5:
+                    application.announce("-", "fault")
+                    print(f"  {environment.kill_node()}", flush=True)
+                    application.await_work()
+        application.finish()
+
+
+def restart(application, name, kinds):
+    """Restarts the members of one program with their new kinds."""
+    application.announce("-", "fault")
+    releases = {group: history.releases.copy() for group, history in application.histories.items()}
+    application.stop(name)
+    application.start(name, kinds[name])
+    application.await_work()
+    for group, history in application.histories.items():
+        for other in kinds.keys() - {name}:
+            if kinds[other][group] != "eager" and history.releases[other] > releases[group][other]:
+                raise Failure(f"{group}: {other} gave up all partitions during the restart of {name}")
+        wanted = "consumer" if CONSUMER in kinds.values() else "classic"
+        if (found := clients.group_type(application.bootstrap, group)) != wanted:
+            raise Failure(f"{group} has the type {found}, not {wanted}")
