@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use chronik_metadata::MetadataImage;
-use chronik_protocol::codec::{Decode, DecodeError, Versioned};
-use chronik_protocol::records::decode_versioned;
+use chronik_protocol::codec::{Decode, DecodeError, Encode, Versioned};
+use chronik_protocol::records::{decode_versioned, encode_versioned};
 use chronik_types::{ErrorCode, Monotonic, NewerFormat, Offset, ProducerId, Timestamp};
 
 use crate::{
@@ -175,4 +175,12 @@ pub(crate) fn decode_record_value<'a, M: Decode<'a> + Versioned>(
         }
         error => error.into(),
     })
+}
+
+/// Encodes the key or the value of a record.
+pub(crate) fn encode_message(message: &impl Encode, version: i16) -> Bytes {
+    // Encoding cannot fail: strings come from requests with the same length limit.
+    let encoded = encode_versioned(message, version);
+    assert!(encoded.is_ok(), "a record can be encoded: {encoded:?}");
+    encoded.unwrap_or_default()
 }

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use chronik_types::{LeaderEpoch, Offset, PartitionId, TopicPartition};
+use chronik_metadata::MetadataImage;
+use chronik_types::internal_topics::CONSUMER_OFFSETS;
+use chronik_types::{BrokerId, LeaderEpoch, Offset, PartitionId, TopicPartition};
 
 use super::{StateChange, StateEpoch, StoredState};
 use crate::partition_of;
@@ -79,6 +81,14 @@ pub struct Replace {
     pub expected: Option<StateEpoch>,
     /// The new state; `None` for a deletion.
     pub new: Option<InitialState>,
+}
+
+/// The coordinator of a group, and its [`Replace::coordinator_epoch`].
+#[must_use]
+pub fn coordinator_epoch(image: &MetadataImage, group: &str) -> Option<(BrokerId, LeaderEpoch)> {
+    let partitions = &image.topic_named(CONSUMER_OFFSETS)?.partitions;
+    let partition = partitions.get(partition_of(group, i32::try_from(partitions.len()).ok()?))?;
+    Some((partition.leader, partition.leader_epoch))
 }
 
 /// The state of a share partition after an initialization or a reset.

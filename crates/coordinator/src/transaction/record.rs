@@ -9,16 +9,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use chronik_protocol::batch::TransactionResult::{Abort, Commit};
-use chronik_protocol::codec::{DecodeError, Encode};
+use chronik_protocol::codec::DecodeError;
 use chronik_protocol::records::{
-    PartitionsSchema, TransactionLogKey, TransactionLogValue, decode_versioned, encode_versioned,
+    PartitionsSchema, TransactionLogKey, TransactionLogValue, decode_versioned,
 };
 use chronik_types::{ProducerEpoch, ProducerId, Timestamp, TransactionProtocol};
 
 use super::partition_set::PartitionSet;
 use super::state::{State, StoredTransaction};
 use super::{ProducerIdentity, TransactionalId};
-use crate::shard::decode_record_value;
+use crate::shard::{decode_record_value, encode_message};
 use crate::{Record, ReplayError};
 
 const KEY: i16 = 0;
@@ -136,11 +136,4 @@ fn state(status: i8) -> Option<State> {
         5 => State::Complete(Abort),
         _ => return None,
     })
-}
-
-fn encode_message(message: &impl Encode, version: i16) -> Bytes {
-    // Encoding cannot fail: strings come from requests with the same length limit.
-    let encoded = encode_versioned(message, version);
-    assert!(encoded.is_ok(), "a record can be encoded: {encoded:?}");
-    encoded.unwrap_or_default()
 }
