@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_coordinator::share_state::ShareStateConfig;
 use chronik_env::{Clock, Env};
 use chronik_journal::WriteClass;
 use chronik_log::{AdmitError, AppendPermit, Storage};
@@ -17,7 +18,9 @@ use tokio::sync::watch;
 use crate::authentication::scram_sessions::ScramSessions;
 use crate::authentication::token_keys::ProviderKeys;
 use crate::controller::ControllerHandle;
-use crate::coordinator::{GroupCoordinator, MarkerSender, RunningClock, TransactionCoordinator};
+use crate::coordinator::{
+    GroupCoordinator, MarkerSender, RunningClock, ShareCoordinator, TransactionCoordinator,
+};
 use crate::fetch_sessions::FetchSessions;
 use crate::librdkafka::LostBrokers;
 use crate::monitoring::Monitoring;
@@ -33,6 +36,7 @@ use crate::replication::Replication;
 use crate::replication::quota::ReplicationQuotas;
 use crate::request::context::RequestContext;
 use crate::request::quotas::ClientQuotas;
+use crate::share_state::Outbox;
 
 /// The shared components of a node. All are set at construction.
 pub(crate) struct Broker {
@@ -49,6 +53,8 @@ pub(crate) struct Broker {
     pub groups: GroupCoordinator,
     pub transactions: TransactionCoordinator,
     pub marker_sender: MarkerSender,
+    pub share_state: ShareCoordinator,
+    pub share_state_outbox: Outbox,
     pub fetch_sessions: Mutex<FetchSessions>,
     pub producer_ids: ProducerIds,
     pub lost_brokers: LostBrokers,
@@ -105,10 +111,14 @@ impl Broker {
         });
         let token_keys = token_keys.collect();
         let clock = RunningClock::start(Arc::clone(&env.clock));
+        let updates_per_snapshot = options.groups.settings.of_node().updates_per_snapshot();
+        let share_state = ShareStateConfig { updates_per_snapshot };
         Self {
             partitions,
             replication,
             groups: GroupCoordinator::new(options.groups.clone(), Arc::clone(&clock)),
+            share_state: ShareCoordinator::new(share_state, Arc::clone(&clock)),
+            share_state_outbox: Outbox::default(),
             transactions: TransactionCoordinator::new(options.transactions.clone(), clock),
             marker_sender: MarkerSender::default(),
             fetch_sessions: Mutex::new(FetchSessions::new(options.fetch_session_slots)),

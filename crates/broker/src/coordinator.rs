@@ -24,6 +24,7 @@ mod marker_sender;
 mod running_clock;
 mod runtime;
 mod shard_driver;
+mod share_state;
 #[cfg(test)]
 pub(crate) mod tests;
 mod transactions;
@@ -38,6 +39,7 @@ pub(crate) use marker_queue::ShardTerm;
 pub(crate) use marker_sender::MarkerSender;
 pub(crate) use running_clock::RunningClock;
 pub(crate) use runtime::{Coordinator, PendingResponse};
+pub(crate) use share_state::ShareCoordinator;
 pub(crate) use transactions::TransactionCoordinator;
 
 use crate::Broker;

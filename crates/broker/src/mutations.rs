@@ -29,6 +29,8 @@ chronik_types::define_mutations! {
     act_for_other_brokers;
     /// A cluster is healthy if a node calls itself the leader of the metadata quorum, also without a lease.
     healthy_without_lease;
+    /// `__share_group_state` is compacted.
+    compact_share_state;
 }
 
 #[cfg(test)]
@@ -97,6 +99,12 @@ mod tests {
     fn mutations_of_health_are_detected() {
         let test = crate::monitoring::problems::tests::a_leader_without_a_lease_is_no_evidence;
         assert_detected(&[("healthy_without_lease", test)]);
+    }
+
+    #[test]
+    fn mutations_of_the_share_state_are_detected() {
+        let test = crate::share_state::tests::no_configuration_removes_records_of_the_share_state;
+        assert_detected(&[("compact_share_state", test)]);
     }
 
     fn assert_detected(detected_by: &[(&'static str, fn())]) {

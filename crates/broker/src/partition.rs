@@ -346,6 +346,20 @@ impl Partition {
         appended.map(|_| ()).map_err(|error| append_error(&error))
     }
 
+    /// Advances the log start offset of a leader and its followers.
+    ///
+    /// # Errors
+    /// If the log refuses it, which is logged.
+    pub fn delete_before(&self, start: Offset) -> Result<(), ErrorCode> {
+        self.log.set_start(start).map_err(|error| {
+            tracing::warn!(tp = %self.tp, %error, "failed to advance the log start offset");
+            ErrorCode::KafkaStorageError
+        })?;
+        let new_start = self.log.start();
+        self.update_leader(|leader| leader.on_log_start_moved(new_start));
+        Ok(())
+    }
+
     /// Truncates a follower's log. May block on the disk.
     ///
     /// # Errors

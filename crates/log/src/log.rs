@@ -402,6 +402,12 @@ impl Log {
         state.epochs.end_offset_for(epoch, state.offsets.end())
     }
 
+    /// The leader epochs of this log and their start offsets, in ascending order.
+    #[must_use]
+    pub fn epoch_starts(&self) -> Vec<(LeaderEpoch, Offset)> {
+        self.lock().epochs.entries().to_vec()
+    }
+
     /// The idempotent and transactional producers of this log. Reads the producer state if it is on
     /// disk.
     ///

@@ -4,14 +4,19 @@
 //! a compile error.
 
 use chronik_controller::*;
+use chronik_coordinator::share_state::{
+    InitialState, Open, Operation as StateOperation, Outcome as StateOutcome, Replace,
+    SharePartitionKey, StateChange, StateEpoch, StateRequest, StateSummary, StoredDelivery,
+    StoredRange, StoredState, Write,
+};
 use chronik_metadata::{FeatureRange, InternalEndpoint, Listener, ProducerIdBlock, StorageHealth};
 use chronik_security::acl::{
     Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType,
 };
 use chronik_security::sasl::ScramCredential;
 use chronik_types::{
-    BrokerEpoch, BrokerId, DirectoryId, ErrorCode, LeaderEpoch, Offset, ProducerId, TopicId,
-    TransactionProtocol, Uuid,
+    BrokerEpoch, BrokerId, DirectoryId, ErrorCode, LeaderEpoch, Offset, ProducerId, Timestamp,
+    TopicId, TopicPartition, TransactionProtocol, Uuid,
 };
 
 use super::DecodeError;
@@ -164,6 +169,21 @@ messages! {
     }
     struct WriteMarkers { 1 = markers, 2 = timeout_ms }
     struct WrittenMarkers { 1 = results }
+    struct StateRequest { 1 = key, 2 = operation }
+    struct SharePartitionKey { 1 = group, 2 = tp }
+    struct TopicPartition { 1 = topic_id, 2 = partition }
+    enum StateOperation { 1 = Open(open), 2 = Write(write), 3 = Describe, 4 = Replace(replace) }
+    struct Open { 1 = leader_epoch, 2 = epoch_starts }
+    struct Write { 1 = leader_epoch, 2 = epoch, 3 = change }
+    struct Replace { 1 = coordinator_epoch, 2 = expected, 3 = new }
+    struct InitialState { 1 = group_epoch, 2 = start }
+    enum StateOutcome { 1 = Done, 2 = Opened(state), 3 = Described(summary) }
+    struct StateSummary { 1 = epoch, 2 = leader_epoch, 3 = start, 4 = completed }
+    struct StoredState { 1 = epoch, 2 = start, 3 = ranges }
+    struct StateEpoch { 1 = group_epoch, 2 = created }
+    struct StateChange { 1 = start, 2 = ranges }
+    struct StoredRange { 1 = first, 2 = last, 3 = state, 4 = delivery_count }
+    enum StoredDelivery { 1 = Available, 2 = Archiving, 3 = Acknowledged, 4 = Archived }
     struct ClientName { 1 = principal, 2 = client_id, 3 = host, 4 = software }
     struct Usage {
         1 = requests, 2 = received_bytes, 3 = sent_bytes, 4 = segment_bytes, 5 = errors,
@@ -188,6 +208,7 @@ converted! {
     LeaderEpoch as i32: |epoch| epoch.0, |epoch| Some(Self(epoch));
     Offset as i64: |offset| offset.0, |offset| Some(Self(offset));
     ProducerId as i64: |id| id.0, |id| Some(Self(id));
+    Timestamp as i64: |time| time.0, |time| Some(Self(time));
     TopicId as Uuid: |id| id.0, |id| Some(Self(id));
     Operation as i8: |operation| operation.code(), Self::from_code;
     PatternType as i8: |pattern| pattern.code(), Self::from_code;

@@ -95,6 +95,12 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
             sample(kind::FORWARDED, "TransferLeadership", &response, version),
         ]);
     }
+    if version >= 5 {
+        all.extend([
+            sample(kind::SHARE_STATE, "", &samples::state_requests(&mut g()), version),
+            sample(kind::SHARE_STATE_RESULTS, "", &samples::state_outcomes(&mut g()), version),
+        ]);
+    }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
         let name = variant(&request);

@@ -18,6 +18,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use chronik_controller::*;
+use chronik_coordinator::share_state::{Outcome as StateOutcome, StateRequest};
 use chronik_metadata::{
     BrokerList, FeatureRange, InternalEndpoint, Listener, ProducerIdBlock, StorageHealth,
 };
@@ -263,6 +264,21 @@ layouts! {
     struct SlowRequest { node, time, api, client_id, topic, phases }
     struct TrafficReport { node, seconds, produced_bytes, fetched_bytes, produce_micros }
 }
+
+/// Implements [`Positional`] for contents that are sent only in later versions. They have no encoding.
+macro_rules! later_versions {
+    ($($name:ty),+) => {$(
+        impl Positional for $name {
+            fn encode(&self, _: &mut Vec<u8>) {}
+
+            fn decode(_: &mut &[u8]) -> Result<Self, DecodeError> {
+                Err(DecodeError)
+            }
+        }
+    )+};
+}
+
+later_versions!(StateRequest, StateOutcome);
 
 /// Its fields follow each other without their number.
 impl Positional for ForwardedRequest {

@@ -33,10 +33,13 @@ impl<S: ExecuteActions> Coordinator<S> {
 
     /// The partition for a group ID or transactional ID; `None` if the topic does not exist.
     pub fn partition_of(&self, broker: &Broker, id: &str) -> Option<PartitionId> {
+        Some(partition_of(id, Self::partition_count(broker)?))
+    }
+
+    /// The number of partitions of the topic; `None` if it does not exist.
+    pub fn partition_count(broker: &Broker) -> Option<i32> {
         let committed = broker.committed.borrow();
-        let topic = committed.image.topic_named(S::TOPIC)?;
-        let count = i32::try_from(topic.partitions.len()).ok()?;
-        Some(partition_of(id, count))
+        i32::try_from(committed.image.topic_named(S::TOPIC)?.partitions.len()).ok()
     }
 
     /// Sends a request to the shard of a group ID or transactional ID and waits for the response.

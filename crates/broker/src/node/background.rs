@@ -11,12 +11,13 @@ use chronik_coordinator::TopicChanges;
 use chronik_log::{LogError, Storage};
 use chronik_metadata::{MetadataDelta, MetadataImage};
 use chronik_raft::CommittedImage;
-use chronik_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use chronik_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use chronik_types::{BrokerId, TopicPartition};
 use tokio::sync::watch;
 
 use crate::Broker;
 use crate::coordinator::MarkerSender;
+use crate::coordinator::ShareCoordinator;
 use crate::monitoring::audit;
 use crate::monitoring::event_log;
 use crate::monitoring::metrics;
@@ -83,6 +84,7 @@ pub(crate) fn spawn_unregistered(broker: &Arc<Broker>, stop: &watch::Receiver<bo
     }
     let follow = follow_image(Arc::clone(broker), orphaned, committed, seen);
     tokio::spawn(until(stop.clone(), follow));
+    tokio::spawn(until(stop.clone(), ShareCoordinator::prune_regularly(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), move_logs(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), Repairs::run(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), open_blocking_logs(Arc::clone(broker))));
@@ -200,6 +202,7 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
             match &*topic.new.name {
                 CONSUMER_OFFSETS => broker.groups.on_partition_change(broker, tp),
                 TRANSACTION_STATE => broker.transactions.on_partition_change(broker, tp),
+                SHARE_GROUP_STATE => broker.share_state.on_partition_change(broker, tp),
                 _ => {}
             }
             let old_leader = before.map(|state| state.leader);
@@ -217,6 +220,7 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
     }
     if let Some(changes) = TopicChanges::of(changes, image).map(Arc::new) {
         broker.groups.on_topics_changed(&changes);
+        broker.share_state.on_topics_changed(&changes);
     }
     broker.scram_sessions.close(&changes.deleted_users);
     if changes.quotas {

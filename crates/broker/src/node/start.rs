@@ -257,6 +257,7 @@ impl Starting {
             check_cluster(&broker)?;
             broker.groups.load_all(&broker);
             broker.transactions.load_all(&broker);
+            broker.share_state.load_all(&broker);
         }
         background::spawn(&broker, &lifecycle, &stopped);
         let lost = lost_quorum::end_when_declared_lost(self.peers, broker.storage.clone());

@@ -10,9 +10,11 @@ use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_protocol::batch::TimestampType;
 use chronik_protocol::compression::CompressionType;
 use chronik_protocol::validate::{BatchRules, TopicCompression};
+use chronik_types::internal_topics::SHARE_GROUP_STATE;
 use chronik_types::{BrokerId, Timestamp, TopicId};
 use parking_lot::RwLock;
 
+use crate::mutations;
 use crate::replication::quota::ThrottledReplicas;
 
 /// The settings of one topic; shared by its partitions.
@@ -154,7 +156,13 @@ impl SettingsSource {
             dynamic_default: &image.configs(&ConfigResource::DefaultBroker),
             static_broker: &self.static_broker,
         };
-        let config = TopicConfig::resolve(&layers);
+        let mut config = TopicConfig::resolve(&layers);
+        if *topic.name == *SHARE_GROUP_STATE {
+            // Only the coordinator knows which records it needs, so the configuration must not remove any.
+            config.cleanup_policy.compact = mutations::compact_share_state();
+            config.cleanup_policy.delete = true;
+            (config.retention_ms, config.retention_bytes) = (-1, -1);
+        }
         let internal = is_internal(&topic.name);
         let dynamic = [layers.dynamic_broker, layers.dynamic_default];
         let expiration = dynamic.iter().find_map(|layer| layer.get("producer.id.expiration.ms"));

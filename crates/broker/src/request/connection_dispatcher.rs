@@ -157,6 +157,7 @@ impl Inner {
                 Some(control::encode(kind::ADDED_PARTITIONS, &added, version))
             }
             kind::READ_INTACT => crate::repair::messages::handle(&broker, &request).await,
+            kind::SHARE_STATE => broker.share_state.handle(&broker, &request).await,
             kind::WRITE_MARKERS => markers::handle(&broker, &request).await,
             kind::APPEND => internal_log::handle(&broker, &request).await,
             _ => None,

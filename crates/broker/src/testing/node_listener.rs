@@ -14,7 +14,8 @@ use tokio::task::JoinHandle;
 use super::TestCoordinator;
 use crate::broker::Broker;
 use crate::control::kind::{
-    ADD_PARTITIONS, ADDED_PARTITIONS, APPEND, DESCRIBE_UNREAD, READ_INTACT, WRITE_MARKERS,
+    ADD_PARTITIONS, ADDED_PARTITIONS, APPEND, DESCRIBE_UNREAD, READ_INTACT, SHARE_STATE,
+    WRITE_MARKERS,
 };
 use crate::control::{decode_request, encode};
 use crate::monitoring::internal_log;
@@ -83,6 +84,9 @@ impl PeerService for TestPeerService {
                     encode(ADDED_PARTITIONS, &answer, request.version)
                 }
                 DESCRIBE_UNREAD => unread::handle(&self.broker, &request).await.expect("valid"),
+                SHARE_STATE => {
+                    self.broker.share_state.handle(&self.broker, &request).await.expect("valid")
+                }
                 WRITE_MARKERS => markers::handle(&self.broker, &request).await.expect("valid"),
                 APPEND => internal_log::handle(&self.broker, &request).await.expect("valid"),
                 READ_INTACT => {

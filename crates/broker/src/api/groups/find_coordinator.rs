@@ -1,12 +1,14 @@
-//! FindCoordinator: the broker that coordinates a consumer group or a transactional ID.
+//! FindCoordinator: the broker that coordinates a group, a transactional ID or a share partition.
 
 use std::borrow::Cow;
 
+use chronik_coordinator::share_state::SharePartitionKey;
 use chronik_protocol::messages::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
-use chronik_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
-use chronik_types::{BrokerId, ErrorCode};
+use chronik_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
+use chronik_types::{BrokerId, ErrorCode, TopicId, TopicPartition};
 
 use crate::controller::auto_create;
+use crate::coordinator::ShareCoordinator;
 use crate::request::context::RequestContext;
 
 /// Kafka's key types.
@@ -16,6 +18,8 @@ const SHARE: i8 = 2;
 
 /// From this version on, a request has several keys.
 const BATCH_FROM: i16 = 4;
+/// From this version on, a key can be a share partition.
+const SHARE_FROM: i16 = 6;
 
 /// Handles FindCoordinator. Creates the internal topic of the coordinators if it does not exist.
 pub(crate) async fn handle<'r>(
@@ -56,7 +60,13 @@ async fn find<'r>(ctx: &RequestContext, key_type: i8, key: Cow<'r, str>) -> Coor
     let (topic, partition) = match key_type {
         GROUP => (CONSUMER_OFFSETS, broker.groups.partition_of(broker, &key)),
         TRANSACTION => (TRANSACTION_STATE, broker.transactions.partition_of(broker, &key)),
-        SHARE => return error(key, ErrorCode::InvalidRequest, None),
+        SHARE => {
+            let Some(share) = share_partition(&key).filter(|_| ctx.version >= SHARE_FROM) else {
+                return error(key, ErrorCode::InvalidRequest, None);
+            };
+            let count = ShareCoordinator::partition_count(broker);
+            (SHARE_GROUP_STATE, count.map(|count| share.state_partition(count)))
+        }
         _ => {
             // Older versions return the name of the error code instead.
             let message = (ctx.version >= BATCH_FROM).then_some("Unknown coordinator key type.");
@@ -88,4 +98,15 @@ async fn find<'r>(ctx: &RequestContext, key_type: i8, key: Cow<'r, str>) -> Coor
             error(key, ErrorCode::CoordinatorNotAvailable, None)
         }
     }
+}
+
+/// Parses `group:topic ID:partition`. The group ID can contain colons.
+fn share_partition(key: &str) -> Option<SharePartitionKey> {
+    let (rest, partition) = key.rsplit_once(':')?;
+    let (group, topic_id) = rest.rsplit_once(':').filter(|(group, _)| !group.trim().is_empty())?;
+    let tp = TopicPartition {
+        topic_id: TopicId(topic_id.parse().ok()?),
+        partition: partition.parse().ok()?,
+    };
+    Some(SharePartitionKey { group: group.into(), tp })
 }

@@ -75,12 +75,7 @@ fn delete(
     if start < Offset::ZERO || start > high_watermark {
         return Err(ErrorCode::OffsetOutOfRange);
     }
-    partition.log.set_start(start).map_err(|error| {
-        tracing::warn!(tp = %partition.tp, %error, "failed to advance the log start offset");
-        ErrorCode::KafkaStorageError
-    })?;
-    let new_start = partition.log.start();
-    partition.update_leader(|leader| leader.on_log_start_moved(new_start));
+    partition.delete_before(start)?;
     Ok((partition, start))
 }
 

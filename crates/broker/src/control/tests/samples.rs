@@ -3,6 +3,7 @@
 //! **Invariant:** the values of a seed never change, because the golden files contain them.
 
 use chronik_controller::*;
+use chronik_coordinator::share_state as share;
 use chronik_metadata::{
     BrokerList, FeatureRange, InternalEndpoint, Listener, ProducerIdBlock, StorageHealth,
 };
@@ -391,6 +392,61 @@ pub(super) fn write_markers(g: &mut Samples) -> WriteMarkers {
         prepare_offset: g.maybe(|g| Offset(g.int().into())),
     });
     WriteMarkers { markers, timeout_ms: g.next() }
+}
+
+fn state_epoch(g: &mut Samples) -> share::StateEpoch {
+    share::StateEpoch { group_epoch: g.int(), created: chronik_types::Timestamp(g.int().into()) }
+}
+
+fn state_change(g: &mut Samples) -> share::StateChange {
+    use share::StoredDelivery::{Acknowledged, Archived, Archiving, Available};
+    let ranges = [Available, Archiving, Acknowledged, Archived].map(|state| share::StoredRange {
+        first: Offset(g.int().into()),
+        last: Offset(g.int().into()),
+        state,
+        delivery_count: g.small(),
+    });
+    share::StateChange { start: g.maybe(|g| Offset(g.int().into())), ranges: ranges.into() }
+}
+
+pub(super) fn state_requests(g: &mut Samples) -> Vec<share::StateRequest> {
+    let leader_epoch = LeaderEpoch(g.int());
+    let epoch_starts = g.list(|g| (LeaderEpoch(g.int()), Offset(g.int().into())));
+    let (expected, start) = (g.maybe(state_epoch), g.maybe(|_| Offset::ZERO));
+    let new = g.maybe(|g| share::InitialState { group_epoch: g.int(), start });
+    let operations = [
+        share::Operation::Open(share::Open { leader_epoch, epoch_starts }),
+        share::Operation::Write(share::Write {
+            leader_epoch,
+            epoch: state_epoch(g),
+            change: state_change(g),
+        }),
+        share::Operation::Describe,
+        share::Operation::Replace(share::Replace {
+            coordinator_epoch: leader_epoch,
+            expected,
+            new,
+        }),
+    ];
+    let tp = chronik_types::TopicPartition { topic_id: TopicId(g.uuid()), partition: g.int() };
+    let key = share::SharePartitionKey { group: g.text().into(), tp };
+    operations.map(|operation| share::StateRequest { key: key.clone(), operation }).into()
+}
+
+pub(super) fn state_outcomes(g: &mut Samples) -> Vec<Result<share::Outcome, ErrorCode>> {
+    let (epoch, share::StateChange { start, ranges }) = (state_epoch(g), state_change(g));
+    let summary = g.maybe(|g| share::StateSummary {
+        epoch,
+        leader_epoch: LeaderEpoch(g.int()),
+        start,
+        completed: g.int().into(),
+    });
+    vec![
+        Ok(share::Outcome::Done),
+        Ok(share::Outcome::Opened(share::StoredState { epoch, start, ranges })),
+        Ok(share::Outcome::Described(summary)),
+        Err(ErrorCode::FencedStateEpoch),
+    ]
 }
 
 pub(super) fn latency(g: &mut Samples) -> Latency {

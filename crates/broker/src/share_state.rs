@@ -1,0 +1,156 @@
+//! Client of the share state: operations on the stored state of share partitions, on whichever broker has it.
+//!
+//! ```text
+//! open, write, describe, replace ─► outbox of a broker ─► one message ─► its shards ─► replicated ─► outcomes
+//! ```
+//!
+//! **Invariants**
+//! - An operation is retried until [`TIMEOUT`]. It then fails with COORDINATOR_NOT_AVAILABLE, and can
+//!   still take effect.
+//! - Every outcome shows replicated state.
+//!
+//! **Not here:** the meaning of the operations (`chronik_coordinator::share_state`), their execution
+//! (`coordinator::share_state`).
+
+mod outbox;
+#[cfg(test)]
+pub(crate) mod tests;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_coordinator::share_state::{
+    Open, Operation, Outcome, Replace, SharePartitionKey, StateChange, StateEpoch, StateRequest,
+    StateSummary, StoredState, Write,
+};
+use chronik_types::internal_topics::SHARE_GROUP_STATE;
+use chronik_types::{BrokerId, ErrorCode};
+
+pub(crate) use outbox::Outbox;
+
+use crate::Broker;
+use crate::controller::auto_create;
+use crate::partition::Partition;
+
+/// The longest wait for an operation; Kafka's `share.coordinator.write.timeout.ms`.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// The waits before the first and the later retries, unless the metadata image changes earlier.
+const BACKOFF_MIN: Duration = Duration::from_millis(10);
+const BACKOFF_MAX: Duration = Duration::from_millis(500);
+
+/// Reads the state of a share partition for the leader of `partition`, and fences older leaders. Offsets that the log has
+/// rewritten lose their state.
+///
+/// # Errors
+/// See [`Operation::Open`] and the module.
+pub(crate) async fn open(
+    broker: &Arc<Broker>,
+    group: &Arc<str>,
+    partition: &Partition,
+) -> Result<StoredState, ErrorCode> {
+    let key = SharePartitionKey { group: Arc::clone(group), tp: partition.tp };
+    let open =
+        Open { leader_epoch: partition.leader_epoch(), epoch_starts: partition.log.epoch_starts() };
+    match execute(broker, key, Operation::Open(open)).await? {
+        Outcome::Opened(state) => Ok(state),
+        _ => Err(ErrorCode::UnknownServerError),
+    }
+}
+
+/// Stores the progress of a share partition whose state was opened with `epoch`. An empty change only checks that the state
+/// has not been reset or deleted since.
+///
+/// # Errors
+/// See [`Operation::Write`] and the module.
+pub(crate) async fn write(
+    broker: &Arc<Broker>,
+    group: &Arc<str>,
+    partition: &Partition,
+    epoch: StateEpoch,
+    change: StateChange,
+) -> Result<(), ErrorCode> {
+    let key = SharePartitionKey { group: Arc::clone(group), tp: partition.tp };
+    let write = Write { leader_epoch: partition.leader_epoch(), epoch, change };
+    execute(broker, key, Operation::Write(write)).await.map(drop)
+}
+
+/// The summary of a share partition; `None` if it has no state.
+///
+/// # Errors
+/// See the module.
+pub(crate) async fn describe(
+    broker: &Arc<Broker>,
+    key: SharePartitionKey,
+) -> Result<Option<StateSummary>, ErrorCode> {
+    if broker.committed.borrow().image.topic_named(SHARE_GROUP_STATE).is_none() {
+        return Ok(None);
+    }
+    match execute(broker, key, Operation::Describe).await? {
+        Outcome::Described(summary) => Ok(summary),
+        _ => Err(ErrorCode::UnknownServerError),
+    }
+}
+
+/// Initializes, resets or deletes the state of a share partition.
+///
+/// # Errors
+/// See [`Operation::Replace`] and the module.
+pub(crate) async fn replace(
+    broker: &Arc<Broker>,
+    key: SharePartitionKey,
+    replace: Replace,
+) -> Result<(), ErrorCode> {
+    execute(broker, key, Operation::Replace(replace)).await.map(drop)
+}
+
+async fn execute(
+    broker: &Arc<Broker>,
+    key: SharePartitionKey,
+    operation: Operation,
+) -> Result<Outcome, ErrorCode> {
+    let request = StateRequest { key, operation };
+    let attempts = async {
+        let (mut committed, mut backoff) = (broker.committed.clone(), BACKOFF_MIN);
+        loop {
+            committed.mark_unchanged();
+            match attempt(broker, &request).await {
+                Err(
+                    ErrorCode::CoordinatorNotAvailable
+                    | ErrorCode::CoordinatorLoadInProgress
+                    | ErrorCode::NotCoordinator,
+                ) => {}
+                outcome => return outcome,
+            }
+            if let Ok(Err(_)) = tokio::time::timeout(backoff, committed.changed()).await {
+                // This node stops.
+                return Err(ErrorCode::CoordinatorNotAvailable);
+            }
+            backoff = BACKOFF_MAX.min(backoff * 2);
+        }
+    };
+    let outcome = tokio::time::timeout(TIMEOUT, attempts).await;
+    outcome.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))
+}
+
+async fn attempt(broker: &Arc<Broker>, request: &StateRequest) -> Result<Outcome, ErrorCode> {
+    let unavailable = ErrorCode::CoordinatorNotAvailable;
+    let Some(leader) = leader_of(broker, &request.key) else {
+        // One request for all share partitions that wait for the topic.
+        if let Ok(_creating) = broker.share_state_outbox.topic_creation.try_lock() {
+            Box::pin(auto_create::create_internal_topic(broker, SHARE_GROUP_STATE)).await;
+        }
+        return Err(unavailable);
+    };
+    if leader == BrokerId::NONE {
+        return Err(unavailable);
+    }
+    Outbox::send(broker, leader, request.clone()).await.unwrap_or(Err(unavailable))
+}
+
+/// The leader of the partition of `__share_group_state` for a share partition; `None` without that topic.
+fn leader_of(broker: &Broker, key: &SharePartitionKey) -> Option<BrokerId> {
+    let committed = broker.committed.borrow();
+    let partitions = &committed.image.topic_named(SHARE_GROUP_STATE)?.partitions;
+    let partition = key.state_partition(i32::try_from(partitions.len()).ok()?);
+    Some(partitions.get(partition)?.leader)
+}
