@@ -18,6 +18,7 @@ mod cluster;
 mod configs;
 mod groups;
 mod quotas;
+mod share_records;
 pub(crate) mod topics;
 mod transactions;
 

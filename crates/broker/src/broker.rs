@@ -11,7 +11,7 @@ use chronik_log::{AdmitError, AppendPermit, Storage};
 use chronik_metadata::MetadataImage;
 use chronik_raft::{CommittedImage, MetadataNode};
 use chronik_security::quota::Quota;
-use chronik_types::{BrokerId, Monotonic, Uuid};
+use chronik_types::{BrokerId, ErrorCode, Monotonic, Offset, Uuid};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -27,6 +27,9 @@ use crate::monitoring::Monitoring;
 use crate::monitoring::metrics::Metrics;
 use crate::mutations;
 use crate::node::options::Options;
+use crate::partition::Partition;
+use crate::partition::latch::Latch;
+use crate::partition::offset_waiters::AckCondition;
 use crate::partition::table::Partitions;
 use crate::partition::topic_settings::SettingsSource;
 use crate::producer_ids::ProducerIds;
@@ -36,6 +39,7 @@ use crate::replication::Replication;
 use crate::replication::quota::ReplicationQuotas;
 use crate::request::context::RequestContext;
 use crate::request::quotas::ClientQuotas;
+use crate::share::ShareLeader;
 use crate::share_state::Outbox;
 
 /// The shared components of a node. All are set at construction.
@@ -56,6 +60,7 @@ pub(crate) struct Broker {
     pub share_state: ShareCoordinator,
     pub share_state_outbox: Outbox,
     pub fetch_sessions: Mutex<FetchSessions>,
+    pub share_leader: ShareLeader,
     pub producer_ids: ProducerIds,
     pub lost_brokers: LostBrokers,
     pub scram_sessions: ScramSessions,
@@ -76,6 +81,8 @@ pub(crate) struct BrokerParts {
     pub controller: ControllerHandle,
     pub metrics: Metrics,
     pub replication: Replication,
+    /// Becomes true when the node stops.
+    pub stopped: watch::Receiver<bool>,
 }
 
 /// The address of a node for the clients of one listener.
@@ -89,7 +96,8 @@ pub(crate) struct NodeEndpoint {
 
 impl Broker {
     pub fn new(env: Env, options: Options, cluster_id: Uuid, parts: BrokerParts) -> Self {
-        let BrokerParts { storage, metadata, committed, controller, metrics, replication } = parts;
+        let BrokerParts { storage, metadata, committed, controller, metrics, replication, stopped } =
+            parts;
         let settings = SettingsSource::new(
             options.node_id,
             Arc::clone(&options.static_configs),
@@ -114,6 +122,7 @@ impl Broker {
         let updates_per_snapshot = options.groups.settings.of_node().updates_per_snapshot();
         let share_state = ShareStateConfig { updates_per_snapshot };
         Self {
+            share_leader: ShareLeader::new(&options, Arc::clone(&clock), stopped),
             partitions,
             replication,
             groups: GroupCoordinator::new(options.groups.clone(), Arc::clone(&clock)),
@@ -153,6 +162,25 @@ impl Broker {
     pub async fn until(&self, deadline: Monotonic, done: impl Future<Output = ()>) -> bool {
         let left = deadline.since(self.env.clock.monotonic());
         tokio::time::timeout(left, done).await.is_ok()
+    }
+
+    /// Waits until the records below `end` are replicated in the role term of `partition`.
+    pub async fn until_replicated(
+        &self,
+        partition: &Partition,
+        end: Offset,
+        deadline: Monotonic,
+    ) -> Result<(), ErrorCode> {
+        let replicated = AckCondition::Replicated(end);
+        let latch = Arc::new(Latch::new(1));
+        if partition.notify(replicated, &latch) {
+            self.until(deadline, latch.opened()).await;
+        }
+        match partition.is_released(replicated) {
+            true => Ok(()),
+            false if partition.has_ended() => Err(ErrorCode::NotLeaderOrFollower),
+            false => Err(ErrorCode::RequestTimedOut),
+        }
     }
 
     /// The clock for the processing time of requests; `None` if no client has a quota for it.

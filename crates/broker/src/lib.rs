@@ -36,6 +36,7 @@ mod reader;
 mod repair;
 mod replication;
 mod request;
+mod share;
 mod share_state;
 #[cfg(test)]
 mod testing;

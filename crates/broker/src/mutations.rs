@@ -31,6 +31,8 @@ chronik_types::define_mutations! {
     healthy_without_lease;
     /// `__share_group_state` is compacted.
     compact_share_state;
+    /// A record of a share group is archived before its dead letter is written.
+    archive_before_dead_letter;
 }
 
 #[cfg(test)]
@@ -105,6 +107,12 @@ mod tests {
     fn mutations_of_the_share_state_are_detected() {
         let test = crate::share_state::tests::no_configuration_removes_records_of_the_share_state;
         assert_detected(&[("compact_share_state", test)]);
+    }
+
+    #[test]
+    fn mutations_of_dead_letters_are_detected() {
+        let test = crate::share::tests::dead_letters::a_dead_letter_waits_for_its_topic_and_survives_a_restart;
+        assert_detected(&[("archive_before_dead_letter", test)]);
     }
 
     fn assert_detected(detected_by: &[(&'static str, fn())]) {

@@ -5,10 +5,12 @@
 //!       └─► segment ─► [clients: memory budget, read-ahead] ─► blocking pool
 //! ```
 
+pub(crate) mod isolation;
 mod memory;
 mod read_ahead;
 #[cfg(test)]
 mod tests;
+pub(crate) mod timestamp;
 
 use std::sync::Arc;
 

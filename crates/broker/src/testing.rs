@@ -24,7 +24,7 @@ use chronik_controller::{
     Bootstrap, BrokerHeartbeat, Context, Controller, CreatableTopic, CreateTopics, DeleteTopics,
     RegisterBroker, ReplicaAssignment, Request, Response, TopicReference,
 };
-use chronik_coordinator::group::GroupCoordinatorConfig;
+use chronik_coordinator::group::{GroupCoordinatorConfig, GroupSettings};
 use chronik_coordinator::transaction::TransactionCoordinatorConfig;
 use chronik_env::{Clock, CrashKind, Env, RealClock, Rng, SimDisk};
 use chronik_log::{AppendOrigin, Log, LogRead, ReadLimit, Storage};
@@ -171,6 +171,7 @@ pub(crate) struct Cluster {
     /// The interval of retention checks on nodes that start later.
     pub retention_check: Duration,
     authorizer: Option<Authorizer>,
+    group_settings: GroupSettings,
     addresses: Arc<Mutex<BTreeMap<BrokerId, Address>>>,
 }
 
@@ -235,6 +236,7 @@ impl Cluster {
             journal_bytes,
             retention_check: Duration::from_secs(3_600),
             authorizer: None,
+            group_settings: GroupSettings::default(),
             addresses: Arc::default(),
         };
         for id in 1..=count {
@@ -254,6 +256,15 @@ impl Cluster {
         cluster
     }
 
+    /// One broker with these keys for groups in its static configuration.
+    pub async fn with_group_settings(settings: &[(&str, &str)]) -> Self {
+        let mut cluster = Self::start(0, Duration::from_secs(30)).await;
+        cluster.group_settings = settings.iter().copied().collect();
+        cluster.nodes.insert(1, TestNode { disk: SimDisk::new(1), running: None, starts: 0 });
+        cluster.start_node(1).await;
+        cluster
+    }
+
     /// Starts a node with the content of its disk.
     pub async fn start_node(&mut self, id: i32) {
         let node = self.nodes.get_mut(&id).unwrap();
@@ -264,6 +275,8 @@ impl Cluster {
         let mut options = options(id, self.replica_lag_time_max, self.cached_bytes);
         options.retention_check = self.retention_check;
         options.authorizer = self.authorizer.clone();
+        options.groups.settings =
+            GroupSettings { node_id: BrokerId(id), ..self.group_settings.clone() };
         options.audit = self.authorizer.is_some();
         options.auto_create_topics = self.authorizer.is_some();
         options.journal_max_bytes = self.journal_bytes;
@@ -552,8 +565,15 @@ async fn run(
         test_controller.respond_to(me, request)
     });
     let committed = controller.committed.subscribe();
-    let parts =
-        BrokerParts { storage, metadata, committed, controller: handle, metrics, replication };
+    let parts = BrokerParts {
+        storage,
+        metadata,
+        committed,
+        controller: handle,
+        metrics,
+        replication,
+        stopped: stopped.clone(),
+    };
     let broker = Arc::new(Broker::new(env, options, CLUSTER_ID, parts));
     tasks.push(tokio::spawn(update_addresses(peers.clone(), me, Arc::clone(addresses))));
     register(controller, me, incarnation);

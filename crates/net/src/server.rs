@@ -366,6 +366,7 @@ impl ServerContext {
             }
         };
         tracing::debug!(?connection, reason = reason.label(), "connection closed");
+        service.connection_closed(&connection);
         self.metrics.count_closed(reason);
         self.connections.remove(&connection);
     }

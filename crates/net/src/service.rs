@@ -41,6 +41,11 @@ pub trait Service: Send + Sync + 'static {
         let _ = connection;
     }
 
+    /// A connection has ended. No call or response of it is in progress.
+    fn connection_closed(&self, connection: &Connection) {
+        let _ = connection;
+    }
+
     /// Takes over a connection of another node. The returned future authenticates the node, and its
     /// result serves the connection; `None` closes it. `already_read` contains all bytes received so far.
     /// Called only on listeners with [`ListenerOptions::internal`](crate::ListenerOptions::internal).

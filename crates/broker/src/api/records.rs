@@ -2,9 +2,10 @@
 
 pub(crate) mod delete_records;
 pub(crate) mod fetch;
-pub(crate) mod isolation;
 pub(crate) mod leader_hint;
 pub(crate) mod list_offsets;
 pub(crate) mod offset_for_leader_epoch;
 pub(crate) mod preferred_read_replica;
 pub(crate) mod produce;
+pub(crate) mod share_acknowledge;
+pub(crate) mod share_fetch;

@@ -13,7 +13,7 @@ use super::*;
 use crate::testing::{Cluster, send_as};
 
 /// Entries `user operation type resource`, which allow unless the operation has the prefix `!`.
-fn acls(texts: &[&str]) -> Vec<Acl> {
+pub(crate) fn acls(texts: &[&str]) -> Vec<Acl> {
     let parse = |text: &&str| {
         let [user, operation, kind, resource] =
             text.split(' ').collect::<Vec<_>>().try_into().unwrap();

@@ -100,6 +100,8 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
             sample(kind::SHARE_STATE, "", &samples::state_requests(&mut g()), version),
             sample(kind::SHARE_STATE_RESULTS, "", &samples::state_outcomes(&mut g()), version),
         ]);
+        let target = (chronik_types::TopicId(chronik_types::Uuid([7; 16])), 3_i32);
+        all.push(sample(kind::APPEND_DEAD_LETTERS, "", &target, version));
     }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());

@@ -26,13 +26,7 @@ pub(crate) async fn auto_create(ctx: &RequestContext, names: Vec<String>) {
             AUDIT | HISTORY | CONSUMER_OFFSETS | SHARE_GROUP_STATE | TRANSACTION_STATE => {
                 internal_topic(broker, &name)
             }
-            _ => CreatableTopic {
-                name,
-                topic_id: TopicId(broker.env.rng.uuid()),
-                num_partitions: -1,
-                replication_factor: -1,
-                ..Default::default()
-            },
+            _ => with_defaults(broker, name),
         });
     }
     // The client sends its request again, so exceeding the quota can be an error.
@@ -43,8 +37,28 @@ pub(crate) async fn auto_create(ctx: &RequestContext, names: Vec<String>) {
 
 /// Creates a topic of this cluster, such as `__consumer_offsets`.
 pub(crate) async fn create_internal_topic(broker: &Arc<Broker>, name: &str) {
-    let topics = vec![internal_topic(broker, name)];
-    let change = CreateTopics { topics, validate_only: false, client: None };
+    create(broker, internal_topic(broker, name)).await;
+}
+
+/// Creates a topic that this broker needs for a client, with the defaults of the broker and one setting.
+pub(crate) async fn create_topic(broker: &Arc<Broker>, name: &str, (key, value): (&str, &str)) {
+    let configs = vec![(key.to_owned(), Some(value.to_owned()))];
+    create(broker, CreatableTopic { configs, ..with_defaults(broker, name.to_owned()) }).await;
+}
+
+fn with_defaults(broker: &Broker, name: String) -> CreatableTopic {
+    let topic_id = TopicId(broker.env.rng.uuid());
+    CreatableTopic {
+        name,
+        topic_id,
+        num_partitions: -1,
+        replication_factor: -1,
+        ..Default::default()
+    }
+}
+
+async fn create(broker: &Broker, topic: CreatableTopic) {
+    let change = CreateTopics { topics: vec![topic], validate_only: false, client: None };
     let deadline = broker.env.clock.monotonic().after(AUTO_CREATE_TIMEOUT);
     log_failures(broker.controller.send(Request::CreateTopics(change), deadline).await);
 }

@@ -242,7 +242,15 @@ impl Starting {
             stopped.clone(),
         );
         let committed = metadata.committed();
-        let parts = BrokerParts { storage, metadata, committed, controller, metrics, replication };
+        let parts = BrokerParts {
+            storage,
+            metadata,
+            committed,
+            controller,
+            metrics,
+            replication,
+            stopped: stopped.clone(),
+        };
         let broker = Arc::new(Broker::new(env, options, identity.cluster_id, parts));
         broker.add_start_event(&report);
         metrics::register_collectors(&mut registry.lock(), &broker);

@@ -39,6 +39,7 @@ use crate::node::options::Options;
 use crate::node::{lost_quorum, measurements};
 use crate::request::processing_time::measured;
 use crate::request::router;
+use crate::share::dead_letters;
 use crate::transaction::markers;
 use crate::{Broker, replication};
 
@@ -159,6 +160,7 @@ impl Inner {
             kind::READ_INTACT => crate::repair::messages::handle(&broker, &request).await,
             kind::SHARE_STATE => broker.share_state.handle(&broker, &request).await,
             kind::WRITE_MARKERS => markers::handle(&broker, &request).await,
+            kind::APPEND_DEAD_LETTERS => dead_letters::append::handle(&broker, &request).await,
             kind::APPEND => internal_log::handle(&broker, &request).await,
             _ => None,
         }
@@ -196,6 +198,12 @@ impl Service for ConnectionDispatcher {
     fn certificate_accepted(&self, connection: &Connection) {
         if let (Some(broker), Some(user)) = (self.inner.serving.get(), connection.principal()) {
             broker.audit(Kind::Login, user.as_str(), connection.peer.ip(), "certificate");
+        }
+    }
+
+    fn connection_closed(&self, connection: &Connection) {
+        if let Some(broker) = self.inner.serving.get() {
+            broker.share_leader.close_connection(broker, connection.id);
         }
     }
 

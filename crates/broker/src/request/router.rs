@@ -116,6 +116,8 @@ handlers! {
     ListTransactions => transactions::transaction_admin::list;
     ListConfigResources => configs::list_config_resources::handle;
     DescribeTopicPartitions => topics::describe_topic_partitions::handle;
+    ShareFetch => records::share_fetch::handle;
+    ShareAcknowledge => records::share_acknowledge::handle;
     AddRaftVoter => cluster::raft_voters::add;
     RemoveRaftVoter => cluster::raft_voters::remove;
 }

@@ -14,14 +14,15 @@ use tokio::task::JoinHandle;
 use super::TestCoordinator;
 use crate::broker::Broker;
 use crate::control::kind::{
-    ADD_PARTITIONS, ADDED_PARTITIONS, APPEND, DESCRIBE_UNREAD, READ_INTACT, SHARE_STATE,
-    WRITE_MARKERS,
+    ADD_PARTITIONS, ADDED_PARTITIONS, APPEND, APPEND_DEAD_LETTERS, DESCRIBE_UNREAD, READ_INTACT,
+    SHARE_STATE, WRITE_MARKERS,
 };
 use crate::control::{decode_request, encode};
 use crate::monitoring::internal_log;
 use crate::monitoring::lag::unread;
 use crate::repair;
 use crate::replication;
+use crate::share::dead_letters;
 use crate::transaction::markers;
 use crate::transaction::messages::AddPartitions;
 
@@ -89,6 +90,9 @@ impl PeerService for TestPeerService {
                 }
                 WRITE_MARKERS => markers::handle(&self.broker, &request).await.expect("valid"),
                 APPEND => internal_log::handle(&self.broker, &request).await.expect("valid"),
+                APPEND_DEAD_LETTERS => {
+                    dead_letters::append::handle(&self.broker, &request).await.expect("valid")
+                }
                 READ_INTACT => {
                     repair::messages::handle(&self.broker, &request).await.expect("valid")
                 }

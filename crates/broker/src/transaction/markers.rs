@@ -26,8 +26,6 @@ use futures_util::future::join_all;
 use crate::Broker;
 use crate::control::{self, kind};
 use crate::mutations;
-use crate::partition::latch::Latch;
-use crate::partition::offset_waiters::AckCondition;
 use crate::request::error::RequestError;
 use crate::transaction::messages::{TransactionMarker, WriteMarkers, WrittenMarkers};
 
@@ -80,16 +78,7 @@ async fn write_one(
     if mutations::report_markers_before_replicated() {
         return Ok(());
     }
-    let replicated = AckCondition::Replicated(end);
-    let latch = Arc::new(Latch::new(1));
-    if partition.notify(replicated, &latch) {
-        broker.until(deadline, latch.opened()).await;
-    }
-    match partition.is_released(replicated) {
-        true => Ok(()),
-        false if partition.has_ended() => Err(ErrorCode::NotLeaderOrFollower),
-        false => Err(ErrorCode::RequestTimedOut),
-    }
+    broker.until_replicated(&partition, end, deadline).await
 }
 
 /// Writes markers to partitions that `node` leads, which can be this broker.

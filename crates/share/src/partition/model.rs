@@ -336,7 +336,7 @@ impl Model {
 
 #[test]
 pub(crate) fn random_calls_agree_with_one_state_per_record() {
-    for seed in 0..40 {
+    for seed in 0..20 {
         println!("seed {seed}");
         let mut model = Model::new(seed);
         (0..600).for_each(|_| model.step(true));

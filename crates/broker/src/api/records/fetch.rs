@@ -22,15 +22,14 @@ use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicId, TopicPart
 use futures_util::future::join_all;
 
 use crate::Broker;
-use crate::api::records::isolation::IsolationLevel;
 use crate::api::records::preferred_read_replica;
 use crate::fetch_sessions::{FetchPartition, SessionRequest, TopicKey};
 use crate::monitoring::metrics::phases::Phase;
 use crate::mutations;
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
-use crate::partition::offset_waiters::AckCondition;
 use crate::reader::Source;
+use crate::reader::isolation::IsolationLevel;
 use crate::request::context::RequestContext;
 use crate::request::error::read_error_code;
 use crate::request::handler::Deferred;
@@ -229,14 +228,7 @@ async fn fetch(
         let latch = Arc::new(Latch::new(1));
         for part in &fetched {
             let Some(partition) = &part.partition else { continue };
-            let end = part.readable_end.next();
-            let beyond = match params.isolation {
-                IsolationLevel::ReadUncommitted => AckCondition::Replicated(end),
-                IsolationLevel::ReadCommitted => AckCondition::Stable(end),
-            };
-            if !partition.notify(beyond, &latch) {
-                latch.count_down();
-            }
+            params.isolation.notify_beyond(partition, part.readable_end, &latch);
         }
         if !mutations::keep_rights_of_waiting_fetches() {
             // The records are read again after the wait. Meanwhile, others can use their memory.

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
-use chronik_log::{ReadError, TimestampLookup};
+use chronik_log::TimestampLookup;
 use chronik_protocol::messages::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
     ListOffsetsTopicResponse,
@@ -11,10 +11,9 @@ use chronik_protocol::messages::{
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 
 use crate::Broker;
-use crate::api::records::isolation::IsolationLevel;
-use crate::node::options::Options;
+use crate::reader::isolation::IsolationLevel;
+use crate::reader::timestamp;
 use crate::request::context::RequestContext;
-use crate::request::error::read_error_code;
 
 /// Special timestamps, some with the first version that supports them.
 const LATEST: i64 = -1;
@@ -66,9 +65,6 @@ pub(crate) async fn handle<'r>(
     }
     ListOffsetsResponse { topics, ..Default::default() }
 }
-
-/// A lookup that decompresses more of a batch is repeated as large work of the decompression budget.
-const LOOKUP_BYTES_MAX: usize = 16 << 20;
 
 /// Offset, timestamp and leader epoch.
 type Found = (Offset, Timestamp, LeaderEpoch);
@@ -131,14 +127,7 @@ async fn lookup(
     lookup: TimestampLookup,
     current: Result<(), ErrorCode>,
 ) -> Result<Found, ErrorCode> {
-    let ordinary = lookup.clone();
-    let mut found = broker.reader.run(move || ordinary.run_within(LOOKUP_BYTES_MAX)).await;
-    if matches!(&found, Err(ReadError::UnreadableBatch { error, .. }) if error.is_over_limit()) {
-        // A stored batch can exceed the limit for new ones.
-        let Options { decompression, decompressed_batch_max_bytes, .. } = &broker.options;
-        found = decompression.run_large(*decompressed_batch_max_bytes, move || lookup.run()).await;
-    }
-    match found.map_err(|e| read_error_code(broker, tp, &e))? {
+    match timestamp::find(broker, tp, lookup).await? {
         Some(record) => Ok((record.offset, record.timestamp, record.epoch)),
         None => current.map(|()| NOT_FOUND),
     }

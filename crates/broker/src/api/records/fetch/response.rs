@@ -13,9 +13,9 @@ use chronik_types::{BrokerId, ErrorCode, Offset};
 
 use crate::NodeEndpoint;
 use crate::api::records::fetch::{BY_TOPIC_ID, FetchParams, FetchedPartition};
-use crate::api::records::isolation::IsolationLevel;
 use crate::api::records::leader_hint::{LeaderHints, TopicRef};
 use crate::fetch_sessions::{PartitionResult, SessionKind, TopicKey};
+use crate::reader::isolation::IsolationLevel;
 use crate::request::context::RequestContext;
 use crate::request::quotas::millis;
 

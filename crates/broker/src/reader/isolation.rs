@@ -6,6 +6,9 @@ use chronik_log::{AbortedTransaction, FetchedBatches, Log, LogOffsets};
 use chronik_types::{ErrorCode, Offset};
 
 use crate::Broker;
+use crate::partition::Partition;
+use crate::partition::latch::Latch;
+use crate::partition::offset_waiters::AckCondition;
 use crate::request::error::read_error_code;
 
 /// The isolation level of a consumer.
@@ -46,6 +49,17 @@ impl IsolationLevel {
             let (tp, log) = (log.partition(), Arc::clone(log));
             let loaded = broker.reader.run(move || log.last_stable_offset()).await;
             loaded.map_err(|error| read_error_code(broker, tp, &error.into()))?;
+        }
+    }
+
+    /// Counts `latch` down when the record at `offset` can be read, or the role term of the partition ends.
+    pub fn notify_beyond(self, partition: &Partition, offset: Offset, latch: &Arc<Latch>) {
+        let beyond = match self {
+            Self::ReadUncommitted => AckCondition::Replicated(offset.next()),
+            Self::ReadCommitted => AckCondition::Stable(offset.next()),
+        };
+        if !partition.notify(beyond, latch) {
+            latch.count_down();
         }
     }
 

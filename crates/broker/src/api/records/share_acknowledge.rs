@@ -1,0 +1,242 @@
+//! ShareAcknowledge: accepts, releases or rejects acquired records, or renews their locks. The response is deferred
+//! until the new state of the records is replicated.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use chronik_metadata::GroupFeature;
+use chronik_protocol::messages::{
+    AcknowledgementBatch, ShareAcknowledgePartitionData, ShareAcknowledgeRequest,
+    ShareAcknowledgeResponse, ShareAcknowledgeTopicResponse, ShareLeaderIdAndEpoch,
+    ShareNodeEndpoint,
+};
+use chronik_security::acl::Operation;
+use chronik_share::{
+    Acknowledgement, Acknowledgements, FINAL_EPOCH, SessionHandle, SessionRequest, ShareConfig,
+};
+use chronik_types::{ErrorCode, Offset, TopicId, TopicPartition};
+
+use crate::api::records::leader_hint::{LeaderHints, TopicRef};
+use crate::monitoring::metrics::phases::Phase;
+use crate::request::context::RequestContext;
+use crate::request::error::RequestError;
+use crate::request::handler::Deferred;
+use crate::request::quotas::millis;
+use crate::share::ShareSettings;
+use crate::share::driver::PendingWrite;
+
+/// The length limit of a member ID in UTF-16 units, as in Kafka.
+const MEMBER_ID_MAX: usize = 36;
+
+/// The acknowledgements of a request by partition. If it names a partition twice, the last ones apply.
+pub(super) type Requested<'r> = BTreeMap<TopicPartition, &'r [AcknowledgementBatch]>;
+
+/// The acknowledgements of a request after they are applied.
+#[derive(Default)]
+pub(super) struct AppliedAcknowledgements(
+    Vec<(TopicPartition, Result<Option<PendingWrite>, RequestError>)>,
+);
+
+/// Handles ShareAcknowledge.
+pub(crate) async fn handle(
+    ctx: &RequestContext,
+    request: ShareAcknowledgeRequest<'_>,
+) -> Deferred<impl Future<Output = ShareAcknowledgeResponse<'static>> + Send + use<>> {
+    let begun = begin(ctx, &request);
+    let ctx = ctx.clone();
+    Deferred::Response(async move {
+        match begun {
+            Ok((applied, config)) => response(&ctx, applied.results(&ctx).await, &config),
+            Err(code) => ShareAcknowledgeResponse { error_code: code.code(), ..Default::default() },
+        }
+    })
+}
+
+fn begin(
+    ctx: &RequestContext,
+    request: &ShareAcknowledgeRequest<'_>,
+) -> Result<(AppliedAcknowledgements, ShareConfig), ErrorCode> {
+    let (group, member) = (request.group_id.as_deref(), request.member_id.as_deref());
+    let key = session_request(ctx, group, member, request.share_session_epoch)?;
+    let leader = &ctx.broker.share_leader;
+    let session = leader.sessions.lock().begin_acknowledge(key)?;
+    let requested = request.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|part| {
+            let tp = TopicPartition {
+                topic_id: TopicId(topic.topic_id),
+                partition: part.partition_index,
+            };
+            (tp, part.acknowledgement_batches.as_slice())
+        })
+    });
+    let config = ShareSettings::of(&ctx.broker, &session.group).config;
+    let applied = apply(ctx, &session, &requested.collect(), request.is_renew_ack, &config);
+    if key.epoch == FINAL_EPOCH {
+        leader.close_session(&ctx.broker, &session);
+    }
+    Ok((applied, config))
+}
+
+/// Checks the feature and the IDs of a ShareFetch or ShareAcknowledge request.
+pub(super) fn session_request<'r>(
+    ctx: &RequestContext,
+    group: Option<&'r str>,
+    member: Option<&'r str>,
+    epoch: i32,
+) -> Result<SessionRequest<'r>, ErrorCode> {
+    let settings = &ctx.broker.options.groups.settings;
+    if !settings.is_enabled(&ctx.broker.committed.borrow().image, GroupFeature::ShareGroups) {
+        return Err(ErrorCode::UnsupportedVersion);
+    }
+    let is_valid = |id: &&str| !id.is_empty() && id.encode_utf16().nth(MEMBER_ID_MAX).is_none();
+    let (group, member) = group.zip(member.filter(is_valid)).ok_or(ErrorCode::InvalidRequest)?;
+    Ok(SessionRequest { group, member, epoch })
+}
+
+/// Applies the acknowledgements of a request.
+pub(super) fn apply(
+    ctx: &RequestContext,
+    session: &SessionHandle,
+    requested: &Requested<'_>,
+    is_renewal: bool,
+    config: &ShareConfig,
+) -> AppliedAcknowledgements {
+    let mut has_valid = false;
+    let results = requested.iter().map(|(&tp, batches)| {
+        let result =
+            validate(ctx, tp, batches, is_renewal).map_err(RequestError::from).and_then(|valid| {
+                has_valid |= !valid.is_empty();
+                if valid.is_empty() {
+                    Ok(None)
+                } else {
+                    apply_valid(ctx, session, tp, &valid, config)
+                }
+            });
+        (tp, result)
+    });
+    let mut results: Vec<_> = results.collect();
+    // As in Kafka, partitions without acknowledgements are reported only beside others.
+    results.retain(|(_, result)| has_valid || result.is_err());
+    AppliedAcknowledgements(results)
+}
+
+fn validate<'r>(
+    ctx: &RequestContext,
+    tp: TopicPartition,
+    batches: &'r [AcknowledgementBatch],
+    is_renewal: bool,
+) -> Result<Acknowledgements<'r>, ErrorCode> {
+    let batches = batches.iter().map(|batch| Acknowledgement {
+        first: Offset(batch.first_offset),
+        last: Offset(batch.last_offset),
+        types: &batch.acknowledge_types,
+    });
+    match (check_partition(ctx, tp), Acknowledgements::new(batches.collect(), is_renewal)) {
+        (Err(ErrorCode::UnknownTopicId), _) => Err(ErrorCode::UnknownTopicId),
+        (_, None) => Err(ErrorCode::InvalidRequest),
+        (checked, Some(valid)) => checked.map(|()| valid),
+    }
+}
+
+/// Checks that a partition exists and that the client may read it.
+pub(super) fn check_partition(ctx: &RequestContext, tp: TopicPartition) -> Result<(), ErrorCode> {
+    let (name, exists) = {
+        let committed = ctx.broker.committed.borrow();
+        let topic = committed.image.topic(tp.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
+        (Arc::clone(&topic.name), topic.partitions.get(tp.partition).is_some())
+    };
+    ctx.check_topic(Operation::Read, &name, TopicId::default())?;
+    ctx.uses_topic(&name);
+    if exists { Ok(()) } else { Err(ErrorCode::UnknownTopicOrPartition) }
+}
+
+fn apply_valid(
+    ctx: &RequestContext,
+    session: &SessionHandle,
+    tp: TopicPartition,
+    acknowledgements: &Acknowledgements<'_>,
+    config: &ShareConfig,
+) -> Result<Option<PendingWrite>, RequestError> {
+    let broker = &ctx.broker;
+    if let Some(driver) = broker.share_leader.loaded(&session.group, tp) {
+        return driver.acknowledge(broker, &session.member, acknowledgements, config);
+    }
+    let leader = broker.committed.borrow().image.partition(tp).map(|state| state.leader);
+    if leader != Some(broker.options.node_id) {
+        return Err(ErrorCode::NotLeaderOrFollower.into());
+    }
+    let message = "The group has acquired no records of this partition from its current leader.";
+    Err(RequestError::with_message(ErrorCode::UnknownTopicOrPartition, message))
+}
+
+impl AppliedAcknowledgements {
+    /// Waits for the writes. Returns the result for each partition, in ascending order.
+    pub async fn results(self, ctx: &RequestContext) -> Vec<(TopicPartition, RequestError)> {
+        let mut results = Vec::with_capacity(self.0.len());
+        ctx.phase_ended(Phase::Process);
+        for (tp, applied) in self.0 {
+            let result = match applied {
+                Ok(Some(write)) => write.result().await.map_err(|code| {
+                    let message = "The acknowledgement could not be stored. The records can be delivered again.";
+                    RequestError::with_message(code, message)
+                }),
+                Ok(None) => Ok(()),
+                Err(error) => Err(error),
+            };
+            results.push((tp, result.err().unwrap_or(ErrorCode::None.into())));
+        }
+        ctx.phase_ended(Phase::Wait);
+        let errors = results.iter().filter(|(_, result)| result.code.is_error()).count() as u64;
+        ctx.count_usage(|usage| usage.errors += errors);
+        results
+    }
+}
+
+fn response(
+    ctx: &RequestContext,
+    results: Vec<(TopicPartition, RequestError)>,
+    config: &ShareConfig,
+) -> ShareAcknowledgeResponse<'static> {
+    let mut leaders = LeaderHints::new(ctx);
+    let topics =
+        results.chunk_by(|(a, _), (b, _)| a.topic_id == b.topic_id).filter_map(|results| {
+            let partitions = results.iter().map(|(tp, result)| ShareAcknowledgePartitionData {
+                partition_index: tp.partition,
+                error_code: result.code.code(),
+                error_message: result.message.clone(),
+                current_leader: current_leader(&mut leaders, result.code, *tp),
+            });
+            let partitions = partitions.collect();
+            Some(ShareAcknowledgeTopicResponse {
+                topic_id: results.first()?.0.topic_id.0,
+                partitions,
+            })
+        });
+    ShareAcknowledgeResponse {
+        acquisition_lock_timeout_ms: millis(config.lock_duration),
+        responses: topics.collect(),
+        node_endpoints: node_endpoints(leaders),
+        ..Default::default()
+    }
+}
+
+pub(super) fn current_leader(
+    leaders: &mut LeaderHints<'_>,
+    code: ErrorCode,
+    tp: TopicPartition,
+) -> ShareLeaderIdAndEpoch {
+    let leader = leaders.leader(code, TopicRef::Id(tp.topic_id), tp.partition);
+    let hint =
+        leader.map(|(id, epoch)| ShareLeaderIdAndEpoch { leader_id: id.0, leader_epoch: epoch.0 });
+    hint.unwrap_or_default()
+}
+
+pub(super) fn node_endpoints(leaders: LeaderHints<'_>) -> Vec<ShareNodeEndpoint<'static>> {
+    let endpoints = leaders.into_nodes().map(|node| ShareNodeEndpoint {
+        node_id: node.id.0,
+        host: node.host.into(),
+        port: i32::from(node.port),
+        rack: node.rack.map(Into::into),
+    });
+    endpoints.collect()
+}

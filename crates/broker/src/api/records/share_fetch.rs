@@ -1,0 +1,267 @@
+//! ShareFetch: applies the acknowledgements of a member, and acquires records of the partitions in its session. The
+//! response is deferred until there are records.
+//!
+//! Records are acquired after the acknowledgements are replicated, so that their locks do not run while the response
+//! waits. Meanwhile, other members can use the room in the window.
+
+mod response;
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use chronik_log::{LogRead, ReadLimit};
+use chronik_protocol::messages::{ShareFetchRequest, ShareFetchResponse};
+use chronik_security::acl::Operation;
+use chronik_share::{AcquireLimits, FINAL_EPOCH, SessionHandle, SessionPartition, SessionUpdate};
+use chronik_types::{ErrorCode, Monotonic, Offset, TopicId, TopicPartition};
+
+use super::share_acknowledge::{self, AppliedAcknowledgements, Requested, check_partition};
+use crate::monitoring::metrics::phases::Phase;
+use crate::partition::latch::Latch;
+use crate::request::context::RequestContext;
+use crate::request::handler::Deferred;
+use crate::share::ShareSettings;
+use crate::share::acquire::{AcquiredBatches, FetchBudget};
+use crate::share::driver::{Readiness, ShareDriver};
+
+/// The values of `ShareAcquireMode` (KIP-1206).
+const BATCH_OPTIMIZED: i8 = 0;
+const RECORD_LIMIT: i8 = 1;
+
+/// A request whose session is updated.
+struct ShareFetch {
+    session: SessionHandle,
+    settings: ShareSettings,
+    min_bytes: usize,
+    budget: FetchBudget,
+    partitions: Vec<FetchedPartition>,
+}
+
+/// The result for one partition of the session.
+struct FetchedPartition {
+    of_session: SessionPartition,
+    /// `None` if this broker cannot read the partition for the client, or the request can acquire nothing.
+    driver: Option<Arc<ShareDriver>>,
+    error: ErrorCode,
+    acquired: AcquiredBatches,
+}
+
+/// Handles ShareFetch.
+pub(crate) async fn handle(
+    ctx: &RequestContext,
+    request: ShareFetchRequest<'_>,
+) -> Deferred<impl Future<Output = ShareFetchResponse<'static>> + Send + use<>> {
+    let deadline = ctx.broker.deadline(request.max_wait_ms);
+    let begun = begin(ctx, &request);
+    let ctx = ctx.clone();
+    Deferred::Response(async move {
+        let code = match begun {
+            Ok((mut fetch, applied)) => {
+                let acknowledged = applied.results(&ctx).await;
+                match fetch.run(&ctx, deadline).await {
+                    Ok(()) => return response::response(&ctx, fetch, acknowledged),
+                    Err(code) => code,
+                }
+            }
+            Err(code) => code,
+        };
+        if code == ErrorCode::ShareSessionLimitReached {
+            ctx.broker.share_leader.count_refusal(ctx.received);
+            // As in Kafka, because clients retry at once.
+            ctx.broker.until(deadline, std::future::pending()).await;
+            ctx.phase_ended(Phase::Wait);
+        }
+        ShareFetchResponse { error_code: code.code(), ..Default::default() }
+    })
+}
+
+/// The part of the request that must follow the order of its connection.
+fn begin(
+    ctx: &RequestContext,
+    request: &ShareFetchRequest<'_>,
+) -> Result<(ShareFetch, AppliedAcknowledgements), ErrorCode> {
+    let (group, member) = (request.group_id.as_deref(), request.member_id.as_deref());
+    let key = share_acknowledge::session_request(ctx, group, member, request.share_session_epoch)?;
+    let budget = budget(ctx, request)?;
+    let tp = |id, partition| TopicPartition { topic_id: TopicId(id), partition };
+    let requested = request.topics.iter().flat_map(|topic| {
+        let partitions = topic.partitions.iter();
+        partitions.map(move |part| {
+            (tp(topic.topic_id, part.partition_index), &*part.acknowledgement_batches)
+        })
+    });
+    let requested: Requested<'_> = requested.collect();
+    let forgotten = request.forgotten_topics_data.iter();
+    let forgotten =
+        forgotten.flat_map(|topic| topic.partitions.iter().map(move |at| tp(topic.topic_id, *at)));
+    let has_acknowledgements = requested.values().any(|batches| !batches.is_empty());
+    let update = SessionUpdate {
+        connection: ctx.connection.id,
+        added: &requested.keys().copied().collect::<Vec<_>>(),
+        forgotten: &forgotten.collect::<Vec<_>>(),
+        has_acknowledgements,
+    };
+    let leader = &ctx.broker.share_leader;
+    let (session, partitions) = leader.sessions.lock().begin_fetch(key, update)?;
+    let settings = ShareSettings::of(&ctx.broker, &session.group);
+    let applied = match has_acknowledgements {
+        true => share_acknowledge::apply(
+            ctx,
+            &session,
+            &requested,
+            request.is_renew_ack,
+            &settings.config,
+        ),
+        false => AppliedAcknowledgements::default(),
+    };
+    if key.epoch == FINAL_EPOCH {
+        leader.close_session(&ctx.broker, &session);
+    }
+    let partitions = partitions.into_iter().filter(|_| !request.is_renew_ack).map(|of_session| {
+        let acquired = AcquiredBatches::default();
+        FetchedPartition { of_session, driver: None, error: ErrorCode::None, acquired }
+    });
+    let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0).min(budget.max_bytes);
+    Ok((
+        ShareFetch { session, settings, min_bytes, budget, partitions: partitions.collect() },
+        applied,
+    ))
+}
+
+fn budget(ctx: &RequestContext, request: &ShareFetchRequest<'_>) -> Result<FetchBudget, ErrorCode> {
+    let &ShareFetchRequest { max_bytes, min_bytes, max_records, max_wait_ms, .. } = request;
+    if request.is_renew_ack && [max_bytes, min_bytes, max_records, max_wait_ms] != [0; 4] {
+        return Err(ErrorCode::InvalidRequest);
+    }
+    let is_exact = match request.share_acquire_mode {
+        BATCH_OPTIMIZED => false,
+        RECORD_LIMIT => true,
+        // As in Kafka.
+        _ => return Err(ErrorCode::UnknownServerError),
+    };
+    let max_records = if max_bytes == 0 { 0 } else { max_records.into() };
+    let limits = AcquireLimits { max_records, is_exact, batch_size: request.batch_size.into() };
+    let max_bytes = usize::try_from(max_bytes).unwrap_or(0);
+    let max_bytes = max_bytes.min(ctx.broker.options.fetch_max_bytes).min(ctx.fetch_bytes_max());
+    Ok(FetchBudget { limits, max_bytes, is_empty: true })
+}
+
+impl ShareFetch {
+    /// Acquires records. Waits for them until the deadline, unless the client must look for another leader.
+    async fn run(&mut self, ctx: &RequestContext, deadline: Monotonic) -> Result<(), ErrorCode> {
+        let broker = &ctx.broker;
+        if self.budget.limits.max_records <= 0 {
+            for part in &mut self.partitions {
+                part.error =
+                    check_partition(ctx, part.of_session.tp).err().unwrap_or(ErrorCode::None);
+            }
+            return Ok(());
+        }
+        let mut is_last = false;
+        while broker.share_leader.sessions.lock().is_open(&self.session) {
+            // The rights can change while the request waits.
+            if !ctx.allows_group(Operation::Read, &self.session.group) {
+                ctx.audit_denial();
+                return Err(ErrorCode::GroupAuthorizationFailed);
+            }
+            is_last |= broker.env.clock.monotonic() >= deadline;
+            let latch = Arc::new(Latch::new(1));
+            self.attempt(ctx, &latch, is_last).await;
+            let has_moved = |part: &FetchedPartition| {
+                part.driver.is_none() && part.error == ErrorCode::NotLeaderOrFollower
+            };
+            let is_futile = self.partitions.iter().all(|part| part.driver.is_none());
+            if !self.budget.is_empty
+                || is_last
+                || is_futile
+                || self.partitions.iter().any(has_moved)
+            {
+                break;
+            }
+            ctx.phase_ended(Phase::Process);
+            // The latch is already open while a long run of aborted records is skipped.
+            tokio::task::coop::consume_budget().await;
+            is_last = !broker.until(deadline, latch.opened()).await;
+            ctx.phase_ended(Phase::Wait);
+        }
+        Ok(())
+    }
+
+    /// Acquires the records that are available now. Without any, `latch` opens when there can be some.
+    async fn attempt(&mut self, ctx: &RequestContext, latch: &Arc<Latch>, is_last: bool) {
+        let Self { session, settings, min_bytes, budget, partitions } = self;
+        let (broker, isolation) = (&*ctx.broker, settings.isolation);
+        let mut ready = Vec::new();
+        for part in partitions {
+            let Some((driver, next)) = part.watch(ctx, session, settings, latch) else { continue };
+            match isolation.readable_end(broker, &driver.partition.log).await {
+                Ok((end, offsets)) if next < end => {
+                    ready.push((part, driver, next, offsets.start..end))
+                }
+                Ok(_) => isolation.notify_beyond(&driver.partition, next, latch),
+                Err(code) => part.error = code,
+            }
+        }
+        let sizes = ready.iter().map(|(_, driver, next, readable)| {
+            available_bytes(driver, *next..readable.end, *min_bytes)
+        });
+        let is_enough = is_last || *min_bytes <= 1 || sizes.sum::<usize>() >= *min_bytes;
+        for (part, driver, next, readable) in ready {
+            let end = readable.end;
+            if is_enough
+                && budget.limits.max_records > 0
+                && (budget.is_empty || budget.max_bytes > 0)
+            {
+                match driver.acquire(broker, &session.member, settings, readable, budget).await {
+                    Ok(acquired) => part.acquired = acquired,
+                    Err(code) => part.error = code,
+                }
+            }
+            match driver.readiness() {
+                _ if !budget.is_empty => {}
+                // Another member was faster, or the records were not for the group.
+                Readiness::At(now) if now != next => latch.count_down(),
+                _ => isolation.notify_beyond(&driver.partition, end, latch),
+            }
+        }
+    }
+}
+
+impl FetchedPartition {
+    /// The driver and its next offset, if records can be acquired. Otherwise `latch` opens when that changes.
+    fn watch(
+        &mut self,
+        ctx: &RequestContext,
+        session: &SessionHandle,
+        settings: &ShareSettings,
+        latch: &Arc<Latch>,
+    ) -> Option<(Arc<ShareDriver>, Offset)> {
+        let (broker, SessionPartition { tp, is_confirmed }) = (&ctx.broker, self.of_session);
+        let known = self.driver.take();
+        let is_new_reader = !is_confirmed && known.is_none();
+        let known = known.filter(|driver| {
+            !driver.partition.has_ended() && driver.readiness() != Readiness::Ended(None)
+        });
+        let find = || broker.share_leader.driver(broker, (&session.group, tp), is_new_reader);
+        let found = check_partition(ctx, tp).and_then(|()| known.map_or_else(find, Ok));
+        self.error = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
+        let driver = self.driver.insert(found.ok()?);
+        match driver.watch(broker, &settings.config, latch) {
+            Readiness::At(next) => return Some((Arc::clone(driver), next)),
+            Readiness::Blocked => {}
+            Readiness::Ended(None) => latch.count_down(),
+            Readiness::Ended(Some(code)) => self.error = code,
+        }
+        None
+    }
+}
+
+/// The size of the batches with these offsets, up to `enough`.
+fn available_bytes(driver: &ShareDriver, offsets: Range<Offset>, enough: usize) -> usize {
+    let limit = ReadLimit { max_bytes: enough, end: offsets.end, at_least_one: true };
+    match driver.partition.log.read(offsets.start, limit) {
+        Ok(LogRead::Memory(fetched)) if fetched.next_offset >= offsets.end => fetched.bytes,
+        // Records that are no longer in memory have waited long enough.
+        _ => enough,
+    }
+}

@@ -1,0 +1,213 @@
+//! Dead letters (KIP-1191): a record in a topic for each record that a group has rejected or failed to process.
+//!
+//! ```text
+//! archiving (written) ─► batch of letters ─► leader of the dead-letter partition ─► replicated ─► archived
+//! ```
+//!
+//! **Invariants**
+//! - A record is archived only after its letter is replicated, or if no retry can write it. After a failure, a letter
+//!   can be in the topic twice.
+//! - Letters go only to topics that an operator has marked for them.
+
+pub(crate) mod append;
+mod letters;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_config_keys::{DeadLetterConfig, TopicConfig};
+use chronik_log::{ReadError, ReadLimit};
+use chronik_share::Counts;
+use chronik_types::{ErrorCode, Offset, TopicPartition};
+
+use crate::controller::auto_create;
+use crate::monitoring::event_log::{Event, Severity};
+use crate::request::error::read_error_code;
+use crate::share::driver::ShareDriver;
+use crate::share::{ShareSettings, group_config};
+use crate::{Broker, mutations};
+
+use letters::{Letter, LetterSource};
+
+/// The topic key that permits dead letters.
+const ENABLE_KEY: &str = "errors.deadletterqueue.group.enable";
+/// The number of letters in one batch.
+const LETTERS_MAX: usize = 2_000;
+/// The size of one read of the original records.
+const READ_BYTES: usize = 1 << 20;
+/// The waits between attempts.
+const BACKOFF_MIN: Duration = Duration::from_millis(50);
+const BACKOFF_MAX: Duration = Duration::from_secs(2);
+
+/// The reason why letters were not written.
+enum LetterError {
+    Temporary(String),
+    Permanent(String),
+}
+
+/// Writes the dead letters of a share partition. Never ends.
+pub(super) async fn run(broker: &Arc<Broker>, driver: &ShareDriver) {
+    let mut backoff = BACKOFF_MIN;
+    loop {
+        let letters =
+            driver.read(|share| Letter::each(share.dead_letters()).take(LETTERS_MAX).collect());
+        let mut letters: Vec<Letter> = letters.unwrap_or_default();
+        if letters.is_empty() {
+            driver.dead_letters_due.notified().await;
+            continue;
+        }
+        if mutations::archive_before_dead_letter() {
+            archive(broker, driver, &letters);
+        }
+        let mut counts = Counts::default();
+        // Boxed, because most share partitions have no dead letters.
+        match Box::pin(write(broker, driver, &mut letters)).await {
+            Ok(()) => {
+                counts.dead_letters_written = letters.len() as u64;
+                *driver.dead_letter_error.lock() = None;
+            }
+            Err(LetterError::Permanent(reason)) => {
+                counts.dead_letters_dropped = letters.len() as u64;
+                report(broker, driver, Severity::Bad, format!("are dropped: {reason}"));
+            }
+            Err(LetterError::Temporary(reason)) => {
+                // A change of the leader takes less time.
+                if backoff == BACKOFF_MAX {
+                    report(broker, driver, Severity::Warn, format!("wait: {reason}"));
+                }
+                tokio::time::sleep(backoff).await;
+                backoff = (backoff * 2).min(BACKOFF_MAX);
+                continue;
+            }
+        }
+        backoff = BACKOFF_MIN;
+        broker.share_leader.count(&counts);
+        archive(broker, driver, &letters);
+    }
+}
+
+fn archive(broker: &Broker, driver: &ShareDriver, letters: &[Letter]) {
+    let config = ShareSettings::of(broker, &driver.key.group).config;
+    driver.update(broker, &config, |share, _| {
+        letters.iter().for_each(|letter| share.archive(letter.offset..letter.offset.next()));
+    });
+}
+
+/// Notes a failure, and adds an event unless the previous failure was the same.
+fn report(broker: &Broker, driver: &ShareDriver, severity: Severity, problem: String) {
+    let (group, topic, index) =
+        (&driver.key.group, &driver.partition.topic, driver.key.tp.partition);
+    let text = format!("Dead letters of group {group} for {topic}-{index} {problem}.");
+    if driver.dead_letter_error.lock().replace(text.clone()).as_ref() != Some(&text) {
+        tracing::warn!(?group, %topic, partition = index, ?problem, "dead letters not written");
+        let about = vec![format!("group/{group}"), format!("topic/{topic}")];
+        broker.monitoring.event_log.add(broker.env.clock.wall(), Event { about, severity, text });
+    }
+}
+
+/// Writes one batch of letters. `letters` is shortened to those that the result concerns.
+async fn write(
+    broker: &Arc<Broker>,
+    driver: &ShareDriver,
+    letters: &mut Vec<Letter>,
+) -> Result<(), LetterError> {
+    let Some(config) = group_config(broker, &driver.key.group).dead_letters() else {
+        return Err(LetterError::Permanent("the group no longer has a dead-letter topic".into()));
+    };
+    let (target, max_bytes) = target(broker, &config, driver.key.tp.partition).await?;
+    let mut source = LetterSource {
+        group: Arc::clone(&driver.key.group),
+        topic: Arc::clone(&driver.partition.topic),
+        partition: driver.key.tp.partition,
+        now: broker.env.clock.wall(),
+        max_bytes,
+        originals: Vec::new(),
+    };
+    if config.copies_records {
+        source.originals = read_originals(broker, driver, letters).await.map_err(|code| {
+            LetterError::Temporary(format!("their records cannot be read ({code})"))
+        })?;
+    }
+    let read_bytes = source.originals.iter().map(bytes::Bytes::len).sum();
+    let (all, bytes_max) = (letters.clone(), broker.options.decompressed_batch_max_bytes);
+    let build = move |limit| source.build(&all, limit);
+    let built =
+        broker.options.decompression.run(read_bytes, bytes_max, build, |built| built.is_over_limit);
+    let built = built.await;
+    letters.truncate(built.letters.max(1));
+    let appended = match built.batch {
+        Some(batch) => append::send(broker, target, batch).await,
+        None => Err(ErrorCode::MessageTooLarge),
+    };
+    let name = format!("{}-{}", config.topic, target.partition);
+    appended.map_err(|code| match code {
+        ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge | ErrorCode::InvalidRecord => {
+            let remedy =
+                "check its max.message.bytes; a compacted topic accepts only letters with a key";
+            LetterError::Permanent(format!("{name} rejects them ({code}); {remedy}"))
+        }
+        _ => LetterError::Temporary(format!("{name} cannot be written ({code})")),
+    })
+}
+
+/// The partition for the letters of a source partition, and the size limit of its batches. Creates the topic if that
+/// is enabled.
+async fn target(
+    broker: &Arc<Broker>,
+    config: &DeadLetterConfig,
+    source: i32,
+) -> Result<(TopicPartition, usize), LetterError> {
+    let DeadLetterConfig { topic: name, topic_prefix, creates_topic, .. } = config;
+    let unusable = |reason: &str| Err(LetterError::Permanent(format!("topic {name} {reason}")));
+    if name.starts_with("__") {
+        return unusable("has a name that is reserved for internal topics");
+    }
+    if !name.starts_with(topic_prefix) {
+        return unusable(&format!(
+            "must begin with {topic_prefix} (errors.deadletterqueue.topic.name.prefix)"
+        ));
+    }
+    if *creates_topic && !broker.exists(name, 0) {
+        auto_create::create_topic(broker, name, (ENABLE_KEY, "true")).await;
+    }
+    let image = broker.committed.borrow().image.clone();
+    let Some(topic) = image.topic_named(name) else {
+        return match creates_topic {
+            true => Err(LetterError::Temporary(format!("topic {name} could not be created"))),
+            false => unusable(&format!("does not exist; create it with {ENABLE_KEY}=true")),
+        };
+    };
+    let options = broker.options.controller();
+    let effective =
+        options.with_layers(&image, &topic.configs, |layers| TopicConfig::resolve(&layers));
+    if !effective.errors_deadletterqueue_group_enable {
+        return unusable(&format!("needs {ENABLE_KEY}=true"));
+    }
+    let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+    let tp =
+        TopicPartition { topic_id: topic.id, partition: source.checked_rem(count).unwrap_or(0) };
+    let max_bytes = effective.max_message_bytes.min(effective.segment_bytes);
+    Ok((tp, usize::try_from(max_bytes).unwrap_or(0)))
+}
+
+/// Reads the batches with the records of the first letters, and removes the other letters. Records that are deleted
+/// or lost have no batch.
+async fn read_originals(
+    broker: &Broker,
+    driver: &ShareDriver,
+    letters: &mut Vec<Letter>,
+) -> Result<Vec<bytes::Bytes>, ErrorCode> {
+    let log = &driver.partition.log;
+    let from = letters.first().map_or(Offset::ZERO, |letter| letter.offset);
+    let limit = ReadLimit { max_bytes: READ_BYTES, end: log.end(), at_least_one: true };
+    let (chunks, end) = match broker.reader.read(log, from, limit).await {
+        Ok((fetched, _)) => (fetched.chunks, fetched.next_offset),
+        Err(ReadError::OutOfRange { start, .. }) => (Vec::new(), start),
+        Err(error) => match read_error_code(broker, driver.key.tp, &error) {
+            ErrorCode::CorruptMessage => (Vec::new(), from),
+            code => return Err(code),
+        },
+    };
+    letters.retain(|letter| letter.offset == from || letter.offset < end);
+    Ok(chunks)
+}

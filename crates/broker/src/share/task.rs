@@ -1,0 +1,130 @@
+//! Task of a share partition: loads its state, writes its changes, and ends locks and delays.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_config_keys::OffsetReset;
+use chronik_coordinator::share_state::{StateChange, StateEpoch};
+use chronik_share::SharePartition;
+use chronik_types::{ErrorCode, Offset, Timestamp};
+
+use crate::partition::Partition;
+use crate::partition::latch::Latch;
+use crate::partition::offset_waiters::AckCondition;
+use crate::reader::timestamp;
+use crate::share::driver::ShareDriver;
+use crate::share::{ShareSettings, dead_letters, group_config};
+use crate::{Broker, share_state};
+
+/// The time without a fetch after which a share partition is idle.
+const IDLE_AFTER: Duration = Duration::from_secs(60);
+/// The wait after a load or a write that has failed.
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+
+/// Runs until the driver ends.
+pub(super) async fn run(broker: Arc<Broker>, driver: Arc<ShareDriver>) {
+    let mut stopped = broker.share_leader.stopped.clone();
+    let error = tokio::select! {
+        biased;
+        _ = stopped.wait_for(|stopped| *stopped) => Some(ErrorCode::NotLeaderOrFollower),
+        () = term_ended(&driver.partition) => None,
+        error = store(&broker, &driver) => match error {
+            ErrorCode::FencedStateEpoch => None,
+            ErrorCode::FencedLeaderEpoch => Some(ErrorCode::NotLeaderOrFollower),
+            // As in Kafka. The coordinator assigns only partitions whose state it has initialized.
+            ErrorCode::GroupIdNotFound => Some(ErrorCode::UnknownServerError),
+            error => Some(error),
+        },
+        () = timer(&broker, &driver) => None,
+        () = dead_letters::run(&broker, &driver) => None,
+    };
+    let (group, tp) = (&driver.key.group, driver.key.tp);
+    tracing::debug!(?group, %tp, ?error, "share partition unloaded");
+    broker.share_leader.remove(&driver);
+    driver.end(&broker, error);
+}
+
+async fn term_ended(partition: &Partition) {
+    let latch = Arc::new(Latch::new(1));
+    // No produce request waits in this queue.
+    if partition.notify(AckCondition::Stable(Offset(i64::MAX)), &latch) {
+        latch.opened().await;
+    }
+}
+
+/// Ends when the share partition is idle.
+async fn timer(broker: &Broker, driver: &ShareDriver) {
+    while let Some(wait) =
+        driver.on_timer(broker, &ShareSettings::of(broker, &driver.key.group).config, IDLE_AFTER)
+    {
+        let _ = tokio::time::timeout(wait, driver.timer_changed.notified()).await;
+    }
+}
+
+/// Loads the state and writes its changes, until an error that a retry cannot correct.
+async fn store(broker: &Arc<Broker>, driver: &ShareDriver) -> ErrorCode {
+    let epoch = loop {
+        match Box::pin(load(broker, driver)).await {
+            Ok(epoch) => break epoch,
+            Err(ErrorCode::CoordinatorNotAvailable | ErrorCode::OffsetNotAvailable) => {}
+            Err(error) => return error,
+        }
+        tokio::time::sleep(RETRY_BACKOFF).await;
+    };
+    loop {
+        let Some((change, write)) = driver.begin_write() else {
+            driver.write_due.notified().await;
+            continue;
+        };
+        let (group, partition) = (&driver.key.group, &driver.partition);
+        match share_state::write(broker, group, partition, epoch, change).await {
+            Ok(()) => driver.end_write(broker, write, Ok(())),
+            Err(error @ ErrorCode::CoordinatorNotAvailable) => {
+                driver.end_write(broker, write, Err(error));
+                tokio::time::sleep(RETRY_BACKOFF).await;
+            }
+            Err(error) => return error,
+        }
+    }
+}
+
+async fn load(broker: &Arc<Broker>, driver: &ShareDriver) -> Result<StateEpoch, ErrorCode> {
+    let (group, partition) = (&driver.key.group, &driver.partition);
+    let stored = share_state::open(broker, group, partition).await?;
+    let start = match stored.start {
+        Some(start) => start,
+        None => {
+            let reset = group_config(broker, group).offset_reset();
+            let start = initial_offset(broker, partition, reset).await?;
+            // Otherwise the next leader would choose a later offset, and skip records.
+            let change = StateChange { start: Some(start), ranges: Vec::new() };
+            share_state::write(broker, group, partition, stored.epoch, change).await?;
+            start
+        }
+    };
+    let config = ShareSettings::of(broker, group).config;
+    let now = broker.share_leader.clock.now();
+    driver.activate(broker, SharePartition::load(start, &stored.ranges, now, &config), config);
+    Ok(stored.epoch)
+}
+
+/// The offset at which a group begins to read a partition.
+async fn initial_offset(
+    broker: &Broker,
+    partition: &Partition,
+    reset: OffsetReset,
+) -> Result<Offset, ErrorCode> {
+    let is_current = partition.is_high_watermark_current();
+    let end = partition.log.high_watermark();
+    let found = match reset {
+        OffsetReset::Earliest => Some(partition.log.start()),
+        OffsetReset::Latest => None,
+        OffsetReset::ByDuration(age) => {
+            let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
+            let since = Timestamp(broker.env.clock.wall().0.saturating_sub(age).max(0));
+            let lookup = partition.log.offset_for_timestamp(since, end);
+            timestamp::find(broker, partition.tp, lookup).await?.map(|record| record.offset)
+        }
+    };
+    found.or(is_current.then_some(end)).ok_or(ErrorCode::OffsetNotAvailable)
+}
