@@ -1,37 +1,36 @@
-//! Consumer groups: membership by Kafka's classic protocol (JoinGroup, SyncGroup, Heartbeat,
-//! LeaveGroup) and committed offsets, stored in `__consumer_offsets`.
+//! Groups: their members and committed offsets, stored in `__consumer_offsets`.
+//!
+//! A group is its offsets and one [`GroupType`] (`state`). Each type has a folder; `modern` has what all types but
+//! `classic` have in common.
 //!
 //! **Invariants**
-//! - An active shard applies new records with the same function as a load, so a load restores the same
-//!   state.
-//! - Every prefix of the log can be loaded.
-//!
-//! Each request has a file with its handler and its error response. `rebalance` contains the join phase and
-//! the sync phase, which the membership requests share.
+//! - A load restores the offsets, a stable classic group, and a group of another type in any state.
+//! - Every prefix of the log can be loaded, compacted or not.
+//! - A request that concerns one member or a few offsets does not copy the group.
 
 mod action;
 mod admin;
 mod assignor;
 mod call;
-mod classic_group;
+mod classic;
 mod config;
+mod consumer;
 mod deadline;
-mod heartbeat;
-mod join;
-mod leave;
-mod member;
+mod error;
+mod group_type;
+mod load;
+mod modern;
 mod offset_commit;
 mod offset_expiry;
 mod offset_fetch;
 mod offsets;
 mod pattern;
-mod rebalance;
 mod rebalance_report;
 mod record;
 mod settings;
 mod shard;
-mod sync;
-mod undo;
+mod state;
+mod topic_history;
 
 #[cfg(test)]
 pub(crate) mod tests;
@@ -41,14 +40,21 @@ use std::sync::Arc;
 
 pub use action::GroupAction;
 pub use assignor::Assignor;
+pub use classic::JoinGroup;
 pub use config::GroupCoordinatorConfig;
-pub use join::JoinGroup;
+pub use consumer::{
+    ConsumerGroupHeartbeat, DescribeConsumerGroup, HeartbeatOutcome, PatternMatches, PatternQuery,
+};
+pub use error::GroupError;
+pub use group_type::GroupType;
 pub use offset_commit::TransactionalOffsetCommit;
 pub use offset_fetch::OffsetFetch;
 pub use pattern::{PatternError, TopicPattern};
 pub use rebalance_report::Rebalance;
 pub use settings::GroupSettings;
 pub use shard::{GroupPosition, GroupShard};
+
+use crate::ClientInfo;
 
 type Effects = crate::Effects<GroupAction>;
 type GroupId = Arc<str>;
@@ -59,4 +65,14 @@ type InstanceId = Arc<str>;
 /// Copies a string into a response.
 fn owned(text: &str) -> Cow<'static, str> {
     Cow::Owned(text.to_owned())
+}
+
+/// The address of a client in records and descriptions, in the format of Java's `InetAddress.toString`.
+fn client_host(client: &ClientInfo<'_>) -> Arc<str> {
+    format!("/{}", client.host).into()
+}
+
+/// The name of a member for people.
+fn member_name(client_id: &str, client_host: &str) -> String {
+    format!("{client_id} ({})", client_host.trim_start_matches('/'))
 }

@@ -9,6 +9,20 @@ chronik_types::define_mutations! {
     apply_offsets_in_marker_order;
     /// The leader epoch of a share partition is not stored when a new leader opens it.
     forget_share_leader_epoch;
+    /// A partition is free while its member still has to revoke it.
+    free_partitions_during_revocation;
+    /// The response to a heartbeat does not wait for the replication of its epoch.
+    show_epoch_before_replicated;
+    /// A known member cannot rejoin with epoch 0.
+    reject_epoch_zero;
+    /// The previous member epoch is accepted whichever partitions the member owns.
+    accept_previous_epoch_without_partitions;
+    /// A commit with an old member epoch is accepted for partitions that had another owner since.
+    accept_commit_for_moved_partition;
+    /// The first record of a group in the log decides its type.
+    take_type_from_first_key;
+    /// After the first target assignment, no other one becomes due.
+    skip_delayed_assignment;
 }
 
 #[cfg(test)]

@@ -126,6 +126,11 @@ impl<K: Clone + Ord, V: Clone> PersistentMap<K, V> {
         self.iter().map(|(_, value)| value)
     }
 
+    /// Whether the two are large maps, and one is an unchanged clone of the other.
+    pub(crate) fn is_shared_with(&self, other: &Self) -> bool {
+        self.tree().zip(other.tree()).is_some_and(|(one, other)| one.ptr_eq(other))
+    }
+
     fn array(&self) -> &[(K, V)] {
         if let Entries::Array(array) = &self.0 { array } else { &[] }
     }

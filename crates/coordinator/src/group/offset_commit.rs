@@ -7,16 +7,18 @@ use chronik_protocol::messages::{
 use chronik_types::{ErrorCode, Timestamp};
 
 use super::call::Call;
-use super::classic_group::{Group, GroupState};
 use super::deadline::Timer;
+use super::group_type::Commit;
 use super::offsets::CommittedOffset;
-use super::shard::Groups;
+use super::state::{Group, Groups};
 use super::{Effects, GroupId, GroupShard, owned, record};
 use crate::transaction::ProducerIdentity;
 use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response};
 
 /// From this version on, a commit to an unknown group returns GROUP_ID_NOT_FOUND.
 const GROUP_ID_NOT_FOUND_FROM: i16 = 9;
+/// The same for TxnOffsetCommit.
+const TRANSACTIONAL_GROUP_ID_NOT_FOUND_FROM: i16 = 6;
 
 /// An offset commit in a transaction (TxnOffsetCommit), only with partitions that exist.
 #[derive(Clone, Copy, Debug)]
@@ -35,13 +37,13 @@ impl Request<GroupShard> for TransactionalOffsetCommit<'_> {
         shard: &mut GroupShard,
         ctx: CallContext<'_>,
         id: RequestId<Self::Response>,
-        _: &ClientInfo<'_>,
+        client: &ClientInfo<'_>,
     ) -> Effects {
         let group = GroupId::from(&*self.request.group_id);
         shard.transactions.entry(self.producer.id).or_default().insert(group);
         shard.call(ctx, |call, groups| {
             call.effects.transaction = Some(self.producer);
-            let group = validate(call, groups, self.request, ErrorCode::IllegalGeneration);
+            let group = validate(call, groups, self.request, client.api_version);
             let response = match group {
                 Err(code) => self.request.error_response(code, 0),
                 Ok(group) => commit(call, group, self.request),
@@ -66,12 +68,8 @@ impl Request<GroupShard> for OffsetCommitRequest<'_> {
         id: RequestId<Self::Response>,
         client: &ClientInfo<'_>,
     ) -> Effects {
-        let unknown_group = match client.api_version {
-            GROUP_ID_NOT_FOUND_FROM.. => ErrorCode::GroupIdNotFound,
-            _ => ErrorCode::IllegalGeneration,
-        };
         shard.call(ctx, |call, groups| {
-            let response = match validate(call, groups, self, unknown_group) {
+            let response = match validate(call, groups, self, client.api_version) {
                 Err(code) => self.error_response(code, client.api_version),
                 Ok(group) => commit(call, group, self),
             };
@@ -102,53 +100,28 @@ impl Response for OffsetCommitResponse<'static> {
     }
 }
 
-/// The group, if the client is allowed to commit offsets in it. `unknown_group` is the error code if a member
-/// commits to a group that does not exist.
+/// The group, if the client is allowed to commit these offsets in it.
 fn validate<'g>(
     call: &mut Call<'_>,
     groups: &'g mut Groups,
     request: &OffsetCommitRequest<'_>,
-    unknown_group: ErrorCode,
+    version: i16,
 ) -> Result<&'g mut Group, ErrorCode> {
-    let generation = request.generation_id_or_member_epoch;
+    let is_transactional = call.effects.transaction.is_some();
     if !groups.contains_key(&*request.group_id) {
-        if generation >= 0 {
-            return Err(unknown_group);
+        if request.generation_id_or_member_epoch >= 0 {
+            return Err(match (is_transactional, version) {
+                (false, GROUP_ID_NOT_FOUND_FROM..)
+                | (true, TRANSACTIONAL_GROUP_ID_NOT_FOUND_FROM..) => ErrorCode::GroupIdNotFound,
+                _ => ErrorCode::IllegalGeneration,
+            });
         }
         // A simple group: its consumers assign partitions themselves and only commit offsets.
-        let group = call.new_group(&request.group_id, groups)?;
-        groups.insert(request.group_id.as_ref().into(), group);
+        call.create_group(groups, &request.group_id)?;
     }
     let group = groups.get_mut(&*request.group_id).ok_or(ErrorCode::GroupIdNotFound)?;
-    validate_member(group, request, call.effects.transaction.is_some())?;
-    call.renew_session(group, &request.member_id);
+    group.membership.validate_commit(call, Commit { request, is_transactional, version })?;
     Ok(group)
-}
-
-fn validate_member(
-    group: &Group,
-    request: &OffsetCommitRequest<'_>,
-    is_transactional: bool,
-) -> Result<(), ErrorCode> {
-    let generation = request.generation_id_or_member_epoch;
-    if generation < 0 && group.is_empty() {
-        return Ok(());
-    }
-    let instance = request.group_instance_id.as_deref();
-    if generation < 0 && request.member_id.is_empty() && instance.is_none() {
-        // In a group with members, only members can commit offsets. Old transactional producers do not send
-        // their member ID; their offsets are protected by the producer epoch only.
-        return if is_transactional { Ok(()) } else { Err(ErrorCode::UnknownMemberId) };
-    }
-    group.validate_member(&request.member_id, instance)?;
-    if generation != group.generation {
-        return Err(ErrorCode::IllegalGeneration);
-    }
-    if !is_transactional && group.state() == GroupState::CompletingRebalance {
-        // The partitions may already be assigned to another member.
-        return Err(ErrorCode::RebalanceInProgress);
-    }
-    Ok(())
 }
 
 fn commit(
@@ -165,7 +138,7 @@ fn commit(
             let result = committed_offset(call, &topic.name, partition, expires_at).map(|offset| {
                 let index = partition.partition_index;
                 let record = record::encode_offset(&group.id, &topic.name, index, Some(&offset));
-                call.append(group, record);
+                call.append_offset(group, record);
             });
             let code = result.err().unwrap_or(ErrorCode::None);
             partitions.push(partition_response(partition, code));

@@ -2,10 +2,10 @@
 //!
 //! As in Kafka, an offset expires at the time that its commit has set, if any. Otherwise its retention starts
 //! - in an empty group: when the group became empty;
-//! - in a stable group of consumers: at the commit, for topics without a subscription;
+//! - in a group of consumers: at the commit, for topics without a subscription;
 //! - in a group that never had members: at the commit.
 //!
-//! An offset does not expire during a rebalance or while an open transaction commits it. The offsets of
+//! An offset does not expire during the rebalance of a classic group, or while an open transaction commits it. The offsets of
 //! deleted topics expire at the next check.
 
 use std::sync::Arc;
@@ -14,11 +14,9 @@ use std::time::Duration;
 use chronik_types::{PartitionId, Timestamp};
 
 use super::call::Call;
-use super::classic_group::{Group, GroupState};
 use super::deadline::Timer;
 use super::offsets::CommittedOffset;
-use super::shard::Groups;
-use super::undo::Undo;
+use super::state::{Group, Groups};
 use super::{GroupId, record};
 
 /// Maximum interval between two checks of a group. It is limited because the wall clock can jump and topics
@@ -29,6 +27,7 @@ const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(3600);
 /// check.
 pub(super) fn on_timer(call: &mut Call<'_>, groups: &mut Groups, id: &GroupId) {
     let Some(group) = groups.get_mut(id) else { return };
+    group.remove_leftovers(call);
     let mut next = Timestamp(i64::MAX);
     let mut expired = Vec::new();
     for (topic, partition, offset) in group.offsets.iter() {
@@ -45,7 +44,7 @@ pub(super) fn on_timer(call: &mut Call<'_>, groups: &mut Groups, id: &GroupId) {
         }
     }
     remove_offsets(call, group, expired);
-    if group.is_empty() && group.pending_members.is_empty() && group.offsets.is_empty() {
+    if group.membership.can_expire() && group.offsets.is_empty() {
         remove_group(call, groups, id);
         return;
     }
@@ -82,13 +81,8 @@ fn expiry_time(
     if !offset.is_valid(call.image.topic_named(topic).map(|topic| topic.id)) {
         return Some(call.now.wall);
     }
-    let retention_start = match group.state() {
-        _ if group.protocol_type.is_none() => offset.committed_at,
-        GroupState::Empty => group.state_since().unwrap_or(offset.committed_at),
-        GroupState::Stable if group.has_known_subscriptions() => offset.committed_at,
-        _ => return None,
-    };
-    if group.is_subscribed_to(topic) {
+    let retention_start = group.membership.retention_start(offset.committed_at)?;
+    if group.membership.is_subscribed_to(topic) {
         return None;
     }
     Some(offset.expiry_time(retention_start, call.config.offsets_retention))
@@ -102,23 +96,19 @@ pub(super) fn remove_offsets(
 ) {
     for (topic, partition) in partitions {
         let tombstone = record::encode_offset(&group.id, &topic, partition, None);
-        call.append(group, tombstone);
+        call.append_offset(group, tombstone);
     }
 }
 
-/// Removes a group without members and offsets, and appends its tombstone.
+/// Removes a group without members and offsets, and appends its tombstones.
 pub(super) fn remove_group(call: &mut Call<'_>, groups: &mut Groups, id: &str) {
     let Some(group) = groups.get_mut(id) else { return };
-    assert!(group.is_empty() && group.offsets.is_empty(), "only an empty group is removed");
-    for member in std::mem::take(&mut group.pending_members) {
-        call.end_session(group, &member);
-    }
-    if group.stored.is_some() {
-        let tombstone = record::encode_group_tombstone(&group.id);
-        call.append(group, tombstone);
-    }
-    if let Some(group) = groups.remove(id) {
-        call.timers.cancel(Timer::Expiry(GroupId::clone(&group.id)));
-        call.undo.push(Undo::GroupRemoved(Box::new(group)));
-    }
+    assert!(
+        group.membership.is_empty() && group.offsets.is_empty(),
+        "only an empty group is removed"
+    );
+    group.remove_leftovers(call);
+    group.membership.delete(call);
+    call.timers.cancel(Timer::Expiry(GroupId::clone(&group.id)));
+    groups.remove(id);
 }

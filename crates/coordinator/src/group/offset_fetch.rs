@@ -7,8 +7,8 @@ use chronik_protocol::messages::{
 };
 use chronik_types::{ErrorCode, PartitionId, TopicId, Uuid};
 
-use super::classic_group::Group;
 use super::offsets::CommittedOffset;
+use super::state::Group;
 use super::{Effects, GroupShard, owned};
 use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response};
 
@@ -33,7 +33,12 @@ impl Request<GroupShard> for OffsetFetch<'_> {
     ) -> Effects {
         shard.call(ctx, |call, groups| {
             let group = groups.get(&*self.group.group_id);
-            call.respond(id, self.fetch(call.image, group));
+            let (member, epoch) = (self.group.member_id.as_deref(), self.group.member_epoch);
+            let response = match group.map(|group| group.membership.validate_fetch(member, epoch)) {
+                Some(Err(code)) => error_response(&self.group.group_id, code),
+                _ => self.fetch(call.image, group),
+            };
+            call.respond(id, response);
         })
     }
 

@@ -5,13 +5,14 @@
 //! - Of several commits, the one with the last record is valid, even if it belongs to a transaction that ends
 //!   earlier than others. Compaction keeps this record.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_types::{Offset, PartitionId, ProducerId, Timestamp, TopicId};
 
 use crate::mutations;
+use crate::persistent_map::PersistentMap;
 
 /// A committed offset: the next offset that the group reads from a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,21 +47,14 @@ impl CommittedOffset {
 }
 
 /// The commits of open transactions, by producer.
-type Pending = BTreeMap<ProducerId, CommittedOffset>;
+type Pending = PersistentMap<ProducerId, CommittedOffset>;
 
-/// The committed offsets of one group, by topic name and partition.
+/// The committed offsets of one group, by topic name and partition. Cloning is O(1).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Offsets {
-    committed: BTreeMap<Arc<str>, BTreeMap<PartitionId, CommittedOffset>>,
+    committed: PersistentMap<Arc<str>, PersistentMap<PartitionId, CommittedOffset>>,
     /// The partitions with commits of open transactions.
-    pending: BTreeMap<(Arc<str>, PartitionId), Pending>,
-}
-
-/// The commits of one partition.
-#[derive(Debug)]
-pub(super) struct PartitionOffsets {
-    committed: Option<CommittedOffset>,
-    pending: Pending,
+    pending: PersistentMap<(Arc<str>, PartitionId), Pending>,
 }
 
 impl Offsets {
@@ -73,95 +67,63 @@ impl Offsets {
     }
 
     /// Applies a commit record, or a tombstone. A commit in a transaction takes effect when the transaction
-    /// commits; a tombstone takes effect immediately and also removes the commits of open transactions. Returns
-    /// the previous commits of the partition.
+    /// commits; a tombstone takes effect immediately and also removes the commits of open transactions.
     pub(super) fn replay(
         &mut self,
-        topic: &Arc<str>,
+        topic: Arc<str>,
         partition: PartitionId,
         producer: Option<ProducerId>,
         offset: Option<CommittedOffset>,
-    ) -> PartitionOffsets {
-        let pending = self.pending(topic, partition).cloned().unwrap_or_default();
-        let committed = match (producer, offset) {
-            (Some(producer), Some(offset)) => {
-                let key = (Arc::clone(topic), partition);
-                self.pending.entry(key).or_default().insert(producer, offset);
-                self.get(topic, partition).cloned()
-            }
-            (None, Some(offset)) => self.put(topic, partition, Some(offset)),
-            (_, None) => {
-                if !pending.is_empty() {
-                    self.pending.remove(&(Arc::clone(topic), partition));
-                }
-                self.put(topic, partition, None)
-            }
-        };
-        PartitionOffsets { committed, pending }
-    }
-
-    /// Reverts [`Offsets::replay`].
-    pub(super) fn restore(
-        &mut self,
-        topic: &Arc<str>,
-        partition: PartitionId,
-        before: PartitionOffsets,
     ) {
-        self.put(topic, partition, before.committed);
-        let key = (Arc::clone(topic), partition);
-        if before.pending.is_empty() {
-            self.pending.remove(&key);
-        } else {
-            self.pending.insert(key, before.pending);
+        let key = (topic, partition);
+        match (producer, offset) {
+            (Some(producer), Some(offset)) => {
+                let mut pending = self.pending.get(&key).cloned().unwrap_or_default();
+                pending.insert(producer, offset);
+                self.pending.insert(key, pending);
+            }
+            (None, Some(offset)) => self.put(key.0, partition, offset),
+            (_, None) => {
+                self.pending.remove(&key);
+                let Some(partitions) = self.committed.get_mut(&key.0) else { return };
+                partitions.remove(&partition);
+                if partitions.is_empty() {
+                    self.committed.remove(&key.0);
+                }
+            }
         }
     }
 
     /// Applies or removes the commits in the transaction of the producer.
     pub(super) fn end_transaction(&mut self, producer: ProducerId, is_committed: bool) {
-        let mut ended = Vec::new();
-        self.pending.retain(|key, pending| {
-            ended.extend(pending.remove(&producer).map(|offset| (key.clone(), offset)));
-            !pending.is_empty()
-        });
-        for ((topic, partition), offset) in ended {
+        let ended = self.pending.iter().filter(|(_, pending)| pending.contains_key(&producer));
+        for key in ended.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            let Some(pending) = self.pending.get_mut(&key) else { continue };
+            let Some(offset) = pending.remove(&producer) else { continue };
+            if pending.is_empty() {
+                self.pending.remove(&key);
+            }
+            let (topic, partition) = key;
             let last = self.get(&topic, partition);
             let is_last = last.is_none_or(|last| last.record < offset.record)
                 || mutations::apply_offsets_in_marker_order();
             if is_committed && is_last {
-                self.put(&topic, partition, Some(offset));
+                self.put(topic, partition, offset);
             }
         }
     }
 
-    /// Sets an offset, or removes it with `None`. Returns the previous offset.
-    fn put(
-        &mut self,
-        topic: &Arc<str>,
-        partition: PartitionId,
-        offset: Option<CommittedOffset>,
-    ) -> Option<CommittedOffset> {
-        if let Some(offset) = offset {
-            return match self.committed.get_mut(&**topic) {
-                Some(partitions) => partitions.insert(partition, offset),
-                None => {
-                    let partitions = BTreeMap::from([(partition, offset)]);
-                    self.committed.insert(Arc::clone(topic), partitions);
-                    None
-                }
-            };
+    fn put(&mut self, topic: Arc<str>, partition: PartitionId, offset: CommittedOffset) {
+        match self.committed.get_mut(&topic) {
+            Some(partitions) => _ = partitions.insert(partition, offset),
+            None => _ = self.committed.insert(topic, [(partition, offset)].into_iter().collect()),
         }
-        let partitions = self.committed.get_mut(topic)?;
-        let old = partitions.remove(&partition);
-        if partitions.is_empty() {
-            self.committed.remove(topic);
-        }
-        old
     }
 
     /// All topics with their offsets.
     pub(super) fn topics(
         &self,
-    ) -> impl Iterator<Item = (&Arc<str>, &BTreeMap<PartitionId, CommittedOffset>)> {
+    ) -> impl Iterator<Item = (&Arc<str>, &PersistentMap<PartitionId, CommittedOffset>)> {
         self.committed.iter()
     }
 

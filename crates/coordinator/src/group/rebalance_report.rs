@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use chronik_types::Monotonic;
 
+use super::GroupType;
+
 /// The reason for a rebalance. Members are named by their client ID and host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum RebalanceCause {
@@ -17,6 +19,12 @@ pub(super) enum RebalanceCause {
     Left(String),
     SessionExpired(String),
     SyncMissing(String),
+    /// A member of a modern group has not taken its next step within its rebalance timeout.
+    RebalanceTimeout(String),
+    AssignorChanged(String),
+    TopicsChanged,
+    /// The group has become a classic group.
+    Converted,
     TooManyMembers,
     AssignmentNotStored,
 }
@@ -31,6 +39,10 @@ impl fmt::Display for RebalanceCause {
             Self::Left(member) => write!(f, "{member} left"),
             Self::SessionExpired(member) => write!(f, "{member} missed its heartbeats"),
             Self::SyncMissing(member) => write!(f, "{member} did not request its assignment"),
+            Self::RebalanceTimeout(member) => write!(f, "{member} exceeded its rebalance timeout"),
+            Self::AssignorChanged(member) => write!(f, "{member} requested another assignor"),
+            Self::TopicsChanged => f.write_str("its topics changed"),
+            Self::Converted => f.write_str("it returned to the classic protocol"),
             Self::TooManyMembers => f.write_str("it has more members than group.max.size permits"),
             Self::AssignmentNotStored => f.write_str("its assignment could not be stored"),
         }
@@ -47,22 +59,35 @@ pub(super) struct StartedRebalance {
 }
 
 impl StartedRebalance {
-    pub fn complete(self, group: &Arc<str>, members: usize, now: Monotonic) -> Rebalance {
+    pub fn new(since: Monotonic, cause: RebalanceCause) -> Self {
+        Self { since, cause, missing: None }
+    }
+
+    pub fn complete(
+        &self,
+        group: &Arc<str>,
+        group_type: GroupType,
+        members: usize,
+        now: Monotonic,
+    ) -> Rebalance {
         Rebalance {
             group: Arc::clone(group),
+            group_type,
             duration: now.since(self.since),
             members,
-            cause: self.cause,
-            missing: self.missing,
+            cause: self.cause.clone(),
+            missing: self.missing.clone(),
         }
     }
 }
 
-/// A completed rebalance of a classic group. Its text is a sentence.
+/// A completed rebalance. Its text is a sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rebalance {
     /// The ID of the group.
     pub group: Arc<str>,
+    /// The type of the group.
+    pub group_type: GroupType,
     duration: Duration,
     members: usize,
     cause: RebalanceCause,
@@ -78,6 +103,7 @@ impl Rebalance {
                 self.cause,
                 RebalanceCause::SessionExpired(_)
                     | RebalanceCause::SyncMissing(_)
+                    | RebalanceCause::RebalanceTimeout(_)
                     | RebalanceCause::AssignmentNotStored
             )
     }

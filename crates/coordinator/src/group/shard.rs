@@ -9,38 +9,41 @@ use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{ErrorCode, Monotonic, Offset, ProducerId, TopicPartition};
 
 use super::call::Call;
-use super::classic_group::{Group, GroupState};
+use super::classic::{self, ClassicGroup};
 use super::deadline::{self, Timer};
+use super::load::LoadedRecords;
 use super::record::{self, DecodedRecord};
-use super::undo::{self, Undo};
-use super::{Effects, GroupCoordinatorConfig, GroupId};
+use super::state::{Group, Groups};
+use super::topic_history::TopicHistory;
+use super::{Effects, GroupAction, GroupCoordinatorConfig, GroupError, GroupId};
 use crate::timers::Timers;
-use crate::{AppendFailure, CallContext, Phase, ReplayError, Shard};
-
-/// The groups of a shard.
-pub(super) type Groups = BTreeMap<GroupId, Group>;
+use crate::{
+    AppendFailure, CallContext, Phase, Release, ReplayError, RequestId, Response, Shard,
+    TopicChanges, mutations,
+};
 
 /// All groups whose records are in one partition of `__consumer_offsets`.
 ///
-/// **Invariants** (asserted by [`GroupShard::check`])
+/// **Invariants** (asserted by [`Shard::check`])
 /// - Only an active shard has timers and waiting requests.
-/// - An active shard has exactly the timers in `expected_timers`.
+/// - Each group has an expiry timer. All other timers belong to the type of a group.
 #[derive(Debug)]
 pub struct GroupShard {
     pub(super) config: GroupCoordinatorConfig,
     phase: Phase,
+    /// During the load, only the groups with offsets, and without their types.
     pub(super) groups: Groups,
+    loaded: LoadedRecords,
     /// The groups with an offset commit in the open transaction of each producer. Can contain groups whose
     /// commits were removed since.
     pub(super) transactions: BTreeMap<ProducerId, BTreeSet<GroupId>>,
+    topics: TopicHistory,
     timers: Timers<Timer>,
-    /// The changes to revert if the append of the last call fails.
-    undo: Vec<Undo>,
 }
 
 impl Shard for GroupShard {
     type Config = GroupCoordinatorConfig;
-    type Action = super::GroupAction;
+    type Action = GroupAction;
 
     const TOPIC: &'static str = CONSUMER_OFFSETS;
     const LIMIT_KEY: &'static str = "group.max.count";
@@ -49,10 +52,11 @@ impl Shard for GroupShard {
         Self {
             config,
             phase: Phase::Loading,
-            groups: BTreeMap::new(),
+            groups: Groups::default(),
+            loaded: LoadedRecords::default(),
             transactions: BTreeMap::new(),
+            topics: TopicHistory::default(),
             timers: Timers::default(),
-            undo: Vec::new(),
         }
     }
 
@@ -68,28 +72,37 @@ impl Shard for GroupShard {
         value: Option<&Bytes>,
     ) -> Result<(), ReplayError> {
         assert_eq!(self.phase, Phase::Loading, "an active shard applies its own records");
-        let record = record::decode(offset, key, value)?;
-        let id = GroupId::clone(record.group());
-        if let Some(producer) = producer {
-            if matches!(record, DecodedRecord::Group { .. }) {
-                let error = format!("group {id} was written in a transaction");
-                return Err(ReplayError::Inconsistent(error));
+        match record::decode(offset, key, value)? {
+            DecodedRecord::Group { group, .. } if producer.is_some() => Err(
+                ReplayError::Inconsistent(format!("group {group} was written in a transaction")),
+            ),
+            DecodedRecord::Group { group, kind } => {
+                self.loaded.replay(offset, (group, kind), key, value)
             }
-            self.transactions.entry(producer).or_default().insert(GroupId::clone(&id));
+            DecodedRecord::Offset { group: id, topic, partition, value } => {
+                if let Some(producer) = producer {
+                    self.transactions.entry(producer).or_default().insert(GroupId::clone(&id));
+                }
+                let groups = self.groups.committed_mut();
+                let group = groups.entry(id).or_insert_with_key(|id| Group::simple(id.clone()));
+                group.offsets.replay(topic, partition, producer, value);
+                if group.offsets.is_empty() {
+                    let id = GroupId::clone(&group.id);
+                    groups.remove(&id);
+                }
+                Ok(())
+            }
         }
-        self.loading_group(&id).replay(producer, record);
-        self.drop_if_deleted(&id);
-        Ok(())
     }
 
     fn end_transaction(&mut self, producer: ProducerId, is_committed: bool) {
+        let groups = self.groups.committed_mut();
         for id in self.transactions.remove(&producer).unwrap_or_default() {
-            if let Some(group) = self.groups.get_mut(&id) {
-                group.offsets.end_transaction(producer, is_committed);
-            }
+            let Some(group) = groups.get_mut(&id) else { continue };
+            group.offsets.end_transaction(producer, is_committed);
             // In an active shard the expiry timer removes the group.
-            if self.phase == Phase::Loading {
-                self.drop_if_deleted(&id);
+            if self.phase == Phase::Loading && group.offsets.is_empty() {
+                groups.remove(&id);
             }
         }
     }
@@ -97,11 +110,24 @@ impl Shard for GroupShard {
     fn activate(&mut self, ctx: CallContext<'_>) -> Effects {
         assert_eq!(self.phase, Phase::Loading, "a shard is loaded once");
         self.phase = Phase::Active;
+        self.topics = TopicHistory::starting_at(ctx.image.last_batch());
+        std::mem::take(&mut self.loaded).build(self.groups.committed_mut());
         self.call(ctx, |call, groups| {
-            for group in groups.values_mut() {
-                call.activate(group);
+            for group in groups.committed_mut().values_mut() {
+                group.membership.activate(call);
+                match group.leftovers {
+                    Some(_) => call.timers.set(Timer::Expiry(group.id.clone()), call.now.monotonic),
+                    None => call.schedule_expiry_check(&group.id),
+                }
+                call.timers.commit();
             }
+            assert!(call.effects.records.is_empty(), "an activation cannot be reverted");
         })
+    }
+
+    fn on_topics_changed(&mut self, _: CallContext<'_>, changes: &TopicChanges) -> Effects {
+        self.topics.add(changes);
+        Effects::default()
     }
 
     fn next_deadline(&self) -> Option<Monotonic> {
@@ -109,8 +135,11 @@ impl Shard for GroupShard {
     }
 
     fn on_deadline(&mut self, ctx: CallContext<'_>) -> Effects {
-        let Some(timer) = self.timers.pop_due(ctx.now.monotonic) else { return Effects::default() };
-        self.call(ctx, |call, groups| deadline::on_timer(call, groups, timer))
+        self.call(ctx, |call, groups| {
+            if let Some(timer) = call.timers.pop_due(ctx.now.monotonic) {
+                deadline::on_timer(call, groups, &timer);
+            }
+        })
     }
 
     fn append_failed(
@@ -119,20 +148,27 @@ impl Shard for GroupShard {
         effects: Effects,
         failure: AppendFailure,
     ) -> Effects {
-        let undo = std::mem::take(&mut self.undo);
-        self.call(ctx, |call, groups| undo::append_failed(call, groups, undo, effects, failure))
+        self.continue_call(ctx, |call, groups| {
+            call.effects = effects.into_failed(failure);
+            for (id, discarded) in call.rollback(groups) {
+                let restored = groups.get_mut_untracked(&id).and_then(Group::get_mut);
+                classic::after_undo(
+                    call,
+                    restored,
+                    discarded.as_ref().and_then(Group::get),
+                    failure,
+                );
+            }
+        })
     }
 
     fn resign(&mut self) -> Effects {
         let mut effects = Effects::default();
-        for member in self.groups.values().flat_map(Group::members) {
+        let classic = self.groups.values().filter_map(Group::get::<ClassicGroup>);
+        for member in classic.flat_map(ClassicGroup::members) {
             member.reject_waiting(&mut effects, ErrorCode::NotCoordinator);
         }
-        self.phase = Phase::Resigned;
-        self.groups.clear();
-        self.transactions.clear();
-        self.timers.clear();
-        self.undo.clear();
+        *self = Self { phase: Phase::Resigned, ..Self::new(self.config.clone()) };
         effects
     }
 
@@ -143,17 +179,15 @@ impl Shard for GroupShard {
             return;
         }
         let mut expected = 0;
-        for (id, group) in &self.groups {
+        for (id, group) in self.groups.iter() {
             assert_eq!(*id, group.id);
-            group.check();
+            group.offsets.check();
             for producer in group.offsets.producers() {
                 let groups = self.transactions.get(&producer);
                 assert!(groups.is_some_and(|groups| groups.contains(id)), "{producer} is known");
             }
-            for timer in expected_timers(group) {
-                assert!(self.timers.get(&timer).is_some(), "{timer:?} is not set");
-                expected += 1;
-            }
+            assert!(self.timers.get(&Timer::Expiry(id.clone())).is_some(), "{id} can expire");
+            expected += 1 + group.membership.check(&self.timers);
         }
         assert_eq!(self.timers.len(), expected, "no other timer is set");
     }
@@ -201,46 +235,54 @@ impl GroupShard {
         ctx: CallContext<'_>,
         decide: impl FnOnce(&mut Call<'_>, &mut Groups),
     ) -> Effects {
-        self.undo.clear();
+        self.groups.commit();
         self.timers.commit();
+        self.continue_call(ctx, decide)
+    }
+
+    /// Responds to a request with the result of `decide`, when the state that it shows is replicated. An error
+    /// reverts all changes, so `decide` can fail at any step.
+    pub(super) fn try_call<R: Response>(
+        &mut self,
+        ctx: CallContext<'_>,
+        id: RequestId<R>,
+        decide: impl FnOnce(&mut Call<'_>, &mut Groups) -> Result<R, GroupError>,
+        error_response: impl FnOnce(GroupError) -> R,
+    ) -> Effects {
+        self.call(ctx, |call, groups| match decide(call, groups) {
+            Ok(response) if call.shown_end.is_some_and(|end| end <= ctx.high_watermark) => {
+                call.respond_immediately(id, response);
+            }
+            Ok(response) => {
+                call.respond(id, response);
+                if call.shown_end.is_some() && mutations::show_epoch_before_replicated() {
+                    call.effects.release = Release::Immediately;
+                }
+            }
+            Err(error) => {
+                call.rollback(groups);
+                call.effects = Effects { is_full: call.effects.is_full, ..Effects::default() };
+                call.respond(id, error_response(error));
+            }
+        })
+    }
+
+    fn continue_call(
+        &mut self,
+        ctx: CallContext<'_>,
+        decide: impl FnOnce(&mut Call<'_>, &mut Groups),
+    ) -> Effects {
         let mut call = Call {
             now: ctx.now,
             image: ctx.image,
             log_end: ctx.log_end,
             config: &self.config,
+            topics: &self.topics,
             timers: &mut self.timers,
-            undo: &mut self.undo,
             effects: Effects::default(),
+            shown_end: None,
         };
         decide(&mut call, &mut self.groups);
         call.effects
     }
-
-    fn loading_group(&mut self, id: &GroupId) -> &mut Group {
-        self.groups.entry(GroupId::clone(id)).or_insert_with_key(|id| Group::new(id.clone(), None))
-    }
-
-    fn drop_if_deleted(&mut self, id: &str) {
-        let is_deleted = |group: &Group| group.stored.is_none() && group.offsets.is_empty();
-        if self.groups.get(id).is_some_and(is_deleted) {
-            self.groups.remove(id);
-        }
-    }
-}
-
-/// The timers of a group: its expiry, the current phase of a rebalance, and the sessions of members
-/// and of pending member IDs.
-fn expected_timers(group: &Group) -> Vec<Timer> {
-    let session = |member: &super::MemberId| Timer::Session(group.id.clone(), member.clone());
-    let members = group.members().filter(|member| member.needs_session_timer());
-    let mut timers: Vec<_> = members.map(|member| session(&member.id)).collect();
-    timers.extend(group.pending_members.iter().map(session));
-    if matches!(group.state(), GroupState::PreparingRebalance(_)) {
-        timers.push(Timer::Join(group.id.clone()));
-    }
-    if !group.unsynced.is_empty() {
-        timers.push(Timer::Sync(group.id.clone()));
-    }
-    timers.push(Timer::Expiry(group.id.clone()));
-    timers
 }

@@ -30,6 +30,17 @@ impl Assignment {
         self.partitions(partition.topic_id).binary_search(&partition.partition).is_ok()
     }
 
+    /// The index of a partition in [`Self::iter`].
+    pub(in crate::group) fn position(&self, partition: TopicPartition) -> Option<usize> {
+        let ends = self.topic_ends();
+        let topic = ends.binary_search_by_key(&partition.topic_id, |(id, _)| *id).ok()?;
+        let (partitions, (_, end)) = (self.partitions_at(topic)?, ends.get(topic)?);
+        Some(
+            *end as usize - partitions.len()
+                + partitions.binary_search(&partition.partition).ok()?,
+        )
+    }
+
     /// The partitions of one topic.
     pub(in crate::group) fn partitions(&self, topic: TopicId) -> &[PartitionId] {
         let index = self.topic_ends().binary_search_by_key(&topic, |(id, _)| *id);

@@ -7,10 +7,10 @@ use chronik_golden::{check, read};
 use chronik_types::{Offset, Timestamp, TopicId, Uuid};
 
 use crate::Record;
-use crate::group::classic_group::Group;
-use crate::group::member::Member;
+use crate::group::classic::record::StoredGroup;
+use crate::group::classic::{self, ClassicGroup, Member};
 use crate::group::offsets::CommittedOffset;
-use crate::group::record::{DecodedRecord, StoredGroup, decode, encode_group, encode_offset};
+use crate::group::record::{DecodedRecord, decode, encode_offset};
 
 const AT: Offset = Offset(100);
 
@@ -73,9 +73,10 @@ fn group_metadata() {
         state_since: Some(Timestamp(5)),
         members: vec![Member { id: "first".into(), instance: None, ..member.clone() }, member],
     };
-    let mut group = Group::new("group".into(), None);
-    group.stored = Some(stored.clone());
-    group.restore();
-    let expected = DecodedRecord::Group { group: "group".into(), value: Some(stored) };
-    assert_eq!(checked("coordinator/group-metadata-3", encode_group(&group)), expected);
+    let mut group = ClassicGroup::new("group".into(), None);
+    group.restore(stored.clone());
+    let record = classic::record::encode(&group);
+    assert_eq!(classic::record::decode("group", record.value.as_ref().unwrap()), Ok(stored));
+    let expected = DecodedRecord::Group { group: "group".into(), kind: 2 };
+    assert_eq!(checked("coordinator/group-metadata-3", record), expected);
 }

@@ -2,13 +2,13 @@
 
 use chronik_protocol::messages::*;
 
-use crate::group::classic_group::{Group, GroupState};
-use crate::group::member::Member;
+use crate::group::classic::{ClassicGroup, GroupState, Member};
 use crate::group::offsets::Offsets;
-use crate::group::record::StoredGroup;
 use crate::group::{GroupAction, GroupCoordinatorConfig, GroupShard};
 use crate::tests::harness;
-pub(super) use crate::tests::harness::{HOST, Logged, at, last_response, replay, replay_at};
+pub(super) use crate::tests::harness::{
+    HOST, Logged, at, last_response, replay, replay_at, with_offsets,
+};
 use crate::{Phase, Shard as _};
 
 pub(super) type Harness = harness::Harness<GroupShard>;
@@ -19,33 +19,52 @@ impl Harness {
         Self::with_config(config())
     }
 
+    /// The classic group with this ID.
+    pub(super) fn classic(&self, id: &str) -> &ClassicGroup {
+        self.shard.groups[id].get().unwrap()
+    }
+
     /// Asserts that a load of the log restores the state.
     pub(super) fn check_log(&self) {
-        if self.shard.phase() == Phase::Resigned {
-            return;
+        if self.shard.phase() != Phase::Resigned {
+            self.check_loaded(&self.loaded(with_offsets(&self.log)));
         }
-        let mut replayed = self.replayed();
-        assert_eq!(logged(&self.shard), logged(&replayed), "the log contains the state");
-        let _ = replayed.activate(at(self.now_ms));
-        for (id, group) in &self.shard.groups {
-            if group.state() == GroupState::Stable {
-                assert_eq!(generation(group), generation(&replayed.groups[id]), "a stable group");
+    }
+
+    /// Asserts that another shard has the stored state of this one.
+    pub(super) fn check_loaded(&self, loaded: &GroupShard) {
+        assert_eq!(offsets(&self.shard), offsets(loaded), "the log contains the offsets");
+        assert_eq!(types(&self.shard), types(loaded), "the log contains the groups");
+        for (id, group) in self.shard.groups.iter() {
+            if let Some(group) = group.get::<ClassicGroup>()
+                && group.state() == GroupState::Stable
+            {
+                let restored = loaded.groups[id].get().unwrap();
+                assert_eq!(generation(group), generation(restored), "a stable group");
             }
         }
     }
 }
 
-/// The state of all groups in the log.
-pub(super) fn logged(shard: &GroupShard) -> Vec<(&str, Option<&StoredGroup>, &Offsets)> {
-    let groups = shard.groups.values();
-    let groups = groups.filter(|group| group.stored.is_some() || !group.offsets.is_empty());
-    groups.map(|group| (&*group.id, group.stored.as_ref(), &group.offsets)).collect()
+/// The offsets of all groups that have some.
+pub(super) fn offsets(shard: &GroupShard) -> Vec<(&str, &Offsets)> {
+    let groups = shard.groups.values().filter(|group| !group.offsets.is_empty());
+    groups.map(|group| (&*group.id, &group.offsets)).collect()
+}
+
+/// The groups that have a record, each with its type and what a load restores in every state.
+fn types(shard: &GroupShard) -> Vec<String> {
+    let groups = shard.groups.values().filter_map(|group| match group.get::<ClassicGroup>() {
+        Some(classic) => classic.is_stored.then(|| format!("{} classic", group.id)),
+        None => Some(group.membership.stored_text()),
+    });
+    groups.collect()
 }
 
 type Generation<'g> = (i32, Option<&'g str>, Option<&'g str>, Option<&'g str>, Vec<Member>);
 
 /// The state of a generation that a load restores.
-fn generation(group: &Group) -> Generation<'_> {
+fn generation(group: &ClassicGroup) -> Generation<'_> {
     let protocol = group.protocol.as_deref();
     let members = group.members().map(|member| Member {
         protocols: member

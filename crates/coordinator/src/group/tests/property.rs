@@ -273,7 +273,7 @@ impl History {
         let events = self.harness.send("commit", 9, &request);
         let response: &OffsetCommitResponse<'_> = last_response(&events);
         if response.topics[0].partitions[0].error_code == 0 {
-            let group = &self.harness.shard.groups["g"];
+            let group = self.harness.classic("g");
             if generation >= 0 {
                 assert_eq!(
                     group.generation, generation,
@@ -284,7 +284,7 @@ impl History {
                     "a commit of another client is rejected"
                 );
             } else {
-                assert_eq!(group.members().len(), 0, "only members commit in a group with members");
+                assert_eq!(group.member_count(), 0, "only members commit in a group with members");
             }
             self.committed.insert(TOPICS[topic], offset);
         }
@@ -389,7 +389,7 @@ proptest! {
         history.step(&Step::Wait { ms: 3_600_000 });
         prop_assert!(history.harness.clients.waiting.is_empty(), "every request has a response");
         for group in history.harness.shard.groups.values() {
-            prop_assert_eq!(group.members().len(), 0, "all members expire");
+            prop_assert!(group.membership.is_empty(), "all members expire");
         }
         // Then the offsets expire and the groups are removed.
         history.step(&Step::Wait { ms: 8 * 24 * 3_600_000 });
@@ -417,7 +417,7 @@ proptest! {
     #[test]
     fn malformed_records_do_not_break_the_shard(
         key in prop::collection::vec(any::<u8>(), 0..40),
-        kind in 0..3u8,
+        kind in 0..24u8,
         value in prop::option::of(prop::collection::vec(any::<u8>(), 0..80)),
         version in 0..5u8,
     ) {

@@ -10,7 +10,7 @@ use chronik_types::{ErrorCode, Offset};
 use super::harness::{
     Event, HOST, Harness, at, commit_request, config, join_request, last_response,
 };
-use crate::group::classic_group::GroupState;
+use crate::group::classic::GroupState;
 use crate::group::{GroupShard, JoinGroup, OffsetFetch};
 use crate::{ClientInfo, Phase, Release, ReplayError, Request, RequestId, Shard as _};
 
@@ -32,7 +32,7 @@ fn elected_protocol_is_supported_by_all_members_and_has_the_most_votes() {
     join(&mut harness, "b", &["sticky", "range"]);
     join(&mut harness, "c", &["sticky", "range"]);
     harness.advance(6_000);
-    assert_eq!(harness.shard.groups["g"].protocol.as_deref(), Some("sticky"));
+    assert_eq!(harness.classic("g").protocol.as_deref(), Some("sticky"));
     let events = join(&mut harness, "d", &["only-a"]);
     assert_eq!(joined(&events).error_code, ErrorCode::InconsistentGroupProtocol.code());
 }
@@ -72,7 +72,7 @@ fn load_with_a_lowered_size_limit_rebalances_and_rejects_the_last_member() {
     let ids = stable_group(&mut harness, &["a", "b", "c"]);
     harness.config.group_members_max = 2;
     harness.restart();
-    assert!(matches!(harness.shard.groups["g"].state(), GroupState::PreparingRebalance(_)));
+    assert!(matches!(harness.classic("g").state(), GroupState::PreparingRebalance(_)));
     let mut events = Vec::new();
     for (client, id) in ["a", "b", "c"].iter().zip(&ids) {
         let request = join_request("g", id, &[("range", &["t"])]);
@@ -85,7 +85,7 @@ fn load_with_a_lowered_size_limit_rebalances_and_rejects_the_last_member() {
             && response.is_some_and(|r| r.error_code == ErrorCode::GroupMaxSizeReached.code())
     };
     assert!(events.iter().any(is_rejection));
-    assert_eq!(harness.shard.groups["g"].members().len(), 2);
+    assert_eq!(harness.classic("g").member_count(), 2);
 }
 
 /// Completes a rebalance of new members and returns their IDs.
@@ -94,7 +94,7 @@ fn stable_group(harness: &mut Harness, clients: &[&str]) -> Vec<String> {
         join(harness, client, &["range"]);
     }
     harness.advance(6_000);
-    let group = &harness.shard.groups["g"];
+    let group = harness.classic("g");
     let ids: Vec<_> = group.members().map(|member| member.id.to_string()).collect();
     let leader = group.leader.clone().unwrap();
     let request = SyncGroupRequest {
@@ -104,7 +104,7 @@ fn stable_group(harness: &mut Harness, clients: &[&str]) -> Vec<String> {
         ..Default::default()
     };
     harness.send("leader", 5, &request);
-    assert_eq!(harness.shard.groups["g"].state(), GroupState::Stable);
+    assert_eq!(harness.classic("g").state(), GroupState::Stable);
     ids
 }
 
@@ -128,7 +128,7 @@ fn rebalance_timeout_of_version_0_is_the_session_timeout() {
     request.rebalance_timeout_ms = -1;
     let member_uuid = harness.uuid();
     harness.send("a", 0, &JoinGroup { request: &request, member_uuid });
-    assert_eq!(harness.shard.groups["g"].rebalance_timeout(), Duration::from_secs(10));
+    assert_eq!(harness.classic("g").rebalance_timeout(), Duration::from_secs(10));
 }
 
 #[test]
@@ -249,7 +249,7 @@ fn a_client_id_that_is_too_long_for_a_member_id_is_rejected() {
     }
     let (_, events) = harness.advance(6_000).into_iter().find(|(_, e)| !e.is_empty()).unwrap();
     joined(&events).encode(&mut Writer::new(), 3).unwrap();
-    assert_eq!(harness.shard.groups["g"].members().len(), 1);
+    assert_eq!(harness.classic("g").member_count(), 1);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use chronik_types::{ErrorCode, Offset, ProducerId};
 
 use super::harness::{Event, Harness, join_request};
 use crate::group::record::{self, DecodedRecord};
-use crate::group::{GroupAction, JoinGroup, OffsetFetch, TransactionalOffsetCommit};
+use crate::group::{GroupAction, JoinGroup, OffsetFetch, TransactionalOffsetCommit, classic};
 use crate::tests::scenarios::{self, Arguments};
 use crate::transaction::ProducerIdentity;
 use crate::{AppendFailure, CompletedResponse, Record, Shard as _};
@@ -318,8 +318,11 @@ fn record_text(record: &Record) -> String {
         DecodedRecord::Offset { group, topic, partition, value: None } => {
             format!("{group} {topic}-{partition} tombstone")
         }
-        DecodedRecord::Group { group, value: None } => format!("{group} tombstone"),
-        DecodedRecord::Group { group, value: Some(value) } => {
+        DecodedRecord::Group { group, .. } if record.value.is_none() => {
+            format!("{group} tombstone")
+        }
+        DecodedRecord::Group { group, .. } => {
+            let value = classic::record::decode(&group, record.value.as_ref().unwrap()).unwrap();
             let members = value.members.iter().map(|member| {
                 format!("{}={:?}", member.id, String::from_utf8_lossy(&member.assignment))
             });

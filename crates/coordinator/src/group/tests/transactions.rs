@@ -6,7 +6,7 @@ use chronik_protocol::messages::*;
 use chronik_types::{ErrorCode, Offset, ProducerId};
 use proptest::prelude::*;
 
-use super::harness::{Harness, Logged, commit_request, config, last_response, logged, replay_at};
+use super::harness::{Harness, Logged, commit_request, config, last_response, offsets, replay_at};
 use crate::AppendFailure;
 use crate::Shard as _;
 use crate::group::{GroupShard, TransactionalOffsetCommit};
@@ -62,8 +62,8 @@ pub(crate) fn the_last_commit_is_valid_in_any_order_of_markers() {
         commit(&mut harness, Some(8), 2);
         harness.end_transaction(ProducerId(first), true);
         harness.end_transaction(ProducerId(second), true);
-        let groups = logged(&harness.shard).into_iter();
-        groups.map(|(_, _, offsets)| offsets.clone()).collect::<Vec<_>>()
+        let groups = offsets(&harness.shard).into_iter();
+        groups.map(|(_, offsets)| offsets.clone()).collect::<Vec<_>>()
     };
     assert_eq!(committed(7, 8), committed(8, 7));
 }
@@ -135,6 +135,6 @@ proptest! {
         (1..4).for_each(|producer| harness.end_transaction(ProducerId(producer), true));
         let mut loaded = GroupShard::new(config());
         replay_at(&mut loaded, compacted(&harness.log, keeps_tombstones));
-        prop_assert_eq!(logged(&loaded), logged(&harness.shard));
+        prop_assert_eq!(offsets(&loaded), offsets(&harness.shard));
     }
 }

@@ -1,16 +1,20 @@
 //! LeaveGroup: removes members from a group.
 
+use std::sync::Arc;
+
 use chronik_protocol::messages::{
     LeaveGroupRequest, LeaveGroupResponse, MemberIdentity, MemberResponse,
 };
 use chronik_types::ErrorCode;
 
-use super::call::Call;
-use super::classic_group::{Group, GroupState};
+use super::group::{ClassicGroup, GroupState};
 use super::member::Member;
-use super::rebalance_report::RebalanceCause;
-use super::shard::Groups;
-use super::{Effects, GroupShard, MemberId, owned, rebalance};
+use super::rebalance;
+use crate::group::call::Call;
+use crate::group::consumer::classic_members;
+use crate::group::rebalance_report::RebalanceCause;
+use crate::group::state::Groups;
+use crate::group::{Effects, GroupShard, GroupType, MemberId, owned};
 use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response};
 
 /// From this version on, a request contains several members.
@@ -56,7 +60,11 @@ fn leave_group(
     let is_batch = version >= BATCH_FROM;
     let members = if is_batch { &request.members[..] } else { &one };
     let mut codes = vec![ErrorCode::UnknownMemberId; members.len()];
-    if let Some(group) = groups.get_mut(&*request.group_id) {
+    let mut group = groups.get_mut(&*request.group_id);
+    if let Some(group) = group.take_if(|group| group.membership.group_type() == GroupType::Consumer)
+    {
+        codes = classic_members::leave(call, group, members);
+    } else if let Some(group) = group.and_then(|group| group.get_mut::<ClassicGroup>()) {
         let mut left = None;
         for (code, member) in codes.iter_mut().zip(members) {
             *code = match leave(call, group, member) {
@@ -91,15 +99,15 @@ fn leave_group(
 /// Removes a member. Returns it, unless it had only a pending member ID.
 fn leave(
     call: &mut Call<'_>,
-    group: &mut Group,
+    group: &mut ClassicGroup,
     identity: &MemberIdentity<'_>,
-) -> Result<Option<Member>, ErrorCode> {
+) -> Result<Option<Arc<Member>>, ErrorCode> {
     let instance = identity.group_instance_id.as_deref();
     let member = if identity.member_id.is_empty() {
         // An admin client removes a static member by its instance ID only.
         let member = instance.and_then(|instance| group.static_member(instance));
         MemberId::clone(member.ok_or(ErrorCode::UnknownMemberId)?)
-    } else if group.pending_members.contains(&*identity.member_id) {
+    } else if group.pending_members.contains_key(&*identity.member_id) {
         remove_pending_member(call, group, &identity.member_id);
         return Ok(None);
     } else {
@@ -109,9 +117,9 @@ fn leave(
 }
 
 /// Removes a member ID that no JoinGroup has used yet.
-pub(super) fn remove_pending_member(call: &mut Call<'_>, group: &mut Group, member: &str) {
-    if let Some(member) = group.pending_members.take(member) {
-        call.end_session(group, &member);
+pub(super) fn remove_pending_member(call: &mut Call<'_>, group: &mut ClassicGroup, member: &str) {
+    if group.pending_members.remove(member).is_some() {
+        call.end_session(&group.id, &member.into());
     }
 }
 

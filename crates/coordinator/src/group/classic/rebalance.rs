@@ -1,20 +1,28 @@
 //! Rebalance of a classic group: the join phase and the sync phase.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_protocol::messages::{JoinGroupResponse, JoinGroupResponseMember};
 use chronik_types::ErrorCode;
 
-use super::call::Call;
-use super::classic_group::{Group, GroupState, JoinPhase};
-use super::deadline::Timer;
+use super::group::{ClassicGroup, GroupState, JoinPhase};
 use super::member::Member;
-use super::rebalance_report::{RebalanceCause, StartedRebalance};
-use super::{GroupId, MemberId, owned, sync};
+use super::sync;
+use crate::group::call::Call;
+use crate::group::deadline::Timer;
+use crate::group::group_type::Membership as _;
+use crate::group::rebalance_report::{RebalanceCause, StartedRebalance};
+use crate::group::{GroupAction, GroupId, GroupType, MemberId, owned};
+use crate::persistent_map::PersistentMap;
 
 /// Starts a join phase, or completes the current one if all members have joined.
-pub(super) fn prepare_or_complete(call: &mut Call<'_>, group: &mut Group, cause: RebalanceCause) {
+pub(super) fn prepare_or_complete(
+    call: &mut Call<'_>,
+    group: &mut ClassicGroup,
+    cause: RebalanceCause,
+) {
     if group.is_preparing() {
         complete_if_all_joined(call, group);
     } else {
@@ -23,15 +31,19 @@ pub(super) fn prepare_or_complete(call: &mut Call<'_>, group: &mut Group, cause:
 }
 
 /// Starts a join phase and rejects waiting SyncGroup requests.
-pub(super) fn prepare(call: &mut Call<'_>, group: &mut Group, cause: RebalanceCause) {
+pub(in crate::group) fn prepare(
+    call: &mut Call<'_>,
+    group: &mut ClassicGroup,
+    cause: RebalanceCause,
+) {
     assert!(!group.is_preparing(), "only one join phase at a time");
-    let started = || StartedRebalance { since: call.now.monotonic, cause, missing: None };
+    let started = || Arc::new(StartedRebalance::new(call.now.monotonic, cause));
     group.rebalance.get_or_insert_with(started);
     if group.state() == GroupState::CompletingRebalance {
         group.clear_assignments();
         reject_syncs(call, group, ErrorCode::RebalanceInProgress);
     }
-    group.unsynced.clear();
+    group.unsynced = PersistentMap::default();
     call.timers.cancel(Timer::Sync(GroupId::clone(&group.id)));
     let (phase, wait) = if group.is_empty() {
         let delay = call.config.initial_rebalance_delay;
@@ -46,7 +58,7 @@ pub(super) fn prepare(call: &mut Call<'_>, group: &mut Group, cause: RebalanceCa
 }
 
 /// Completes the join phase if all members have joined, but never before the initial delay has passed.
-pub(super) fn complete_if_all_joined(call: &mut Call<'_>, group: &mut Group) {
+pub(super) fn complete_if_all_joined(call: &mut Call<'_>, group: &mut ClassicGroup) {
     let waits_for_members = group.state() == GroupState::PreparingRebalance(JoinPhase::AllMembers);
     if waits_for_members && group.has_all_joined() {
         complete(call, group);
@@ -54,7 +66,7 @@ pub(super) fn complete_if_all_joined(call: &mut Call<'_>, group: &mut Group) {
 }
 
 /// Extends the initial delay for a new member, if the delay is running.
-pub(super) fn extend_initial_delay(group: &mut Group) {
+pub(super) fn extend_initial_delay(group: &mut ClassicGroup) {
     if let GroupState::PreparingRebalance(JoinPhase::InitialDelay { delay, remaining, .. }) =
         group.state()
     {
@@ -64,7 +76,7 @@ pub(super) fn extend_initial_delay(group: &mut Group) {
 
 /// Starts the next part of the initial delay if members have joined during the last one. Otherwise
 /// completes the join phase without the missing members.
-pub(super) fn on_join_timer(call: &mut Call<'_>, group: &mut Group) {
+pub(super) fn on_join_timer(call: &mut Call<'_>, group: &mut ClassicGroup) {
     match group.state() {
         GroupState::PreparingRebalance(JoinPhase::InitialDelay {
             delay,
@@ -83,7 +95,7 @@ pub(super) fn on_join_timer(call: &mut Call<'_>, group: &mut Group) {
 
 /// Completes the join phase and starts a new generation. Dynamic members that have not joined are
 /// removed; static members stay until their session expires.
-fn complete(call: &mut Call<'_>, group: &mut Group) {
+fn complete(call: &mut Call<'_>, group: &mut ClassicGroup) {
     let missing = group.members().filter(|member| !member.is_joining());
     let removed: Vec<_> =
         missing.filter(|member| member.instance.is_none()).map(|m| m.id.clone()).collect();
@@ -92,10 +104,10 @@ fn complete(call: &mut Call<'_>, group: &mut Group) {
         if let Some(rebalance) = &mut group.rebalance
             && rebalance.missing.is_none()
         {
-            rebalance.missing = removed.map(|member| member.name());
+            Arc::make_mut(rebalance).missing = removed.map(|member| member.name());
         }
     }
-    if !group.elect_joined_leader() && group.members().len() > 0 {
+    if !group.elect_joined_leader() && group.member_count() > 0 {
         // The remaining members are static and none has joined: wait until their sessions expire.
         group.set_join_phase(JoinPhase::AllMembers);
         set_join_timer(call, group, group.rebalance_timeout());
@@ -106,7 +118,7 @@ fn complete(call: &mut Call<'_>, group: &mut Group) {
     if group.is_empty() {
         report(call, group);
         call.append_group(group);
-        call.schedule_expiry_check(group);
+        call.schedule_expiry_check(&group.id);
         return;
     }
     let sync_deadline = call.now.monotonic.after(group.rebalance_timeout());
@@ -120,10 +132,10 @@ fn complete(call: &mut Call<'_>, group: &mut Group) {
 }
 
 /// Removes the members that have not sent SyncGroup in time, and starts another rebalance.
-pub(super) fn on_sync_timer(call: &mut Call<'_>, group: &mut Group) {
+pub(super) fn on_sync_timer(call: &mut Call<'_>, group: &mut ClassicGroup) {
     let mut missing = String::new();
-    for member in std::mem::take(&mut group.unsynced) {
-        if let Some(member) = call.remove_member(group, &member, ErrorCode::UnknownMemberId) {
+    for member in std::mem::take(&mut group.unsynced).keys() {
+        if let Some(member) = call.remove_member(group, member, ErrorCode::UnknownMemberId) {
             missing = member.name();
         }
     }
@@ -131,14 +143,19 @@ pub(super) fn on_sync_timer(call: &mut Call<'_>, group: &mut Group) {
 }
 
 /// Reports the rebalance, which is complete.
-pub(super) fn report(call: &mut Call<'_>, group: &mut Group) {
+pub(super) fn report(call: &mut Call<'_>, group: &mut ClassicGroup) {
     if let Some(started) = group.rebalance.take() {
-        let rebalance = started.complete(&group.id, group.members().len(), call.now.monotonic);
-        call.effects.act(super::GroupAction::Report(rebalance));
+        let rebalance = started.complete(
+            &group.id,
+            GroupType::Classic,
+            group.member_count(),
+            call.now.monotonic,
+        );
+        call.effects.act(GroupAction::Report(rebalance));
     }
 }
 
-fn reject_syncs(call: &mut Call<'_>, group: &mut Group, code: ErrorCode) {
+fn reject_syncs(call: &mut Call<'_>, group: &mut ClassicGroup, code: ErrorCode) {
     let members: Vec<_> = group.members().map(|member| MemberId::clone(&member.id)).collect();
     for member in &members {
         call.complete_sync(group, member, |_, _| sync::error_response(code));
@@ -147,7 +164,7 @@ fn reject_syncs(call: &mut Call<'_>, group: &mut Group, code: ErrorCode) {
 
 /// The JoinGroup response of the current generation. Only the group leader gets the members.
 pub(super) fn generation_response(
-    group: &Group,
+    group: &ClassicGroup,
     member: &Member,
     with_members: bool,
 ) -> JoinGroupResponse<'static> {
@@ -173,7 +190,7 @@ pub(super) fn generation_response(
     }
 }
 
-fn set_join_timer(call: &mut Call<'_>, group: &Group, wait: Duration) {
+fn set_join_timer(call: &mut Call<'_>, group: &ClassicGroup, wait: Duration) {
     let timer = Timer::Join(GroupId::clone(&group.id));
     call.timers.set(timer, call.now.monotonic.after(wait));
 }

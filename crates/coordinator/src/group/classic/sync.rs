@@ -7,13 +7,14 @@ use bytes::Bytes;
 use chronik_protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 use chronik_types::ErrorCode;
 
-use super::call::Call;
-use super::classic_group::{Group, GroupState};
-use super::deadline::Timer;
+use super::group::{ClassicGroup, GroupState};
 use super::member::{Member, WaitingRequest};
-use super::shard::Groups;
-use super::undo::Undo;
-use super::{Effects, GroupId, GroupShard, MemberId, owned, rebalance};
+use super::rebalance;
+use crate::group::call::Call;
+use crate::group::consumer::classic_members;
+use crate::group::deadline::Timer;
+use crate::group::state::Groups;
+use crate::group::{Effects, GroupId, GroupShard, MemberId, owned};
 use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response};
 
 impl Request<GroupShard> for SyncGroupRequest<'_> {
@@ -54,6 +55,12 @@ fn sync_group(
         return Err(ErrorCode::InvalidGroupId);
     }
     let group = groups.get_mut(&*request.group_id).ok_or(ErrorCode::UnknownMemberId)?;
+    if let Some(consumers) = group.get() {
+        let response = classic_members::sync(call, consumers, request)?;
+        call.respond(id, response);
+        return Ok(());
+    }
+    let group = group.get_mut::<ClassicGroup>().ok_or(ErrorCode::UnknownMemberId)?;
     let member = group.validate_member(&request.member_id, request.group_instance_id.as_deref())?;
     let member = MemberId::clone(&member.id);
     if request.generation_id != group.generation {
@@ -88,7 +95,7 @@ fn sync_group(
     }
 }
 
-fn mark_synced(call: &mut Call<'_>, group: &mut Group, member: &MemberId) {
+fn mark_synced(call: &mut Call<'_>, group: &mut ClassicGroup, member: &MemberId) {
     group.unsynced.remove(member);
     if group.unsynced.is_empty() {
         call.timers.cancel(Timer::Sync(GroupId::clone(&group.id)));
@@ -96,7 +103,7 @@ fn mark_synced(call: &mut Call<'_>, group: &mut Group, member: &MemberId) {
 }
 
 /// Appends the assignment by the group leader and responds to all waiting members.
-fn assign(call: &mut Call<'_>, group: &mut Group, request: &SyncGroupRequest<'_>) {
+fn assign(call: &mut Call<'_>, group: &mut ClassicGroup, request: &SyncGroupRequest<'_>) {
     let mut assigned: HashMap<&str, &[u8]> =
         request.assignments.iter().map(|to| (&*to.member_id, &*to.assignment)).collect();
     let members: Vec<_> = group.members().map(|member| MemberId::clone(&member.id)).collect();
@@ -106,15 +113,14 @@ fn assign(call: &mut Call<'_>, group: &mut Group, request: &SyncGroupRequest<'_>
     }
     group.transition_to(GroupState::Stable, call.now.wall);
     rebalance::report(call, group);
-    call.undo.push(Undo::Assigned(GroupId::clone(&group.id)));
     call.append_group(group);
-    call.schedule_expiry_check(group);
+    call.schedule_expiry_check(&group.id);
     for member in &members {
         call.complete_sync(group, member, assignment_response);
     }
 }
 
-fn assignment_response(group: &Group, member: &Member) -> SyncGroupResponse<'static> {
+fn assignment_response(group: &ClassicGroup, member: &Member) -> SyncGroupResponse<'static> {
     SyncGroupResponse {
         protocol_type: group.protocol_type.as_deref().map(owned),
         protocol_name: group.protocol.as_deref().map(owned),

@@ -1,21 +1,21 @@
 //! Assertions of the invariants of a group.
 
-use super::{Group, GroupState};
-use crate::group::member::WaitingRequest;
+use super::{ClassicGroup, GroupState};
+use crate::group::classic::member::WaitingRequest;
 
-impl Group {
+impl ClassicGroup {
     /// Asserts the invariants in the documentation of the parent module.
-    pub(crate) fn check(&self) {
+    pub(crate) fn check_members(&self) {
         let joining = self.members.values().filter(|member| member.is_joining()).count();
         assert_eq!(self.joining, joining, "joining is the number of waiting JoinGroups");
         let static_members =
             self.members.values().filter(|member| member.instance.is_some()).count();
         assert_eq!(self.static_members.len(), static_members, "an instance ID has one member");
-        for (instance, id) in &self.static_members {
+        for (instance, id) in self.static_members.iter() {
             let owner = self.members.get(id).and_then(|member| member.instance.as_ref());
             assert_eq!(owner, Some(instance), "static_members contains members");
         }
-        for (protocol, count) in &self.supported_protocols {
+        for (protocol, count) in self.supported_protocols.iter() {
             let supporting = self.members.values().filter(|m| m.metadata(protocol).is_some());
             assert_eq!(*count, supporting.count(), "supported_protocols counts members");
         }
@@ -25,8 +25,8 @@ impl Group {
             "a group with members has a leader"
         );
         assert!(self.leader.as_ref().is_none_or(|id| self.members.contains_key(id)));
-        assert!(self.pending_members.iter().all(|id| !self.members.contains_key(id)));
-        assert!(self.unsynced.iter().all(|id| self.members.contains_key(id)));
+        assert!(self.pending_members.keys().all(|id| !self.members.contains_key(id)));
+        assert!(self.unsynced.keys().all(|id| self.members.contains_key(id)));
         for member in self.members.values() {
             match member.waiting {
                 Some(WaitingRequest::Join(..)) => {
@@ -47,6 +47,5 @@ impl Group {
                 assert!(self.is_candidate(protocol), "all members support the protocol");
             }
         }
-        self.offsets.check();
     }
 }

@@ -1,24 +1,22 @@
 //! Subscriptions of a group: the topics to which its members subscribe.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use super::Group;
-use crate::group::record;
+use chronik_protocol::records::{ConsumerProtocolSubscription, decode_consumer_protocol};
 
-/// The protocol type of consumers. The coordinator can decode only the metadata of this type.
-const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
+use super::{CONSUMER_PROTOCOL_TYPE, ClassicGroup};
+use crate::group::modern::{TopicNames, contains_topic, topic_names};
 
-impl Group {
+impl ClassicGroup {
     pub(crate) fn uses_consumer_protocol(&self) -> bool {
         self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE)
     }
 
     /// Whether a member can be subscribed to the topic. If the metadata of a consumer cannot be decoded, the
     /// group counts as subscribed to every topic, so that no offset is removed while it is in use.
-    pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
+    pub(crate) fn may_read(&self, topic: &str) -> bool {
         match &self.subscribed {
-            Some(topics) => topics.contains(topic),
+            Some(topics) => contains_topic(topics, topic),
             None => self.uses_consumer_protocol(),
         }
     }
@@ -32,15 +30,16 @@ impl Group {
         self.subscribed = self.decode_subscriptions();
     }
 
-    fn decode_subscriptions(&self) -> Option<BTreeSet<Arc<str>>> {
+    fn decode_subscriptions(&self) -> Option<TopicNames> {
         if !self.uses_consumer_protocol() {
             return None;
         }
         let mut topics = BTreeSet::new();
         for member in self.members.values() {
             let metadata = member.metadata(self.protocol.as_deref()?)?;
-            topics.extend(record::subscribed_topics(metadata)?);
+            let sent: ConsumerProtocolSubscription<'_> = decode_consumer_protocol(metadata).ok()?;
+            topics.extend(sent.topics);
         }
-        Some(topics)
+        Some(topic_names(topics))
     }
 }

@@ -7,16 +7,15 @@ use bytes::Bytes;
 use chronik_protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use chronik_types::{ErrorCode, Uuid};
 
-use super::call::Call;
-use super::classic_group::{Group, GroupState};
-use super::deadline::Timer;
+use super::group::{ClassicGroup, GroupState};
 use super::member::{JoinParameters, Member, WaitingRequest};
 use super::rebalance::{self, generation_response};
-use super::rebalance_report::RebalanceCause;
-use super::record::duration;
-use super::shard::Groups;
-use super::undo::Undo;
-use super::{Effects, GroupId, GroupShard, MemberId, owned};
+use crate::group::call::Call;
+use crate::group::consumer::classic_members;
+use crate::group::rebalance_report::RebalanceCause;
+use crate::group::record::duration;
+use crate::group::state::Groups;
+use crate::group::{Effects, GroupShard, GroupType, MemberId, client_host, owned};
 use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response};
 
 /// From this version on, a new dynamic member first gets a member ID (KIP-394).
@@ -72,17 +71,26 @@ impl Response for JoinGroupResponse<'static> {
 }
 
 /// A JoinGroup request with the parameters that the following functions need.
-struct Join<'r> {
-    id: RequestId<JoinGroupResponse<'static>>,
-    member_id: &'r str,
-    instance: Option<&'r str>,
-    client: &'r ClientInfo<'r>,
-    member_uuid: Uuid,
-    parameters: JoinParameters,
+pub(in crate::group) struct Join<'r> {
+    pub id: RequestId<JoinGroupResponse<'static>>,
+    pub member_id: &'r str,
+    pub instance: Option<&'r str>,
+    pub client: &'r ClientInfo<'r>,
+    pub member_uuid: Uuid,
+    pub parameters: JoinParameters,
+}
+
+impl Join<'_> {
+    /// Whether the client must join again with the member ID of the response.
+    pub fn needs_member_id(&self) -> bool {
+        self.member_id.is_empty()
+            && self.instance.is_none()
+            && self.client.api_version >= MEMBER_ID_REQUIRED_FROM
+    }
 }
 
 /// An error code and the member ID for the response.
-struct JoinError(ErrorCode, /* member ID */ String);
+pub(in crate::group) struct JoinError(pub ErrorCode, /* member ID */ pub String);
 
 /// Validates the request and finds or creates the group.
 fn validate(
@@ -104,31 +112,50 @@ fn validate(
     if name_bytes + 1 + UUID_STRING_BYTES > STRING_BYTES_MAX {
         return error(ErrorCode::InvalidRequest);
     }
-    if let Some(group) = groups.get_mut(&*request.group_id) {
-        return join_group(call, group, join);
+    let id = &*request.group_id;
+    let inconsistent = || JoinError(ErrorCode::InconsistentGroupProtocol, String::new());
+    if let Some(group) = groups.get_mut(id) {
+        if let Some(classic) = group.get_mut() {
+            return join_group(call, classic, join);
+        }
+        match (group.membership.group_type(), group.membership.is_empty()) {
+            (GroupType::Consumer, false) => return classic_members::join(call, group, join),
+            (GroupType::Consumer | GroupType::Streams, true) => {}
+            _ => return Err(inconsistent()),
+        }
     }
+    // Check these before the group is stored, so that a rejected request leaves no empty group.
     if !join.member_id.is_empty() {
         return error(ErrorCode::UnknownMemberId);
     }
-    // Check this before the group is stored, so that a rejected request leaves no empty group.
-    let created = call.new_group(&request.group_id, groups);
-    let mut group = created.map_err(|code| JoinError(code, String::new()))?;
-    if !group.supports(&join.parameters) {
-        call.timers.cancel(Timer::Expiry(GroupId::clone(&group.id)));
-        return error(ErrorCode::InconsistentGroupProtocol);
+    let mut classic = ClassicGroup::new(id.into(), Some(call.now.wall));
+    if !classic.supports(&join.parameters) {
+        return Err(inconsistent());
     }
-    let result = join_group(call, &mut group, join);
-    groups.insert(GroupId::clone(&group.id), group);
-    result
+    match groups.get_mut(id) {
+        Some(group) => {
+            classic.generation = group.membership.epoch();
+            group.change_type(call, classic);
+            // The record keeps the generation, so that no later one is below an epoch of the previous type.
+            call.append_group(group.get_mut().ok_or_else(inconsistent)?);
+        }
+        None => call.create_group(groups, id).map_err(|code| JoinError(code, String::new()))?,
+    }
+    let classic = groups.get_mut(id).and_then(|group| group.get_mut());
+    join_group(call, classic.ok_or_else(inconsistent)?, join)
 }
 
-fn join_group(call: &mut Call<'_>, group: &mut Group, join: &Join<'_>) -> Result<(), JoinError> {
+fn join_group(
+    call: &mut Call<'_>,
+    group: &mut ClassicGroup,
+    join: &Join<'_>,
+) -> Result<(), JoinError> {
     if !has_capacity(call, group, join.member_id) {
         // After the size limit was lowered, the members that join last are removed.
         if let Some(member) = group.member(join.member_id).map(|member| member.id.clone()) {
             call.remove_member(group, &member, ErrorCode::GroupMaxSizeReached);
-        } else if group.pending_members.remove(join.member_id) {
-            call.end_session(group, &join.member_id.into());
+        } else if group.pending_members.remove(join.member_id).is_some() {
+            call.end_session(&group.id, &join.member_id.into());
         }
         rebalance::complete_if_all_joined(call, group);
         return Err(JoinError(ErrorCode::GroupMaxSizeReached, String::new()));
@@ -146,7 +173,7 @@ fn join_group(call: &mut Call<'_>, group: &mut Group, join: &Join<'_>) -> Result
 
 /// Whether the size limit permits the member to join. During the join phase, only members that have joined
 /// count, because the others may not rejoin.
-fn has_capacity(call: &Call<'_>, group: &Group, member_id: &str) -> bool {
+fn has_capacity(call: &Call<'_>, group: &ClassicGroup, member_id: &str) -> bool {
     let member = group.member(member_id);
     let max = call.config.group_members_max;
     match group.state() {
@@ -155,14 +182,14 @@ fn has_capacity(call: &Call<'_>, group: &Group, member_id: &str) -> bool {
             member.is_some_and(Member::is_joining) || group.joining() < max
         }
         GroupState::CompletingRebalance | GroupState::Stable => {
-            member.is_some() || group.members().len() < max
+            member.is_some() || group.member_count() < max
         }
     }
 }
 
 fn join_new_member(
     call: &mut Call<'_>,
-    group: &mut Group,
+    group: &mut ClassicGroup,
     join: &Join<'_>,
 ) -> Result<(), JoinError> {
     let name = join.instance.unwrap_or(join.client.client_id);
@@ -174,17 +201,17 @@ fn join_new_member(
         }
         return Ok(());
     }
-    if join.client.api_version >= MEMBER_ID_REQUIRED_FROM {
-        call.start_session(group, &member_id, join.parameters.session_timeout);
-        group.pending_members.insert(MemberId::clone(&member_id));
+    if join.needs_member_id() {
+        call.start_session(&group.id, &member_id, join.parameters.session_timeout);
+        group.pending_members.insert(MemberId::clone(&member_id), ());
         return Err(JoinError(ErrorCode::MemberIdRequired, member_id.to_string()));
     }
     add_member(call, group, join, member_id);
     Ok(())
 }
 
-fn rejoin(call: &mut Call<'_>, group: &mut Group, join: &Join<'_>) -> Result<(), JoinError> {
-    if join.instance.is_none() && group.pending_members.contains(join.member_id) {
+fn rejoin(call: &mut Call<'_>, group: &mut ClassicGroup, join: &Join<'_>) -> Result<(), JoinError> {
+    if join.instance.is_none() && group.pending_members.contains_key(join.member_id) {
         add_member(call, group, join, join.member_id.into());
         return Ok(());
     }
@@ -219,7 +246,7 @@ fn rejoin(call: &mut Call<'_>, group: &mut Group, join: &Join<'_>) -> Result<(),
 
 fn respond_with_generation(
     call: &mut Call<'_>,
-    group: &Group,
+    group: &ClassicGroup,
     join: &Join<'_>,
     member_id: &MemberId,
     with_members: bool,
@@ -229,13 +256,12 @@ fn respond_with_generation(
     }
 }
 
-fn add_member(call: &mut Call<'_>, group: &mut Group, join: &Join<'_>, member_id: MemberId) {
+fn add_member(call: &mut Call<'_>, group: &mut ClassicGroup, join: &Join<'_>, member_id: MemberId) {
     let member = Member {
         id: MemberId::clone(&member_id),
         instance: join.instance.map(Into::into),
         client_id: join.client.client_id.into(),
-        // The format of Java's InetAddress.toString.
-        client_host: format!("/{}", join.client.host).into(),
+        client_host: client_host(join.client),
         rebalance_timeout: join.parameters.rebalance_timeout,
         session_timeout: join.parameters.session_timeout,
         protocols: join.parameters.protocols.clone(),
@@ -246,14 +272,19 @@ fn add_member(call: &mut Call<'_>, group: &mut Group, join: &Join<'_>, member_id
     let cause = RebalanceCause::Joined(member.name());
     rebalance::extend_initial_delay(group);
     group.add(member, &join.parameters.protocol_type);
-    call.start_session(group, &member_id, call.config.new_member_join_timeout);
+    call.start_session(&group.id, &member_id, call.config.new_member_join_timeout);
     call.defer(group, &member_id, WaitingRequest::Join(join.id, join.client.api_version));
     // The member must already be in the group, because its rebalance timeout limits the initial delay.
     rebalance::prepare_or_complete(call, group, cause);
 }
 
 /// Updates the member from the request, and defers the response until the end of the join phase.
-fn update_and_defer(call: &mut Call<'_>, group: &mut Group, join: &Join<'_>, member_id: &MemberId) {
+fn update_and_defer(
+    call: &mut Call<'_>,
+    group: &mut ClassicGroup,
+    join: &Join<'_>,
+    member_id: &MemberId,
+) {
     call.defer(group, member_id, WaitingRequest::Join(join.id, join.client.api_version));
     group.update(member_id, |member| {
         member.protocols.clone_from(&join.parameters.protocols);
@@ -265,13 +296,13 @@ fn update_and_defer(call: &mut Call<'_>, group: &mut Group, join: &Join<'_>, mem
 /// Gives a new member ID to a static member that restarted, and fences the old ID (KIP-345).
 fn replace_static_member(
     call: &mut Call<'_>,
-    group: &mut Group,
+    group: &mut ClassicGroup,
     join: &Join<'_>,
     old: &MemberId,
     new: &MemberId,
 ) {
     let old_leader = group.leader.clone();
-    call.end_session(group, old);
+    call.end_session(&group.id, old);
     let Some(before) = group.rename_member(old, new) else { return };
     call.reject_waiting(&before, ErrorCode::FencedInstanceId);
     if before.is_new {
@@ -280,8 +311,6 @@ fn replace_static_member(
     update_and_defer(call, group, join, new);
     match group.state() {
         GroupState::Stable if group.elect_protocol() == group.protocol => {
-            let (group_id, by) = (GroupId::clone(&group.id), MemberId::clone(new));
-            call.undo.push(Undo::StaticMemberReplaced { group: group_id, by, before });
             group.update_subscriptions();
             call.append_group(group);
             call.complete_join(group, new, |group, member, version| {

@@ -3,10 +3,11 @@
 use chronik_protocol::messages::{HeartbeatRequest, HeartbeatResponse};
 use chronik_types::ErrorCode;
 
-use super::Effects;
-use super::GroupShard;
-use super::call::Call;
-use super::shard::Groups;
+use super::group::ClassicGroup;
+use crate::group::call::Call;
+use crate::group::consumer::{ConsumerGroup, classic_members};
+use crate::group::state::Groups;
+use crate::group::{Effects, GroupShard};
 use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response};
 
 impl Request<GroupShard> for HeartbeatRequest<'_> {
@@ -42,13 +43,21 @@ impl Response for HeartbeatResponse {
 
 fn heartbeat(
     call: &mut Call<'_>,
-    groups: &Groups,
+    groups: &mut Groups,
     request: &HeartbeatRequest<'_>,
 ) -> Result<(), ErrorCode> {
     if request.group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    let group = groups.get(&*request.group_id).ok_or(ErrorCode::UnknownMemberId)?;
+    let id = &*request.group_id;
+    let Some(group) = groups.get(id).and_then(|group| group.get::<ClassicGroup>()) else {
+        let consumers = groups.get_mut(id).and_then(|group| group.get_mut::<ConsumerGroup>());
+        return classic_members::heartbeat(
+            call,
+            consumers.ok_or(ErrorCode::UnknownMemberId)?,
+            request,
+        );
+    };
     group.validate_member(&request.member_id, request.group_instance_id.as_deref())?;
     if request.generation_id != group.generation {
         return Err(ErrorCode::IllegalGeneration);

@@ -1,0 +1,227 @@
+//! Conversion of a group with members, from the classic to the consumer type and back.
+//!
+//! The generation becomes the epoch and the other way round, and each member keeps its partitions.
+
+use std::sync::Arc;
+
+use chronik_config_keys::GroupConfig;
+use chronik_metadata::MetadataImage;
+use chronik_protocol::records::{
+    ConsumerProtocolAssignment, ConsumerProtocolSubscription, decode_consumer_protocol,
+};
+use chronik_types::ErrorCode;
+
+use super::classic_members::{classic_subscription, encode_assignment, rack, with_topic_ids};
+use super::ownership::{AssignedPartitions, OwnedPartitions, Ownership};
+use super::{ClassicParameters, Consumer, ConsumerGroup, Member, reconciliation};
+use crate::group::assignor::Assignment;
+use crate::group::call::Call;
+use crate::group::classic::record::StoredGroup;
+use crate::group::classic::{self, CONSUMER_PROTOCOL_TYPE, ClassicGroup, GroupState};
+use crate::group::group_type::Membership as _;
+use crate::group::modern::{Current, MemberMetadata, MemberState, Protocol as _};
+use crate::group::rebalance_report::RebalanceCause;
+use crate::group::record::{duration, to_millis};
+use crate::group::state::{Group, Groups};
+use crate::group::{GroupError, MemberId};
+
+/// Converts the group if it is a classic group with members.
+pub(super) fn upgrade(
+    call: &mut Call<'_>,
+    groups: &mut Groups,
+    id: &str,
+    config: &GroupConfig,
+) -> Result<(), GroupError> {
+    let Some(group) = groups.get_mut(id) else { return Ok(()) };
+    let Some(classic) = group.get::<ClassicGroup>().filter(|classic| !classic.is_empty()) else {
+        return Ok(());
+    };
+    let consumers = ConsumerGroup::new(group.id.clone(), classic.generation);
+    let members = if !config.migration_policy().upgrade {
+        Err("group.consumer.migration.policy does not permit it")
+    } else if !classic.uses_consumer_protocol() {
+        Err("its members are not consumers")
+    } else if classic.member_count() > config.consumer().members_max {
+        Err("it has more members than group.consumer.max.size permits")
+    } else {
+        upgraded_members(call.image, classic, consumers.group_epoch())
+    };
+    let members = members.map_err(|reason| {
+        let message = format!("Cannot convert the classic group {id} to a consumer group: {reason}. Stop its members first, or use group.protocol=classic.");
+        GroupError::new(ErrorCode::GroupIdNotFound, message)
+    })?;
+    let is_current = classic.state() == GroupState::Stable;
+    group.change_type(call, consumers);
+    if let Some(consumers) = group.get_mut::<ConsumerGroup>() {
+        consumers.adopt(call, members, is_current);
+    }
+    Ok(())
+}
+
+fn upgraded_members(
+    image: &MetadataImage,
+    classic: &ClassicGroup,
+    epoch: i32,
+) -> Result<Vec<Member>, &'static str> {
+    const MALFORMED: &str = "a member has a malformed subscription or assignment";
+    // A partition that two members claim belongs to the first.
+    let mut claimed = OwnedPartitions::default();
+    let mut claim = |topics: &[_]| -> Assignment {
+        let topics = with_topic_ids(image, topics);
+        let exists = |one: &_| image.partition(*one).is_some();
+        let free = reconciliation::partitions(&topics).filter(|one| !claimed.contains(*one));
+        let free: Assignment = free.filter(exists).collect();
+        free.iter().for_each(|partition| claimed.set(partition, true));
+        free
+    };
+    // A member that waits for its first response may not know its ID. It owns nothing, and joins again.
+    let known = || classic.members().filter(|member| !member.is_new);
+    let mut targets = Vec::new();
+    for member in known() {
+        let assignment: ConsumerProtocolAssignment<'_> = match member.assignment.is_empty() {
+            true => ConsumerProtocolAssignment::default(),
+            false => decode_consumer_protocol(&member.assignment).map_err(|_| MALFORMED)?,
+        };
+        if assignment.user_data.is_some_and(|data| !data.is_empty()) {
+            return Err("its assignor sends data to the members, which the broker cannot compute");
+        }
+        targets.push(claim(&assignment.assigned_partitions));
+    }
+    let mut members = Vec::new();
+    for (member, target) in known().zip(targets) {
+        let elected = classic.protocol.as_deref().and_then(|protocol| member.metadata(protocol));
+        let metadata = elected.or(member.protocols.first().map(|(_, metadata)| metadata));
+        let sent: ConsumerProtocolSubscription<'_> = metadata
+            .and_then(|metadata| decode_consumer_protocol(metadata).ok())
+            .ok_or(MALFORMED)?;
+        // After a cooperative rebalance, the member can still be reading what it has owned before.
+        let revoking = claim(&sent.owned_partitions);
+        let state = if revoking.is_empty() { MemberState::Stable } else { MemberState::Unrevoked };
+        let assignment = Ownership {
+            assigned: AssignedPartitions::since(target.clone(), epoch),
+            revoking: AssignedPartitions::since(revoking, epoch),
+        };
+        let (session_timeout, protocols) = (member.session_timeout, member.protocols.clone());
+        let metadata = MemberMetadata {
+            instance: member.instance.clone(),
+            rack: rack(&sent).map(Into::into),
+            client_id: member.client_id.clone(),
+            client_host: member.client_host.clone(),
+            rebalance_timeout_ms: to_millis(member.rebalance_timeout),
+            subscription: classic_subscription(
+                &sent,
+                ClassicParameters { session_timeout, protocols },
+            ),
+        };
+        let current = Current { epoch, previous_epoch: epoch, state, assignment };
+        members.push(Member {
+            id: member.id.clone(),
+            metadata: Arc::new(metadata),
+            target,
+            current,
+        });
+    }
+    Ok(members)
+}
+
+/// Removes members from a consumer group; `leaving` is sorted. If only members of the classic protocol remain,
+/// the group becomes a classic group and rebalances.
+pub(in crate::group) fn remove_members(
+    call: &mut Call<'_>,
+    group: &mut Group,
+    leaving: &[MemberId],
+    cause: RebalanceCause,
+) {
+    if downgrade(call, group, leaving, Some(cause.clone())).is_none()
+        && let Some(consumers) = group.get_mut::<ConsumerGroup>()
+    {
+        consumers.remove_members(call, leaving, cause);
+    }
+}
+
+/// Converts the group if `successor` has replaced its last member of the consumer protocol. It needs no rebalance
+/// if there is no `cause` and all other members have their target.
+pub(super) fn downgrade_after_replacement<'g>(
+    call: &mut Call<'_>,
+    group: &'g mut Group,
+    successor: &Member,
+    cause: Option<RebalanceCause>,
+) -> Option<&'g ClassicGroup> {
+    let consumers = group.get_mut::<ConsumerGroup>()?;
+    let is_current = Consumer::refresh(consumers, call) == consumers.metadata_hash()
+        && consumers.target_epoch() == consumers.group_epoch()
+        && consumers.unreconciled()
+            == usize::from(!successor.is_reconciled_to(consumers.target_epoch()));
+    downgrade(call, group, &[], cause.or((!is_current).then_some(RebalanceCause::Converted)))
+}
+
+/// Converts the group without the `leaving` members, if that is possible. With a `cause` it rebalances.
+fn downgrade<'g>(
+    call: &mut Call<'_>,
+    group: &'g mut Group,
+    leaving: &[MemberId],
+    cause: Option<RebalanceCause>,
+) -> Option<&'g ClassicGroup> {
+    let consumers = group.get::<ConsumerGroup>()?;
+    let is_classic =
+        |id: &&MemberId| consumers.member(id).is_some_and(|one| one.uses_classic_protocol());
+    let remaining = consumers.member_count() - leaving.len();
+    let remaining_classic =
+        consumers.own.classic_members - leaving.iter().filter(is_classic).count();
+    if remaining == 0
+        || remaining_classic < remaining
+        || remaining > call.config.group_members_max
+        || !call.group_config(&group.id).migration_policy().downgrade
+    {
+        return None;
+    }
+    let members = consumers.members().filter(|member| leaving.binary_search(&member.id).is_err());
+    let members =
+        members.filter_map(|member| downgraded_member(call.image, member, cause.is_some()));
+    let mut classic = ClassicGroup::new(group.id.clone(), None);
+    classic.restore(StoredGroup {
+        protocol_type: Some(CONSUMER_PROTOCOL_TYPE.into()),
+        generation: consumers.group_epoch(),
+        protocol: None,
+        leader: None,
+        state_since: Some(call.now.wall),
+        members: members.collect(),
+    });
+    classic.protocol = Some(classic.elect_protocol()?);
+    classic.update_subscriptions();
+    classic.ensure_leader();
+    group.change_type(call, classic);
+    let classic = group.get_mut::<ClassicGroup>()?;
+    classic.activate(call);
+    if let Some(cause) = cause {
+        classic::rebalance::prepare(call, classic, cause);
+    }
+    call.append_group(classic);
+    Some(classic)
+}
+
+/// Before a rebalance a member has what it owns, for the case of another conversion; otherwise its target.
+fn downgraded_member(
+    image: &MetadataImage,
+    member: &Member,
+    rebalances: bool,
+) -> Option<classic::Member> {
+    let metadata = &member.metadata;
+    let classic = metadata.subscription.classic.as_ref()?;
+    let partitions = match rebalances {
+        true => member.current.assignment.iter().collect(),
+        false => member.target.clone(),
+    };
+    Some(classic::Member {
+        id: member.id.clone(),
+        instance: metadata.instance.clone(),
+        client_id: metadata.client_id.clone(),
+        client_host: metadata.client_host.clone(),
+        rebalance_timeout: duration(metadata.rebalance_timeout_ms),
+        session_timeout: classic.session_timeout,
+        protocols: classic.protocols.clone(),
+        assignment: encode_assignment(image, &partitions, classic),
+        waiting: None,
+        is_new: false,
+    })
+}
