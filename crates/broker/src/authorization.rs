@@ -16,6 +16,7 @@
 mod acls;
 mod cluster;
 mod configs;
+mod consumer_groups;
 mod groups;
 mod quotas;
 mod share_records;

@@ -13,7 +13,7 @@ use chronik_raft::{CommittedImage, MetadataNode};
 use chronik_security::quota::Quota;
 use chronik_types::{BrokerId, ErrorCode, Monotonic, Offset, Uuid};
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
 use crate::authentication::scram_sessions::ScramSessions;
 use crate::authentication::token_keys::ProviderKeys;
@@ -42,6 +42,9 @@ use crate::request::quotas::ClientQuotas;
 use crate::share::ShareLeader;
 use crate::share_state::Outbox;
 
+/// The number of subscription patterns that are matched at the same time.
+const PATTERN_THREADS_MAX: usize = 4;
+
 /// The shared components of a node. All are set at construction.
 pub(crate) struct Broker {
     pub env: Env,
@@ -55,6 +58,8 @@ pub(crate) struct Broker {
     pub replication: Replication,
     pub controller: ControllerHandle,
     pub groups: GroupCoordinator,
+    /// Limits the threads that match subscription patterns.
+    pub pattern_slots: Arc<Semaphore>,
     pub transactions: TransactionCoordinator,
     pub marker_sender: MarkerSender,
     pub share_state: ShareCoordinator,
@@ -125,6 +130,7 @@ impl Broker {
             share_leader: ShareLeader::new(&options, Arc::clone(&clock), stopped),
             partitions,
             replication,
+            pattern_slots: Arc::new(Semaphore::new(PATTERN_THREADS_MAX)),
             groups: GroupCoordinator::new(options.groups.clone(), Arc::clone(&clock)),
             share_state: ShareCoordinator::new(share_state, Arc::clone(&clock)),
             share_state_outbox: Outbox::default(),

@@ -1,5 +1,6 @@
 //! APIs for consumer groups.
 
+pub(crate) mod consumer_groups;
 pub(crate) mod find_coordinator;
 pub(crate) mod group_admin;
 pub(crate) mod group_membership;

@@ -114,6 +114,8 @@ handlers! {
     UnregisterBroker => cluster::unregister_broker::handle;
     DescribeTransactions => transactions::transaction_admin::describe;
     ListTransactions => transactions::transaction_admin::list;
+    ConsumerGroupHeartbeat => groups::consumer_groups::heartbeat;
+    ConsumerGroupDescribe => groups::consumer_groups::describe;
     ListConfigResources => configs::list_config_resources::handle;
     DescribeTopicPartitions => topics::describe_topic_partitions::handle;
     ShareFetch => records::share_fetch::handle;

@@ -17,7 +17,7 @@ use crate::request::context::RequestContext;
 
 /// All operations on a group as Kafka's bit field: read, delete, describe, describe configs, alter
 /// configs. Without an authorizer every client can perform them.
-const GROUP_OPERATIONS: i32 = 0b1101_0100_1000;
+pub(super) const GROUP_OPERATIONS: i32 = 0b1101_0100_1000;
 
 /// Handles ListGroups.
 pub(crate) async fn list(
