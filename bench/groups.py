@@ -17,7 +17,6 @@ chronik-bench must be in its folder. docs/performance.md explains the measuremen
 import argparse
 import contextlib
 import os
-import pathlib
 import resource
 import subprocess
 import sys

@@ -2,6 +2,9 @@
 
 history.py has the checks. In the cooperative group, the other members also never pause: each keeps a partition during the whole step.
 Members of the eager group give up all partitions in each rebalance, as long as they have the classic protocol.
+
+As leader of a cooperative group, librdkafka writes user data into the assignments, and brokers convert no such group. So its member
+leaves first, and returns when another leader has assigned the partitions.
 """
 
 import time
@@ -21,7 +24,7 @@ def run(environment):
             application.start(name, CLASSIC)
         application.await_work()
         for protocol, new in [("consumer", CONSUMER), ("classic", CLASSIC)] * (5 if environment.long else 1):
-            for name in environment.random.sample(list(COMMANDS), len(COMMANDS)):
+            for name in ["python", *environment.random.sample(["java", "go"], 2)]:
                 began = time.monotonic()
                 kinds[name] = new
                 restart(application, name, kinds)
@@ -38,6 +41,8 @@ def restart(application, name, kinds):
     application.announce("-", "fault")
     releases = {group: history.releases.copy() for group, history in application.histories.items()}
     application.stop(name)
+    if name == "python":
+        application.await_work()
     application.start(name, kinds[name])
     application.await_work()
     for group, history in application.histories.items():

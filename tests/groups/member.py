@@ -7,7 +7,13 @@ import threading
 import time
 import traceback
 
-from confluent_kafka import AcknowledgeType, Consumer, KafkaException, ShareConsumer, TopicPartition
+from confluent_kafka import (
+    AcknowledgeType,
+    Consumer,
+    KafkaException,
+    ShareConsumer,
+    TopicPartition,
+)
 
 POLL_S, WORK_S, CALL_TIMEOUT_S = 0.1, 0.02, 5
 CLASSIC = {"session.timeout.ms": 6000, "heartbeat.interval.ms": 200}
