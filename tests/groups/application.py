@@ -16,7 +16,6 @@ from runner.common import Failure, Late, await_state
 from runner.suites import JAVA, PYTHON
 
 PARTITIONS = 6
-WRITE_EVERY_S = 0.05
 # Includes the start of a Java program on a busy machine.
 TIMEOUT_S = 180
 COMMANDS = {"java": [*JAVA, "chronik.Member"], "python": [PYTHON, "-B", Path(__file__).with_name("member.py")], "go": programs.go("member")}
@@ -33,7 +32,7 @@ class Application:
         for group in kinds:
             timeouts = {f"{kind}.session.timeout.ms": SESSION_TIMEOUT_S * 1000 for kind in ("consumer", "share")}
             clients.configure_group(self.bootstrap, group, timeouts | {"share.auto.offset.reset": "earliest"})
-        self.writer = Writer(self.bootstrap, topic)
+        self.writer = Writer(self.bootstrap, topic, every_s=0.02 if environment.long else 0.2)
 
     def __enter__(self):
         self.writer.start()
@@ -96,13 +95,14 @@ class Application:
 class Writer(threading.Thread):
     """`ends` has the end offset of the acknowledged records of each partition."""
 
-    def __init__(self, bootstrap, topic):
+    def __init__(self, bootstrap, topic, every_s):
         super().__init__(daemon=True)
+        self.every_s = every_s
         self.topic, self.ends, self.errors, self.stopping = topic, Counter(), [], threading.Event()
         self.producer = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True, "reconnect.backoff.max.ms": 200, "log_level": 0})
 
     def run(self):
-        while not self.stopping.wait(WRITE_EVERY_S):
+        while not self.stopping.wait(self.every_s):
             for partition in [*range(PARTITIONS)] * 2:
                 self.producer.produce(self.topic, b"record", partition=partition, on_delivery=self.delivered)
             self.producer.poll(0)
