@@ -63,6 +63,9 @@ impl Masks {
                         _ => None,
                     });
                 }
+                if field == "subscribed_topic_names" || field.ends_with("source_topics") {
+                    elements.sort_by_key(|element| format!("{element:?}"));
+                }
                 for element in elements {
                     self.apply_at(field, element);
                 }
@@ -82,9 +85,13 @@ impl Masks {
     fn leaf(&mut self, field: &str, text: &str) -> String {
         let number = text.parse::<i64>().ok();
         match (field, number) {
-            ("error_code" | "topic_config_error_code" | "partition_error_code", Some(code)) => {
-                error_name(code)
-            }
+            (
+                "error_code"
+                | "topic_config_error_code"
+                | "partition_error_code"
+                | "acknowledge_error_code",
+                Some(code),
+            ) => error_name(code),
             ("port", Some(port)) if port == i64::from(self.port) => "<port>".to_owned(),
             ("port", Some(1..)) if self.quorum => "<port>".to_owned(),
             ("high_watermark" | "log_end_offset", Some(1..)) if self.quorum => {
@@ -105,10 +112,19 @@ impl Masks {
         let quoted = text.len() > 2 && text.starts_with('"');
         match field {
             // Only the presence of a message is compared, not its text.
-            "error_message" | "batch_index_error_message" | "documentation" if quoted => {
+            "error_message"
+            | "acknowledge_error_message"
+            | "status_detail"
+            | "batch_index_error_message"
+            | "documentation"
+                if quoted =>
+            {
                 "<text>".to_owned()
             }
             "cluster_id" if quoted => "<cluster id>".to_owned(),
+            "member_id" if text.trim_matches('"').parse::<Uuid>().is_ok() => {
+                self.counted("uuid", text)
+            }
             "log_dir" if quoted => "<path>".to_owned(),
             "topic_id" | "replica_directory_id" => self.uuid(field, text),
             _ => self.member_ids(text),

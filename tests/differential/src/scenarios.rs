@@ -5,17 +5,24 @@ use crate::session::{Failure, Session};
 mod authorization;
 mod cluster;
 mod configs;
+mod consumer_groups;
 mod describe;
 mod fetch;
+mod group_configs;
+mod group_types;
 mod groups;
 mod malformed;
 mod metadata;
 mod offsets;
 mod ordinary;
+mod ordinary_groups;
 mod positions;
 mod produce;
 mod quotas;
 mod setup;
+mod share_fetch;
+mod share_groups;
+mod streams_groups;
 mod topics;
 mod transactional_data;
 mod transactions;
@@ -54,6 +61,12 @@ scenarios! {
     offsets: commits, fetches, deletion;
     transactions: producers, partitions, many_partitions, markers, endings, administration;
     transactional_data: records, offsets;
+    group_configs: values, changes;
+    consumer_groups: joining, epochs, reconciliation, static_members, patterns, offsets;
+    share_groups: joining, membership, offsets;
+    share_fetch: sessions, acknowledgements, limits, redelivery, isolation, dead_letters;
+    streams_groups: joining, topologies, membership;
+    group_types: foreign_requests, empty_groups, conversion;
     malformed: frames, headers, bodies;
 }
 

@@ -147,6 +147,29 @@ impl Session {
         self.receive::<M>(0, label, version)
     }
 
+    /// Same as [`Session::call`], but records only the fields whose paths contain one of `parts`.
+    ///
+    /// # Errors
+    /// Same as [`Session::call`].
+    pub fn call_for<'q, M>(
+        &mut self,
+        parts: &[&str],
+        label: &str,
+        version: i16,
+        request: &M,
+    ) -> Result<(), Failure>
+    where
+        M: Request<'q>,
+        for<'r> M::Response<'r>: Debug,
+    {
+        let awaited = self.submit(version, request)?;
+        let mut fields = self.fields_of(&awaited)?;
+        fields
+            .retain(|(path, _)| path == "outcome" || parts.iter().any(|part| path.contains(part)));
+        self.record_fields(label, fields);
+        Ok(())
+    }
+
     /// Same as [`Session::call`], for a request that can remain without a response.
     ///
     /// # Errors

@@ -39,6 +39,8 @@ const IDENTITIES: &[&str] = &[
     "log_dir",
     "feature",
     "entity_type",
+    "subtopology_id",
+    "status_code",
 ];
 
 /// Parses the output of `{:#?}`.

@@ -11,7 +11,7 @@ use chronik_protocol::messages::*;
 use chronik_types::Uuid;
 
 use super::ordinary::{self, Facts, Visitor};
-use super::{setup, transactions};
+use super::{ordinary_groups, setup, transactions};
 use crate::session::{Awaited, Failure, Session};
 
 /// APIs without rights, and one that needs a preparation.
@@ -65,6 +65,7 @@ const KINDS: [Kind; 4] = [
             ("ordinary-group", LITERAL),
             ("ordinary-members", LITERAL),
             ("no-such-group", LITERAL),
+            (ordinary_groups::LIVE, PREFIXED),
         ],
         operations: &[
             ("read", 3),
@@ -234,6 +235,7 @@ const COMPARED: &[&str] = &[
     "authorized_operations",
     ".name",
     ".topic",
+    ".topic_name",
     ".topic_id",
     ".group_id",
     ".transactional_id",
@@ -315,6 +317,7 @@ pub fn entries(s: &mut Session) -> Result<(), Failure> {
 pub fn rights(s: &mut Session) -> Result<(), Failure> {
     s.log_in(ADMIN);
     let facts = ordinary::prepare(s)?;
+    ordinary_groups::create_groups(s, &facts)?;
     let users = users();
     grant(s, &users)?;
     let mut doomed = None;
@@ -406,6 +409,8 @@ fn special(number: usize, facts: &Facts, to: &mut Responses<'_>) -> Result<(), F
             ..Default::default()
         },
     )?;
+    to.case = " (with members)";
+    ordinary_groups::visit_groups(facts, to)?;
     configurations(to)
 }
 

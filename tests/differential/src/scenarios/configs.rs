@@ -98,7 +98,7 @@ const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 
 /// An incremental change: 0 set, 1 delete, 2 append, 3 subtract.
-fn change(
+pub fn change(
     name: &'static str,
     config_operation: i8,
     value: Option<&'static str>,
@@ -110,7 +110,7 @@ fn change(
     }
 }
 
-fn resource(
+pub fn resource(
     resource_type: i8,
     name: &'static str,
     configs: Vec<IncrementalAlterConfigsAlterableConfig<'static>>,
@@ -118,14 +118,14 @@ fn resource(
     IncrementalAlterConfigsResource { resource_type, resource_name: name.into(), configs }
 }
 
-fn alter(
+pub fn alter(
     resources: Vec<IncrementalAlterConfigsResource<'static>>,
     validate_only: bool,
 ) -> IncrementalAlterConfigsRequest<'static> {
     IncrementalAlterConfigsRequest { resources, validate_only }
 }
 
-fn describe(
+pub fn describe(
     resource_type: i8,
     name: &'static str,
     keys: Option<&[&'static str]>,
@@ -142,7 +142,7 @@ fn describe(
 }
 
 /// Waits until a config has a value, because Kafka applies changes with a delay.
-fn await_value(
+pub fn await_value(
     s: &mut Session,
     resource_type: i8,
     resource: &'static str,

@@ -67,7 +67,7 @@ impl Member {
         }
     }
 
-    fn leave(&self, version: i16) -> LeaveGroupRequest<'static> {
+    pub fn leave(&self, version: i16) -> LeaveGroupRequest<'static> {
         match version {
             ..3 => LeaveGroupRequest {
                 group_id: self.group.clone().into(),

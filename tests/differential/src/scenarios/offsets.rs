@@ -7,9 +7,9 @@ use super::groups::Member;
 use super::setup::{coordinator, topic, topic_id, versions};
 use crate::session::{Failure, Session};
 
-type Commit<'a> = (&'a str, i32, i64, Option<&'a str>);
+pub type Commit<'a> = (&'a str, i32, i64, Option<&'a str>);
 
-fn commit(group: &str, commits: &[Commit<'_>]) -> OffsetCommitRequest<'static> {
+pub fn commit(group: &str, commits: &[Commit<'_>]) -> OffsetCommitRequest<'static> {
     let topics = commits
         .iter()
         .map(|(topic, partition_index, committed_offset, metadata)| OffsetCommitRequestTopic {
@@ -50,7 +50,7 @@ fn fetch(
     OffsetFetchRequest { groups: vec![fetch_group(group, topics)], ..Default::default() }
 }
 
-fn fetch_group(
+pub fn fetch_group(
     group: &'static str,
     topics: Option<&[(&'static str, &[i32])]>,
 ) -> OffsetFetchRequestGroup<'static> {

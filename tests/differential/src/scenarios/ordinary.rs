@@ -10,14 +10,14 @@ use chronik_protocol::messages::*;
 use chronik_types::Uuid;
 
 use super::transactions::{self, Producer};
-use super::{cluster, setup};
+use super::{cluster, ordinary_groups, setup};
 use crate::batches;
 use crate::session::{CLIENT_ID, CORRELATION_ID, Failure, Session};
 
 /// Topic of the ordinary requests.
 const TOPIC: &str = "ordinary";
 /// Group of the ordinary requests.
-const GROUP: &str = "ordinary-group";
+pub const GROUP: &str = "ordinary-group";
 
 pub fn every_api_and_version(s: &mut Session) -> Result<(), Failure> {
     let facts = prepare(s)?;
@@ -335,7 +335,7 @@ fn visit_security(
         }
         ApiKey::AlterClientQuotas => visitor.visit(version, new_quota()),
         ApiKey::AlterUserScramCredentials => visitor.visit(version, new_user("bob")),
-        other => Err(Failure::Preparation(format!("no ordinary request of {}", other.name()))),
+        _ => ordinary_groups::visit(key, version, facts, visitor),
     }
 }
 

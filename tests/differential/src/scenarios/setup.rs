@@ -1,5 +1,6 @@
 //! Preparations of the scenarios, whose responses are not compared.
 
+use std::borrow::Cow;
 use std::thread;
 use std::time::Duration;
 
@@ -34,6 +35,11 @@ pub fn ends(key: ApiKey) -> Vec<i16> {
 pub fn brief(text: &str) -> String {
     let start: String = text.chars().take(12).collect();
     format!("{start:?} of {}", text.len())
+}
+
+/// Names as a list of a request.
+pub fn names(names: &[&str]) -> Vec<Cow<'static, str>> {
+    names.iter().map(|name| (*name).to_owned().into()).collect()
 }
 
 /// Creates a topic and waits until its partitions are writable.
