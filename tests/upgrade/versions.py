@@ -2,6 +2,8 @@
 
 import functools
 import json
+import socket
+import struct
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -12,6 +14,13 @@ from nodes import TIMEOUT_S, Cluster, Node
 from runner.common import Failure, command
 
 CONDITION_NOT_MET = 10
+UNSUPPORTED_VERSION = 35
+# For each feature, the API key, the version and the last fields of a heartbeat that changes nothing.
+HEARTBEATS = {
+    "group.version": (68, 0, "0000ffffffff00000000"),
+    "share.version": (76, 1, "000000"),
+    "streams.version": (88, 0, "000000000000ffffffffff00000000ff0000000000"),
+}
 
 
 def chronik(node: Node, exit_code: int, *arguments: str) -> str:
@@ -28,8 +37,20 @@ def version_of(program: Path) -> str:
     return command([program, "--version"]).split()[1]
 
 
+def heartbeat_error(node: Node, feature: str) -> int:
+    """The error code for an unknown member of the group type that the feature enables."""
+    key, version, fields = HEARTBEATS[feature]
+    request = struct.pack(">hhihb", key, version, 1, -1, 0) + b"\x02g\x02m\0\0\0\x01" + bytes.fromhex(fields)
+    host, port = node.address.rsplit(":", 1)
+    with socket.create_connection((host, int(port)), TIMEOUT_S) as connection, connection.makefile("rb") as response:
+        connection.sendall(struct.pack(">i", len(request)) + request)
+        # The length, the header and the throttle time precede it.
+        code: int = struct.unpack(">13xh", response.read(15))[0]
+    return code
+
+
 def check_report(cluster: Cluster, finished: bool) -> None:
-    """Each broker reports the version of each node, and whether the upgrade is finished."""
+    """Each broker reports the version of each node and whether the upgrade is finished, and serves only the enabled group types."""
     def check(node: Node) -> None:
         report: dict[str, Any] = json.loads(chronik(node, 0, "versions", "--format", "json"))
         found = {entry["id"]: entry["version"] for entry in report["nodes"]}
@@ -37,6 +58,10 @@ def check_report(cluster: Cluster, finished: bool) -> None:
         expect(f"`finished` on node {node.number}", report["finished"], finished)
         if finished:
             expect("features below their highest level", [each for each in report["features"] if each["level"] != each["supported"]], [])
+        for feature in report["features"]:
+            if feature["name"] in HEARTBEATS and node.program == releases.program_under_test():
+                is_served = heartbeat_error(node, feature["name"]) != UNSUPPORTED_VERSION
+                expect(f"node {node.number} serves {feature['name']}", is_served, feature["level"] > 0)
 
     for node in cluster.brokers:
         eventually(functools.partial(check, node))
