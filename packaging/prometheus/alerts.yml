@@ -189,6 +189,24 @@ groups:
 
   - name: chronik-consumers
     rules:
+      - alert: ChronikDeadLettersFailing
+        expr: max by (job) (chronik_problems{kind="dead_letters_failing"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: dead letters of a share group are not written"
+          description: >-
+            Their records wait or are skipped. `chronik cluster health` names the group and the reason.
+
+      - alert: ChronikShareSessionsFull
+        expr: max by (job) (chronik_problems{kind="share_sessions_full"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a broker refuses members of share groups"
+          description: >-
+            Stop members that are not needed, or increase group.share.max.share.sessions and restart the broker.
+
       - alert: ChronikConsumerLag
         # Without the instance, the alert continues when another node becomes the coordinator.
         expr: max by (job, group, topic) (chronik_group_lag_seconds) > 900

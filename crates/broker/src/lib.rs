@@ -45,6 +45,7 @@ mod transaction;
 pub use monitoring::metrics::clients::{ClientName, ClientReport, Usage};
 pub use monitoring::metrics::disk_times::DiskTimes;
 pub use monitoring::metrics::recent_requests::{ApiLatency, Latency, SlowRequest};
+pub use monitoring::queues::QueueReport;
 pub use node::Node;
 pub use node::broker_lifecycle::RegistrationError;
 pub use node::identity::{Identity, IdentityError};

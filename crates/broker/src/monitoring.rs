@@ -6,6 +6,7 @@ pub(crate) mod internal_log;
 pub(crate) mod lag;
 pub(crate) mod metrics;
 pub(crate) mod problems;
+pub(crate) mod queues;
 
 use chronik_env::LogLimit;
 

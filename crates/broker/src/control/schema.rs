@@ -28,7 +28,8 @@ use crate::transaction::messages::{
     AddPartitions, AddedPartitions, TransactionMarker, WriteMarkers, WrittenMarkers,
 };
 use crate::{
-    ApiLatency, ClientName, ClientReport, DiskTimes, Latency, SlowRequest, TrafficReport, Usage,
+    ApiLatency, ClientName, ClientReport, DiskTimes, Latency, QueueReport, SlowRequest,
+    TrafficReport, Usage,
 };
 
 messages! {
@@ -196,6 +197,10 @@ messages! {
     struct Latency { 1 = apis, 2 = slowest, 3 = disks }
     struct ApiLatency { 1 = api, 2 = requests, 3 = phases }
     struct SlowRequest { 1 = node, 2 = time, 3 = api, 4 = client_id, 5 = topic, 6 = phases }
+    struct QueueReport {
+        1 = topic, 2 = partition, 3 = waiting, 4 = in_flight, 5 = retried, 6 = dead, 7 = is_window_full,
+        8 = dead_letter_error,
+    }
     struct TrafficReport {
         1 = node, 2 = seconds, 3 = produced_bytes, 4 = fetched_bytes, 5 = produce_micros,
     }

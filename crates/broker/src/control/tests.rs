@@ -102,6 +102,18 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         ]);
         let target = (chronik_types::TopicId(chronik_types::Uuid([7; 16])), 3_i32);
         all.push(sample(kind::APPEND_DEAD_LETTERS, "", &target, version));
+        let report = crate::QueueReport {
+            topic: "jobs".to_owned(),
+            partition: 1,
+            waiting: Some(2),
+            in_flight: 3,
+            retried: 4,
+            dead: 5,
+            is_window_full: true,
+            dead_letter_error: Some("no leader".to_owned()),
+        };
+        all.push(sample(kind::DESCRIBE_QUEUES, "", &"workers".to_owned(), version));
+        all.push(sample(kind::QUEUES, "", &vec![report], version));
     }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());

@@ -278,7 +278,7 @@ macro_rules! later_versions {
     )+};
 }
 
-later_versions!(StateRequest, StateOutcome);
+later_versions!(crate::QueueReport, StateRequest, StateOutcome);
 
 /// Its fields follow each other without their number.
 impl Positional for ForwardedRequest {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use chronik_coordinator::group::{GroupAction, GroupPosition, GroupShard};
+use chronik_coordinator::group::{GroupAction, GroupPosition, GroupShard, GroupType};
 use chronik_metadata::MetadataImage;
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{ErrorCode, Offset};
@@ -32,6 +32,13 @@ impl GroupCoordinator {
             positions.extend(shard.state.lock().await.shard.positions(image));
         }
         positions
+    }
+
+    /// Passes the type and the state of each group in the loaded shards.
+    pub async fn for_each_state(&self, mut visit: impl FnMut(GroupType, &'static str)) {
+        for shard in self.loaded_shards() {
+            shard.state.lock().await.shard.states().for_each(|(kind, state)| visit(kind, state));
+        }
     }
 
     /// Appends a marker to a partition of `__consumer_offsets`, and applies it to the offsets of the loaded

@@ -193,6 +193,7 @@ impl Broker {
 
     /// Adds the rebalance of a group that this node coordinates.
     pub(crate) fn add_rebalance(&self, rebalance: &Rebalance) {
+        self.monitoring.metrics.rebalances.count(rebalance.group_type);
         let severity = if rebalance.is_failure() { Severity::Warn } else { Severity::Info };
         let about = vec![format!("group/{}", rebalance.group)];
         let event = Event { about, severity, text: rebalance.to_string() };

@@ -1,7 +1,7 @@
 //! Lag of the groups that this node coordinates, for metrics and minute summaries.
 //!
 //! ```text
-//! coordinator: committed offsets ─► leader of each partition: its end, time of the first unread record
+//! coordinator: committed or start offsets ─► leader of each partition: its end, time of the first unread record
 //! ```
 //!
 //! **Invariants**
@@ -32,7 +32,7 @@ const POSITIONS_AT_ONCE: usize = 2_000;
 /// The unread records of one or more partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Lag {
-    /// The offsets after the committed ones, without those of deleted records.
+    /// The offsets after the committed ones, without those of deleted records and those that a share group has completed.
     pub records: i64,
     /// The age of the oldest unread record; `None` if it has not been read yet.
     pub millis: Option<i64>,
@@ -82,11 +82,17 @@ impl LagMeter {
             return Vec::new();
         }
         let image = broker.committed.borrow().image.clone();
-        let positions = broker.groups.positions(&image).await;
+        let committed = broker.groups.positions(&image).await.into_iter().map(|one| (one, 0));
+        let of_queues = broker.share_state.positions().await.into_iter().filter_map(|one| {
+            let (group, tp) = (one.key.group, one.key.tp);
+            let topic = image.topic(tp.topic_id)?.name.clone();
+            Some((GroupPosition { group, topic, tp, offset: one.start }, one.completed))
+        });
+        let positions: Vec<(GroupPosition, i64)> = committed.chain(of_queues).collect();
         let mut by_leader: BTreeMap<BrokerId, BTreeSet<Position>> = BTreeMap::new();
         // A fenced broker remains the leader of partitions with one replica.
         let can_respond = |leader| image.broker(leader).is_some_and(|broker| !broker.fenced);
-        for GroupPosition { tp, offset, .. } in &positions {
+        for (GroupPosition { tp, offset, .. }, _) in &positions {
             if let Some(state) = image.partition(*tp).filter(|state| can_respond(state.leader)) {
                 by_leader.entry(state.leader).or_default().insert((*tp, *offset));
             }
@@ -97,10 +103,11 @@ impl LagMeter {
         let found: HashMap<_, _> = join_all(requests).await.into_iter().flatten().collect();
         let now = broker.env.clock.wall();
         let mut times = HashMap::new();
-        let lag_of = |position: GroupPosition| {
+        let lag_of = |(position, completed): (GroupPosition, i64)| {
             let at = (position.tp, position.offset);
             let lag = found.get(&at).map(|unread| {
-                let records = unread.end.since(position.offset.max(unread.start)).max(0);
+                let unfinished = unread.end.since(position.offset).saturating_sub(completed);
+                let records = unfinished.min(unread.end.since(unread.start)).max(0);
                 if records == 0 || unread.has_no_records {
                     return Lag { records, ..Lag::NONE };
                 }

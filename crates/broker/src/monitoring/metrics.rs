@@ -4,12 +4,14 @@
 pub(crate) mod clients;
 mod cluster;
 pub(crate) mod disk_times;
+mod group_counts;
 pub(crate) mod groups;
 pub(crate) mod image;
 pub(crate) mod limits;
 mod measured;
 pub(crate) mod phases;
 mod problems;
+mod queues;
 mod quorum;
 pub(crate) mod recent_requests;
 mod repair;
@@ -41,6 +43,7 @@ pub(crate) use crate::monitoring::metrics::cluster::ClusterMetrics;
 
 use crate::monitoring::metrics::clients::Clients;
 use crate::monitoring::metrics::disk_times::DiskTimes;
+use crate::monitoring::metrics::group_counts::{GroupCounts, Rebalances};
 use crate::monitoring::metrics::groups::GroupSeries;
 use crate::monitoring::metrics::image::ImageMetrics;
 use crate::monitoring::metrics::measured::Measured;
@@ -85,6 +88,8 @@ pub(crate) struct Metrics {
     pub responses: Responses,
     topics: Measured<TopicSeries>,
     groups: Measured<GroupSeries>,
+    group_counts: Measured<GroupCounts>,
+    pub rebalances: Rebalances,
     pub phases: Arc<PhaseMetrics>,
     pub disk_times: Arc<Mutex<DiskTimes>>,
     pub clients: Arc<Clients>,
@@ -110,6 +115,8 @@ impl Metrics {
             responses: Responses::new(key_max),
             topics: Measured::default(),
             groups: Measured::default(),
+            group_counts: Measured::default(),
+            rebalances: Rebalances::register(root.sub_registry_with_prefix(PREFIX)),
             phases: Arc::new(PhaseMetrics::register(root.sub_registry_with_prefix(PREFIX))),
             disk_times: Arc::default(),
             clients: Arc::default(),
@@ -146,6 +153,7 @@ impl Metrics {
         registry.register_collector(Box::new(metrics.responses.clone()));
         registry.register_collector(Box::new(metrics.topics.clone()));
         registry.register_collector(Box::new(metrics.groups.clone()));
+        registry.register_collector(Box::new(metrics.group_counts.clone()));
         (metrics, Arc::new(Mutex::new(root)))
     }
 
@@ -196,6 +204,7 @@ pub(crate) fn register_collectors(root: &mut Registry, broker: &Arc<Broker>) {
     register(root, Box::new(StorageMetrics { storage: broker.storage.clone() }));
     register(root, Box::new(ReplicationMetrics(Arc::downgrade(broker))));
     register(root, Box::new(TransactionMetrics(Arc::downgrade(broker))));
+    register(root, Box::new(queues::QueueMetrics(Arc::downgrade(broker))));
     register(root, Box::new(problems::ProblemMetrics(Arc::downgrade(broker))));
     root.register_collector(Box::new(QuorumMetrics(broker.metadata.clone())));
 }
@@ -208,7 +217,11 @@ pub(crate) fn register(root: &mut Registry, collector: Box<dyn Collector>) {
 /// Requests new measurements of topics and groups, and waits briefly for them.
 pub(crate) async fn refresh(broker: Arc<Broker>) {
     let (metrics, clock) = (&broker.monitoring.metrics, &*broker.env.clock);
-    tokio::join!(metrics.topics.refresh(clock), metrics.groups.refresh(clock));
+    tokio::join!(
+        metrics.topics.refresh(clock),
+        metrics.groups.refresh(clock),
+        metrics.group_counts.refresh(clock)
+    );
 }
 
 /// Measures topics and groups for scrapes, until the node stops. A stalled disk does not delay the lag, and a dead
@@ -223,5 +236,6 @@ pub(crate) async fn measure(broker: Arc<Broker>) {
     let groups = monitoring.metrics.groups.run(clock, || async {
         GroupSeries::new(&monitoring.lag.measure(&broker).await, &broker.options)
     });
-    tokio::join!(topics, groups);
+    let counts = monitoring.metrics.group_counts.run(clock, || GroupCounts::measure(&broker));
+    tokio::join!(topics, groups, counts);
 }

@@ -20,6 +20,7 @@ mod diagnosis;
 pub(crate) mod kinds;
 mod local;
 mod partitions;
+mod queues;
 mod report;
 #[cfg(test)]
 pub(crate) mod tests;

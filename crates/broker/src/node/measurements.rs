@@ -1,4 +1,4 @@
-//! Measurements of the whole cluster: requests the latency, the clients and the traffic of all nodes.
+//! Measurements of the whole cluster: requests the latency, the clients, the traffic and the queues of all nodes.
 //!
 //! The futures must run on the runtime of the node, because they can open connections.
 
@@ -6,14 +6,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_peer::Message;
+use chronik_types::BrokerId;
 use futures_util::future::join_all;
 
 use crate::control::kind::{
-    CLIENTS, DESCRIBE_CLIENTS, DESCRIBE_LATENCY, DESCRIBE_TRAFFIC, LATENCY, TRAFFIC,
+    CLIENTS, DESCRIBE_CLIENTS, DESCRIBE_LATENCY, DESCRIBE_QUEUES, DESCRIBE_TRAFFIC, LATENCY,
+    QUEUES, TRAFFIC,
 };
 use crate::control::{self, Content};
 use crate::monitoring::metrics::clients::ClientReport;
 use crate::monitoring::metrics::recent_requests::Latency;
+use crate::monitoring::queues::{self, QueueReport};
 use crate::{Broker, Node};
 
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -80,7 +83,7 @@ impl Node {
     pub fn latency(&self) -> impl Future<Output = (Latency, Vec<i32>)> + Send + use<> {
         let broker = Arc::clone(&self.broker);
         async move {
-            let (others, missing) = request_others(&broker, DESCRIBE_LATENCY, LATENCY).await;
+            let (others, missing) = request_others(&broker, (DESCRIBE_LATENCY, &()), LATENCY).await;
             let mut latency = own_latency(&broker);
             others.into_iter().for_each(|other| latency.merge(other));
             (latency, missing)
@@ -91,9 +94,27 @@ impl Node {
     pub fn traffic(&self) -> impl Future<Output = Vec<TrafficReport>> + Send + use<> {
         let broker = Arc::clone(&self.broker);
         async move {
-            let (mut reports, _) = request_others(&broker, DESCRIBE_TRAFFIC, TRAFFIC).await;
+            let (mut reports, _) = request_others(&broker, (DESCRIBE_TRAFFIC, &()), TRAFFIC).await;
             reports.push(own_traffic(&broker));
             reports
+        }
+    }
+
+    /// The share partitions of a group that brokers have loaded, and whether all leaders have responded.
+    pub fn queue(
+        &self,
+        group: String,
+    ) -> impl Future<Output = (Vec<QueueReport>, bool)> + Send + use<> {
+        let broker = Arc::clone(&self.broker);
+        async move {
+            let (mut reports, missing) =
+                request_others(&broker, (DESCRIBE_QUEUES, &group), QUEUES).await;
+            reports.push(queues::describe(&broker, &group));
+            // A fenced broker serves no members.
+            let image = broker.committed.borrow().image.clone();
+            let is_fenced =
+                |node: &i32| image.broker(BrokerId(*node)).is_none_or(|node| node.fenced);
+            (reports.into_iter().flatten().collect(), missing.iter().all(is_fenced))
         }
     }
 
@@ -101,7 +122,7 @@ impl Node {
     pub fn clients(&self) -> impl Future<Output = Vec<ClientReport>> + Send + use<> {
         let broker = Arc::clone(&self.broker);
         async move {
-            let (mut clients, _) = request_others(&broker, DESCRIBE_CLIENTS, CLIENTS).await;
+            let (mut clients, _) = request_others(&broker, (DESCRIBE_CLIENTS, &()), CLIENTS).await;
             clients.push(own_clients(&broker));
             clients.into_iter().flatten().collect()
         }
@@ -111,7 +132,7 @@ impl Node {
 /// The responses of the other brokers, and the brokers that are fenced or do not respond.
 async fn request_others<T: Content>(
     broker: &Broker,
-    request: u16,
+    request: (u16, &(impl Content + Sync)),
     response: u16,
 ) -> (Vec<T>, Vec<i32>) {
     let image = broker.committed.borrow().image.clone();
@@ -122,8 +143,7 @@ async fn request_others<T: Content>(
         if is_fenced {
             return Err(node.0);
         }
-        let reply =
-            control::call(broker.controller.peers(), node, (request, &()), None, deadline).await;
+        let reply = control::call(broker.controller.peers(), node, request, None, deadline).await;
         reply.ok().and_then(|reply| control::decode_response(response, &reply).ok()).ok_or(node.0)
     });
     let (mut responses, mut missing) = (Vec::new(), Vec::new());

@@ -207,6 +207,12 @@ pub struct GroupPosition {
 }
 
 impl GroupShard {
+    /// The type and the state of each group, as in ListGroups. None during the load.
+    pub fn states(&self) -> impl Iterator<Item = (super::GroupType, &'static str)> {
+        let groups = self.groups.values().filter(|_| self.phase == Phase::Active);
+        groups.map(|group| (group.membership.group_type(), group.membership.state_name()))
+    }
+
     /// The committed offsets in the topics of `image`, by group, topic and partition. None during the load.
     pub fn positions(&self, image: &MetadataImage) -> Vec<GroupPosition> {
         let mut positions = Vec::new();

@@ -68,6 +68,12 @@ kinds! {
     HANGING_TRANSACTION: "hanging_transaction", Warn,
         "Abort the transaction (docs/operations.md#hanging-transactions).",
         "chronik transaction list --hanging";
+    DEAD_LETTERS_FAILING: "dead_letters_failing", Notice,
+        "Create the dead-letter topic, let it accept dead letters, or restore its replicas \
+         (docs/queues.md#dead-letters). `chronik why group GROUP` checks it.";
+    SHARE_SESSIONS_FULL: "share_sessions_full", Warn,
+        "Stop members that are not needed, or increase group.share.max.share.sessions and restart the node.",
+        "chronik group list --type share";
     CERTIFICATE_EXPIRING: "certificate_expiring", Notice,
         "Replace the key store. The node loads it within 10 seconds, without a restart.";
     CERTIFICATE_EXPIRED: "certificate_expired", Bad,

@@ -42,6 +42,7 @@ pub(super) fn measured(broker: &Broker) -> Vec<Problem> {
     let mut faults = Vec::from_iter(disk_space(broker));
     faults.extend(blocked_journal(broker));
     faults.extend(hanging_transactions(broker));
+    faults.extend(super::queues::of(broker));
     let image = broker.committed.borrow().image.clone();
     faults.extend(overridden_settings(&broker.options.controller(), &image).iter().map(overridden));
     faults

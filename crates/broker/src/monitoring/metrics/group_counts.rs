@@ -1,0 +1,83 @@
+//! Numbers of the groups that this node coordinates, and of their rebalances.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use chronik_coordinator::group::GroupType;
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::DescriptorEncoder;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::registry::Registry;
+
+use crate::Broker;
+use crate::monitoring::metrics::series::{Label, gauges};
+
+/// One measurement: the number of groups by type and state.
+#[derive(Debug)]
+pub(super) struct GroupCounts(BTreeMap<(GroupType, &'static str), i64>);
+
+/// All series exist from the start, so that a state without groups is 0.
+impl Default for GroupCounts {
+    fn default() -> Self {
+        let series = GroupType::ALL.into_iter().flat_map(|kind| {
+            let others: &'static [&'static str] = match kind {
+                GroupType::Classic => &["PreparingRebalance", "CompletingRebalance"],
+                GroupType::Consumer => &["Assigning", "Reconciling"],
+                GroupType::Share => &[],
+                GroupType::Streams => &["Assigning", "Reconciling", "NotReady"],
+            };
+            ["Empty", "Stable"].iter().chain(others).map(move |state| ((kind, *state), 0))
+        });
+        Self(series.collect())
+    }
+}
+
+impl GroupCounts {
+    pub async fn measure(broker: &Broker) -> Self {
+        let mut counts = Self::default();
+        broker
+            .groups
+            .for_each_state(|kind, state| *counts.0.entry((kind, state)).or_default() += 1)
+            .await;
+        counts
+    }
+}
+
+impl Collector for GroupCounts {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let series = self.0.iter().map(|((kind, state), count)| {
+            ([("type", Label::Text(kind.name())), ("state", Label::Text(state))], *count)
+        });
+        gauges(
+            &mut encoder,
+            ("groups", "Groups that this node coordinates, by type and state"),
+            series,
+        )
+    }
+}
+
+type TypeLabel = [(&'static str, &'static str); 1];
+
+/// The counters of completed rebalances. Clones share them.
+#[derive(Clone)]
+pub(crate) struct Rebalances(Family<TypeLabel, Counter>);
+
+impl Rebalances {
+    pub(super) fn register(registry: &mut Registry) -> Self {
+        let family = Family::<TypeLabel, Counter>::default();
+        for kind in GroupType::ALL {
+            family.get_or_create(&[("type", kind.name())]).inc_by(0);
+        }
+        registry.register(
+            "group_rebalances",
+            "Completed rebalances, by type of group",
+            family.clone(),
+        );
+        Self(family)
+    }
+
+    pub fn count(&self, kind: GroupType) {
+        self.0.get_or_create(&[("type", kind.name())]).inc();
+    }
+}
