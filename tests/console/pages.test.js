@@ -41,6 +41,13 @@ const FORMS = [
   ["light", "all"],
 ];
 
+/** The fields of a group that the tests with prepared responses do not set. */
+const EMPTY_GROUP = {
+  ...{ group: "billing", kind: "classic", state: "Stable", assignor: "", epoch: null, target_epoch: null, lag: 0, behind_ms: null },
+  ...{ topics: [], members: [], partitions: [], topology: null, queue: null, findings: [], lag_growth: null },
+  lag_history: { end_ms: 0, step_ms: 10_000, values: [] },
+};
+
 /** @type {Cluster} */
 let cluster;
 /** @type {import("playwright-core").Browser} */
@@ -128,7 +135,7 @@ test("the chart of a group shows events and a forecast", async () => {
   // A day of history cannot be measured in a test.
   const now = Date.now();
   const values = Array.from({ length: 144 }, (_, index) => (index > 20 && index < 40 && index !== 30 ? null : index * 1000));
-  const group = { state: "Stable", lag: 143_000, behind_ms: null, topics: [], members: [], partitions: [], findings: [] };
+  const group = { ...EMPTY_GROUP, lag: 143_000 };
   const body = `data: ${JSON.stringify({ ...group, lag_growth: 2, lag_history: { end_ms: now, step_ms: 600_000, values } })}\n\n`;
   const json = [6, 30].map((hours) => ({ time_ms: now - hours * 3_600_000, text: `Rebalanced ${hours} hours ago.` }));
   await page.route(/live.*billing%3Fhours%3D24/, (route) => route.fulfill({ contentType: "text/event-stream", body }));
@@ -145,6 +152,70 @@ test("the chart of a group shows events and a forecast", async () => {
     );
   await checkForms(page, "forecast");
   assert.ok(await page.locator(".chart canvas").evaluate(hasDashes));
+  assert.deepEqual(errors, []);
+  await page.context().close();
+});
+
+test("a queue shows the states of its records, and its actions work", async () => {
+  const { page, errors } = await openPage(browser, cluster.url);
+  await cluster.run(["topic", "create", "queue-jobs", "-p", "1"]);
+  await cluster.run(["produce", "queue-jobs"], "1\n2\n3\n4\n5\n");
+  const consume = ["consume", "queue-jobs", "--share", "workers", "-n", "1", "-q"];
+  await cluster.run([...consume, "--from", "start", "--ack", "reject"]);
+  await cluster.run([...consume, "--ack", "release"]);
+  await page.goto("/groups");
+  await page.getByRole("row", { name: /^workers share Empty/ }).click({ timeout: WAIT_MS });
+  for (const text of [/^Waiting4/, /^In flight0/, /^Retried1/, /^Dead1/]) {
+    await page.locator(".figure", { hasText: text }).waitFor({ timeout: WAIT_MS });
+  }
+  await page.getByText("The group retries 1 record of queue-jobs-0.").waitFor();
+  await checkForms(page, "queue");
+
+  await page.getByRole("link", { name: "Settings" }).click();
+  await page.getByRole("button", { name: "Change share.delivery.count.limit" }).click({ timeout: WAIT_MS });
+  await complete(page, { fields: { Value: "3" }, command: /config set group\/workers share.delivery.count.limit=3/, action: "Save" });
+  await page.getByRole("row", { name: /share.delivery.count.limit 3 .* group$/ }).waitFor({ timeout: WAIT_MS });
+  assert.equal(await page.getByText("consumer.session.timeout.ms").count(), 0);
+  await checkForms(page, "queue-settings");
+
+  await page.getByRole("button", { name: "Move offsets" }).click();
+  await complete(page, { fields: { "New position": "start" }, command: /^chronik group seek workers --to start/, action: "Move offsets" });
+  await page.getByText("5 records behind").waitFor({ timeout: WAIT_MS });
+  await page.getByRole("button", { name: "Delete offsets" }).click();
+  const command = /^chronik group forget workers --topic queue-jobs/;
+  await complete(page, { fields: { Type: "queue-jobs" }, command, action: "Delete offsets", name: "queue-delete-offsets" });
+  await page.getByRole("button", { name: "Delete offsets" }).waitFor({ state: "detached", timeout: WAIT_MS });
+  assert.deepEqual(errors, []);
+  await page.context().close();
+  await cluster.run(["group", "delete", "workers", "--yes"]);
+  await cluster.run(["topic", "delete", "queue-jobs", "--yes"]);
+});
+
+test("consumer and streams groups show their current and target assignments", async () => {
+  const { page, errors } = await openPage(browser, cluster.url);
+  // No command joins such groups. The tests of the program cover the API.
+  const orders = (/** @type {number[]} */ ...partitions) => [{ topic: "orders", partitions }];
+  const member = { member: "m", client_id: "app-1", host: "10.0.0.1", lag: 3, epoch: 4, is_classic: false, tasks: null };
+  const tasks = (/** @type {string[]} */ ...active) => ({ active, standby: ["0_2"], warmup: [] });
+  const part = { subtopology: "0", source_topics: ["orders"], repartition_source_topics: [], repartition_sink_topics: [] };
+  for (const [group, row] of /** @type {[Record<string, unknown>, RegExp][]} */ ([
+    [{ kind: "consumer", members: [{ ...member, assignment: orders(0), target: orders(0, 1, 2) }] }, /app-1 .* 4 orders:0 orders:0-2 3/],
+    [
+      {
+        kind: "streams",
+        members: [{ ...member, tasks: { current: tasks("0_0"), target: tasks("0_0") } }],
+        topology: { epoch: 0, subtopologies: [{ ...part, changelog_topics: ["app-counts-changelog"] }] },
+      },
+      /app-1 .* 4 0_0 standby:0_2 same 3/,
+    ],
+  ])) {
+    const body = `data: ${JSON.stringify({ ...EMPTY_GROUP, epoch: 4, target_epoch: 4, ...group })}\n\n`;
+    await page.route(/live.*billing/, (route) => route.fulfill({ contentType: "text/event-stream", body }));
+    await page.goto("/groups/billing");
+    await page.getByRole("row", { name: row }).waitFor({ timeout: WAIT_MS });
+    await checkForms(page, `group-${group.kind}`);
+  }
+  await page.getByRole("cell", { name: "app-counts-changelog" }).waitFor();
   assert.deepEqual(errors, []);
   await page.context().close();
 });

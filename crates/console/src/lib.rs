@@ -49,7 +49,10 @@ use chronik_security::sasl::Mechanism;
 use chronik_types::HostPort;
 
 pub use api::metadata::MetadataEntry;
-pub use chronik_admin::measurements;
+pub use chronik_admin::{
+    groups::{QueueCounts, QueuePartition},
+    measurements,
+};
 pub use failure::ApiError;
 pub use own_node::{NodeResponse, OwnNode};
 pub use provider::IdentityProvider;

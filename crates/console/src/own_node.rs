@@ -3,6 +3,7 @@
 use std::{fmt, pin::Pin};
 
 use chronik_admin::{
+    groups::QueuePartition,
     measurements::{ClientUsage, Latency},
     quorum,
 };
@@ -25,6 +26,8 @@ pub trait OwnNode: Send + Sync {
     fn clients(&self) -> NodeResponse<'_, Vec<ClientUsage>>;
     /// The traffic of all nodes that report it.
     fn traffic(&self) -> NodeResponse<'_, Vec<NodeTraffic>>;
+    /// The partitions of a share group that their leaders have loaded, and whether all leaders have responded.
+    fn queue(&self, group: String) -> NodeResponse<'_, (Vec<QueuePartition>, bool)>;
     /// The last entries of the metadata log below the offset `end`, the newest first.
     fn metadata_entries(&self, end: i64) -> NodeResponse<'_, Vec<MetadataEntry>>;
 }

@@ -300,7 +300,7 @@ export type Produced = { partition: number, offset: number | null, };
  */
 export type GroupRow = { group: string, 
 /**
- * `classic`, `consumer` or `share`.
+ * `classic`, `consumer`, `share` or `streams`.
  */
 kind: string, state: string | null, members: number | null, topics: number | null, lag: number | null, behind_ms: number | null, 
 /**
@@ -311,7 +311,7 @@ history: Series | null, };
 /**
  * A group with its members and partitions.
  */
-export type GroupDetail = { kind: string, 
+export type GroupDetail = { 
 /**
  * The node that manages the group.
  */
@@ -321,9 +321,17 @@ coordinator: number | null, lag_history: Series,
  */
 lag_growth: Measure | null, findings: Array<Finding>, 
 /**
+ * The records of a share group by state; `null` unless a node of Chronik Stream serves the console.
+ */
+queue: Queue | null, 
+/**
  * The group ID.
  */
 group: string, 
+/**
+ * `classic`, `consumer`, `share` or `streams`.
+ */
+kind: string, 
 /**
  * The state, such as `Stable`.
  */
@@ -332,6 +340,14 @@ state: string,
  * The name of the assignment strategy.
  */
 assignor: string, 
+/**
+ * Increases with each change of members, subscriptions or topics; `None` for classic groups.
+ */
+epoch: number | null, 
+/**
+ * The epoch for which the target assignment was computed.
+ */
+target_epoch: number | null, 
 /**
  * The number of unread records; `None` without committed offsets.
  */
@@ -351,7 +367,11 @@ members: Array<GroupMember>,
 /**
  * The partitions with committed offsets.
  */
-partitions: Array<GroupPartition>, };
+partitions: Array<GroupPartition>, 
+/**
+ * The topology of a streams group.
+ */
+topology: Topology | null, };
 
 /**
  * A reason for the state of an object.
@@ -379,6 +399,10 @@ export type Description = {
  */
 group: string, 
 /**
+ * `classic`, `consumer`, `share` or `streams`.
+ */
+kind: string, 
+/**
  * The state, such as `Stable`.
  */
 state: string, 
@@ -386,6 +410,14 @@ state: string,
  * The name of the assignment strategy.
  */
 assignor: string, 
+/**
+ * Increases with each change of members, subscriptions or topics; `None` for classic groups.
+ */
+epoch: number | null, 
+/**
+ * The epoch for which the target assignment was computed.
+ */
+target_epoch: number | null, 
 /**
  * The number of unread records; `None` without committed offsets.
  */
@@ -405,7 +437,11 @@ members: Array<GroupMember>,
 /**
  * The partitions with committed offsets.
  */
-partitions: Array<GroupPartition>, };
+partitions: Array<GroupPartition>, 
+/**
+ * The topology of a streams group.
+ */
+topology: Topology | null, };
 
 /**
  * The lag of a group in one topic.
@@ -429,7 +465,7 @@ lag: number | null,
 behind_ms: number | null, };
 
 /**
- * The lag in the partitions of one member.
+ * A member, with the lag in its partitions.
  */
 export type GroupMember = { 
 /**
@@ -451,16 +487,167 @@ partitions: number,
 /**
  * The number of unread records.
  */
-lag: number | null, };
+lag: number | null, 
+/**
+ * The configured ID of a static member.
+ */
+instance_id: string | null, 
+/**
+ * The epoch of its assignment; `None` in classic groups, and -2 while a static member is away.
+ */
+epoch: number | null, 
+/**
+ * Whether it uses the classic protocol.
+ */
+is_classic: boolean, 
+/**
+ * The subscribed topics, in consumer and share groups.
+ */
+topics: Array<string>, 
+/**
+ * The regular expression of further subscribed topics.
+ */
+pattern: string | null, 
+/**
+ * The assigned partitions, without those that it must revoke.
+ */
+assignment: Array<TopicPartitions>, 
+/**
+ * The partitions after the rebalance, in consumer and streams groups.
+ */
+target: Array<TopicPartitions> | null, 
+/**
+ * The tasks, in a streams group.
+ */
+tasks: MemberTasks | null, };
 
 /**
- * The lag in one partition, with its reader.
+ * Partitions of one topic.
  */
-export type GroupPartition = { 
+export type TopicPartitions = { 
 /**
- * The client ID of the member that reads the partition.
+ * The topic.
  */
-member: string | null, 
+topic: string, 
+/**
+ * The partition indexes, in order.
+ */
+partitions: Array<number>, };
+
+/**
+ * The tasks of a member of a streams group.
+ */
+export type MemberTasks = { 
+/**
+ * The instance of the application.
+ */
+process_id: string, 
+/**
+ * The version of its topology.
+ */
+topology_epoch: number, 
+/**
+ * The assigned tasks, without those that it must revoke.
+ */
+current: Tasks, 
+/**
+ * The tasks after the rebalance.
+ */
+target: Tasks, };
+
+/**
+ * Tasks with names such as `0_3`: subtopology and partition.
+ */
+export type Tasks = { 
+/**
+ * They process records.
+ */
+active: Array<string>, 
+/**
+ * They keep a copy of the stores.
+ */
+standby: Array<string>, 
+/**
+ * They restore the stores before they become active.
+ */
+warmup: Array<string>, };
+
+/**
+ * The topics of a streams group.
+ */
+export type Topology = { 
+/**
+ * The version, which the application defines.
+ */
+epoch: number, 
+/**
+ * The parts.
+ */
+subtopologies: Array<Subtopology>, };
+
+/**
+ * A part of a topology, with one task for each partition of its sources.
+ */
+export type Subtopology = { 
+/**
+ * The ID.
+ */
+subtopology: string, 
+/**
+ * The topics of users that it reads.
+ */
+source_topics: Array<string>, 
+/**
+ * The internal topics that it reads.
+ */
+repartition_source_topics: Array<string>, 
+/**
+ * The internal topics that it writes for other subtopologies.
+ */
+repartition_sink_topics: Array<string>, 
+/**
+ * The internal topics with the contents of its stores.
+ */
+changelog_topics: Array<string>, };
+
+/**
+ * The records of a share group, by their state.
+ */
+export type Queue = { 
+/**
+ * The sums of the known values of all partitions.
+ */
+total: QueueCounts, 
+/**
+ * The partitions with start offsets.
+ */
+partitions: Array<QueuePartition>, };
+
+/**
+ * Numbers of records. A leader knows them while members read the partition, and for a minute afterwards.
+ */
+export type QueueCounts = { 
+/**
+ * They wait for a member.
+ */
+waiting: number | null, 
+/**
+ * Members have locked them.
+ */
+in_flight: number | null, 
+/**
+ * The part of the waiting and locked ones for which an attempt has failed.
+ */
+retried: number | null, 
+/**
+ * They were rejected or ran out of attempts since the leader has known the numbers.
+ */
+dead: number | null, };
+
+/**
+ * The records of a share group in one partition.
+ */
+export type QueuePartition = { 
 /**
  * The topic.
  */
@@ -470,7 +657,40 @@ topic: string,
  */
 partition: number, 
 /**
- * The offset of the next record.
+ * The records.
+ */
+records: QueueCounts, 
+/**
+ * Whether `share.partition.max.record.locks` prevents the delivery of new records.
+ */
+is_window_full: boolean, 
+/**
+ * The reason why the last dead letter was not written.
+ */
+dead_letter_error: string | null, };
+
+/**
+ * The lag in one partition, with its reader.
+ */
+export type GroupPartition = { 
+/**
+ * The client ID of the member that reads the partition, if there is exactly one.
+ */
+member: string | null, 
+/**
+ * The number of members that read the partition. Only in a share group it can exceed 1.
+ */
+members: number, 
+/**
+ * The topic.
+ */
+topic: string, 
+/**
+ * The partition index.
+ */
+partition: number, 
+/**
+ * The offset of the next record; the start offset of a share group.
  */
 committed: number, 
 /**
@@ -478,7 +698,7 @@ committed: number,
  */
 end: number | null, 
 /**
- * The number of offsets after the committed one, without those of deleted records.
+ * The number of offsets after the committed one, without those of deleted records and those that a share group has completed.
  */
 lag: number | null, 
 /**
@@ -499,7 +719,7 @@ topic: string,
  */
 partition: number, 
 /**
- * The offset of the next record.
+ * The offset of the next record; the start offset of a share group.
  */
 committed: number, 
 /**
@@ -507,7 +727,7 @@ committed: number,
  */
 end: number | null, 
 /**
- * The number of offsets after the committed one, without those of deleted records.
+ * The number of offsets after the committed one, without those of deleted records and those that a share group has completed.
  */
 lag: number | null, 
 /**

@@ -20,8 +20,9 @@ test("each page has an address", () => {
   assert.deepEqual(parseRoute("/topics/orders/messages"), topic);
   assert.deepEqual(parseRoute("/topics/orders/3"), { ...topic, partition: 3 });
   assert.deepEqual(parseRoute("/topics/orders/3/1042"), { ...topic, partition: 3, offset: 1042 });
-  assert.deepEqual(parseRoute(path("groups", "a/b?%")), { page: "group", group: "a/b?%" });
-  for (const wrong of ["/x", "/topics/orders/x", "/topics/orders/3/1/2", "/nodes/1", "/groups/%"]) {
+  assert.deepEqual(parseRoute(path("groups", "a/b?%")), { page: "group", group: "a/b?%", tab: "overview" });
+  assert.deepEqual(parseRoute("/groups/a/settings"), { page: "group", group: "a", tab: "settings" });
+  for (const wrong of ["/x", "/topics/orders/x", "/topics/orders/3/1/2", "/nodes/1", "/groups/%", "/groups/a/b"]) {
     assert.deepEqual(parseRoute(wrong), { page: "missing" }, wrong);
   }
   assert.equal(withQuery("/topics", { search: "a b", sort: null, limit: 0, internal: false }), "/topics?search=a+b&limit=0");

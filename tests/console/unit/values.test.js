@@ -11,6 +11,7 @@ const { bytes, count, duration, latency, rate, short } = await import(`${web}/li
 const { command, quote } = await import(`${web}/lib/command.js`);
 const { forecast, maximum } = await import(`${web}/lib/series.js`);
 const { meaningOf } = await import(`${web}/lib/setting.js`);
+const { assignmentText, tasksText } = await import(`${web}/lib/group.js`);
 const { linePath } = await import(`${web}/parts/sparkline.js`);
 
 const joined = (text) =>
@@ -134,4 +135,13 @@ test("settings have the unit of their key, and rounded values are marked", () =>
     ["min.insync.replicas", "2000", null],
   ])
     assert.equal(meaningOf(key, value), meaning, key);
+});
+
+test("assignments and tasks are short", () => {
+  const topics = [
+    { topic: "a", partitions: [0, 1, 2, 5, 7, 8] },
+    { topic: "b", partitions: [1] },
+  ];
+  assert.deepEqual([assignmentText(topics), assignmentText([])], ["a:0-2,5,7-8 b:1", "none"]);
+  assert.equal(tasksText({ active: ["0_0", "0_1"], standby: ["0_2"], warmup: [] }), "0_0,0_1 standby:0_2");
 });

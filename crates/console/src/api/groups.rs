@@ -9,9 +9,10 @@ use axum::{
 use chronik_admin::{
     extent,
     findings::{
-        Finding, Trend, findings_of_consumers, findings_of_group, findings_of_topics, is_behind,
+        Finding, Trend, findings_of_consumers, findings_of_group, findings_of_queue,
+        findings_of_topics, is_behind,
     },
-    groups::{self, Description, Destination, Move},
+    groups::{self, Description, Destination, Move, Queue},
     settings::{self, Setting, Target},
 };
 use chronik_client::{GroupType, PartitionName, Rejection, Topics};
@@ -76,6 +77,8 @@ pub(crate) struct GroupDetail {
     /// The change of the lag per second in the last two minutes.
     lag_growth: Option<Measure>,
     findings: Vec<Finding>,
+    /// The records of a share group by state; `null` unless a node of Chronik Stream serves the console.
+    queue: Option<Queue>,
 }
 
 pub(crate) fn routes() -> OpenApiRouter {
@@ -83,6 +86,7 @@ pub(crate) fn routes() -> OpenApiRouter {
         .routes(routes!(list))
         .routes(routes!(describe, delete))
         .routes(routes!(describe_consumers))
+        .routes(routes!(describe_queue))
         .routes(routes!(seek))
         .routes(routes!(forget))
         .routes(routes!(describe_settings, alter_settings))
@@ -156,12 +160,14 @@ async fn describe(
         |topic| snapshot.topic(topic).map(|topic| &topic.retention),
         growth.map(|growth| Trend { growth, is_stalled: false }),
     ));
-    findings.extend(diagnose_consumers(&view, &description).await?);
+    let queue = read_queue(&view, &description).await?;
+    findings.extend(diagnose_consumers(&view, &description, queue.as_ref()).await?);
     Ok(Json(GroupDetail {
         coordinator: snapshot.nodes.iter().find(is_coordinator).map(|node| node.id),
         lag_history: figure.series,
         lag_growth: growth.map(Measure),
         findings,
+        queue,
         description,
     }))
 }
@@ -173,10 +179,36 @@ async fn describe_consumers(
     Path(id): Path<String>,
 ) -> Result<Json<Vec<Finding>>> {
     let (group, lags) = groups::read(view.client().await?, &id, view.env().clock.wall()).await?;
-    Ok(Json(diagnose_consumers(&view, &Description::new(&id, group, lags)).await?))
+    let group = Description::new(&id, group, lags);
+    Ok(Json(diagnose_consumers(&view, &group, read_queue(&view, &group).await?.as_ref()).await?))
 }
 
-async fn diagnose_consumers(view: &View, group: &Description) -> Result<Vec<Finding>> {
+/// The records of a share group by state.
+#[utoipa::path(get, path = "/groups/{group}/queue", responses((status = OK, body = Queue)))]
+async fn describe_queue(Extension(view): Caller, Path(id): Path<String>) -> Result<Json<Queue>> {
+    let (group, lags) = groups::read(view.client().await?, &id, view.env().clock.wall()).await?;
+    let queue = read_queue(&view, &Description::new(&id, group, lags)).await?;
+    let reason = "only share groups have these numbers, and only the console of a Chronik Stream node knows them";
+    queue.map(Json).ok_or_else(|| ApiError::invalid(reason))
+}
+
+/// The description contains only what the user may see, and selects the reports.
+async fn read_queue(view: &View, group: &Description) -> Result<Option<Queue>> {
+    let Some(node) = view.own_node().filter(|_| group.group_type() == GroupType::Share) else {
+        return Ok(None);
+    };
+    let (reports, is_complete) = node.queue(group.group.clone()).await?;
+    Ok(Some(Queue::new(group, &reports, is_complete)))
+}
+
+async fn diagnose_consumers(
+    view: &View,
+    group: &Description,
+    queue: Option<&Queue>,
+) -> Result<Vec<Finding>> {
+    if let Some(queue) = queue {
+        return Ok(findings_of_queue(&group.group, queue));
+    }
     match view.own_node().filter(|_| is_behind(group) && !group.members.is_empty()) {
         Some(node) => Ok(findings_of_consumers(&group.members, &node.clients().await?)),
         None => Ok(Vec::new()),

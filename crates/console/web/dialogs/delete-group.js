@@ -1,9 +1,10 @@
-// Deletes a consumer group.
+// Deletes a group.
 
 import { useState } from "preact/hooks";
 import { send } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { el, use } from "../lib/element.js";
+import { offsetsName } from "../lib/group.js";
 import { navigate } from "../lib/location.js";
 import { path } from "../lib/route.js";
 import { plural } from "../lib/units.js";
@@ -11,7 +12,8 @@ import { Dialog } from "../parts/dialog.js";
 import { Field } from "../parts/field.js";
 
 /** @param {{ detail: import("../api").GroupDetail }} properties */
-export function DeleteGroup({ detail: { group, partitions, members } }) {
+export function DeleteGroup({ detail }) {
+  const { group, partitions, members } = detail;
   const [name, setName] = useState("");
   const run = async () => {
     await send("DELETE", path("groups", group));
@@ -29,7 +31,7 @@ export function DeleteGroup({ detail: { group, partitions, members } }) {
       el(
         "p",
         null,
-        `This deletes the committed offsets of ${plural(partitions.length, "partition")}. Consumers of this group then start as a new group.`,
+        `This deletes the ${offsetsName(detail)} of ${plural(partitions.length, "partition")}. Consumers of this group then start as a new group.`,
       ),
       members.length > 0 &&
         el(

@@ -1,9 +1,10 @@
-// Moves the committed offsets of a group, with a preview.
+// Moves the offsets of a group, with a preview.
 
 import { useEffect, useState } from "preact/hooks";
 import { send } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { el, use } from "../lib/element.js";
+import { isShare } from "../lib/group.js";
 import { path } from "../lib/route.js";
 import { parseTime } from "../lib/time.js";
 import { count, plural } from "../lib/units.js";
@@ -25,7 +26,8 @@ export function seekPosition(text) {
 }
 
 /** @param {{ detail: import("../api").GroupDetail }} properties */
-export function MoveOffsets({ detail: { group, topics, members, partitions } }) {
+export function MoveOffsets({ detail }) {
+  const { group, topics, members, partitions } = detail;
   const [to, setTo] = useState("end");
   const [topic, setTopic] = useState("");
   const [partition, setPartition] = useState("");
@@ -60,6 +62,7 @@ export function MoveOffsets({ detail: { group, topics, members, partitions } }) 
     ),
     run,
     children: [
+      isShare(detail) && el("p", null, "The group delivers all records from the new start offsets on, also those that it has completed."),
       members.length > 0 &&
         el(
           "p",

@@ -4,19 +4,22 @@
  * @typedef {(
  *   | { page: "overview" } | { page: "topics" } | { page: "groups" } | { page: "nodes" } | { page: "configuration" } | { page: "events" } | { page: "latency" } | { page: "metadata" }
  *   | { page: "topic", topic: string, tab: TopicTab, partition: number | null, offset: number | null }
- *   | { page: "group", group: string } | { page: "transactions" }
+ *   | { page: "group", group: string, tab: GroupTab } | { page: "transactions" }
  *   | { page: "access", tab: AccessTab }
  *   | { page: "missing" }
  * )} Route
  */
 /** @typedef {"overview" | "messages" | "partitions" | "settings"} TopicTab */
 
+/** @typedef {"overview" | "settings"} GroupTab */
 /** @typedef {"rights" | "users" | "quotas"} AccessTab */
 
 /** @type {readonly AccessTab[]} */
 export const ACCESS_TABS = ["rights", "users", "quotas"];
 /** @type {readonly TopicTab[]} */
 export const TOPIC_TABS = ["overview", "messages", "partitions", "settings"];
+/** @type {readonly GroupTab[]} */
+export const GROUP_TABS = ["overview", "settings"];
 const LISTS = /** @type {const} */ (["topics", "groups", "transactions", "nodes", "configuration", "events", "latency", "metadata"]);
 
 /** @param {string} path @returns {Route} */
@@ -33,7 +36,8 @@ export function parseRoute(path) {
   if (first === undefined) return { page: "overview" };
   const list = LISTS.find((page) => page === first);
   if (list && name === undefined) return { page: list };
-  if (first === "groups" && name !== undefined && rest.length === 0) return { page: "group", group: name };
+  const groupTab = GROUP_TABS.find((tab) => tab === (rest[0] ?? "overview"));
+  if (first === "groups" && name !== undefined && groupTab && rest.length <= 1) return { page: "group", group: name, tab: groupTab };
   const accessTab = ACCESS_TABS.find((tab) => tab === (name ?? "rights"));
   if (first === "access" && accessTab && rest.length === 0) return { page: "access", tab: accessTab };
   if (first !== "topics" || name === undefined) return missing;

@@ -1,55 +1,84 @@
-// One consumer group: lag, diagnosis, topics, members and partitions.
+// One group: lag, diagnosis, topics, members, partitions and settings.
 
-import { useLive } from "../lib/data.js";
+import { useLive, useOnce } from "../lib/data.js";
 import { el, use } from "../lib/element.js";
-import { path } from "../lib/route.js";
+import { GROUP_TABS, path } from "../lib/route.js";
 import { writable } from "../lib/session.js";
 import { forecast, maximum } from "../lib/series.js";
-import { count, duration, plural, rate, UNKNOWN } from "../lib/units.js";
+import { count, duration, plural, rate } from "../lib/units.js";
 import { DeleteGroup } from "../dialogs/delete-group.js";
+import { DeleteOffsets } from "../dialogs/delete-offsets.js";
 import { MoveOffsets } from "../dialogs/move-offsets.js";
 import { Chart } from "../parts/chart.js";
 import { openDialog } from "../parts/dialog.js";
 import { Diagnosis } from "../parts/findings.js";
-import { Head, section } from "../parts/page.js";
+import { Head, section, tabs } from "../parts/page.js";
+import { Settings } from "../parts/settings.js";
 import { whenLoaded } from "../parts/states.js";
 import { table } from "../parts/table.js";
 import { RowLink } from "../parts/text.js";
 import { withRange } from "../parts/time-range.js";
+import { hidesMembers, members, protocolOf, subtopologies } from "./group/members.js";
+import { behindCell, partitions, queueFigures } from "./group/partitions.js";
 
 /** @typedef {import("../api").GroupDetail} GroupDetail */
 
-/** @param {{ group: string }} properties */
-export function Group({ group }) {
-  const data = /** @type {import("../lib/data.js").Data<GroupDetail>} */ (useLive(withRange(path("groups", group))));
+/** @param {{ group: string, tab: import("../lib/route.js").GroupTab }} properties */
+export function Group({ group, tab }) {
+  const source = path("groups", group);
+  const data = /** @type {import("../lib/data.js").Data<GroupDetail>} */ (useLive(withRange(source)));
   const detail = data.value;
   const actions = detail &&
     writable.value && [
       el("button", { onClick: () => openDialog(DeleteGroup, { detail }) }, "Delete"),
+      detail.topics.length > 0 && el("button", { onClick: () => openDialog(DeleteOffsets, { detail }) }, "Delete offsets"),
       el("button", { class: "main", onClick: () => openDialog(MoveOffsets, { detail }) }, "Move offsets"),
     ];
+  const link = (/** @type {string} */ name) => ({ name, href: name === "overview" ? source : `${source}/${name}`, current: name === tab });
   return [
     use(Head, { title: group, state: detail && stateOf(detail), children: actions }),
-    whenLoaded(data, (loaded) => [
-      use(Chart, {
-        sentence: `The largest lag in the chart is ${plural(largestLag(loaded), "record")}.${trendOf(loaded)}`,
-        lines: [{ label: "Lag", series: loaded.lag_history }],
-        format: count,
-        about: `group/${group}`,
-        forecast: forecast(loaded.lag_history, loaded.lag_growth),
-      }),
-      use(Diagnosis, loaded),
-      section("Topics", topics(loaded)),
-      section("Members", members(loaded)),
-      section("Partitions", partitions(loaded)),
-    ]),
+    // No setting applies to classic groups.
+    (tab === "settings" || (detail && detail.kind !== "classic")) && tabs("Parts of the group", GROUP_TABS.map(link)),
+    tab === "settings" ? use(GroupSettings, { group, kind: detail?.kind }) : whenLoaded(data, overview),
   ];
 }
 
 /** @param {GroupDetail} detail */
-function stateOf({ state, members: { length }, lag, behind_ms: behind }) {
-  const oldest = lag ? `; the oldest unread record is ${duration(behind)} old` : "";
-  return `${state}, ${plural(length, "member")}. ${plural(lag, "record")} behind${behind === null ? "" : oldest}.`;
+function overview(detail) {
+  return [
+    detail.queue && queueFigures(detail.queue),
+    use(Chart, {
+      sentence: `The largest lag in the chart is ${plural(largestLag(detail), "record")}.${trendOf(detail)}`,
+      lines: [{ label: "Lag", series: detail.lag_history }],
+      format: count,
+      about: `group/${detail.group}`,
+      forecast: forecast(detail.lag_history, detail.lag_growth),
+    }),
+    use(Diagnosis, detail),
+    section("Topics", topics(detail)),
+    section("Members", members(detail), protocolOf(detail)),
+    detail.topology && section("Topology", subtopologies(detail.topology), `The topology has epoch ${detail.topology.epoch}.`),
+    section("Partitions", partitions(detail)),
+  ];
+}
+
+/** The keys of the type of the group, or all if it has none. @param {{ group: string, kind: string | undefined }} properties */
+function GroupSettings({ group, kind }) {
+  const source = path("groups", group, "settings");
+  const data = /** @type {import("../lib/data.js").Data<import("../api").Setting[]>} */ (useOnce(source));
+  const prefixes = kind === "share" ? ["share.", "errors."] : kind === "consumer" || kind === "streams" ? [`${kind}.`] : [""];
+  return whenLoaded(data, (all) => {
+    const settings = all.filter((row) => row.source === "group" || prefixes.some((prefix) => row.key.startsWith(prefix)));
+    return use(Settings, { settings, target: `group/${group}`, source, changed: "group", saved: data.reload });
+  });
+}
+
+/** @param {GroupDetail} detail */
+function stateOf(detail) {
+  const { kind, state, lag, behind_ms: behind } = detail;
+  const size = hidesMembers(detail) ? "" : `, ${plural(detail.members.length, "member")}`;
+  const oldest = lag && behind !== null ? `; the oldest unread record is ${duration(behind)} old` : "";
+  return `${state} ${kind} group${size}. ${plural(lag, "record")} behind${oldest}.`;
 }
 
 /** @param {GroupDetail} detail */
@@ -62,9 +91,6 @@ function trendOf({ lag, lag_growth: growth }) {
 /** @param {GroupDetail} detail */
 const largestLag = ({ lag, lag_history: history }) => Math.max(lag ?? 0, maximum(history) ?? 0);
 
-/** @param {{ lag: number | null, behind_ms: number | null }} row */
-const behindCell = (row) => (row.lag === 0 ? UNKNOWN : duration(row.behind_ms));
-
 /** @param {GroupDetail} detail */
 function topics(detail) {
   return table({
@@ -76,55 +102,6 @@ function topics(detail) {
       { title: "PARTITIONS", width: 120, number: true, from: 720, cell: (row) => count(row.partitions) },
       { title: "LAG", width: 120, number: true, cell: (row) => count(row.lag) },
       { title: "BEHIND", width: 120, number: true, cell: behindCell },
-    ],
-  });
-}
-
-/** @param {GroupDetail} detail */
-function members(detail) {
-  if (detail.members.length === 0) {
-    return el("p", { class: "quiet" }, "No consumer is a member now. The group keeps its offsets, and they can be moved.");
-  }
-  return table({
-    label: "Members",
-    rows: detail.members,
-    id: (row) => row.member,
-    columns: [
-      { title: "CLIENT", cell: (row) => el("span", { title: row.member }, row.client_id || row.member) },
-      { title: "ADDRESS", code: true, from: 720, cell: (row) => row.host },
-      {
-        title: "PARTITIONS",
-        width: 120,
-        number: true,
-        cell: (row) => (row.partitions === 0 ? el("span", { class: "warn" }, "! idle") : count(row.partitions)),
-      },
-      { title: "LAG", width: 120, number: true, cell: (row) => count(row.lag) },
-    ],
-  });
-}
-
-/** @param {GroupDetail} detail */
-function partitions(detail) {
-  const clients = new Map(detail.members.map((member) => [member.member, member.client_id]));
-  return table({
-    label: "Partitions",
-    rows: detail.partitions,
-    id: (row) => `${row.topic}-${row.partition}`,
-    columns: [
-      {
-        title: "PARTITION",
-        cell: (row) => use(RowLink, { href: path("topics", row.topic, row.partition), name: `${row.topic}-${row.partition}` }),
-      },
-      { title: "COMMITTED", width: 128, number: true, from: 720, cell: (row) => count(row.committed) },
-      { title: "END OFFSET", width: 128, number: true, from: 720, cell: (row) => count(row.end) },
-      { title: "LAG", width: 120, number: true, cell: (row) => count(row.lag) },
-      { title: "BEHIND", width: 96, number: true, cell: behindCell },
-      {
-        title: "MEMBER",
-        width: 200,
-        from: 1100,
-        cell: (row) => (row.member === null ? UNKNOWN : (clients.get(row.member) ?? row.member)),
-      },
     ],
   });
 }

@@ -1,4 +1,4 @@
-// The list of consumer groups.
+// The list of groups.
 
 import { command } from "../lib/command.js";
 import { el, use } from "../lib/element.js";
@@ -19,8 +19,9 @@ import { RowLink } from "../parts/text.js";
 /** @type {import("../parts/table.js").Column<GroupRow>[]} */
 const COLUMNS = [
   { title: "GROUP", sort: "group", cell: (row) => use(RowLink, { href: path("groups", row.group), name: row.group }) },
+  { title: "TYPE", width: 104, from: 720, sort: "kind", cell: (row) => row.kind },
   { title: "STATE", width: 160, from: 720, sort: "state", cell: (row) => row.state ?? UNKNOWN },
-  { title: "MEMBERS", width: 96, number: true, from: 720, sort: "members", cell: (row) => count(row.members) },
+  { title: "MEMBERS", width: 96, number: true, from: 1100, sort: "members", cell: (row) => count(row.members) },
   { title: "TOPICS", width: 84, number: true, from: 1100, cell: (row) => count(row.topics) },
   { title: "LAG", width: 112, number: true, sort: "lag", cell: (row) => count(row.lag) },
   { title: "LAST HOUR", width: 184, from: 720, cell: (row) => use(Sparkline, { series: row.history, label: "Lag, last hour", format: short }) },

@@ -3,9 +3,9 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::http::StatusCode;
-use chronik_broker::{ClientReport, Node, TrafficReport};
+use chronik_broker::{ClientReport, Node, QueueReport, TrafficReport};
 use chronik_console::{
-    ApiError, MetadataEntry, NodeResponse, NodeTraffic, OwnNode,
+    ApiError, MetadataEntry, NodeResponse, NodeTraffic, OwnNode, QueueCounts, QueuePartition,
     measurements::{ApiLatency, ClientUsage, DiskTimes, Latency, SlowRequest},
 };
 use tokio::{runtime::Handle, sync::RwLock};
@@ -52,6 +52,13 @@ impl OwnNode for NodeData {
         )
     }
 
+    fn queue(&self, group: String) -> NodeResponse<'_, (Vec<QueuePartition>, bool)> {
+        Box::pin(async move {
+            let (reports, is_complete) = self.read(|node| node.queue(group)).await?;
+            Ok((reports.into_iter().map(queue).collect(), is_complete))
+        })
+    }
+
     fn metadata_entries(&self, end: i64) -> NodeResponse<'_, Vec<MetadataEntry>> {
         Box::pin(async move {
             let entries = self.read(|node| node.metadata_entries(end)).await?;
@@ -92,6 +99,14 @@ fn latency((latency, missing): (chronik_broker::Latency, Vec<i32>)) -> Latency {
 fn traffic(report: TrafficReport) -> NodeTraffic {
     let TrafficReport { node, seconds, produced_bytes, fetched_bytes, produce_micros } = report;
     NodeTraffic { node, seconds, produced_bytes, fetched_bytes, produce_micros }
+}
+
+fn queue(report: QueueReport) -> QueuePartition {
+    let QueueReport { topic, partition, waiting, is_window_full, dead_letter_error, .. } = report;
+    let [in_flight, retried, dead] =
+        [report.in_flight, report.retried, report.dead].map(|count| i64::try_from(count).ok());
+    let records = QueueCounts { waiting, in_flight, retried, dead };
+    QueuePartition { topic, partition, records, is_window_full, dead_letter_error }
 }
 
 fn mean(phases: Vec<(String, f64)>, requests: u64) -> BTreeMap<String, f64> {
