@@ -141,7 +141,9 @@ impl Move {
         let old = committed.get(name).map(|committed| committed.offset);
         // Deleted records are neither skipped nor read again.
         let (start, end) = bounds(extent).into_inner();
-        let difference = old.map(|old| new.clamp(start, end) - old.clamp(start, end));
+        // A share group has also completed records after its start offset.
+        let done = committed.get(name).and_then(|old| Some(end.saturating_sub(old.lag?))).or(old);
+        let difference = done.map(|done| new.clamp(start, end) - done.clamp(start, end));
         Self { topic: name.topic.to_string(), partition: name.partition, old, new, difference }
     }
 }

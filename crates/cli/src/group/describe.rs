@@ -167,7 +167,9 @@ fn text(
 
 /// Type, epochs and assignor.
 fn protocol(group: &Description) -> String {
-    let target_epoch = group.target_epoch.filter(|_| group.target_epoch != group.epoch);
+    let target_epoch = group
+        .target_epoch
+        .filter(|_| group.target_epoch != group.epoch && !group.members.is_empty());
     let assignor = Some(printable(group.assignor.as_bytes())).filter(|name| !name.is_empty());
     let parts = [
         Some(format!("Type {}", group.kind)),
