@@ -1,12 +1,15 @@
 //! The Kafka client against clusters of this program: delivery during failures, reading, groups.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use crate::support::{Cluster, multi_threaded};
 use chronik_client::{
     Client, Committed, ConnectionOptions, ConsumedRecord, Fetched, GroupOffsets, Isolation, Member,
-    Options, PartitionName, Partitioner, Position, Producer, ProducerOptions, Range, ReadOptions,
-    Reader, Record, RecordHeader, Topics,
+    Options, Outcome, PartitionName, Partitioner, Position, Producer, ProducerOptions, Range,
+    ReadOptions, Reader, Record, RecordHeader, ShareConsumer, ShareOptions, Topics,
 };
 use chronik_env::Env;
 use chronik_protocol::{
@@ -191,6 +194,61 @@ fn group_members_divide_the_partitions_and_continue_at_committed_offsets() {
         assert_eq!(second.join().await.unwrap().len(), 3);
         second.leave().await.unwrap();
         assert_eq!(client.list_groups().await.unwrap()[0].id, "g");
+        cluster.stop().await;
+    });
+}
+
+#[test]
+fn a_share_consumer_follows_leaders_and_receives_no_confirmed_record_again() {
+    const RECORDS: u64 = 1_200;
+    multi_threaded(async {
+        let settings =
+            ["offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1"];
+        let mut cluster = Cluster::start(3, &settings).await;
+        let client = connect(&cluster).await;
+        create(&client, "t", 3, 3).await;
+        let earliest = [("share.auto.offset.reset".to_owned(), Some("earliest".to_owned()))];
+        let group = chronik_admin::settings::Target::Group("g".to_owned());
+        chronik_admin::settings::alter(&client, &group, &earliest, false).await.unwrap();
+        let mut producer = Producer::new(&client, ProducerOptions::default()).await.unwrap();
+        for value in 0..RECORDS {
+            producer
+                .append(&PartitionName::new("t", (value % 3) as i32), &record(0, value), ())
+                .unwrap();
+        }
+        while let Some(batch) = producer.next().await {
+            batch.result.unwrap();
+        }
+        let options = ShareOptions { max_records: 50, is_exact: true };
+        let mut consumer =
+            ShareConsumer::join(&client, "g", vec!["t".to_owned()], options).await.unwrap();
+        let (mut received, mut confirmed) = (BTreeSet::new(), BTreeSet::new());
+        for round in 0.. {
+            let deliveries = consumer.next().await.unwrap();
+            let values =
+                Vec::from_iter(deliveries.iter().map(|one| one.consumed.record.value.clone()));
+            assert!(!values.iter().any(|value| confirmed.contains(value)), "round {round}");
+            match round {
+                4 => cluster.stop_node(1).await,
+                10 => {
+                    cluster.start_node(1).await;
+                    cluster.stop_node(2).await;
+                }
+                _ => {}
+            }
+            consumer.acknowledge(&deliveries, Outcome::Accept);
+            consumer.commit().await.unwrap();
+            let results = consumer.take_confirmations();
+            assert_eq!(results.confirmed + results.failed, values.len() as u64);
+            if results.failed == 0 {
+                confirmed.extend(values.clone());
+            }
+            received.extend(values);
+            if received.len() as u64 == RECORDS {
+                break;
+            }
+        }
+        consumer.close().await;
         cluster.stop().await;
     });
 }

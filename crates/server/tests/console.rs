@@ -61,6 +61,10 @@ impl Browser {
         Self { node, port, cookie: String::new(), directory }
     }
 
+    pub fn url(&self) -> String {
+        format!("http://127.0.0.1:{}", self.port)
+    }
+
     /// Sends a request with these header lines.
     pub fn request(&self, start: &str, headers: &str, body: &str) -> Response {
         let mut stream = TcpStream::connect(("127.0.0.1", self.port)).unwrap();

@@ -18,6 +18,7 @@ mod dev;
 mod diagnosis;
 mod disks;
 mod failures;
+mod group_tools;
 mod health;
 mod identity_provider;
 mod inputs;

@@ -22,7 +22,7 @@ fn shell(browser: &Browser, command: &str) {
 }
 
 /// Repeats a scrape until it has these lines.
-fn scrape(browser: &Browser, lines: &[&str]) -> String {
+pub fn scrape(browser: &Browser, lines: &[&str]) -> String {
     let started = Instant::now();
     loop {
         let response = browser.request("GET /metrics", "Host: localhost\r\n", "");

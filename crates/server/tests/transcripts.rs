@@ -23,6 +23,7 @@ const VARIABLE: &[(&str, &str)] = &[
     (r"\b\d+(\.\d+)? (ms|s|min)\b", "1 s"),
     (r#""timestamp":\d+"#, r#""timestamp":1767225600000"#),
     (r"metadata log end \d+", "metadata log end 9"),
+    (r"epoch \d+", "epoch 1"),
     (r"\d+ records/s", "1 records/s"),
     (r" +", " "),
 ];
@@ -88,7 +89,7 @@ fn run(document: &str, node: &Node, directory: &Path) -> String {
     })
 }
 
-fn is_kafka() -> bool {
+pub fn is_kafka() -> bool {
     std::env::var_os("BROKER").is_some_and(|broker| broker == "kafka")
 }
 
@@ -141,6 +142,11 @@ fn check(path: &str) {
 #[test]
 fn the_reference_shows_the_current_output() {
     check("../../docs/command-line.md");
+}
+
+#[test]
+fn the_example_of_a_queue_shows_the_current_output() {
+    check("../../docs/queues.md");
 }
 
 #[test]

@@ -3,10 +3,12 @@
 use std::process::{Child, Stdio};
 
 use chronik_admin::{
+    groups::{Description, Queue, QueuePartition},
     history::{History, MinuteSummary},
     measurements::ApiLatency,
     transactions::{Transaction, hanging::HangingTransaction},
 };
+use chronik_client::{Group, GroupMember, PartitionName, StreamsMember, Subtopology, Topology};
 use serde_json::{Value, json};
 
 use super::{Entries, commands};
@@ -27,10 +29,11 @@ const FILES: [(&str, &str); 3] = [
     ),
 ];
 
-const PREPARATION: [&str; 7] = [
+const PREPARATION: [&str; 8] = [
     "topic create orders -c retention.ms=86400000",
     "produce orders --json --file record.json",
     "consume orders -g reports -n 1 --from start",
+    "consume orders --share workers -n 1 --from start --ack release",
     "user create ann --password-file password",
     "acl grant ann read topic:orders",
     "quota set user/ann producer_byte_rate=1MB",
@@ -52,6 +55,7 @@ const HEALTHY: &[Sample] = &[
     ("config show", ""),
     ("config show topic/orders", ""),
     ("consume orders --all", "base64"),
+    ("consume orders --share workers -n 1 --ack release", "delivery_count"),
     ("doctor", ""),
     ("group describe billing", "client_id"),
     ("group describe billing", "\"partition\""),
@@ -128,6 +132,7 @@ pub fn of_healthy_cluster(cluster: &Cluster) -> Entries {
     let transactions = json!([Transaction::default(), HangingTransaction::default()]);
     add_fields("json transaction list ", &transactions, &mut entries);
     add_fields("json transaction describe ", &transactions[0], &mut entries);
+    add_fields("json group describe ", &streams_group(), &mut entries);
     add_fields("json why ", &json!({"history": history()}), &mut entries);
     entries
 }
@@ -185,6 +190,24 @@ fn add_fields(path: &str, value: &Value, entries: &mut Entries) {
         add_fields(&path, field, entries);
         entries.insert(path);
     }
+}
+
+/// No command joins a streams group, and these nodes have no console.
+fn streams_group() -> Value {
+    let partitions = vec![PartitionName::new("orders", 0)];
+    let streams = Some(StreamsMember::default());
+    let member = GroupMember {
+        target: Some(partitions.clone()),
+        partitions,
+        streams,
+        ..GroupMember::default()
+    };
+    let topology = Some(Topology { epoch: 0, subtopologies: vec![Subtopology::default()] });
+    let group = Group { members: vec![member], topology, ..Group::default() };
+    let mut described = json!(Description::new("counter", group, Vec::new()));
+    described["queue"] =
+        json!(Queue { partitions: vec![QueuePartition::default()], ..Queue::default() });
+    described
 }
 
 fn history() -> History {
