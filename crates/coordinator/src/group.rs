@@ -30,6 +30,7 @@ mod record;
 mod settings;
 mod shard;
 mod state;
+mod streams;
 mod topic_history;
 
 #[cfg(test)]
@@ -53,6 +54,7 @@ pub use pattern::{PatternError, TopicPattern};
 pub use rebalance_report::Rebalance;
 pub use settings::GroupSettings;
 pub use shard::{GroupPosition, GroupShard};
+pub use streams::{DescribeStreamsGroup, StreamsHeartbeatOutcome};
 
 use crate::ClientInfo;
 

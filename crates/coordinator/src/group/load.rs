@@ -12,6 +12,7 @@ use chronik_types::Offset;
 use super::consumer::Consumer;
 use super::group_type::Membership;
 use super::state::Group;
+use super::streams::Streams;
 use super::{GroupId, GroupType, classic, modern};
 use crate::{ReplayError, mutations};
 
@@ -23,7 +24,7 @@ fn builder(group_type: GroupType) -> Option<Build> {
         GroupType::Classic => Some(classic::load),
         GroupType::Consumer => Some(modern::load::<Consumer>),
         GroupType::Share => None,
-        GroupType::Streams => None,
+        GroupType::Streams => Some(modern::load::<Streams>),
     }
 }
 

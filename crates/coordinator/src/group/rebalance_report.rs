@@ -23,6 +23,7 @@ pub(super) enum RebalanceCause {
     RebalanceTimeout(String),
     AssignorChanged(String),
     TopicsChanged,
+    ConfigChanged,
     /// The group has become a classic group.
     Converted,
     TooManyMembers,
@@ -42,6 +43,7 @@ impl fmt::Display for RebalanceCause {
             Self::RebalanceTimeout(member) => write!(f, "{member} exceeded its rebalance timeout"),
             Self::AssignorChanged(member) => write!(f, "{member} requested another assignor"),
             Self::TopicsChanged => f.write_str("its topics changed"),
+            Self::ConfigChanged => f.write_str("its configuration changed"),
             Self::Converted => f.write_str("it returned to the classic protocol"),
             Self::TooManyMembers => f.write_str("it has more members than group.max.size permits"),
             Self::AssignmentNotStored => f.write_str("its assignment could not be stored"),
