@@ -20,6 +20,7 @@ mod consumer_groups;
 mod groups;
 mod quotas;
 mod share_records;
+pub(crate) mod streams_groups;
 pub(crate) mod topics;
 mod transactions;
 

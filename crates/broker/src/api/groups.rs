@@ -6,6 +6,7 @@ pub(crate) mod group_admin;
 pub(crate) mod group_membership;
 pub(crate) mod offset_commit;
 pub(crate) mod offset_fetch;
+pub(crate) mod streams_groups;
 
 use chronik_coordinator::ClientInfo;
 use chronik_types::{TopicId, Uuid};

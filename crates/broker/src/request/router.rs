@@ -122,6 +122,9 @@ handlers! {
     ShareAcknowledge => records::share_acknowledge::handle;
     AddRaftVoter => cluster::raft_voters::add;
     RemoveRaftVoter => cluster::raft_voters::remove;
+    StreamsGroupHeartbeat => groups::streams_groups::heartbeat;
+    StreamsGroupDescribe => groups::streams_groups::describe;
+    StreamsGroupTopologyDescriptionUpdate => groups::streams_groups::update_description;
 }
 
 /// Processes one request.
