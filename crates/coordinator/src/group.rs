@@ -29,6 +29,7 @@ mod rebalance_report;
 mod record;
 mod settings;
 mod shard;
+mod share;
 mod state;
 mod streams;
 mod topic_history;
@@ -54,6 +55,7 @@ pub use pattern::{PatternError, TopicPattern};
 pub use rebalance_report::Rebalance;
 pub use settings::GroupSettings;
 pub use shard::{GroupPosition, GroupShard};
+pub use share::{ChangeSharePartitions, DescribeShareGroup, ShareChange, SharePartitions};
 pub use streams::{DescribeStreamsGroup, StreamsHeartbeatOutcome};
 
 use crate::ClientInfo;

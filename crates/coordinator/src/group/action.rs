@@ -7,4 +7,6 @@ use super::Rebalance;
 pub enum GroupAction {
     /// Reports a completed rebalance.
     Report(Rebalance),
+    /// Carries out the initializations and deletions that this share group lists, until none is left.
+    SettleSharePartitions(std::sync::Arc<str>),
 }

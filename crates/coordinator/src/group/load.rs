@@ -11,6 +11,7 @@ use chronik_types::Offset;
 
 use super::consumer::Consumer;
 use super::group_type::Membership;
+use super::share::Share;
 use super::state::Group;
 use super::streams::Streams;
 use super::{GroupId, GroupType, classic, modern};
@@ -19,12 +20,12 @@ use crate::{ReplayError, mutations};
 /// Builds a membership from records of its type, which are ordered by key.
 type Build = fn(&GroupId, &[StoredRecord]) -> Result<Box<dyn Membership>, ReplayError>;
 
-fn builder(group_type: GroupType) -> Option<Build> {
+fn builder(group_type: GroupType) -> Build {
     match group_type {
-        GroupType::Classic => Some(classic::load),
-        GroupType::Consumer => Some(modern::load::<Consumer>),
-        GroupType::Share => None,
-        GroupType::Streams => Some(modern::load::<Streams>),
+        GroupType::Classic => classic::load,
+        GroupType::Consumer => modern::load::<Consumer>,
+        GroupType::Share => modern::load::<Share>,
+        GroupType::Streams => modern::load::<Streams>,
     }
 }
 
@@ -54,7 +55,7 @@ impl LoadedRecords {
         key: &[u8],
         value: Option<&Bytes>,
     ) -> Result<(), ReplayError> {
-        let build = GroupType::of_record(kind).and_then(builder);
+        let build = GroupType::of_record(kind).map(builder);
         let build = build.ok_or(ReplayError::UnknownType(kind))?;
         let key = Bytes::copy_from_slice(key);
         let Some(value) = value.cloned() else {
@@ -89,7 +90,7 @@ fn build_group(group: &mut Group, records: Vec<StoredRecord>) {
         GroupType::of_record(record.kind) == group_type && !is_obsolete(record)
     };
     let (used, unused): (Vec<_>, Vec<_>) = records.into_iter().partition(is_used);
-    if let Some(build) = group_type.and_then(builder) {
+    if let Some(build) = group_type.map(builder) {
         match build(&group.id, &used) {
             Ok(membership) => group.membership = membership,
             Err(error) => assert_eq!(Some(error), None, "each record was decoded before"),

@@ -24,6 +24,8 @@ pub(super) enum RebalanceCause {
     AssignorChanged(String),
     TopicsChanged,
     ConfigChanged,
+    /// Partitions of a share group have got their state.
+    PartitionsInitialized,
     /// The group has become a classic group.
     Converted,
     TooManyMembers,
@@ -44,6 +46,7 @@ impl fmt::Display for RebalanceCause {
             Self::AssignorChanged(member) => write!(f, "{member} requested another assignor"),
             Self::TopicsChanged => f.write_str("its topics changed"),
             Self::ConfigChanged => f.write_str("its configuration changed"),
+            Self::PartitionsInitialized => f.write_str("new partitions became ready"),
             Self::Converted => f.write_str("it returned to the classic protocol"),
             Self::TooManyMembers => f.write_str("it has more members than group.max.size permits"),
             Self::AssignmentNotStored => f.write_str("its assignment could not be stored"),

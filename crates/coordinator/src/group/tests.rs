@@ -5,4 +5,5 @@ mod harness;
 mod property;
 mod rules;
 mod scenario;
+mod share;
 pub(crate) mod transactions;

@@ -8,7 +8,7 @@ use chronik_types::{LeaderEpoch, Monotonic, Offset, ProducerId};
 
 use super::pruning::{RETRY_DELAY, SNAPSHOT_INTERVAL, Timer};
 use super::record::{self, StateRecord};
-use super::{SharePartitionKey, SharePosition, ShareStateConfig, StateSummary, StoredState};
+use super::{SharePartitionKey, ShareStateConfig, StateSummary, StoredState};
 use crate::group::GroupShard;
 use crate::timers::Timers;
 use crate::undo::UndoMap;
@@ -169,16 +169,5 @@ impl ShareStateShard {
     pub(super) fn begin_call(&mut self) {
         self.partitions.commit();
         self.timers.commit();
-    }
-
-    /// The share partitions that have a start offset.
-    pub fn positions(&self) -> impl Iterator<Item = SharePosition> {
-        self.partitions.iter().filter_map(|(key, SharePartition { state, .. })| {
-            Some(SharePosition {
-                key: key.clone(),
-                start: state.start?,
-                completed: state.completed(),
-            })
-        })
     }
 }

@@ -270,6 +270,7 @@ impl Scenario {
             let line = match event {
                 Event::AppendFailed => "the append fails".to_owned(),
                 Event::Action(GroupAction::Report(rebalance)) => format!("event: {rebalance}"),
+                Event::Action(action) => format!("{action:?}"),
                 Event::Record(record) => format!("record {}", record_text(record)),
                 Event::Response(name, response) => {
                     if let Some(response) = response.get() {
