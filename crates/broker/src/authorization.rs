@@ -19,6 +19,7 @@ mod configs;
 mod consumer_groups;
 mod groups;
 mod quotas;
+mod share_groups;
 mod share_records;
 pub(crate) mod streams_groups;
 pub(crate) mod topics;

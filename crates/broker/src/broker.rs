@@ -40,6 +40,7 @@ use crate::replication::quota::ReplicationQuotas;
 use crate::request::context::RequestContext;
 use crate::request::quotas::ClientQuotas;
 use crate::share::ShareLeader;
+use crate::share_groups::GroupLocks;
 use crate::share_state::Outbox;
 
 /// The number of subscription patterns that are matched at the same time.
@@ -64,6 +65,7 @@ pub(crate) struct Broker {
     pub marker_sender: MarkerSender,
     pub share_state: ShareCoordinator,
     pub share_state_outbox: Outbox,
+    pub share_group_locks: GroupLocks,
     pub fetch_sessions: Mutex<FetchSessions>,
     pub share_leader: ShareLeader,
     pub producer_ids: ProducerIds,
@@ -134,6 +136,7 @@ impl Broker {
             groups: GroupCoordinator::new(options.groups.clone(), Arc::clone(&clock)),
             share_state: ShareCoordinator::new(share_state, Arc::clone(&clock)),
             share_state_outbox: Outbox::default(),
+            share_group_locks: GroupLocks::default(),
             transactions: TransactionCoordinator::new(options.transactions.clone(), clock),
             marker_sender: MarkerSender::default(),
             fetch_sessions: Mutex::new(FetchSessions::new(options.fetch_session_slots)),

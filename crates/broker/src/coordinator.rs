@@ -52,7 +52,7 @@ pub(crate) trait ExecuteActions: Shard {
 }
 
 /// The client of requests that a broker sends to a coordinator.
-fn internal_client() -> ClientInfo<'static> {
+pub(crate) fn internal_client() -> ClientInfo<'static> {
     let host = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
     ClientInfo { client_id: "", host, api_version: 0, connection: 0 }
 }

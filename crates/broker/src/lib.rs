@@ -37,6 +37,7 @@ mod repair;
 mod replication;
 mod request;
 mod share;
+mod share_groups;
 mod share_state;
 #[cfg(test)]
 mod testing;

@@ -119,6 +119,9 @@ async fn execute(
                     | ErrorCode::CoordinatorLoadInProgress
                     | ErrorCode::NotCoordinator,
                 ) => {}
+                // The other broker has an older image.
+                Err(ErrorCode::UnknownTopicOrPartition)
+                    if committed.borrow().image.partition(request.key.tp).is_some() => {}
                 outcome => return outcome,
             }
             if let Ok(Err(_)) = tokio::time::timeout(backoff, committed.changed()).await {

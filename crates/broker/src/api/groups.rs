@@ -6,6 +6,8 @@ pub(crate) mod group_admin;
 pub(crate) mod group_membership;
 pub(crate) mod offset_commit;
 pub(crate) mod offset_fetch;
+pub(crate) mod share_group;
+pub(crate) mod share_group_offsets;
 pub(crate) mod streams_groups;
 
 use chronik_coordinator::ClientInfo;

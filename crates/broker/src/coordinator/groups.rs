@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use chronik_coordinator::group::{GroupAction, GroupPosition, GroupShard, GroupType};
+use chronik_coordinator::share_state::SharePartitionKey;
 use chronik_metadata::MetadataImage;
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{ErrorCode, Offset};
@@ -19,6 +20,9 @@ impl ExecuteActions for GroupShard {
         for action in actions {
             match action {
                 GroupAction::Report(rebalance) => broker.add_rebalance(&rebalance),
+                GroupAction::SettleSharePartitions(group) => {
+                    crate::share_groups::resume(broker, group)
+                }
             }
         }
     }
@@ -39,6 +43,16 @@ impl GroupCoordinator {
         for shard in self.loaded_shards() {
             shard.state.lock().await.shard.states().for_each(|(kind, state)| visit(kind, state));
         }
+    }
+
+    /// The initialized share partitions of the groups in the loaded shards, sorted.
+    pub async fn share_partitions(&self, image: &MetadataImage) -> Vec<SharePartitionKey> {
+        let mut keys = Vec::new();
+        for shard in self.loaded_shards() {
+            keys.extend(shard.state.lock().await.shard.share_partitions(image));
+        }
+        keys.sort();
+        keys
     }
 
     /// Appends a marker to a partition of `__consumer_offsets`, and applies it to the offsets of the loaded

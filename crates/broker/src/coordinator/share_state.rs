@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_coordinator::share_state::{
-    Outcome, RequiredOffset, SharePosition, ShareStateShard, StateRequest, StateRequests,
+    Outcome, RequiredOffset, ShareStateShard, StateRequest, StateRequests,
 };
 use chronik_peer::Message;
 use chronik_types::{ErrorCode, PartitionId};
@@ -61,16 +61,6 @@ impl ShareCoordinator {
             }
         }
         outcomes
-    }
-
-    /// The share partitions in the loaded shards that have a start offset, sorted by key.
-    pub async fn positions(&self) -> Vec<SharePosition> {
-        let mut positions = Vec::new();
-        for shard in self.loaded_shards() {
-            positions.extend(shard.state.lock().await.shard.positions());
-        }
-        positions.sort_by(|a, b| a.key.cmp(&b.key));
-        positions
     }
 
     /// Calls [`ShareCoordinator::prune`] regularly.

@@ -13,6 +13,7 @@ mod tests;
 pub(crate) mod unread;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::{OPERATIONS_LEVEL, RECORD_VERSION};
@@ -77,17 +78,18 @@ pub(crate) fn is_measured(broker: &Broker) -> bool {
 
 impl LagMeter {
     /// The lags of all groups. Those of one group follow each other, by topic.
-    pub async fn measure(&self, broker: &Broker) -> Vec<PartitionLag> {
+    pub async fn measure(&self, broker: &Arc<Broker>) -> Vec<PartitionLag> {
         if !is_measured(broker) {
             return Vec::new();
         }
         let image = broker.committed.borrow().image.clone();
         let committed = broker.groups.positions(&image).await.into_iter().map(|one| (one, 0));
-        let of_queues = broker.share_state.positions().await.into_iter().filter_map(|one| {
-            let (group, tp) = (one.key.group, one.key.tp);
-            let topic = image.topic(tp.topic_id)?.name.clone();
-            Some((GroupPosition { group, topic, tp, offset: one.start }, one.completed))
-        });
+        let of_queues =
+            crate::share_groups::positions(broker).await.into_iter().filter_map(|one| {
+                let (group, tp) = (one.key.group, one.key.tp);
+                let topic = image.topic(tp.topic_id)?.name.clone();
+                Some((GroupPosition { group, topic, tp, offset: one.start }, one.completed))
+            });
         let positions: Vec<(GroupPosition, i64)> = committed.chain(of_queues).collect();
         let mut by_leader: BTreeMap<BrokerId, BTreeSet<Position>> = BTreeMap::new();
         // A fenced broker remains the leader of partitions with one replica.
@@ -160,4 +162,27 @@ async fn call(
     let request = (kind::DESCRIBE_UNREAD, request);
     let response = control::call(broker.controller.peers(), leader, request, None, deadline).await;
     control::decode_response(kind::UNREAD, &response.ok()?).ok()
+}
+
+/// The high watermarks of the partitions whose leaders respond.
+pub(crate) async fn high_watermarks(
+    broker: &Broker,
+    partitions: &[TopicPartition],
+) -> BTreeMap<TopicPartition, Offset> {
+    let image = broker.committed.borrow().image.clone();
+    let mut by_leader: BTreeMap<BrokerId, BTreeSet<Position>> = BTreeMap::new();
+    for tp in partitions {
+        if let Some(state) = image.partition(*tp).filter(|state| image.is_active(state.leader)) {
+            // No record follows this offset, so none is read.
+            by_leader.entry(state.leader).or_default().insert((*tp, Offset(i64::MAX)));
+        }
+    }
+    let known = HashMap::new();
+    let requests = by_leader.into_iter().map(|(leader, at)| request(broker, leader, at, &known));
+    join_all(requests)
+        .await
+        .into_iter()
+        .flatten()
+        .map(|((tp, _), unread)| (tp, unread.end))
+        .collect()
 }

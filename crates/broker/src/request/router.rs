@@ -120,6 +120,11 @@ handlers! {
     DescribeTopicPartitions => topics::describe_topic_partitions::handle;
     ShareFetch => records::share_fetch::handle;
     ShareAcknowledge => records::share_acknowledge::handle;
+    ShareGroupHeartbeat => groups::share_group::heartbeat;
+    ShareGroupDescribe => groups::share_group::describe;
+    DescribeShareGroupOffsets => groups::share_group_offsets::describe;
+    AlterShareGroupOffsets => groups::share_group_offsets::alter;
+    DeleteShareGroupOffsets => groups::share_group_offsets::delete;
     AddRaftVoter => cluster::raft_voters::add;
     RemoveRaftVoter => cluster::raft_voters::remove;
     StreamsGroupHeartbeat => groups::streams_groups::heartbeat;

@@ -7,6 +7,8 @@
     reason = "a failed expectation ends the test"
 )]
 
+use std::collections::BTreeSet;
+
 use chronik_coordinator::share_state::{
     InitialState, StoredDelivery, StoredRange, coordinator_epoch,
 };
@@ -49,15 +51,12 @@ async fn the_first_initializations_create_the_topic_and_reach_all_brokers() {
     let tp = |partition| TopicPartition { topic_id, partition };
     let unknown = SharePartitionKey { group: "g".into(), tp: tp(0) };
     assert_eq!(describe(cluster.broker(1), unknown).await, Ok(None));
-    join_all((0..20).map(|partition| initialize(&cluster, tp(partition)))).await;
-    let mut keys = Vec::new();
-    for id in 1..=3 {
-        let positions = cluster.broker(id).share_state.positions().await;
-        assert!(!positions.is_empty(), "broker {id}");
-        keys.extend(positions.into_iter().map(|position| (id, position.key)));
-    }
-    assert_eq!(keys.len(), 20);
-    let (id, key) = &keys[0];
+    let keys = join_all((0..20).map(|partition| initialize(&cluster, tp(partition)))).await;
+    let leaders: BTreeSet<_> =
+        keys.iter().filter_map(|key| leader_of(cluster.broker(1), key)).collect();
+    assert_eq!(leaders.len(), 3);
+    let key = &keys[7];
+    let id = leader_of(cluster.broker(1), key).unwrap().0;
     let texts =
         [format!("g:{topic_id}:{}", key.tp.partition), format!(":{topic_id}:0"), "g:t:0".into()];
     let coordinator_keys = texts.map(Into::into).into();
@@ -66,10 +65,10 @@ async fn the_first_initializations_create_the_topic_and_reach_all_brokers() {
     let (_, response) = decode_response::<FindCoordinatorRequest<'_>>(&frame, 6).unwrap();
     let found = response.coordinators.iter().map(|found| (found.node_id, found.error_code));
     let invalid = (-1, ErrorCode::InvalidRequest.code());
-    assert_eq!(Vec::from_iter(found), [(*id, 0), invalid, invalid]);
+    assert_eq!(Vec::from_iter(found), [(id, 0), invalid, invalid]);
     cluster.delete_topic("jobs");
     let removed = async {
-        while !cluster.broker(*id).share_state.positions().await.is_empty() {
+        while describe(cluster.broker(1), key.clone()).await != Ok(None) {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     };

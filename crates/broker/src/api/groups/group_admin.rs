@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use chronik_coordinator::ClientInfo;
+use chronik_coordinator::group::GroupShard;
+use chronik_coordinator::{ClientInfo, Request};
 use chronik_protocol::messages::{
     DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest, DescribeGroupsResponse,
     ListGroupsRequest, ListGroupsResponse, ListedGroup, OffsetDeleteRequest, OffsetDeleteResponse,
@@ -14,6 +15,7 @@ use chronik_types::ErrorCode;
 
 use crate::Broker;
 use crate::request::context::RequestContext;
+use crate::share_groups;
 
 /// All operations on a group as Kafka's bit field: read, delete, describe, describe configs, alter
 /// configs. Without an authorizer every client can perform them.
@@ -72,7 +74,13 @@ pub(crate) async fn delete(
     let groups: BTreeSet<_> = request.groups_names.into_iter().collect();
     for group in groups {
         let one = DeleteGroupsRequest { groups_names: vec![group.clone()] };
-        let deleted = broker.groups.request(broker, ctx.into(), &group, &one).await;
+        // A share group loses its state first.
+        let deleted = match share_groups::delete(broker, &Arc::from(&*group), None).await {
+            Ok(_) | Err(ErrorCode::GroupIdNotFound | ErrorCode::InvalidGroupId) => {
+                broker.groups.request(broker, ctx.into(), &group, &one).await
+            }
+            Err(code) => Request::<GroupShard>::error_response(&one, code, ctx.version),
+        };
         response.results.extend(deleted.results);
     }
     response

@@ -1,6 +1,7 @@
 //! Minute summaries: traffic, lag, request phases and disk syncs of this node. An idle node has none.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_journal::Durations;
@@ -56,7 +57,7 @@ pub(crate) struct Summarizer {
 
 impl Summarizer {
     /// The summary of the time since the last call; `None` if the node was idle.
-    pub async fn take(&mut self, broker: &Broker) -> Option<Summary> {
+    pub async fn take(&mut self, broker: &Arc<Broker>) -> Option<Summary> {
         let lags = broker.monitoring.lag.measure(broker).await;
         let image = broker.committed.borrow().image.clone();
         let objects = self.objects.take(&broker.monitoring.metrics.traffic.topics(&image), &lags);

@@ -1,0 +1,221 @@
+//! The state of share groups: initializes, resets and deletes the share partitions that the group coordinator lists.
+//!
+//! ```text
+//! group records the intention ─► replicated ─► state is replaced ─► group records the result
+//! ```
+//!
+//! **Invariants**
+//! - One task at a time changes the state of a group. Otherwise a slow deletion could remove the next initialization.
+//! - Each step can be repeated, so a new coordinator continues from the record of the group.
+//!
+//! **Not here:** the lists (`chronik_coordinator::group`), the state itself (`share_state`).
+
+mod locks;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_coordinator::group::{ChangeSharePartitions, ShareChange, SharePartitions};
+use chronik_coordinator::share_state::{
+    InitialState, Replace, SharePartitionKey, SharePosition, StateSummary, coordinator_epoch,
+};
+use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
+use futures_util::future::join_all;
+
+pub(crate) use locks::GroupLocks;
+
+use crate::coordinator::internal_client;
+use crate::{Broker, share_state};
+
+/// The wait before unfinished work is attempted again.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// The share partitions of one task that have an operation at a time.
+const OPERATIONS_AT_ONCE: usize = 5_000;
+
+/// Completes the initializations and deletions of a group, in the background, while this broker is its coordinator.
+pub(crate) fn resume(broker: &Arc<Broker>, group: Arc<str>) {
+    let weak = Arc::downgrade(broker);
+    tokio::spawn(async move {
+        while let Some(broker) = weak.upgrade() {
+            let locked = broker.share_group_locks.lock(&group).await;
+            let Err(code) = settle(&broker, &group, ShareChange::None).await else { return };
+            drop(locked);
+            let coordinator = coordinator_epoch(&broker.committed.borrow().image, &group);
+            if code == ErrorCode::GroupIdNotFound
+                || coordinator.is_none_or(|(node, _)| node != broker.options.node_id)
+            {
+                return;
+            }
+            if broker.monitoring.client_log.allows(&*broker.env.clock) {
+                tracing::warn!(?group, %code, "share partitions not initialized or deleted, retrying");
+            }
+            drop(broker);
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+    });
+}
+
+/// Replaces the state of partitions of an empty group by these start offsets. Creates the group if necessary.
+///
+/// # Errors
+/// The error for the client. Some partitions can have been reset.
+pub(crate) async fn reset(
+    broker: &Arc<Broker>,
+    group: &Arc<str>,
+    offsets: &BTreeMap<TopicPartition, Option<Offset>>,
+) -> Result<(), ErrorCode> {
+    let _locked = broker.share_group_locks.lock(group).await;
+    let partitions: Vec<_> = offsets.keys().copied().collect();
+    let lists = settle(broker, group, ShareChange::Reset(&partitions)).await?;
+    let reset = |key: SharePartitionKey| {
+        let start = offsets.get(&key.tp).copied().flatten();
+        let new = InitialState { group_epoch: lists.group_epoch, start };
+        overwrite(broker, key, lists.coordinator_epoch, Some(new))
+    };
+    for_each(keys(group, &partitions), reset).await.into_iter().collect()
+}
+
+/// Deletes the state of an empty group for these topics, or for all. Returns the topics that had state.
+///
+/// # Errors
+/// The error for the client. A deletion that has begun continues.
+pub(crate) async fn delete(
+    broker: &Arc<Broker>,
+    group: &Arc<str>,
+    topics: Option<&[TopicId]>,
+) -> Result<Vec<TopicId>, ErrorCode> {
+    let _locked = broker.share_group_locks.lock(group).await;
+    settle(broker, group, ShareChange::Delete(topics)).await.map(|lists| lists.deleting)
+}
+
+/// The partitions that a group can assign.
+///
+/// # Errors
+/// GROUP_ID_NOT_FOUND unless it is a share group, or the error of the coordinator.
+pub(crate) async fn initialized(
+    broker: &Arc<Broker>,
+    group: &str,
+) -> Result<Vec<TopicPartition>, ErrorCode> {
+    change(broker, group, ShareChange::None).await.map(|lists| lists.initialized)
+}
+
+/// The state of partitions of a group, in the same order.
+pub(crate) async fn describe(
+    broker: &Arc<Broker>,
+    group: &Arc<str>,
+    partitions: &[TopicPartition],
+) -> Vec<Result<Option<StateSummary>, ErrorCode>> {
+    for_each(keys(group, partitions), |key| share_state::describe(broker, key)).await
+}
+
+/// The share partitions of the groups that this broker coordinates, sorted by key. Those without a start offset are omitted,
+/// and so are those whose state is unavailable.
+pub(crate) async fn positions(broker: &Arc<Broker>) -> Vec<SharePosition> {
+    let position = |key: SharePartitionKey| async move {
+        let summary = share_state::describe(broker, key.clone()).await.ok()??;
+        Some(SharePosition { key, start: summary.start?, completed: summary.completed })
+    };
+    let image = broker.committed.borrow().image.clone();
+    let keys = broker.groups.share_partitions(&image).await;
+    for_each(keys, position).await.into_iter().flatten().collect()
+}
+
+async fn change(
+    broker: &Arc<Broker>,
+    group_id: &str,
+    change: ShareChange<'_>,
+) -> Result<SharePartitions, ErrorCode> {
+    let request = ChangeSharePartitions { group_id, change };
+    broker.groups.request(broker, internal_client(), group_id, &request).await
+}
+
+/// Changes the lists of a group, and carries out its deletions and initializations. Returns the lists after `first`.
+async fn settle(
+    broker: &Arc<Broker>,
+    group: &Arc<str>,
+    first: ShareChange<'_>,
+) -> Result<SharePartitions, ErrorCode> {
+    let lists = change(broker, group, first).await?;
+    let SharePartitions { group_epoch, coordinator_epoch, .. } = lists;
+    let mut failure = None;
+
+    let image = broker.committed.borrow().image.clone();
+    // The share coordinator removes the state of topics that no longer exist.
+    let topics = lists.deleting.iter().filter_map(|id| image.topic(*id));
+    let obsolete: Vec<_> = topics
+        .flat_map(|topic| {
+            let indexes = topic.partitions.iter();
+            indexes.map(|(partition, _)| TopicPartition { topic_id: topic.id, partition })
+        })
+        .collect();
+    let delete = |key| overwrite(broker, key, coordinator_epoch, None);
+    let mut remaining = BTreeSet::new();
+    for (tp, result) in obsolete.iter().zip(for_each(keys(group, &obsolete), delete).await) {
+        if let Err(code) = result {
+            failure = Some(code);
+            remaining.insert(tp.topic_id);
+        }
+    }
+    let (mut deleted, mut new) = (lists.deleting.clone(), lists.initializing.clone());
+    deleted.retain(|topic| !remaining.contains(topic));
+    new.retain(|tp| !remaining.contains(&tp.topic_id));
+
+    let state = Some(InitialState { group_epoch, start: None });
+    let initialization = Replace { coordinator_epoch, expected: None, new: state };
+    let initialize = |key| share_state::replace(broker, key, initialization.clone());
+    let mut initialized = Vec::new();
+    for (tp, result) in new.iter().zip(for_each(keys(group, &new), initialize).await) {
+        match result {
+            // An earlier attempt has created the state.
+            Ok(()) | Err(ErrorCode::FencedStateEpoch) => initialized.push(*tp),
+            Err(code) => failure = Some(client_code(code)),
+        }
+    }
+
+    if !deleted.is_empty() || !initialized.is_empty() {
+        let (deleted, initialized) = (&deleted[..], &initialized[..]);
+        change(broker, group, ShareChange::Done { coordinator_epoch, deleted, initialized })
+            .await?;
+    }
+    failure.map_or(Ok(lists), Err)
+}
+
+/// Resets or deletes a share partition, whichever state it has.
+async fn overwrite(
+    broker: &Arc<Broker>,
+    key: SharePartitionKey,
+    coordinator_epoch: LeaderEpoch,
+    new: Option<InitialState>,
+) -> Result<(), ErrorCode> {
+    let expected = share_state::describe(broker, key.clone()).await?.map(|summary| summary.epoch);
+    let replace = Replace { coordinator_epoch, expected, new };
+    share_state::replace(broker, key, replace).await.map_err(client_code)
+}
+
+/// The failures of the share state are temporary, so clients get a code that they retry.
+fn client_code(code: ErrorCode) -> ErrorCode {
+    match code {
+        ErrorCode::FencedLeaderEpoch => ErrorCode::NotCoordinator,
+        _ => ErrorCode::CoordinatorNotAvailable,
+    }
+}
+
+fn keys(group: &Arc<str>, partitions: &[TopicPartition]) -> Vec<SharePartitionKey> {
+    partitions.iter().map(|tp| SharePartitionKey { group: Arc::clone(group), tp: *tp }).collect()
+}
+
+/// Runs an operation for each key, concurrently, so that they share messages and batches.
+async fn for_each<F: Future>(
+    keys: Vec<SharePartitionKey>,
+    operation: impl Fn(SharePartitionKey) -> F,
+) -> Vec<F::Output> {
+    let mut results = Vec::with_capacity(keys.len());
+    for part in keys.chunks(OPERATIONS_AT_ONCE) {
+        let operations: Vec<_> = part.iter().cloned().map(&operation).collect();
+        results.extend(join_all(operations).await);
+    }
+    results
+}
