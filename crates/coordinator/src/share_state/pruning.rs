@@ -104,6 +104,7 @@ impl ShareStateShard {
         }
         if !effects.records.is_empty() {
             self.timers.set(timer, ctx.now.monotonic);
+            effects.release = Release::WhenReplicated;
         }
         effects
     }
