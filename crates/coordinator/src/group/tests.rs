@@ -6,4 +6,5 @@ mod property;
 mod rules;
 mod scenario;
 mod share;
+mod streams;
 pub(crate) mod transactions;
