@@ -85,8 +85,10 @@ impl Selection {
         self.config.throttle(delivery.count, delivery.batch_len)
     }
 
-    /// Adds as many offsets as the limits permit. `may_split` is set at the start of a batch.
-    fn add(&mut self, span: &Span, delivery: &Delivery, is_new: bool, may_split: bool) {
+    /// Adds as many offsets as the limits permit. `may_split` is set at the start of a batch. As in Kafka, a range
+    /// also ends with the window.
+    fn add(&mut self, span: &Span, delivery: &Delivery, window_end: Offset, may_split: bool) {
+        let is_new = span.start >= window_end;
         if let Some(max) = self.throttle(delivery).filter(|_| self.throttled_count.is_none()) {
             self.throttled_count = Some(delivery.count);
             self.limits.max_records = self.limits.max_records.min(max);
@@ -106,6 +108,7 @@ impl Selection {
         match self.selected.last_mut() {
             Some(last)
                 if (last.offsets.end, last.delivery_count) == (offsets.start, delivery_count)
+                    && span.start != window_end
                     && (is_exact || !may_split || last.records() < batch_size) =>
             {
                 last.offsets.end = offsets.end;
@@ -165,7 +168,7 @@ impl SharePartition {
                 selection.limits.max_records = 0;
                 return;
             }
-            selection.add(&span, delivery, span.start >= end, span.start == offsets.start);
+            selection.add(&span, delivery, end, span.start == offsets.start);
         }
     }
 
