@@ -16,7 +16,10 @@ mod requests;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{ConfigChange, IncrementalAlterConfigs, Request, ResourceName, Response};
+use chronik_controller::{
+    ConfigChange, FeatureUpdate, IncrementalAlterConfigs, Request, ResourceName, Response,
+    UpdateFeatures,
+};
 use chronik_coordinator::share_state::{
     InitialState, Replace, SharePartitionKey, coordinator_epoch,
 };
@@ -63,6 +66,11 @@ impl Queue {
     }
 
     async fn without_group(cluster: Cluster, replicas: &[i32]) -> Self {
+        let updates =
+            vec![FeatureUpdate { name: "share.version".into(), level: 2, upgrade_type: 1 }];
+        cluster
+            .controller
+            .handle(Request::UpdateFeatures(UpdateFeatures { updates, validate_only: false }));
         cluster.create_topic(CONSUMER_OFFSETS, 1, &[1]);
         cluster.create_topic(SHARE_GROUP_STATE, 1, &[1]);
         let topic_id = cluster.create_topic(TOPIC, 1, replicas);
@@ -112,11 +120,12 @@ impl Queue {
         replicated(self.leader(), self.tp, end).await;
     }
 
+    /// Sets keys of the group. An empty value deletes its key.
     fn configure(&self, configs: &[(&str, &str)]) {
         let resource = ResourceName { resource_type: 32, name: GROUP.into() };
         let set = |(name, value): &(&str, &str)| ConfigChange {
             name: (*name).into(),
-            operation: 0,
+            operation: value.is_empty().into(),
             value: Some((*value).into()),
         };
         let resources = vec![(resource, configs.iter().map(set).collect())];

@@ -1,5 +1,6 @@
 //! Delivery of records: acquisition, waiting, settings, and records that are not for the group.
 
+use chronik_log::TransactionStart;
 use chronik_protocol::batch::BatchBuilder;
 use chronik_protocol::validate::validate_batch;
 use chronik_types::{LeaderEpoch, ProducerEpoch, ProducerId, Timestamp, TransactionProtocol};
@@ -72,20 +73,20 @@ async fn a_fetch_locks_nothing_while_it_waits_for_its_minimum_of_bytes() {
 }
 
 #[tokio::test]
-async fn an_expired_record_returns_after_the_retry_delay_and_a_renewed_one_does_not() {
+async fn a_renewed_lock_expires_and_its_record_returns_after_the_retry_delay() {
     let lock = [
         ("group.share.record.lock.duration.ms", "1000"),
         ("group.share.min.record.lock.duration.ms", "1000"),
     ];
     let queue = Queue::on(Cluster::with_group_settings(&lock).await, &[1]).await;
-    queue.configure(&[("share.retry.delay.ms", "300")]);
+    queue.configure(&[("share.retry.delay.ms", "300"), ("share.record.lock.duration.ms", "60000")]);
     queue.produce("a", 2).await;
     let (mut first, mut second) = (queue.member("first"), queue.member("second"));
-    let started = tokio::time::Instant::now();
     assert_eq!(first.fetch(&[]).await, [(0, 1, 1)]);
-    // The renewal uses the new duration.
-    queue.configure(&[("share.record.lock.duration.ms", "60000")]);
-    assert_eq!(first.acknowledge(&[(1, 1, RENEW)]).await, ErrorCode::None);
+    // The renewal uses the short default of the broker.
+    queue.configure(&[("share.record.lock.duration.ms", "")]);
+    let started = tokio::time::Instant::now();
+    assert_eq!(first.acknowledge(&[(0, 0, RENEW)]).await, ErrorCode::None);
     assert_eq!(second.fetch(&[]).await, [(0, 0, 2)]);
     assert!((1_300..LONG_WAIT_MS.unsigned_abs().into()).contains(&started.elapsed().as_millis()));
     assert_eq!(first.acknowledge(&[(0, 0, ACCEPT)]).await, ErrorCode::InvalidRecordState);
@@ -118,8 +119,13 @@ async fn a_new_share_partition_starts_at_the_configured_position() {
             queue.append(with_rules(&queue, BatchBuilder::new(), time, "old")).await;
         }
         let mut member = queue.member("first");
-        let response = member.fetch_within(&[], 300).await;
-        assert_eq!(partition_error(&response), ErrorCode::UnknownServerError, "it has no state");
+        let has_no_state = async {
+            let error = ErrorCode::UnknownServerError.code();
+            while partitions(&member.fetch_within(&[], 20).await)
+                .all(|part| part.error_code != error)
+            {}
+        };
+        tokio::time::timeout(Duration::from_secs(20), has_no_state).await.expect("an error");
         queue.reset(None).await;
         let (ranges, ()) = tokio::join!(member.fetch(&[]), async {
             queue.wait_for_start(expected).await;
@@ -138,13 +144,19 @@ async fn markers_and_aborted_records_are_archived_and_open_transactions_wait() {
     queue.configure(&[("share.isolation.level", "read_committed")]);
     let (broker, now) = (queue.leader(), queue.leader().env.clock.wall());
     let partition = broker.partitions.by_id(queue.tp).unwrap();
-    let produce = async |producer, value| {
+    let produce = |producer, value| {
         let builder =
             BatchBuilder::new().producer(ProducerId(producer), ProducerEpoch(0), 0).transactional();
         let batch = with_rules(&queue, builder, now, value);
-        let mut permit =
-            broker.admit_client(batch.batch.len(), broker.deadline(LONG_WAIT_MS)).await.unwrap();
-        partition.append(&mut permit, batch, chronik_log::AppendOrigin::Coordinator).unwrap();
+        let start = TransactionStart {
+            producer_id: ProducerId(producer),
+            producer_epoch: ProducerEpoch(0),
+            first_sequence: 0,
+            protocol: TransactionProtocol::V1,
+        };
+        let guard = partition.begin_verification(&start).unwrap().unwrap();
+        assert!(partition.log.confirm_verification(guard, 1));
+        append_to(broker, &partition, batch).unwrap();
     };
     let end = async |producer, is_commit| {
         let marker = TransactionMarker {
@@ -156,15 +168,15 @@ async fn markers_and_aborted_records_are_archived_and_open_transactions_wait() {
             is_commit,
             protocol: TransactionProtocol::V1,
             coordinator_epoch: 1,
-            prepare_offset: None,
+            prepare_offset: Some(Offset(producer)),
         };
         assert_eq!(
             markers::write(broker, vec![marker], broker.deadline(LONG_WAIT_MS)).await,
             [Ok(())]
         );
     };
-    produce(1, "aborted").await;
-    produce(2, "committed").await;
+    produce(1, "aborted");
+    produce(2, "committed");
     end(1, false).await;
     let mut member = queue.member("first");
     let (response, ()) = tokio::join!(member.fetch_within(&[], LONG_WAIT_MS), async {

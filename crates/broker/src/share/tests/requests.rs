@@ -92,6 +92,12 @@ async fn invalid_requests_get_the_errors_of_kafka() {
     let response = member.fetch_within(&[(0, 0, RENEW)], 0).await;
     assert_eq!(code(response.responses[0].partitions[0].acknowledge_error_code), InvalidRequest);
     assert_eq!(queue.summary().unwrap().in_flight, 5);
+    let updates = vec![FeatureUpdate { name: "share.version".into(), level: 0, upgrade_type: 3 }];
+    queue
+        .cluster
+        .controller
+        .handle(Request::UpdateFeatures(UpdateFeatures { updates, validate_only: false }));
+    assert_eq!(member.acknowledge(&[(0, 0, ACCEPT)]).await, ErrorCode::UnsupportedVersion);
     queue.cluster.stop().await;
 }
 
