@@ -29,11 +29,19 @@ chronik_types::define_mutations! {
 mod tests {
     use chronik_types::mutations::is_detected_by;
 
+    use crate::group::tests::consumer;
     use crate::{group, share_state, transaction};
 
     #[test]
     fn every_mutation_is_detected_by_a_test() {
-        let detected_by: [(&str, fn()); 4] = [
+        let detected_by: [(&str, fn()); 11] = [
+("free_partitions_during_revocation", consumer::scenario::scenarios),
+("reject_epoch_zero", consumer::scenario::scenarios),
+("accept_previous_epoch_without_partitions", consumer::scenario::scenarios),
+("accept_commit_for_moved_partition", consumer::scenario::scenarios),
+("skip_delayed_assignment", consumer::scenario::scenarios),
+("show_epoch_before_replicated", consumer::rules::a_heartbeat_waits_only_for_the_records_of_its_own_group),
+("take_type_from_first_key", consumer::rules::the_last_group_record_decides_the_type_and_other_records_get_tombstones),
             (
                 "fence_during_prepare",
                 transaction::tests::rules::end_txn_depends_on_state_protocol_and_epoch,

@@ -1,5 +1,6 @@
 //! Tests of group shards: text scenarios, random operations and individual rules.
 
+pub(crate) mod consumer;
 mod golden;
 mod harness;
 mod property;

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use chronik_protocol::messages::*;
-use chronik_types::{ErrorCode, Offset, ProducerId};
+use chronik_protocol::records::{ConsumerProtocolAssignment, RecordKey, decode_consumer_protocol};
+use chronik_types::{ErrorCode, Offset, ProducerId, TopicPartition};
 
 use super::harness::{Event, Harness, join_request};
 use crate::group::record::{self, DecodedRecord};
@@ -17,20 +18,27 @@ use crate::transaction::ProducerIdentity;
 use crate::{AppendFailure, CompletedResponse, Record, Shard as _};
 
 #[derive(Clone, Default)]
-struct Client {
-    member: String,
-    generation: i32,
-    instance: Option<String>,
+pub(super) struct Client {
+    pub(super) member: String,
+    /// The generation or member epoch.
+    pub(super) generation: i32,
+    pub(super) instance: Option<String>,
+    /// The last assignment in the consumer protocol.
+    pub(super) assigned: Vec<TopicPartition>,
 }
 
-struct Scenario {
-    harness: Harness,
-    clients: BTreeMap<String, Client>,
+pub(super) struct Scenario {
+    pub(super) harness: Harness,
+    pub(super) clients: BTreeMap<String, Client>,
 }
 
 #[test]
 fn scenarios() {
-    scenarios::check("group", || {
+    check("group");
+}
+
+pub(super) fn check(folder: &str) {
+    scenarios::check(folder, || {
         let mut scenario = Scenario { harness: Harness::new(), clients: BTreeMap::new() };
         move |command: &str| {
             let trace = scenario.run(command);
@@ -70,12 +78,12 @@ impl Scenario {
             }
             "delete-topic" => self.harness.delete_topic(name),
             "recreate-topic" => self.harness.recreate_topic(name),
-            other => panic!("no command {other}"),
+            other => self.consumer_command(other, name, arguments),
         };
         self.trace(&events)
     }
 
-    fn client(&mut self, name: &str, arguments: &mut Arguments<'_>) -> Client {
+    pub(super) fn client(&mut self, name: &str, arguments: &mut Arguments<'_>) -> Client {
         let client = self.clients.entry(name.to_owned()).or_default();
         if let Some(member) = arguments.take("member") {
             client.member = if member == "none" { String::new() } else { full_id(member) };
@@ -104,17 +112,28 @@ impl Scenario {
         request.session_timeout_ms = arguments.number("session", 10_000);
         request.rebalance_timeout_ms = arguments.number("rebalance", 60_000);
         request.group_instance_id = client.instance.as_deref().map(Into::into);
+        if let Some(owned) = arguments.take("owned").map(|owned| self.harness.partitions(owned)) {
+            request.protocols[0].metadata =
+                self.harness.classic_subscription(protocols[0].1, &owned).into();
+        }
         let member_uuid = self.harness.uuid();
         self.harness.send(name, version, &JoinGroup { request: &request, member_uuid })
     }
 
+    /// An assignment is text, or `USER_DATA@PARTITIONS` for the encoding of consumers.
     fn sync(&mut self, name: &str, mut arguments: Arguments<'_>) -> Vec<Event> {
         let client = self.client(name, &mut arguments);
         let version = i16::try_from(arguments.number("v", 5)).unwrap();
         let assignments =
             arguments.pairs.iter().map(|(to, assignment)| SyncGroupRequestAssignment {
                 member_id: self.clients[*to].member.clone().into(),
-                assignment: assignment.as_bytes().to_vec().into(),
+                assignment: match assignment.split_once('@') {
+                    Some((data, list)) => self
+                        .harness
+                        .classic_assignment(&self.harness.partitions(list), data.as_bytes())
+                        .into(),
+                    None => assignment.as_bytes().to_vec().into(),
+                },
             });
         let request = SyncGroupRequest {
             group_id: "g".into(),
@@ -271,12 +290,16 @@ impl Scenario {
                 Event::AppendFailed => "the append fails".to_owned(),
                 Event::Action(GroupAction::Report(rebalance)) => format!("event: {rebalance}"),
                 Event::Action(action) => format!("{action:?}"),
-                Event::Record(record) => format!("record {}", record_text(record)),
+                Event::Record(record) => match RecordKey::decode(&record.key).unwrap().version() {
+                    ..=RecordKey::GROUP_METADATA => format!("record {}", record_text(record)),
+                    kind => format!("record {}", self.consumer_record_text(kind, record)),
+                },
                 Event::Response(name, response) => {
                     if let Some(response) = response.get() {
                         self.update_client(name, response);
                     }
-                    format!("{name} <- {}", response_text(response))
+                    let text = self.consumer_response_text(response);
+                    format!("{name} <- {}", text.unwrap_or_else(|| response_text(response)))
                 }
             };
             writeln!(out, "  {}", short_ids(&line)).unwrap();
@@ -299,12 +322,22 @@ const UUID_ZEROS: &str = "-00000000-0000-0000-0000-00000000000";
 
 /// Replaces the UUID at the end of member IDs by its last digit.
 fn short_ids(text: &str) -> String {
-    text.replace(UUID_ZEROS, "-")
+    text.replace(UUID_ZEROS, "-").replace(&"A".repeat(20), "id-")
 }
 
 fn full_id(short: &str) -> String {
-    let (name, digit) = short.rsplit_once('-').unwrap();
+    let Some((name, digit)) = short.rsplit_once('-') else { return short.to_owned() };
     format!("{name}{UUID_ZEROS}{digit}")
+}
+
+fn assignment_text(bytes: &[u8]) -> String {
+    let Ok(assignment) = decode_consumer_protocol::<ConsumerProtocolAssignment<'_>>(bytes) else {
+        return String::from_utf8_lossy(bytes).into_owned();
+    };
+    let partitions = assignment.assigned_partitions.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|partition| format!("{}-{partition}", topic.topic))
+    });
+    partitions.collect::<Vec<_>>().join(",")
 }
 
 fn record_text(record: &Record) -> String {
@@ -324,9 +357,10 @@ fn record_text(record: &Record) -> String {
         }
         DecodedRecord::Group { group, .. } => {
             let value = classic::record::decode(&group, record.value.as_ref().unwrap()).unwrap();
-            let members = value.members.iter().map(|member| {
-                format!("{}={:?}", member.id, String::from_utf8_lossy(&member.assignment))
-            });
+            let members = value
+                .members
+                .iter()
+                .map(|member| format!("{}={:?}", member.id, assignment_text(&member.assignment)));
             format!(
                 "{group} generation {} protocol {} leader {} since {} members [{}]",
                 value.generation,
@@ -339,7 +373,7 @@ fn record_text(record: &Record) -> String {
     }
 }
 
-fn code(code: i16) -> &'static str {
+pub(super) fn code(code: i16) -> &'static str {
     ErrorCode::from_code(code).unwrap().name()
 }
 
@@ -349,7 +383,7 @@ fn response_text(response: &CompletedResponse) -> String {
     }
     if let Some(r) = response.get::<SyncGroupResponse<'static>>() {
         return match r.error_code {
-            0 => format!("sync: assigned {:?}", String::from_utf8_lossy(&r.assignment)),
+            0 => format!("sync: assigned {:?}", assignment_text(&r.assignment)),
             error => format!("sync: {}", code(error)),
         };
     }
@@ -439,7 +473,7 @@ fn admin_text(response: &CompletedResponse) -> String {
 
 fn description_text(group: &DescribedGroup<'static>) -> String {
     let members = group.members.iter().map(|member| {
-        let assignment = String::from_utf8_lossy(&member.member_assignment);
+        let assignment = assignment_text(&member.member_assignment);
         format!("{}={assignment:?}", member.member_id)
     });
     format!(
