@@ -48,4 +48,5 @@ pub fn coordinator_records(mut data: &[u8]) {
         let _ = groups.replay(Offset::ZERO, None, key, value.as_ref());
         let _ = transactions.replay(Offset::ZERO, None, key, value.as_ref());
     }
+    let _ = groups.end_replay();
 }

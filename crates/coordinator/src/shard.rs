@@ -57,7 +57,16 @@ pub trait Shard: Sized + Send + 'static {
     /// records are never in a transaction.
     fn end_transaction(&mut self, _producer: ProducerId, _is_committed: bool) {}
 
-    /// Starts to serve requests. The whole log must have been replayed.
+    /// Ends the replay of the whole log. A shard can decode values only now, because most are replaced by later
+    /// ones.
+    ///
+    /// # Errors
+    /// As [`Shard::replay`], with the offset of the record. The shard cannot be used.
+    fn end_replay(&mut self) -> Result<(), (Offset, ReplayError)> {
+        Ok(())
+    }
+
+    /// Starts to serve requests, after [`Shard::end_replay`].
     fn activate(&mut self, ctx: CallContext<'_>) -> Effects<Self::Action>;
 
     /// Handles a request, or rejects it if the shard is not active.

@@ -77,7 +77,8 @@ pub(super) async fn replay_log<S: ExecuteActions>(
         }
         at = fetched.next_offset;
     }
-    Ok(())
+    let ended = driver.state.lock().await.shard.end_replay();
+    ended.map_err(|(offset, error)| format!("offset {offset}: {error}"))
 }
 
 async fn decompress(broker: &Broker, bytes: Bytes) -> Result<BatchRecords<'static>, BatchError> {
@@ -97,7 +98,7 @@ fn replay_records<S: Shard>(shard: &mut S, records: &BatchRecords<'_>) -> Result
         let value = record.value.map(Bytes::copy_from_slice);
         match shard.replay(record.offset, producer, key, value.as_ref()) {
             Ok(()) => {}
-            // The record was written by a later version or for another group protocol.
+            // The record was written by a later version.
             Err(error @ ReplayError::UnknownType { .. }) => {
                 let offset = record.offset;
                 tracing::info!(topic = S::TOPIC, %offset, %error, "coordinator record skipped");

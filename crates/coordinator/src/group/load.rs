@@ -3,7 +3,7 @@
 //! Compaction removes intermediate states: a member can follow its assignment in the log, and a partition can
 //! appear to have two owners. Only the last values are consistent with each other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use bytes::Bytes;
 use chronik_protocol::records::RecordKey;
@@ -39,66 +39,77 @@ pub(super) struct StoredRecord {
     pub(super) value: Bytes,
 }
 
-/// The records of all group types during a load, by group and key.
+/// The records of all group types during a load, by key.
 #[derive(Debug, Default)]
-pub(super) struct LoadedRecords(BTreeMap<(GroupId, Bytes), StoredRecord>);
+pub(super) struct LoadedRecords(HashMap<Bytes, (GroupId, i16, Offset, Bytes)>);
 
 impl LoadedRecords {
-    /// Stores a record, or applies a tombstone.
-    ///
-    /// # Errors
-    /// When the record has an unknown type, or cannot be decoded.
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Stores a record with its group and kind, or applies a tombstone.
     pub(super) fn replay(
         &mut self,
         offset: Offset,
         (group, kind): (GroupId, i16),
         key: &[u8],
         value: Option<&Bytes>,
-    ) -> Result<(), ReplayError> {
-        let build = GroupType::of_record(kind).map(builder);
-        let build = build.ok_or(ReplayError::UnknownType(kind))?;
-        let key = Bytes::copy_from_slice(key);
-        let Some(value) = value.cloned() else {
-            self.0.remove(&(group, key));
-            return Ok(());
+    ) {
+        match value {
+            Some(value) => {
+                self.0.insert(Bytes::copy_from_slice(key), (group, kind, offset, value.clone()))
+            }
+            None => self.0.remove(key),
         };
-        let record = StoredRecord { offset, kind, key: key.clone(), value };
-        if !is_obsolete(&record) {
-            // The end of the load cannot fail.
-            build(&group, std::slice::from_ref(&record))?;
-        }
-        self.0.insert((group, key), record);
-        Ok(())
     }
 
     /// Gives each group its type. `groups` contains those with offsets.
-    pub(super) fn build(self, groups: &mut BTreeMap<GroupId, Group>) {
-        let mut records = self.0.into_iter().peekable();
-        while let Some(((id, _), first)) = records.next() {
-            let mut own = vec![first];
-            while let Some((_, record)) = records.next_if(|((group, _), _)| *group == id) {
-                own.push(record);
-            }
-            build_group(groups.entry(id).or_insert_with_key(|id| Group::simple(id.clone())), own);
+    ///
+    /// # Errors
+    /// When a value cannot be decoded.
+    pub(super) fn build(
+        self,
+        groups: &mut BTreeMap<GroupId, Group>,
+    ) -> Result<(), (Offset, ReplayError)> {
+        let mut by_group: HashMap<GroupId, Vec<StoredRecord>> =
+            HashMap::with_capacity(groups.len());
+        for (key, (group, kind, offset, value)) in self.0 {
+            by_group.entry(group).or_default().push(StoredRecord { offset, kind, key, value });
         }
+        for group in groups.values_mut() {
+            if let Some(records) = by_group.remove(&group.id) {
+                build_group(group, records)?;
+            }
+        }
+        for (id, records) in by_group.into_iter().collect::<BTreeMap<_, _>>() {
+            build_group(
+                groups.entry(id).or_insert_with_key(|id| Group::simple(id.clone())),
+                records,
+            )?;
+        }
+        Ok(())
     }
 }
 
-fn build_group(group: &mut Group, records: Vec<StoredRecord>) {
+fn build_group(
+    group: &mut Group,
+    mut records: Vec<StoredRecord>,
+) -> Result<(), (Offset, ReplayError)> {
+    records.sort_unstable_by(|one, other| one.key.cmp(&other.key));
     let group_type = type_of(group, &records);
-    let is_used = |record: &StoredRecord| {
-        GroupType::of_record(record.kind) == group_type && !is_obsolete(record)
+    let is_unused = |record: &mut StoredRecord| {
+        GroupType::of_record(record.kind) != group_type || is_obsolete(record)
     };
-    let (used, unused): (Vec<_>, Vec<_>) = records.into_iter().partition(is_used);
-    if let Some(build) = group_type.map(builder) {
-        match build(&group.id, &used) {
-            Ok(membership) => group.membership = membership,
-            Err(error) => assert_eq!(Some(error), None, "each record was decoded before"),
-        }
-    }
-    if !unused.is_empty() {
-        group.leftovers = Some(unused.into_iter().map(|record| record.key).collect());
-    }
+    let unused: Vec<_> = records.extract_if(.., is_unused).map(|record| record.key).collect();
+    group.leftovers = (!unused.is_empty()).then(|| unused.into());
+    let Some(build) = group_type.map(builder) else { return Ok(()) };
+    group.membership = build(&group.id, &records).map_err(|error| {
+        let fails =
+            |record: &&StoredRecord| build(&group.id, std::slice::from_ref(record)).is_err();
+        (records.iter().find(fails).map_or(Offset::UNKNOWN, |record| record.offset), error)
+    })?;
+    Ok(())
 }
 
 /// The type of the last group record.

@@ -77,7 +77,8 @@ impl Shard for GroupShard {
                 ReplayError::Inconsistent(format!("group {group} was written in a transaction")),
             ),
             DecodedRecord::Group { group, kind } => {
-                self.loaded.replay(offset, (group, kind), key, value)
+                self.loaded.replay(offset, (group, kind), key, value);
+                Ok(())
             }
             DecodedRecord::Offset { group: id, topic, partition, value } => {
                 if let Some(producer) = producer {
@@ -107,11 +108,15 @@ impl Shard for GroupShard {
         }
     }
 
+    fn end_replay(&mut self) -> Result<(), (Offset, ReplayError)> {
+        std::mem::take(&mut self.loaded).build(self.groups.committed_mut())
+    }
+
     fn activate(&mut self, ctx: CallContext<'_>) -> Effects {
         assert_eq!(self.phase, Phase::Loading, "a shard is loaded once");
+        assert!(self.loaded.is_empty(), "the replay has ended");
         self.phase = Phase::Active;
         self.topics = TopicHistory::starting_at(ctx.image.last_batch());
-        std::mem::take(&mut self.loaded).build(self.groups.committed_mut());
         self.call(ctx, |call, groups| {
             for group in groups.committed_mut().values_mut() {
                 group.membership.activate(call);

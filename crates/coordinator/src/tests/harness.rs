@@ -309,7 +309,7 @@ pub(crate) fn with_offsets(log: &[Logged]) -> impl Iterator<Item = (Offset, &Log
     (0..).map(Offset).zip(log)
 }
 
-/// Replays entries with their offsets.
+/// Replays a whole log, given as entries with their offsets.
 pub(crate) fn replay_at<'l>(
     shard: &mut impl Shard,
     log: impl IntoIterator<Item = (Offset, &'l Logged)>,
@@ -324,6 +324,7 @@ pub(crate) fn replay_at<'l>(
             }
         }
     }
+    shard.end_replay().unwrap();
 }
 
 /// The log after a compaction of its first `end` entries: of those, only the last record of each key remains.

@@ -425,6 +425,7 @@ proptest! {
         let value = value.map(|value| [&[0, version][..], &value].concat().into());
         let mut shard = GroupShard::new(super::harness::config());
         let _ = shard.replay(Offset::ZERO, None, &key, value.as_ref());
+        let _ = shard.end_replay();
         let _ = shard.activate(at(0));
         shard.check();
     }

@@ -217,10 +217,15 @@ fn a_heartbeat_response_does_not_wait_for_replication() {
 
 #[test]
 fn values_of_a_higher_version_are_called_newer() {
-    let mut shard = GroupShard::new(config());
-    for file in ["coordinator/offset-commit-4", "coordinator/group-metadata-3"] {
-        let key = chronik_golden::read(file, "key");
-        let error = shard.replay(Offset(0), None, &key, Some(&vec![0, 5].into())).unwrap_err();
+    let samples =
+        [("offset-commit-4", "key"), ("group-metadata-3", "key"), ("consumer-group-0", "key 3")];
+    for (file, sample) in samples {
+        let mut shard = GroupShard::new(config());
+        let key = chronik_golden::read(&format!("coordinator/{file}"), sample);
+        let replayed = shard.replay(Offset(7), None, &key, Some(&vec![0, 5].into()));
+        let ended = replayed.map_err(|error| (Offset(7), error)).and_then(|()| shard.end_replay());
+        let (offset, error) = ended.unwrap_err();
+        assert_eq!(offset, Offset(7));
         let text = error.to_string();
         assert!(text.contains("written by a newer version of Chronik (format 5;"), "{text}");
     }
