@@ -2,6 +2,7 @@
 //!
 //! The generation becomes the epoch and the other way round, and each member keeps its partitions.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use chronik_config_keys::GroupConfig;
@@ -50,12 +51,22 @@ pub(super) fn upgrade(
         let message = format!("Cannot convert the classic group {id} to a consumer group: {reason}. Stop its members first, or use group.protocol=classic.");
         GroupError::new(ErrorCode::GroupIdNotFound, message)
     })?;
-    let is_current = classic.state() == GroupState::Stable;
+    let is_current = classic.state() == GroupState::Stable && assigns_all(call.image, &members);
     group.change_type(call, consumers);
     if let Some(consumers) = group.get_mut::<ConsumerGroup>() {
         consumers.adopt(call, members, is_current);
     }
     Ok(())
+}
+
+/// Whether each subscribed partition is in a target. Even a stable classic group can have others: between the two
+/// rounds of a cooperative rebalance, and until its leader notices new partitions.
+fn assigns_all(image: &MetadataImage, members: &[Member]) -> bool {
+    let names: BTreeSet<_> =
+        members.iter().flat_map(|member| member.metadata.subscription.topics.iter()).collect();
+    let topics = names.into_iter().filter_map(|name| image.topic_named(name));
+    let subscribed: usize = topics.map(|topic| topic.partitions.len()).sum();
+    subscribed == members.iter().map(|member| member.target.len()).sum::<usize>()
 }
 
 fn upgraded_members(
