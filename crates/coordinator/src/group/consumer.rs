@@ -60,7 +60,7 @@ pub(super) struct Consumer {
 }
 
 /// The topics and the assignor that a member requests.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Subscription {
     topics: TopicNames,
     /// Not empty.
@@ -213,6 +213,16 @@ impl Subscription {
     }
 
     fn has_same_topics(&self, other: &Self) -> bool {
-        self.topics == other.topics && self.pattern == other.pattern
+        // A heartbeat without topics has the same list, however long it is.
+        (Arc::ptr_eq(&self.topics, &other.topics) || self.topics == other.topics)
+            && self.pattern == other.pattern
+    }
+}
+
+impl PartialEq for Subscription {
+    fn eq(&self, other: &Self) -> bool {
+        self.has_same_topics(other)
+            && self.assignor == other.assignor
+            && self.classic == other.classic
     }
 }

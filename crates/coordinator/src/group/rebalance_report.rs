@@ -59,13 +59,22 @@ impl fmt::Display for RebalanceCause {
 pub(super) struct StartedRebalance {
     pub since: Monotonic,
     pub cause: RebalanceCause,
-    /// The first member that was removed because it had not joined in time.
+    /// The first member that was removed because it had not joined or responded in time.
     pub missing: Option<String>,
 }
 
 impl StartedRebalance {
     pub fn new(since: Monotonic, cause: RebalanceCause) -> Self {
         Self { since, cause, missing: None }
+    }
+
+    /// Notes a further cause, if it is the failure of a member.
+    pub fn add_cause(&mut self, cause: RebalanceCause) {
+        if let RebalanceCause::SessionExpired(member) | RebalanceCause::RebalanceTimeout(member) =
+            cause
+        {
+            self.missing.get_or_insert(member);
+        }
     }
 
     pub fn complete(
@@ -127,7 +136,10 @@ impl fmt::Display for Rebalance {
             }
         }
         match &self.missing {
-            Some(member) => write!(f, "; {member} did not join in time and was removed."),
+            Some(member) => {
+                let step = if self.group_type == GroupType::Classic { "join" } else { "respond" };
+                write!(f, "; {member} did not {step} in time and was removed.")
+            }
             None => f.write_str("."),
         }
     }

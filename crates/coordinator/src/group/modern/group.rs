@@ -145,8 +145,10 @@ impl<P: Protocol> ModernGroup<P> {
         if let Some(cause) = cause.or(changed) {
             self.epoch = self.epoch.saturating_add(1);
             self.metadata_hash = hash;
-            let since = call.now.monotonic;
-            self.rebalance.get_or_insert_with(|| Arc::new(StartedRebalance::new(since, cause)));
+            match &mut self.rebalance {
+                Some(started) => Arc::make_mut(started).add_cause(cause),
+                none => *none = Some(Arc::new(StartedRebalance::new(call.now.monotonic, cause))),
+            }
         } else if self.is_stored {
             return;
         }
