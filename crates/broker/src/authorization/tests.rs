@@ -156,6 +156,44 @@ async fn groups_and_the_cluster_have_their_own_errors() {
 }
 
 #[tokio::test]
+async fn a_consumer_group_has_and_shows_only_topics_that_the_client_may_describe() {
+    let rights = ["alice Read group g", "alice Describe topic open", "bob Describe group g"];
+    let cluster = cluster(&rights).await;
+    cluster.create_topic(chronik_types::internal_topics::CONSUMER_OFFSETS, 1, &[1]);
+    let join = async |user, topics: &[&'static str], pattern: &'static str| loop {
+        let request = ConsumerGroupHeartbeatRequest {
+            group_id: "g".into(),
+            member_id: "member".into(),
+            rebalance_timeout_ms: 60_000,
+            subscribed_topic_names: Some(topics.iter().map(|topic| (*topic).into()).collect()),
+            subscribed_topic_regex: Some(pattern.into()),
+            topic_partitions: Some(Vec::new()),
+            ..Default::default()
+        };
+        let code = ask(&cluster, user, 1, &request).await.error_code;
+        if code != ErrorCode::CoordinatorLoadInProgress.code() {
+            break code;
+        }
+    };
+    assert_eq!(join("bob", &[], ".*").await, GROUP_DENIED);
+    assert_eq!(join("alice", &["open", "secret"], "").await, TOPIC_DENIED);
+    assert_eq!(join("alice", &[], "(").await, ErrorCode::InvalidRegularExpression.code());
+    assert_eq!(join("alice", &[], ".*").await, 0);
+
+    let group_ids = vec!["g".into(), "other".into()];
+    let describe = ConsumerGroupDescribeRequest { group_ids, include_authorized_operations: true };
+    let [denied, group] = ask(&cluster, "alice", 1, &describe).await.groups.try_into().unwrap();
+    assert_eq!((&*denied.group_id, denied.error_code), ("other", GROUP_DENIED));
+    let topics = group.members[0].assignment.topic_partitions.iter();
+    assert_eq!(topics.map(|topic| &*topic.topic_name).collect::<Vec<_>>(), ["open"]);
+    let [read, described] = [Operation::Read, Operation::Describe].map(|one| 1 << one.code());
+    assert_eq!(group.authorized_operations, read | described);
+    let hidden = &ask(&cluster, "bob", 1, &describe).await.groups[1];
+    assert_eq!((hidden.error_code, hidden.members.len()), (TOPIC_DENIED, 0));
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn quotas_require_rights_for_configurations() {
     let cluster = cluster(&["alice DescribeConfigs cluster kafka-cluster"]).await;
     let describe = DescribeClientQuotasRequest::default();
