@@ -222,6 +222,8 @@ impl<P: Protocol> ModernGroup<P> {
     /// Removes members and increments the group epoch.
     pub fn remove_members(&mut self, call: &mut Call<'_>, ids: &[MemberId], cause: RebalanceCause) {
         ids.iter().for_each(|id| self.remove_member(call, id));
+        // The report of an empty group names its last member, not the cause of an unfinished rebalance.
+        self.rebalance.take_if(|_| self.members.is_empty());
         self.advance_epoch(call, Some(cause));
         if self.members.is_empty() {
             self.empty_since = Some(call.now.wall);
