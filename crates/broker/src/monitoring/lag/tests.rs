@@ -78,7 +78,7 @@ fn text(series: impl Collector) -> String {
     text
 }
 
-async fn lag_text(broker: &std::sync::Arc<Broker>) -> String {
+async fn lag_text(broker: &Arc<Broker>) -> String {
     text(GroupSeries::new(&broker.monitoring.lag.measure(broker).await, &broker.options))
 }
 
