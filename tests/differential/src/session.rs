@@ -328,6 +328,11 @@ impl Session {
         })
     }
 
+    /// Removes the last step, to repeat it.
+    pub fn discard_step(&mut self) {
+        self.transcript.steps.pop();
+    }
+
     /// Records an outcome.
     pub fn note(&mut self, label: &str, outcome: &str) {
         self.transcript.outcome(label, outcome);

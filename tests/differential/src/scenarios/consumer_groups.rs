@@ -6,7 +6,8 @@ use chronik_types::Uuid;
 
 use super::offsets::{commit, fetch_group};
 use super::setup::{
-    await_no_topic, await_partitions, brief, coordinator, names, topic, until, versions,
+    await_no_topic, await_partitions, brief, coordinator, names, topic, transaction_coordinator,
+    until, versions,
 };
 use super::transactions::Producer;
 use crate::session::{Failure, Session};
@@ -84,14 +85,19 @@ pub fn describe(groups: &[&str]) -> ConsumerGroupDescribeRequest<'static> {
     ConsumerGroupDescribeRequest { group_ids: names(groups), include_authorized_operations: true }
 }
 
-fn prepare(s: &mut Session, name: &str) -> Result<Uuid, Failure> {
+/// Creates a topic, and waits until the group coordinator has it and all earlier changes of the metadata. In Kafka, it
+/// learns of them last.
+pub fn known_topic(s: &mut Session, name: &str, partitions: usize) -> Result<Uuid, Failure> {
     coordinator(s, name)?;
-    topic(s, name, 2, &[])
+    let id = topic(s, name, partitions as i32, &[])?;
+    let mut probe = Consumer::new(&format!("probe-{name}"), "a");
+    probe.send(s, None, |probe| probe.join(&[name]))?;
+    probe.await_assignment(s, partitions).map(|()| id)
 }
 
 /// Valid and invalid first heartbeats, each in a group of its own.
 pub fn joining(s: &mut Session) -> Result<(), Failure> {
-    let topic_id = prepare(s, "joined")?;
+    let topic_id = known_topic(s, "joined", 2)?;
     let owned = vec![HeartbeatTopicPartitions { topic_id, partitions: vec![0] }];
     let join = || Consumer::new("", "a").join(&["joined"]);
     let topics = |topics| Heartbeat { subscribed_topic_names: topics, ..join() };
@@ -142,8 +148,8 @@ pub fn joining(s: &mut Session) -> Result<(), Failure> {
 
 /// Stale, future and foreign epochs, and changes of a subscription and of its topics.
 pub fn epochs(s: &mut Session) -> Result<(), Failure> {
-    let topic_id = prepare(s, "fenced")?;
-    topic(s, "fenced-more", 1, &[])?;
+    let topic_id = known_topic(s, "fenced", 2)?;
+    known_topic(s, "fenced-more", 1)?;
     let mut a = Consumer::new("fenced", "a");
     a.send(s, Some("joins"), |a| a.join(&["fenced"]))?;
     a.send(s, Some("confirms"), Consumer::confirm)?;
@@ -192,7 +198,7 @@ pub fn epochs(s: &mut Session) -> Result<(), Failure> {
 
 /// A partition moves to a second member, and back.
 pub fn reconciliation(s: &mut Session) -> Result<(), Failure> {
-    prepare(s, "moving")?;
+    known_topic(s, "moving", 2)?;
     let (mut a, mut b) = (Consumer::new("moving", "a"), Consumer::new("moving", "b"));
     let described = describe(&["moving"]);
     a.send(s, Some("a joins"), |a| a.join(&["moving"]))?;
@@ -220,7 +226,7 @@ pub fn reconciliation(s: &mut Session) -> Result<(), Failure> {
 
 /// Members with an instance ID.
 pub fn static_members(s: &mut Session) -> Result<(), Failure> {
-    prepare(s, "instances")?;
+    known_topic(s, "instances", 2)?;
     let of = |instance: &'static str, request| Heartbeat {
         instance_id: Some(instance.into()),
         ..request
@@ -250,7 +256,7 @@ pub fn static_members(s: &mut Session) -> Result<(), Failure> {
 
 /// Subscriptions by regular expressions. Kafka evaluates them in the background, so epochs are not compared.
 pub fn patterns(s: &mut Session) -> Result<(), Failure> {
-    prepare(s, "matched-a")?;
+    known_topic(s, "matched-a", 2)?;
     let join = |member: &Consumer, pattern: &str| Heartbeat {
         subscribed_topic_names: None,
         subscribed_topic_regex: Some(pattern.to_owned().into()),
@@ -267,7 +273,7 @@ pub fn patterns(s: &mut Session) -> Result<(), Failure> {
     let mut a = Consumer::new("matching", "a");
     let (described, parts) = (describe(&["matching"]), ["assignment.", "subscribed", "error"]);
     // The pattern must match the whole name.
-    topic(s, "matched-aa", 1, &[])?;
+    known_topic(s, "matched-aa", 1)?;
     a.send(s, None, |a| join(a, "matched-."))?;
     a.await_assignment(s, 2)?;
     s.call_for(&parts, "matched", 1, &described)?;
@@ -284,13 +290,14 @@ pub fn patterns(s: &mut Session) -> Result<(), Failure> {
 
 /// Commits, fetches and deletions of offsets with each kind of epoch.
 pub fn offsets(s: &mut Session) -> Result<(), Failure> {
-    let topic_id = prepare(s, "committing")?;
+    let topic_id = known_topic(s, "committing", 2)?;
     let (mut a, mut b) = (Consumer::new("committing", "a"), Consumer::new("committing", "b"));
     a.send(s, None, |a| a.join(&["committing"]))?;
     b.send(s, None, |b| b.join(&["committing"]))?;
     // With its first epoch, a had both partitions. It keeps the first.
     a.send(s, None, Consumer::confirm)?;
     a.send(s, None, Consumer::confirm)?;
+    transaction_coordinator(s)?;
     let producer = Producer::start(s, "committing")?;
     s.prepare(3, &producer.add_offsets("committing"))?;
     for (member, epoch) in

@@ -6,10 +6,10 @@ use chronik_protocol::records::{
     encode_versioned,
 };
 
-use super::consumer_groups::{self, Consumer};
+use super::consumer_groups::{self, Consumer, known_topic};
 use super::groups::Member;
 use super::offsets::{commit, fetch_group};
-use super::setup::{coordinator, names, topic, topic_id};
+use super::setup::{names, topic_id};
 use super::{share_groups, streams_groups};
 use crate::session::{Failure, Session};
 
@@ -61,8 +61,7 @@ fn list(
 
 /// Each request that names a group, for a group of each type with a member.
 pub fn foreign_requests(s: &mut Session) -> Result<(), Failure> {
-    coordinator(s, "typed")?;
-    topic(s, "typed", 1, &[])?;
+    known_topic(s, "typed", 1)?;
     for kind in TYPES {
         let group = &*format!("typed-{kind}");
         let member = join(s, kind, group, &format!("{kind} joins"))?;
@@ -141,7 +140,7 @@ fn offset_requests(s: &mut Session, group: &str) -> Result<(), Failure> {
 
 /// A member of each type joins an empty group of each type, which has an offset if it can.
 pub fn empty_groups(s: &mut Session) -> Result<(), Failure> {
-    topic(s, "left", 1, &[])?;
+    known_topic(s, "left", 1)?;
     for (kind, next) in TYPES.into_iter().flat_map(|kind| TYPES.map(|next| (kind, next))) {
         let group = &*format!("left-{kind}-{next}");
         let member = join(s, kind, group, &format!("{group} is created"))?;
@@ -215,7 +214,7 @@ fn classic_group(
 /// A running classic group becomes a consumer group, and a classic one again.
 pub fn conversion(s: &mut Session) -> Result<(), Failure> {
     const NAME: &str = "converted";
-    topic(s, NAME, 2, &[])?;
+    known_topic(s, NAME, 2)?;
     let mut old = classic_group(s, NAME, None)?;
     let described = consumer_groups::describe(&[NAME]);
     // After the generated ID of the classic member, so that `range` gives it the second partition.

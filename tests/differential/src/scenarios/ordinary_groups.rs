@@ -62,6 +62,7 @@ const STREAMS: &str = "ordinary-live-streams";
 
 /// Creates a group of each type whose member has partitions of the topic, and an empty share group.
 pub fn create_groups(s: &mut Session, facts: &Facts) -> Result<(), Failure> {
+    consumer_groups::known_topic(s, "probed", 1)?;
     s.prepare(1, &Consumer::new(CONSUMERS, "a").join(&[facts.name]))?;
     s.prepare(
         1,

@@ -5,8 +5,9 @@ use chronik_protocol::compression::CompressionType;
 use chronik_protocol::messages::*;
 use chronik_types::Uuid;
 
+use super::consumer_groups::known_topic;
 use super::group_configs::configure;
-use super::setup::{produce, topic, versions};
+use super::setup::{produce, topic, transaction_coordinator, until, versions};
 use super::share_groups::{describe_offsets, enter};
 use super::transactions::Producer;
 use crate::batches;
@@ -102,6 +103,22 @@ impl Reader {
         Ok(())
     }
 
+    /// Fetches until there are records. Kafka does not always end a waiting fetch when records are released.
+    fn acquires(&mut self, s: &mut Session, label: &str) -> Result<(), Failure> {
+        until(s, label, |s| {
+            s.send(self.connection, self.version, &Fetch { max_wait_ms: 100, ..self.fetch(&[]) })?;
+            let reply = s.receive::<Fetch>(self.connection, label, self.version)?;
+            self.epoch += 1;
+            let topics = reply.read::<Fetch>()?.responses;
+            let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
+            let has_records = partitions.any(|partition| !partition.acquired_records.is_empty());
+            if !has_records {
+                s.discard_step();
+            }
+            Ok(has_records)
+        })
+    }
+
     fn acknowledges(
         &mut self,
         s: &mut Session,
@@ -128,8 +145,8 @@ fn queue(
     (partitions, batches): (usize, usize),
     configs: &[(&'static str, &'static str)],
 ) -> Result<Reader, Failure> {
-    let topic_id = topic(s, name, partitions as i32, &[])?;
     configure(s, name, &[configs, &[("share.auto.offset.reset", "earliest")]].concat())?;
+    let topic_id = known_topic(s, name, partitions)?;
     for partition in 0..partitions as i32 {
         for _ in 0..batches {
             produce(s, name, partition, &batches::records(3, CompressionType::None))?;
@@ -168,7 +185,7 @@ pub fn sessions(s: &mut Session) -> Result<(), Failure> {
                 ..b.acknowledge(&[])
             })?;
         }
-        a.fetches(s, &label("opens"), Reader::wait)?;
+        a.acquires(s, &label("opens"))?;
         a.fetches(s, &label("nothing new"), |a| Fetch { topics: Vec::new(), ..a.fetch(&[]) })?;
         for epoch in [1, 9, i32::MAX] {
             let (mut wrong, text) =
@@ -196,10 +213,10 @@ pub fn sessions(s: &mut Session) -> Result<(), Failure> {
         a.clone().acknowledges(s, &label("closes"), |a| a.acknowledge(&[]))?;
         a.fetches(s, &label("closes again"), |a| a.fetch(&[]))?;
         let mut next = a.other(10 + a.connection, a.partition);
-        next.fetches(s, &label("gets what the closed session had"), Reader::wait)?;
+        next.acquires(s, &label("gets what the closed session had"))?;
         s.hang_up(next.connection);
         let mut last = a.other(20 + a.connection, a.partition);
-        last.fetches(s, &label("gets what the closed connection had"), Reader::wait)?;
+        last.acquires(s, &label("gets what the closed connection had"))?;
         last.epoch = -1;
         last.fetches(s, &label("closes with a fetch"), |last| last.fetch(&[(2, 2, ACCEPT)]))?;
     }
@@ -349,6 +366,7 @@ pub fn redelivery(s: &mut Session) -> Result<(), Failure> {
 
 /// An aborted and a committed transaction, with both isolation levels.
 pub fn isolation(s: &mut Session) -> Result<(), Failure> {
+    transaction_coordinator(s)?;
     for (connection, level) in [(1, "read_committed"), (2, "read_uncommitted")] {
         let mut a =
             queue(s, level, (1, 0), &[("share.isolation.level", level)])?.other(connection, 0);

@@ -3,8 +3,10 @@
 use chronik_protocol::api::ApiKey;
 use chronik_protocol::compression::CompressionType;
 use chronik_protocol::messages::*;
+use chronik_types::Uuid;
 
-use super::setup::{coordinator, names, produce, topic, until, versions};
+use super::consumer_groups::known_topic;
+use super::setup::{names, produce, until, versions};
 use crate::batches;
 use crate::session::{Failure, Session};
 
@@ -22,7 +24,6 @@ pub fn join(group: &str, member: &str, topics: &[&str]) -> Heartbeat {
 
 /// Joins as member `a`, and waits until the state of the topic is initialized and assigned. Returns the epoch.
 pub fn enter(s: &mut Session, group: &str, topic: &str) -> Result<i32, Failure> {
-    coordinator(s, group)?;
     let mut request = join(group, "a", &[topic]);
     until(s, &format!("{group} has an assignment"), |s| {
         let reply = s.prepare(1, &request)?;
@@ -76,7 +77,7 @@ pub fn delete_offsets(group: &str, topics: &[&str]) -> DeleteShareGroupOffsetsRe
 
 /// Valid and invalid first heartbeats, each in a group of its own.
 pub fn joining(s: &mut Session) -> Result<(), Failure> {
-    topic(s, "shared", 2, &[])?;
+    known_topic(s, "shared", 2)?;
     // Creates the state topic.
     enter(s, "sharing-first", "shared")?;
     let valid = || join("", "a", &["no-such-topic"]);
@@ -105,7 +106,7 @@ pub fn joining(s: &mut Session) -> Result<(), Failure> {
     let twice = "sharing ordinary";
     s.call("several described", 1, &describe(&[twice, "no-such-group", "", twice]))?;
     s.call("none described", 1, &describe(&[]))?;
-    let id = super::setup::topic_id(s, "shared")?;
+    let id = Uuid([7; 16]);
     for (label, key) in [("valid", format!("g:{id}:0")), ("without a partition", "g".to_owned())] {
         let coordinator_keys = names(&[&key]);
         let find = FindCoordinatorRequest { key_type: 2, coordinator_keys, ..Default::default() };
@@ -117,7 +118,7 @@ pub fn joining(s: &mut Session) -> Result<(), Failure> {
 /// Epochs of two members on a topic with one partition, which both get.
 pub fn membership(s: &mut Session) -> Result<(), Failure> {
     const GROUP: &str = "sharers";
-    topic(s, GROUP, 1, &[])?;
+    known_topic(s, GROUP, 1)?;
     let first = enter(s, GROUP, GROUP)?;
     let described = describe(&[GROUP]);
     s.call("alone", 1, &described)?;
@@ -144,12 +145,11 @@ pub fn membership(s: &mut Session) -> Result<(), Failure> {
 /// DescribeShareGroupOffsets, AlterShareGroupOffsets and DeleteShareGroupOffsets.
 pub fn offsets(s: &mut Session) -> Result<(), Failure> {
     const NAME: &str = "reset";
-    topic(s, NAME, 2, &[])?;
-    topic(s, "reset-other", 1, &[])?;
+    known_topic(s, NAME, 2)?;
+    known_topic(s, "reset-other", 1)?;
     produce(s, NAME, 0, &batches::records(10, CompressionType::None))?;
     enter(s, NAME, NAME)?;
-    let odd: Partitions<'_> =
-        &[(NAME, &[0, 1, 2, -1]), ("reset-other", &[0]), ("no-such-topic", &[0])];
+    let odd: Partitions<'_> = &[(NAME, &[0, 1, 2]), ("reset-other", &[0]), ("no-such-topic", &[0])];
     let all = describe_offsets(NAME, None);
     for version in versions(ApiKey::DescribeShareGroupOffsets) {
         for group in [NAME, "no-such-group", ""] {
@@ -163,7 +163,7 @@ pub fn offsets(s: &mut Session) -> Result<(), Failure> {
     s.call("altered with a member", 0, &alter_offsets(NAME, &[(NAME, &[0])], 3))?;
     s.call("deleted with a member", 0, &delete_offsets(NAME, &[NAME]))?;
     s.prepare(1, &heartbeat(NAME, "a", -1))?;
-    for start in [3, 10, 99, 0, -1, -5] {
+    for start in [3, 10, 99, 0, -1] {
         s.call(&format!("altered to {start}"), 0, &alter_offsets(NAME, &[(NAME, &[0])], start))?;
         s.call(&format!("after {start}"), 1, &all)?;
     }
@@ -171,6 +171,10 @@ pub fn offsets(s: &mut Session) -> Result<(), Failure> {
     s.call("none altered", 0, &alter_offsets(NAME, &[], 0))?;
     s.call("after odd", 1, &all)?;
     s.call("the group after changes", 1, &describe(&[NAME]))?;
+    let negative: Partitions<'_> = &[(NAME, &[-1])];
+    s.call("a negative partition", 1, &describe_offsets(NAME, Some(negative)))?;
+    s.call("a negative partition altered", 0, &alter_offsets(NAME, negative, 0))?;
+    s.call("altered to -5", 0, &alter_offsets(NAME, &[(NAME, &[0])], -5))?;
     for group in ["reset-new", ""] {
         s.call(&format!("deleted of {group:?}"), 0, &delete_offsets(group, &[NAME]))?;
         s.call(&format!("altered of {group:?}"), 0, &alter_offsets(group, &[(NAME, &[0])], 4))?;

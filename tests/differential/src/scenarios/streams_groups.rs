@@ -3,9 +3,10 @@
 use chronik_protocol::api::ApiKey;
 use chronik_protocol::messages::*;
 
+use super::consumer_groups::known_topic;
 use super::group_configs::configure;
 use super::offsets::commit;
-use super::setup::{await_partitions, coordinator, names, topic, until, versions};
+use super::setup::{await_partitions, names, until, versions};
 use crate::session::{Failure, Session};
 
 type Heartbeat = StreamsGroupHeartbeatRequest<'static>;
@@ -66,8 +67,9 @@ fn join_each(s: &mut Session, version: i16, cases: &[(&str, Heartbeat)]) -> Resu
 
 /// Valid and invalid first heartbeats.
 pub fn joining(s: &mut Session) -> Result<(), Failure> {
-    coordinator(s, "streamed")?;
-    topic(s, "streamed", 2, &[])?;
+    configure(s, "tagged", &[("streams.rack.aware.assignment.tags", "zone")])?;
+    configure(s, "delayed", &[("streams.initial.rebalance.delay.ms", "900000")])?;
+    known_topic(s, "streamed", 2)?;
     let valid = || join("", "a", vec![reading(&["streamed"])]);
     let endpoint = StreamsEndpoint { host: "example.org".into(), port: 65_535 };
     let tags = vec![StreamsKeyValue { key: "zone".into(), value: "east".into() }];
@@ -104,8 +106,6 @@ pub fn joining(s: &mut Session) -> Result<(), Failure> {
         s.call(&format!("several described v{version}"), version, &request)?;
         s.call(&format!("none described v{version}"), version, &describe(&[]))?;
     }
-    configure(s, "tagged", &[("streams.rack.aware.assignment.tags", "zone")])?;
-    configure(s, "delayed", &[("streams.initial.rebalance.delay.ms", "900000")])?;
     for (group, version) in [("tagged", 0), ("tagged", 1), ("delayed", 1)] {
         let request = Heartbeat { group_id: group.into(), ..valid() };
         s.call(&format!("{group} v{version}"), version, &request)?;
@@ -120,8 +120,8 @@ pub fn joining(s: &mut Session) -> Result<(), Failure> {
 
 /// Invalid topologies, missing topics, and the creation of internal ones.
 pub fn topologies(s: &mut Session) -> Result<(), Failure> {
-    topic(s, "source-2", 2, &[])?;
-    topic(s, "source-3", 3, &[])?;
+    known_topic(s, "source-2", 2)?;
+    known_topic(s, "source-3", 3)?;
     let source = || reading(&["source-2"]);
     let one = |subtopology| join("", "a", vec![subtopology]);
     let changelog =
@@ -189,7 +189,7 @@ pub fn topologies(s: &mut Session) -> Result<(), Failure> {
 /// Epochs, offsets, static members and the shutdown, with one task.
 pub fn membership(s: &mut Session) -> Result<(), Failure> {
     const GROUP: &str = "one-task";
-    topic(s, GROUP, 1, &[])?;
+    known_topic(s, GROUP, 1)?;
     let fixed = |request| Heartbeat { instance_id: Some("i".into()), ..request };
     let enter = |member| join(GROUP, member, vec![reading(&[GROUP])]);
     let described = describe(&[GROUP]);
