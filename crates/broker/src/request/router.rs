@@ -51,14 +51,7 @@ macro_rules! handlers {
                         Err(response) => break response,
                     }
                 },)+
-                #[allow(unreachable_patterns, reason = "all APIs can have a handler")]
-                _ => close(&ctx),
             }
-        }
-
-        /// Whether the API has a handler.
-        pub(crate) fn is_routed(key: ApiKey) -> bool {
-            matches!(key, ApiKey::Produce $(| ApiKey::$api)+)
         }
     };
 }

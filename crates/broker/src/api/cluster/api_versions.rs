@@ -37,7 +37,6 @@ pub(crate) async fn handle(
     }
     let api_keys = SUPPORTED_APIS
         .iter()
-        .filter(|(key, _)| crate::request::router::is_routed(*key))
         .filter(|(key, _)| !on_controllers || key.is_controller_api())
         .map(|(key, api)| ApiVersion {
             api_key: *key as i16,
