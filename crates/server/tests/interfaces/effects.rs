@@ -24,17 +24,22 @@ fn code(paths: &[&str]) -> String {
     paths.iter().map(|path| code_in(&in_repository(&format!("crates/{path}")))).collect()
 }
 
+/// The table of the keys that limit group keys.
+fn bounds() -> String {
+    code(&["config-keys/src/group.rs"]).split_once("\nbounds! {").unwrap().1.to_owned()
+}
+
 fn reads_field(code: &str, field: &str) -> bool {
     let continues_name = |c: char| c.is_alphanumeric() || c == '_';
     code.split(&format!(".{field}")).skip(1).any(|rest| !rest.starts_with(continues_name))
 }
 
-/// Whether the code reads the key, or the key is the default of a topic key with an effect.
+/// Whether the code reads the key, or the key is the default of a topic or group key with an effect.
 fn reads_key(code: &str, key: &ConfigKey) -> bool {
     let is_default_of = |topic: &&ConfigKey| topic.synonyms.iter().any(|one| one.name == key.name);
     // The keys of quota windows are read by their common prefix.
     let name = key.name.find("window.").map_or(key.name, |at| &key.name[..at + "window.".len()]);
-    topic_keys().filter(is_default_of).any(ConfigKey::has_effect)
+    topic_keys().chain(group_keys()).filter(is_default_of).any(ConfigKey::has_effect)
         || [key.name, name].iter().any(|name| code.contains(&format!("\"{name}\"")))
 }
 
@@ -43,12 +48,14 @@ fn names(keys: impl Iterator<Item = &'static ConfigKey>) -> Vec<&'static str> {
 }
 
 const NONE: [&str; 0] = [];
+/// The typed values of groups.
+const GROUP_CONFIG: &str = "config-keys/src/group_config.rs";
 
 #[test]
 fn a_node_key_is_used_exactly_if_code_reads_it() {
-    let code = code(&["config/src", "controller/src", "broker/src"]);
+    let code = code(&["config/src", "controller/src", "broker/src", GROUP_CONFIG]) + &bounds();
     // These names are read only for an error.
-    let in_errors = ["metadata.log.dir", "share.coordinator.state.topic.num.partitions"];
+    let in_errors = ["metadata.log.dir"];
     let wrong = broker_keys().filter(|key| match key.has_effect() {
         true => !reads_key(&code, key),
         false if key.config_type == ConfigType::Class || in_errors.contains(&key.name) => false,
@@ -64,6 +71,7 @@ fn a_used_dynamic_key_is_read_after_the_start() {
         "broker/src",
         "config/src/connection_limits.rs",
         "server/src/running.rs",
+        GROUP_CONFIG,
     ]);
     let dynamic = broker_keys().filter(|key| key.scope.is_dynamic());
     assert_eq!(names(dynamic.filter(|key| key.has_effect() && !reads_key(&code, key))), NONE);
@@ -102,8 +110,14 @@ fn a_topic_key_is_used_exactly_if_code_reads_it() {
 
 #[test]
 fn a_group_key_is_used_exactly_if_code_reads_it() {
-    let code = code(&["controller/src", "broker/src", "coordinator/src"]);
-    assert_eq!(names(group_keys().filter(|key| key.has_effect() != reads_key(&code, key))), NONE);
+    let typed = code(&[GROUP_CONFIG]);
+    assert_eq!(names(group_keys().filter(|key| key.has_effect() != reads_key(&typed, key))), NONE);
+    let readers = code(&["broker/src", "coordinator/src", "share/src"]);
+    let public = typed.lines().filter_map(|line| line.strip_prefix("pub "));
+    let members = public.filter_map(|line| line.trim_start_matches("fn ").split([':', '(']).next());
+    let layers = ["group", "dynamic_broker", "dynamic_default", "static_broker"];
+    let members = members.filter(|name| !name.contains(' ') && !layers.contains(name));
+    assert_eq!(members.filter(|name| !reads_field(&readers, name)).collect::<Vec<_>>(), NONE);
 }
 
 #[test]

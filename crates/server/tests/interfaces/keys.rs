@@ -102,13 +102,15 @@ fn the_reference_of_keys_is_current() {
             scope.to_owned()
         })
     };
-    let topic = |has_effect| {
-        let keys = topic_keys().filter(|key| key.has_effect() == has_effect);
+    let with_synonyms = |keys: Vec<&ConfigKey>, has_effect| {
+        let keys = keys.into_iter().filter(|key| key.has_effect() == has_effect);
         table(keys, "node keys", |key| {
             let names: Vec<_> = key.synonyms.iter().map(|one| format!("`{}`", one.name)).collect();
             names.join(", ")
         })
     };
+    let topic = |has_effect| with_synonyms(topic_keys().collect(), has_effect);
+    let group = |has_effect| with_synonyms(group_keys().collect(), has_effect);
     let reference = format!(
         "\
 # Configuration keys
@@ -132,6 +134,12 @@ All topic keys can be changed at runtime: `chronik config set topic/NAME KEY=VAL
 of its node keys that is set applies.
 
 {}
+## Group keys
+
+These keys apply to consumer, share and streams groups, and can be changed at runtime: `chronik config set group/NAME KEY=VALUE`.
+If a group does not set a key, its node key applies. Node keys with `min` and `max` in their names limit both.
+
+{}
 ## Node keys without effect
 
 These keys are validated, so that files written for Kafka or for an earlier release stay valid. A node logs a warning when one
@@ -150,9 +158,10 @@ These keys are validated and stored. `chronik events` reports that they have no 
 {}",
         node(true),
         topic(true),
+        group(true),
         node(false),
         topic(false),
-        table(group_keys(), "at runtime", |_| "group".to_owned())
+        group(false)
     );
     check_file("docs/configuration.md", &reference);
 }
