@@ -9,11 +9,12 @@ use std::{
 
 use chronik_client::{Client, ConnectionOptions, Options};
 use chronik_env::Env;
-use chronik_protocol::messages::{FeatureUpdateKey, UpdateFeaturesRequest};
-use chronik_types::HostPort;
+use chronik_protocol::messages::*;
+use chronik_types::{ErrorCode, HostPort};
 use serde_json::{Value, json};
 
 use crate::program::{Cluster, Directory, Node};
+use crate::support;
 
 const FEATURE: &str = "chronik.metadata.version";
 
@@ -57,6 +58,134 @@ async fn the_commands_show_and_finish_an_upgrade() {
     // The registration of the stopped node shows that it supports the level.
     cluster.run("cluster finish-upgrade --yes");
     cluster.wait_for_output("cluster versions", "All features have their highest level.");
+}
+
+/// Sets the features of consumer, share and streams groups, and waits until the node has them.
+async fn set_group_features(node: &support::Node, level: i16) {
+    const NAMES: [&str; 3] = ["group.version", "share.version", "streams.version"];
+    let update = |name: &'static str| FeatureUpdateKey {
+        feature: name.into(),
+        max_version_level: level,
+        upgrade_type: if level == 0 { 2 } else { 1 },
+        ..Default::default()
+    };
+    let feature_updates = NAMES.map(update).into();
+    let request = UpdateFeaturesRequest { feature_updates, ..Default::default() };
+    assert_eq!(node.call(2, &request).await.error_code, 0);
+    let ask = ApiVersionsRequest {
+        client_software_name: "test".into(),
+        client_software_version: "1".into(),
+        ..Default::default()
+    };
+    loop {
+        let features = node.call(4, &ask).await.finalized_features;
+        let found = features.iter().find(|feature| feature.name == NAMES[0]);
+        if found.map_or(0, |feature| feature.max_version_level) == level {
+            return;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+    }
+}
+
+/// The error code of each API of these groups. The heartbeats are those of member `m` of a group with the name of its type.
+async fn group_errors(node: &support::Node, member_epoch: i32) -> Vec<i16> {
+    let joins = member_epoch == 0;
+    let topics = joins.then(|| vec!["missing".into()]);
+    let consumer = ConsumerGroupHeartbeatRequest {
+        group_id: "consumer".into(),
+        member_id: "m".into(),
+        member_epoch,
+        rebalance_timeout_ms: 60_000,
+        subscribed_topic_names: topics.clone(),
+        topic_partitions: Some(Vec::new()),
+        ..Default::default()
+    };
+    let share = ShareGroupHeartbeatRequest {
+        group_id: "share".into(),
+        member_id: "m".into(),
+        member_epoch,
+        subscribed_topic_names: topics,
+        ..Default::default()
+    };
+    let streams = StreamsGroupHeartbeatRequest {
+        group_id: "streams".into(),
+        member_id: "m".into(),
+        member_epoch,
+        rebalance_timeout_ms: 60_000,
+        topology: joins.then(Default::default),
+        process_id: Some("p".into()),
+        active_tasks: Some(Vec::new()),
+        standby_tasks: Some(Vec::new()),
+        warmup_tasks: Some(Vec::new()),
+        ..Default::default()
+    };
+    let group_ids = |name: &'static str| vec![name.into()];
+    let consumers =
+        ConsumerGroupDescribeRequest { group_ids: group_ids("consumer"), ..Default::default() };
+    let shares = ShareGroupDescribeRequest { group_ids: group_ids("share"), ..Default::default() };
+    let tasks =
+        StreamsGroupDescribeRequest { group_ids: group_ids("streams"), ..Default::default() };
+    let group = DescribeShareGroupOffsetsRequestGroup { group_id: "share".into(), topics: None };
+    let (group_id, member_id) = (Some("share".into()), Some("m".into()));
+    let fetch = ShareFetchRequest { group_id, member_id, max_records: 1, ..Default::default() };
+    let (group_id, member_id) = (fetch.group_id.clone(), fetch.member_id.clone());
+    let acknowledge = ShareAcknowledgeRequest { group_id, member_id, ..Default::default() };
+    let alter = AlterShareGroupOffsetsRequest { group_id: "share".into(), topics: Vec::new() };
+    let topics = vec![DeleteShareGroupOffsetsRequestTopic { topic_name: "missing".into() }];
+    let delete = DeleteShareGroupOffsetsRequest { group_id: "share".into(), topics };
+    vec![
+        node.call(1, &consumer).await.error_code,
+        node.call(1, &share).await.error_code,
+        node.call(1, &streams).await.error_code,
+        node.call(1, &consumers).await.groups[0].error_code,
+        node.call(1, &shares).await.groups[0].error_code,
+        node.call(1, &tasks).await.groups[0].error_code,
+        node.call(1, &DescribeShareGroupOffsetsRequest { groups: vec![group] }).await.groups[0]
+            .error_code,
+        node.call(2, &fetch).await.error_code,
+        node.call(2, &acknowledge).await.error_code,
+        node.call(0, &alter).await.error_code,
+        node.call(0, &delete).await.error_code,
+    ]
+}
+
+/// Waits until the coordinator is loaded, and checks that the heartbeats and descriptions succeed.
+async fn assert_groups_are_served(node: &support::Node, member_epoch: i32) {
+    let find =
+        FindCoordinatorRequest { coordinator_keys: vec!["any".into()], ..Default::default() };
+    let is_loading =
+        |code: &i16| ErrorCode::from_code(*code).unwrap().name().contains("COORDINATOR");
+    let errors = loop {
+        node.call(4, &find).await;
+        let errors = group_errors(node, member_epoch).await;
+        if !errors.iter().any(is_loading) {
+            break errors;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+    };
+    assert_eq!(errors[..8], [0; 8]);
+    assert!(!errors.contains(&ErrorCode::UnsupportedVersion.code()), "{errors:?}");
+}
+
+#[test]
+fn group_types_need_their_features_and_outlast_a_downgrade() {
+    support::multi_threaded(async {
+        let mut cluster = support::Cluster::start(1, &["offsets.topic.num.partitions=1"]).await;
+        let unsupported = [ErrorCode::UnsupportedVersion.code(); 11];
+        set_group_features(cluster.node(1), 0).await;
+        assert_eq!(group_errors(cluster.node(1), 0).await, unsupported);
+        set_group_features(cluster.node(1), 1).await;
+        assert_groups_are_served(cluster.node(1), 0).await;
+
+        set_group_features(cluster.node(1), 0).await;
+        cluster.stop_node(1).await;
+        cluster.start_node(1).await;
+        assert_eq!(group_errors(cluster.node(1), 2).await, unsupported);
+        set_group_features(cluster.node(1), 1).await;
+        // The members continue with the epoch of their join.
+        assert_groups_are_served(cluster.node(1), 2).await;
+        cluster.stop().await;
+    });
 }
 
 /// The content of all files below `dir`.
