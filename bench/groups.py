@@ -33,6 +33,8 @@ from comparison import NAMES
 
 PARTS = ["latency", "throughput", "join", "crowd", "idle", "offsets"]
 QUEUE_PARTITIONS, BACKLOG = 8, 400_000
+# Several fetches for each member.
+BACKLOG_MIN = 24_000
 TOPICS, PARTITIONS, MEMBERS, CROWD, GROUPS = 10, 10_000, 1_000, 10_000, 100_000
 WARM_UP_RATE = 5_000
 # All groups are in one coordinator shard.
@@ -116,7 +118,7 @@ def latency(run: Run, clusters: list[load.Cluster]) -> None:
 
 
 def throughput(run: Run, clusters: list[load.Cluster]) -> None:
-    records = run.scaled(BACKLOG)
+    records = max(run.scaled(BACKLOG), BACKLOG_MIN)
 
     def accept(cluster: load.Cluster, per_fetch: int) -> str:
         return generate(cluster, "queue", "throughput", "backlog", records, "--max-records", per_fetch, "--seconds", run.seconds)

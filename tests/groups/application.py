@@ -31,7 +31,7 @@ class Application:
         clients.create_topics(self.bootstrap, [topic], PARTITIONS)
         for group in kinds:
             timeouts = {f"{kind}.session.timeout.ms": SESSION_TIMEOUT_S * 1000 for kind in ("consumer", "share")}
-            clients.configure_group(self.bootstrap, group, timeouts | {"share.auto.offset.reset": "earliest"})
+            clients.configure_group(self.bootstrap, group, timeouts | {"consumer.heartbeat.interval.ms": 2000, "share.auto.offset.reset": "earliest"})
         self.writer = Writer(self.bootstrap, topic, every_s=0.02 if environment.long else 0.2)
 
     def __enter__(self):

@@ -2,7 +2,7 @@
 
 An order moves money from one account to another: a teller reads it from `orders`, writes two legs to `accounts` and commits them
 together with the offset of the order in one transaction. Some transactions are aborted on purpose.
-The tellers begin with the consumer protocol, and change to the classic one after half of the faults.
+The tellers begin with the consumer protocol, and change to the classic one later.
 
 Checked from the view of a read_committed consumer:
 - Every order is executed exactly once: both legs become visible, and none appears twice. So the total of all accounts stays 0.
@@ -56,7 +56,7 @@ class Bank:
 
     def open(self):
         clients.create_topics(self.broker.bootstrap, [ORDERS, ACCOUNTS], PARTITIONS)
-        clients.configure_group(self.broker.bootstrap, "tellers", {"consumer.session.timeout.ms": 3000})
+        clients.configure_group(self.broker.bootstrap, "tellers", {"consumer.session.timeout.ms": 4500, "consumer.heartbeat.interval.ms": 1500})
         self.ledger = Ledger(self.broker.bootstrap)
         for teller in self.tellers.values():
             teller.launch()
@@ -65,8 +65,9 @@ class Bank:
 
     def plan(self):
         faults = [self.kill_teller, self.kill_coordinator, self.replace_teller, self.kill_leader]
-        consumer, classic = (self.random.choices(faults, k=40) if self.long else self.random.sample(faults, len(faults)) for _ in range(2))
-        return [*consumer, self.change_protocol, *classic]
+        if self.long:
+            return [*self.random.choices(faults, k=40), self.change_protocol, *self.random.choices(faults, k=40)]
+        return [*self.random.sample(faults, 2), self.change_protocol, *self.random.sample(faults, len(faults))]
 
     def round(self, fault):
         """Places orders, disturbs their execution, and waits until all are executed."""

@@ -32,6 +32,8 @@ REPLICATED = {
     "transaction.state.log.min.isr": "2",
 }
 # Members of consumer and share groups learn of changes only from their heartbeats, by default every 5 s.
+# librdkafka waits only one interval for a response, and does not ask again for an assignment that it has missed in this way.
+# So groups in which it uses the consumer protocol have a longer `consumer.heartbeat.interval.ms`.
 QUICK_GROUPS = {
     **{f"group.{kind}.{key}": "200" for kind in ("consumer", "share") for key in ("heartbeat.interval.ms", "min.heartbeat.interval.ms")},
     **{f"group.{kind}.assignment.interval.ms": "100" for kind in ("consumer", "share")},

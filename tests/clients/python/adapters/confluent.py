@@ -197,3 +197,8 @@ class ConfluentConsumerProtocol(Confluent):
 
     name = "confluent-kafka-consumer-protocol"
     membership = {"group.protocol": "consumer"}
+
+    def join(self, group, topic, **options):
+        # See QUICK_GROUPS of the runner.
+        self.configure_group(group, {"consumer.heartbeat.interval.ms": "1000"})
+        return super().join(group, topic, **options)
