@@ -1,7 +1,7 @@
 //! The rights of requests, through the router.
 
 use chronik_config::Authorizer;
-use chronik_controller::{CreateAcls, DeleteAcls, Request};
+use chronik_controller::{CreateAcls, DeleteAcls, FeatureUpdate, Request, UpdateFeatures};
 use chronik_protocol::batch::BatchBuilder;
 use chronik_protocol::codec::{Records, Request as ProtocolRequest};
 use chronik_protocol::header::decode_response;
@@ -175,6 +175,10 @@ async fn a_consumer_group_has_and_shows_only_topics_that_the_client_may_describe
             break code;
         }
     };
+    assert_eq!(join("alice", &["open"], "").await, ErrorCode::UnsupportedVersion.code());
+    let updates = vec![FeatureUpdate { name: "group.version".into(), level: 1, upgrade_type: 1 }];
+    let enable = UpdateFeatures { updates, validate_only: false };
+    cluster.controller.handle(Request::UpdateFeatures(enable));
     assert_eq!(join("bob", &[], ".*").await, GROUP_DENIED);
     assert_eq!(join("alice", &["open", "secret"], "").await, TOPIC_DENIED);
     assert_eq!(join("alice", &[], "(").await, ErrorCode::InvalidRegularExpression.code());
