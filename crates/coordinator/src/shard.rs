@@ -188,7 +188,7 @@ pub(crate) fn decode_record_value<'a, M: Decode<'a> + Versioned>(
 
 /// Encodes the key or the value of a record.
 pub(crate) fn encode_message(message: &impl Encode, version: i16) -> Bytes {
-    // Encoding cannot fail: strings come from requests with the same length limit.
+    // Encoding cannot fail: strings come from requests with the same length limit, and JoinGroup limits member IDs.
     let encoded = encode_versioned(message, version);
     assert!(encoded.is_ok(), "a record can be encoded: {encoded:?}");
     encoded.unwrap_or_default()

@@ -8,13 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_protocol::codec::{Encode, Reader};
-use chronik_protocol::records::{OffsetCommitKey, OffsetCommitValue, RecordKey, encode_versioned};
+use chronik_protocol::codec::Reader;
+use chronik_protocol::records::{OffsetCommitKey, OffsetCommitValue, RecordKey};
 use chronik_types::{Offset, PartitionId, Timestamp, TopicId};
 
 use super::GroupId;
 use super::offsets::CommittedOffset;
 use crate::shard::decode_record_value;
+pub(super) use crate::shard::encode_message as encode;
 use crate::{Record, ReplayError};
 
 const OFFSET_COMMIT_VALUE: i16 = 4;
@@ -131,13 +132,4 @@ pub(super) fn to_millis(timeout: Duration) -> i32 {
 
 pub(super) fn non_empty(text: &str) -> Option<Arc<str>> {
     (!text.is_empty()).then(|| text.into())
-}
-
-/// Encodes a key or value with its version.
-pub(super) fn encode(message: &impl Encode, version: i16) -> Bytes {
-    // Encoding cannot fail: strings come from requests with the same length limit, and JoinGroup limits
-    // member IDs.
-    let encoded = encode_versioned(message, version);
-    assert!(encoded.is_ok(), "a record can be encoded: {encoded:?}");
-    encoded.unwrap_or_default()
 }
