@@ -41,7 +41,7 @@ use crate::request::context::RequestContext;
 use crate::request::quotas::ClientQuotas;
 use crate::share::ShareLeader;
 use crate::share_groups::GroupLocks;
-use crate::share_state::Outbox;
+use crate::share_state::StateSender;
 
 /// The number of subscription patterns that are matched at the same time.
 const PATTERN_THREADS_MAX: usize = 4;
@@ -64,7 +64,7 @@ pub(crate) struct Broker {
     pub transactions: TransactionCoordinator,
     pub marker_sender: MarkerSender,
     pub share_state: ShareCoordinator,
-    pub share_state_outbox: Outbox,
+    pub share_state_sender: StateSender,
     pub share_group_locks: GroupLocks,
     pub fetch_sessions: Mutex<FetchSessions>,
     pub share_leader: ShareLeader,
@@ -135,7 +135,7 @@ impl Broker {
             pattern_slots: Arc::new(Semaphore::new(PATTERN_THREADS_MAX)),
             groups: GroupCoordinator::new(options.groups.clone(), Arc::clone(&clock)),
             share_state: ShareCoordinator::new(share_state, Arc::clone(&clock)),
-            share_state_outbox: Outbox::default(),
+            share_state_sender: StateSender::default(),
             share_group_locks: GroupLocks::default(),
             transactions: TransactionCoordinator::new(options.transactions.clone(), clock),
             marker_sender: MarkerSender::default(),

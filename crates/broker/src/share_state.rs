@@ -1,7 +1,7 @@
 //! Client of the share state: operations on the stored state of share partitions, on whichever broker has it.
 //!
 //! ```text
-//! open, write, describe, replace ─► outbox of a broker ─► one message ─► its shards ─► replicated ─► outcomes
+//! open, write, describe, replace ─► queue for a broker ─► one message ─► its shards ─► replicated ─► outcomes
 //! ```
 //!
 //! **Invariants**
@@ -12,7 +12,7 @@
 //! **Not here:** the meaning of the operations (`chronik_coordinator::share_state`), their execution
 //! (`coordinator::share_state`).
 
-mod outbox;
+mod sender;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -26,7 +26,7 @@ use chronik_coordinator::share_state::{
 use chronik_types::internal_topics::SHARE_GROUP_STATE;
 use chronik_types::{BrokerId, ErrorCode};
 
-pub(crate) use outbox::Outbox;
+pub(crate) use sender::StateSender;
 
 use crate::Broker;
 use crate::controller::auto_create;
@@ -139,7 +139,7 @@ async fn attempt(broker: &Arc<Broker>, request: &StateRequest) -> Result<Outcome
     let unavailable = ErrorCode::CoordinatorNotAvailable;
     let Some(leader) = leader_of(broker, &request.key) else {
         // One request for all share partitions that wait for the topic.
-        if let Ok(_creating) = broker.share_state_outbox.topic_creation.try_lock() {
+        if let Ok(_creating) = broker.share_state_sender.topic_creation.try_lock() {
             Box::pin(auto_create::create_internal_topic(broker, SHARE_GROUP_STATE)).await;
         }
         return Err(unavailable);
@@ -147,7 +147,7 @@ async fn attempt(broker: &Arc<Broker>, request: &StateRequest) -> Result<Outcome
     if leader == BrokerId::NONE {
         return Err(unavailable);
     }
-    Outbox::send(broker, leader, request.clone()).await.unwrap_or(Err(unavailable))
+    StateSender::send(broker, leader, request.clone()).await.unwrap_or(Err(unavailable))
 }
 
 /// The leader of the partition of `__share_group_state` for a share partition; `None` without that topic.

@@ -192,6 +192,16 @@ async fn an_operator_sets_describes_and_deletes_start_offsets() {
     assert_eq!(client.alter("jobs", 2).await, OK);
     client.join("jobs", 2).await;
     assert_eq!(client.offsets(None).await, Ok(vec![(2, 3, OK), NO_OFFSET]));
+    let all = DescribeShareGroupOffsetsRequestGroup { group_id: GROUP.into(), topics: None };
+    let twice =
+        client.ask(1, DescribeShareGroupOffsetsRequest { groups: vec![all; 2] }).await.groups;
+    assert_eq!(
+        Vec::from_iter(twice.iter().map(|group| code(group.error_code))),
+        [OK, ErrorCode::InvalidRequest]
+    );
+    let twice =
+        ShareGroupDescribeRequest { group_ids: vec![GROUP.into(); 2], ..Default::default() };
+    assert_eq!(client.ask(1, twice).await.groups.len(), 1);
     let positions = positions(&client.broker).await;
     assert_eq!(Vec::from_iter(positions.iter().map(|position| position.start)), [Offset(2)]);
     let refused = [

@@ -1,5 +1,7 @@
 //! ShareGroupHeartbeat and ShareGroupDescribe: the members of share groups.
 
+use std::collections::BTreeSet;
+
 use chronik_coordinator::group::{DescribeShareGroup, GroupError};
 use chronik_metadata::{GroupFeature, MetadataImage};
 use chronik_protocol::messages::{
@@ -33,14 +35,15 @@ pub(crate) async fn heartbeat(
     ctx.broker.groups.request(&ctx.broker, ctx.into(), &request.group_id, &request).await
 }
 
-/// Handles ShareGroupDescribe.
+/// Handles ShareGroupDescribe. The response contains each group once.
 pub(crate) async fn describe(
     ctx: &RequestContext,
     request: ShareGroupDescribeRequest<'_>,
 ) -> ShareGroupDescribeResponse<'static> {
     let (broker, is_enabled) = (&ctx.broker, enabled_image(ctx).is_some());
     let mut response = ShareGroupDescribeResponse::default();
-    for id in &request.group_ids {
+    let mut seen = BTreeSet::new();
+    for id in request.group_ids.iter().filter(|id| seen.insert(*id)) {
         let refused = |code: ErrorCode| ShareGroupDescribedGroup {
             group_id: id.to_string().into(),
             error_code: code.code(),

@@ -48,11 +48,19 @@ pub(crate) async fn describe(
     request: DescribeShareGroupOffsetsRequest<'_>,
 ) -> DescribeShareGroupOffsetsResponse<'static> {
     let mut response = DescribeShareGroupOffsetsResponse::default();
+    let mut complete = BTreeSet::new();
     for group in request.groups {
+        // Otherwise a small request could cause a response of any size.
+        let is_repeated = group.topics.is_none() && !complete.insert(group.group_id.clone());
         let group_id = group.group_id.to_string().into();
         let mut described =
             DescribeShareGroupOffsetsResponseGroup { group_id, ..Default::default() };
         match enabled_image(ctx) {
+            Some(_) if is_repeated => {
+                described.error_code = ErrorCode::InvalidRequest.code();
+                described.error_message =
+                    Some("The request asks twice for all offsets of the group.".into());
+            }
             Some(image) => match describe_group(ctx, &image, group).await {
                 Ok(topics) => described.topics = topics,
                 Err(code) => {

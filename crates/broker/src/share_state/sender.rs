@@ -1,4 +1,4 @@
-//! Outbox of the share state: joins the operations for one broker into messages.
+//! Sender of the share state: joins the operations for one broker into messages.
 //!
 //! **Invariants**
 //! - An operation waits for no timer. It shares its message with those that arrive before the message is sent.
@@ -27,7 +27,7 @@ type Response = Result<Outcome, ErrorCode>;
 
 /// See the module.
 #[derive(Default)]
-pub(crate) struct Outbox {
+pub(crate) struct StateSender {
     queues: Mutex<BTreeMap<BrokerId, Queue>>,
     /// Locked while this broker asks the controller for `__share_group_state`.
     pub(super) topic_creation: tokio::sync::Mutex<()>,
@@ -41,7 +41,7 @@ struct Queue {
     is_starting: bool,
 }
 
-impl Outbox {
+impl StateSender {
     /// Sends an operation to `node`, which can be this broker. The receiver fails if there is no response.
     pub(super) fn send(
         broker: &Arc<Broker>,
@@ -49,7 +49,7 @@ impl Outbox {
         request: StateRequest,
     ) -> oneshot::Receiver<Response> {
         let (sender, receiver) = oneshot::channel();
-        let mut queues = broker.share_state_outbox.queues.lock();
+        let mut queues = broker.share_state_sender.queues.lock();
         let queue = queues.entry(node).or_default();
         queue.waiting.push_back((request, sender));
         if !queue.is_starting && queue.tasks < MESSAGES_MAX {
@@ -96,7 +96,7 @@ fn variable_bytes(request: &StateRequest) -> usize {
 
 /// Sends messages to `node` until its queue is empty.
 async fn deliver(broker: Arc<Broker>, node: BrokerId) {
-    while let Some((requests, senders)) = broker.share_state_outbox.take(node) {
+    while let Some((requests, senders)) = broker.share_state_sender.take(node) {
         let responses = match node == broker.options.node_id {
             true => broker.share_state.execute(&broker, &requests).await,
             false => call(&broker, node, requests).await.unwrap_or_default(),
