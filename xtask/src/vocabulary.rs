@@ -95,7 +95,9 @@ fn contains(line: &str, word: &str) -> bool {
         let ends =
             after.is_none_or(|c| !joins(c)) || (!exact && after.is_some_and(char::is_uppercase));
         // A path can name an item of a library. Our own items are found at their definition.
-        starts && ends && !(exact && line[..at].ends_with("::"))
+        starts
+            && ends
+            && !(exact && ["::", "strings."].iter().any(|path| line[..at].ends_with(path)))
     })
 }
 

@@ -54,7 +54,7 @@ pub struct SessionHandle {
     /// The member ID.
     pub member: Arc<str>,
     /// The connection, and a number that is unique on this broker.
-    key: (u64, u64),
+    key: SessionKey,
 }
 
 /// A partition of a session.
@@ -86,6 +86,9 @@ struct Session {
     partitions: BTreeMap<TopicPartition, bool>,
 }
 
+/// The connection of a session, and its number.
+type SessionKey = (u64, u64);
+
 /// The sessions of a broker.
 #[derive(Debug)]
 pub struct ShareSessions {
@@ -94,9 +97,9 @@ pub struct ShareSessions {
     opened: u64,
     /// The number of partitions in all sessions.
     partitions: usize,
-    sessions: BTreeMap<(u64, u64), Session>,
+    sessions: BTreeMap<SessionKey, Session>,
     /// The keys in `sessions` by group and member. No inner map is empty.
-    members: BTreeMap<Arc<str>, BTreeMap<Arc<str>, (u64, u64)>>,
+    members: BTreeMap<Arc<str>, BTreeMap<Arc<str>, SessionKey>>,
 }
 
 impl ShareSessions {

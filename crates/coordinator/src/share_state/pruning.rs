@@ -50,13 +50,13 @@ impl Request<ShareStateShard> for RequiredOffset {
 
 impl ShareStateShard {
     fn required_offset(&self, ctx: CallContext<'_>) -> Offset {
-        let snapshots = self.partitions.iter().map(|(_, partition)| partition.snapshot_offset);
+        let snapshots = self.partitions.values().map(|partition| partition.snapshot_offset);
         snapshots.min().unwrap_or(ctx.log_end)
     }
 
     /// Writes tombstones for the share partitions whose topics have been deleted.
     pub(super) fn remove_deleted_topics(&mut self, ctx: CallContext<'_>) -> Effects {
-        let keys = self.partitions.iter().map(|(key, _)| key);
+        let keys = self.partitions.keys();
         let deleted = keys.filter(|key| ctx.image.partition(key.tp).is_none()).cloned().collect();
         self.write_batch(Timer::DeletedTopics, ctx, deleted, |shard, key, effects| {
             shard.partitions.remove(key);

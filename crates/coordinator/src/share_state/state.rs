@@ -54,7 +54,7 @@ pub struct StoredState {
     pub ranges: Vec<StoredRange>,
 }
 
-/// Progress of a share partition.
+/// A change of the state of a share partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StateChange {
     /// The start offset after the change; `None` if it stays.

@@ -14,7 +14,7 @@ use crate::session::{Failure, Session};
 
 type Heartbeat = ConsumerGroupHeartbeatRequest<'static>;
 
-/// A member, with what its responses have told it.
+/// A member, with what it has learned from its responses.
 #[derive(Clone, Debug, Default)]
 pub struct Consumer {
     pub group: String,
@@ -205,7 +205,7 @@ pub fn reconciliation(s: &mut Session) -> Result<(), Failure> {
     b.send(s, Some("b joins"), |b| b.join(&["moving"]))?;
     s.call("after the join", 1, &described)?;
     let before = a.clone();
-    a.send(s, Some("a is told to revoke"), Consumer::confirm)?;
+    a.send(s, Some("a must revoke"), Consumer::confirm)?;
     s.call("a still owns both", 1, &before.confirm())?;
     s.call("a says nothing", 1, &a.with_epoch(a.epoch))?;
     b.send(s, Some("b waits"), Consumer::confirm)?;

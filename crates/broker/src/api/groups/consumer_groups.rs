@@ -13,7 +13,7 @@ use chronik_protocol::messages::{
     ConsumerGroupHeartbeatResponse,
 };
 use chronik_security::acl::Operation;
-use chronik_types::ErrorCode;
+use chronik_types::{ErrorCode, Uuid};
 
 use crate::Broker;
 use crate::api::groups::group_admin::GROUP_OPERATIONS;
@@ -30,7 +30,7 @@ pub(crate) async fn heartbeat(
     }
     // Only a request of version 0 can lack a member ID.
     let member_uuid =
-        request.member_id.is_empty().then(|| broker.env.rng.uuid()).unwrap_or_default();
+        if request.member_id.is_empty() { broker.env.rng.uuid() } else { Uuid::default() };
     let mut matches = None;
     // With matches, the shard asks for no others.
     loop {

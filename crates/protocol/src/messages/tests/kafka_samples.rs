@@ -12,7 +12,7 @@ const SAMPLES: &str = include_str!("kafka_samples.txt");
 /// The two samples of a message for each version.
 fn samples(name: &str) -> Vec<(i16, [Vec<u8>; 2])> {
     let bytes = |hex: &str| {
-        let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
+        let byte = |at| u8::from_str_radix(hex.get(at..at + 2).unwrap(), 16).unwrap();
         (0..hex.len()).step_by(2).map(byte).collect()
     };
     let rows = SAMPLES.lines().map(|line| line.split(' ').collect::<Vec<_>>());

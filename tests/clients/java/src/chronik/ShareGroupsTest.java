@@ -261,7 +261,7 @@ class ShareGroupsTest {
   }
 
   @Test
-  void aNewGroupStartsAtTheEndUntilAnAdministratorMovesIt() {
+  void theFirstFetchStartsAtTheEndUntilAnAdministratorMovesIt() {
     sendBatch(3);
     try (var member = member()) {
       assertTrue(writeUntilReceived(member).get(0).offset() >= 3);
