@@ -184,7 +184,7 @@ test("a queue shows the states of its records, and its actions work", async () =
   await page.getByRole("button", { name: "Delete offsets" }).click();
   const command = /^chronik group forget workers --topic queue-jobs/;
   await complete(page, { fields: { Type: "queue-jobs" }, command, action: "Delete offsets", name: "queue-delete-offsets" });
-  await page.getByRole("button", { name: "Delete offsets" }).waitFor({ state: "detached", timeout: WAIT_MS });
+  await page.getByRole("main").getByRole("button", { name: "Delete offsets" }).waitFor({ state: "detached", timeout: WAIT_MS });
   assert.deepEqual(errors, []);
   await page.context().close();
   await cluster.run(["group", "delete", "workers", "--yes"]);

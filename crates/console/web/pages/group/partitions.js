@@ -28,7 +28,7 @@ export const behindCell = (row) => (row.lag === 0 ? UNKNOWN : duration(row.behin
 export function queueFigures({ total }) {
   return el(
     "div",
-    { class: "figures", role: "group", "aria-label": "Records" },
+    { class: "figures records", role: "group", "aria-label": "Records" },
     STATES.map(([field, label, meaning]) =>
       el(
         "div",
