@@ -230,7 +230,7 @@ fn a_blocked_output_keeps_its_locks_and_a_signal_releases_them() {
     let directory = Directory::new("share-blocked");
     let short_locks = [
         "group.share.min.record.lock.duration.ms=1000",
-        "group.share.record.lock.duration.ms=2000",
+        "group.share.record.lock.duration.ms=3000",
     ];
     let browser = Browser::start("share-blocked-node", &short_locks);
     let tools = Tools::new(&browser.node, &directory);
@@ -250,12 +250,12 @@ fn a_blocked_output_keeps_its_locks_and_a_signal_releases_them() {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    // Each record is renewed at every third of its lock.
+    // Fewer than 100 records are renewed at each third of their lock, so this takes longer than a lock.
     let renewed = |text: &str| {
         let prefix = r#"chronik_share_acknowledgements_total{type="renew"} "#;
         text.lines().find_map(|line| line.strip_prefix(prefix)?.parse::<u64>().ok()).unwrap()
     };
-    assert!(until(|| renewed(&scrape(&browser, &[])) > 400));
+    assert!(until(|| renewed(&scrape(&browser, &[])) > 300));
     scrape(&browser, &["chronik_share_expired_locks_total 0"]);
     tools.run(&format!("kill {}", worker.id()));
     assert!(worker.wait().unwrap().success());
@@ -344,4 +344,30 @@ fn the_state_of_a_queue_is_in_the_console_the_metrics_and_the_problems() {
     assert_eq!(browser.get("/groups/workers")["lag"], 0);
     browser.change("DELETE", "/groups/workers/topics/jobs", &Value::Null);
     assert_eq!(browser.get("/groups/workers")["partitions"], json!([]));
+}
+
+#[test]
+fn topics_that_a_user_may_not_describe_stay_hidden() {
+    let [authorizer, _] = crate::program::SETTINGS;
+    let browser =
+        Browser::start("queue-rights", &[authorizer, "allow.everyone.if.no.acl.found=true"]);
+    let tools = Tools::new(&browser.node, &browser.directory);
+    tools.run("chronik topic create jobs secret -p 1 && chronik produce jobs 1 && chronik produce secret 1");
+    let seek = "chronik group seek workers --share --topic jobs --topic secret --to start --yes";
+    tools.expect(seek, "Moved group");
+    let _member = tools.runtime.block_on(async {
+        let topics = vec!["jobs".to_owned(), "secret".to_owned()];
+        let joined = ShareConsumer::join(&tools.client, "workers", topics, ShareOptions::default());
+        let (mut member, mut records) = (joined.await.unwrap(), 0);
+        while records < 2 {
+            records += member.next().await.unwrap().len();
+        }
+        member
+    });
+    tools.run("chronik acl grant '*' all topic:secret --deny");
+    tools.expect("chronik group describe workers", "Stable, unknown members, 1 record behind");
+    assert!(!tools.run("chronik why group workers").contains("no members"));
+    let group = browser.get("/groups/workers");
+    assert_eq!(group["queue"]["total"]["in_flight"], 1);
+    assert!(!group.to_string().contains("secret"), "{group}");
 }
