@@ -46,6 +46,7 @@ const KINDS: [Kind; 4] = [
             ("absent", LITERAL),
             ("doomed", LITERAL),
             ("created", PREFIXED),
+            (ordinary_groups::TOPIC, LITERAL),
         ],
         operations: &[
             ("read", 3),
@@ -317,7 +318,7 @@ pub fn entries(s: &mut Session) -> Result<(), Failure> {
 pub fn rights(s: &mut Session) -> Result<(), Failure> {
     s.log_in(ADMIN);
     let facts = ordinary::prepare(s)?;
-    ordinary_groups::create_groups(s, &facts)?;
+    let live_topic = ordinary_groups::create_groups(s)?;
     let users = users();
     grant(s, &users)?;
     let mut doomed = None;
@@ -342,7 +343,13 @@ pub fn rights(s: &mut Session) -> Result<(), Failure> {
             }
         }
         special(number, &facts, &mut responses)?;
-        responses.receive()?;
+        responses.case = " (with members)";
+        ordinary_groups::visit_groups(&mut responses)?;
+        // A share session has one request in flight.
+        for epoch in [0, 1, -1] {
+            ordinary_groups::visit_session(live_topic, epoch, &mut responses)?;
+            responses.receive()?;
+        }
         deletions(&login(number), &mut doomed, &mut responses)?;
         let fields = responses.fields;
         s.record_fields(&user.label, fields);
@@ -409,8 +416,6 @@ fn special(number: usize, facts: &Facts, to: &mut Responses<'_>) -> Result<(), F
             ..Default::default()
         },
     )?;
-    to.case = " (with members)";
-    ordinary_groups::visit_groups(facts, to)?;
     configurations(to)
 }
 

@@ -2,6 +2,7 @@
 
 use chronik_protocol::api::ApiKey;
 use chronik_protocol::messages::*;
+use chronik_types::Uuid;
 
 use super::consumer_groups::{self, Consumer};
 use super::ordinary::{Facts, GROUP, Visitor};
@@ -59,41 +60,44 @@ const CONSUMERS: &str = "ordinary-live-consumers";
 const QUEUE: &str = "ordinary-live-queue";
 const IDLE_QUEUE: &str = "ordinary-live-idle-queue";
 const STREAMS: &str = "ordinary-live-streams";
+/// Their topic. It has no records, so that fetches do not depend on time.
+pub const TOPIC: &str = "ordinary-live";
 
-/// Creates a group of each type whose member has partitions of the topic, and an empty share group.
-pub fn create_groups(s: &mut Session, facts: &Facts) -> Result<(), Failure> {
-    consumer_groups::known_topic(s, "probed", 1)?;
-    s.prepare(1, &Consumer::new(CONSUMERS, "a").join(&[facts.name]))?;
-    s.prepare(
-        1,
-        &streams_groups::join(STREAMS, "a", vec![streams_groups::reading(&[facts.name])]),
-    )?;
-    share_groups::enter(s, QUEUE, facts.name)?;
+/// Creates a group of each type whose member has the topic, and an empty share group. Returns the ID of the topic.
+pub fn create_groups(s: &mut Session) -> Result<Uuid, Failure> {
+    let topic_id = consumer_groups::known_topic(s, TOPIC, 1)?;
+    s.prepare(1, &Consumer::new(CONSUMERS, "a").join(&[TOPIC]))?;
+    s.prepare(1, &streams_groups::join(STREAMS, "a", vec![streams_groups::reading(&[TOPIC])]))?;
+    share_groups::enter(s, QUEUE, TOPIC)?;
     // Loads the share partition.
-    let fetch = Reader::new(QUEUE, facts.topic).fetch(&[]);
+    let fetch = Reader::new(QUEUE, topic_id).fetch(&[]);
     s.prepare(2, &ShareFetchRequest { max_wait_ms: 1000, ..fetch })?;
-    s.prepare(0, &share_groups::alter_offsets(IDLE_QUEUE, &[(facts.name, &[0])], 0)).map(|_| ())
+    s.prepare(0, &share_groups::alter_offsets(IDLE_QUEUE, &[(TOPIC, &[0])], 0)).map(|_| topic_id)
 }
 
 /// Requests to the groups of [`create_groups`], which also need rights for the topic.
-pub fn visit_groups(facts: &Facts, to: &mut impl Visitor) -> Result<(), Failure> {
-    let partitions: &[(&str, &[i32])] = &[(facts.name, &[0])];
-    to.visit(1, Consumer::new(CONSUMERS, "a").join(&[facts.name]))?;
+pub fn visit_groups(to: &mut impl Visitor) -> Result<(), Failure> {
+    let partitions: &[(&str, &[i32])] = &[(TOPIC, &[0])];
+    to.visit(1, Consumer::new(CONSUMERS, "a").join(&[TOPIC]))?;
     to.visit(1, consumer_groups::describe(&[CONSUMERS]))?;
-    to.visit(1, share_groups::join(QUEUE, "a", &[facts.name]))?;
+    to.visit(1, share_groups::join(QUEUE, "a", &[TOPIC]))?;
     to.visit(1, share_groups::describe(&[QUEUE]))?;
-    to.visit(1, streams_groups::join(STREAMS, "a", vec![streams_groups::reading(&[facts.name])]))?;
+    to.visit(1, streams_groups::join(STREAMS, "a", vec![streams_groups::reading(&[TOPIC])]))?;
     to.visit(1, streams_groups::describe(&[STREAMS]))?;
     to.visit(1, share_groups::describe_offsets(QUEUE, None))?;
     to.visit(0, share_groups::describe_offsets(QUEUE, Some(partitions)))?;
     to.visit(0, share_groups::alter_offsets(IDLE_QUEUE, partitions, 0))?;
-    to.visit(0, share_groups::delete_offsets(IDLE_QUEUE, &[facts.name]))?;
-    let mut reader = Reader::new(QUEUE, facts.topic);
-    to.visit(1, reader.fetch(&[]))?;
-    // Below every start offset, so that the result does not depend on earlier users.
-    let nothing: &[(i64, i64, &[i8])] = &[(-1, -1, &[1])];
-    reader.epoch = 1;
-    to.visit(2, reader.fetch(nothing))?;
-    reader.epoch = -1;
-    to.visit(2, reader.acknowledge(nothing))
+    to.visit(0, share_groups::delete_offsets(IDLE_QUEUE, &[TOPIC]))
+}
+
+/// The request with this epoch of a share session: 0 opens it, 1 acknowledges in a fetch, and -1 closes it.
+pub fn visit_session(topic_id: Uuid, epoch: i32, to: &mut impl Visitor) -> Result<(), Failure> {
+    let mut reader = Reader::new(QUEUE, topic_id);
+    reader.epoch = epoch;
+    let below_the_start: &[(i64, i64, &[i8])] = &[(-1, -1, &[1])];
+    match epoch {
+        0 => to.visit(1, reader.fetch(&[])),
+        1 => to.visit(2, reader.fetch(below_the_start)),
+        _ => to.visit(2, reader.acknowledge(below_the_start)),
+    }
 }
