@@ -170,7 +170,9 @@ async fn assert_groups_are_served(node: &support::Node, member_epoch: i32) {
 #[test]
 fn group_types_need_their_features_and_outlast_a_downgrade() {
     support::multi_threaded(async {
-        let mut cluster = support::Cluster::start(1, &["offsets.topic.num.partitions=1"]).await;
+        let settings =
+            ["offsets.topic.num.partitions=1", "group.streams.initial.rebalance.delay.ms=0"];
+        let mut cluster = support::Cluster::start(1, &settings).await;
         let unsupported = [ErrorCode::UnsupportedVersion.code(); 11];
         set_group_features(cluster.node(1), 0).await;
         assert_eq!(group_errors(cluster.node(1), 0).await, unsupported);

@@ -117,7 +117,9 @@ fn a_group_key_is_used_exactly_if_code_reads_it() {
     let members = public.filter_map(|line| line.trim_start_matches("fn ").split([':', '(']).next());
     let layers = ["group", "dynamic_broker", "dynamic_default", "static_broker"];
     let members = members.filter(|name| !name.contains(' ') && !layers.contains(name));
-    assert_eq!(members.filter(|name| !reads_field(&readers, name)).collect::<Vec<_>>(), NONE);
+    let patterns: String = readers.lines().filter(|line| line.contains("Config { ")).collect();
+    let unread = members.filter(|name| !reads_field(&readers, name) && !patterns.contains(name));
+    assert_eq!(unread.collect::<Vec<_>>(), NONE);
 }
 
 #[test]
