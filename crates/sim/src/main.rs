@@ -18,6 +18,8 @@
     reason = "a test program: an unexpected value must end the run"
 )]
 
+#[cfg(any(test, chronik_sim))]
+mod checkers;
 #[cfg(chronik_sim)]
 mod simulation;
 
