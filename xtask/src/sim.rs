@@ -20,6 +20,7 @@ const USAGE: &str = "usage: cargo xtask sim [what] [options]
   --detect A,B     fail unless one of the 400 seeds detects each of these mutations
 
   --nodes N        number of nodes, instead of the one that follows from the seed
+  --groups A,B     groups with members: consumer, converting, share, streams, or none
   --mutation NAME  switch on a mutation
   --calm           no faults
   --damage         also damaged files and full disks, with three nodes
@@ -70,7 +71,9 @@ fn options(words: &[String]) -> Result<Options, String> {
             "--trace" | "--debug" | "--calm" | "--damage" => {
                 options.run_arguments.push(word.clone());
             }
-            "--nodes" | "--mutation" => options.run_arguments.extend([word.clone(), value()?]),
+            "--nodes" | "--groups" | "--mutation" => {
+                options.run_arguments.extend([word.clone(), value()?])
+            }
             _ => return Err(USAGE.to_owned()),
         }
     }

@@ -1,9 +1,11 @@
 //! Command line of the simulator.
 
 use super::mutations;
+use super::plan::GroupKind;
 
 const USAGE: &str =
     "usage: chronik-sim --seed N [--trace] [--debug] [--quiet] [--calm] [--damage] [--nodes N] [--mutation NAME]
+                   [--groups consumer,converting,share,streams|none]
        chronik-sim --list-mutations";
 
 pub enum Command {
@@ -27,6 +29,8 @@ pub struct Args {
     pub damage: bool,
     /// Number of nodes, instead of the one that follows from the seed.
     pub nodes: Option<u64>,
+    /// The groups with members, instead of those that follow from the seed.
+    pub groups: Option<Vec<GroupKind>>,
     /// The mutation that is switched on.
     pub mutation: Option<&'static str>,
 }
@@ -48,6 +52,7 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
             "--quiet" => args.quiet = true,
             "--damage" => args.damage = true,
             "--calm" => args.calm = true,
+            "--groups" => args.groups = Some(groups(&words.next().unwrap_or_default())?),
             "--mutation" => {
                 let name = words.next().unwrap_or_default();
                 let mutation = mutations::TABLE.iter().find(|mutation| mutation.name == name);
@@ -63,4 +68,13 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
         return Err("--damage needs three nodes".to_owned());
     }
     Ok(Command::Run(args))
+}
+
+fn groups(list: &str) -> Result<Vec<GroupKind>, String> {
+    let is_known = |name| name == "none" || GroupKind::ALL.iter().any(|kind| kind.name() == name);
+    if let Some(name) = list.split(',').find(|name| !is_known(*name)) {
+        return Err(format!("there is no group {name:?}\n{USAGE}"));
+    }
+    let is_listed = |kind: &GroupKind| list.split(',').any(|name| name == kind.name());
+    Ok(GroupKind::ALL.into_iter().filter(is_listed).collect())
 }

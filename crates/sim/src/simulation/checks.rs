@@ -1,6 +1,7 @@
 //! Final checks over the history of all clients.
 
 mod compaction;
+mod queue;
 mod transactions;
 
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ pub fn check_history(plan: &Plan, history: &History) {
     transactions::are_atomic(history);
     transactions::inputs_are_processed_once(history);
     compaction::last_record_of_each_key_exists(plan, history);
+    queue::records_are_completed(plan, history);
 }
 
 /// Whether an acknowledgement guarantees that the record survives. With `acks=1`, only for a single replica.

@@ -51,6 +51,8 @@ pub struct Cluster {
     pub topics: BTreeMap<Uuid, TopicView>,
     /// The highest known leader epoch and its leader. Disconnected brokers return older ones.
     latest: BTreeMap<TopicPartition, (i32, Option<NodeId>)>,
+    /// The leader epochs in the last response of each broker.
+    reported: BTreeMap<NodeId, BTreeMap<TopicPartition, i32>>,
     /// The partitions of `__consumer_offsets`.
     offsets: Vec<TopicPartition>,
     /// The last known coordinator of each group.
@@ -60,8 +62,8 @@ pub struct Cluster {
 impl Cluster {
     pub fn new(rng: Rng, history: Rc<History>, nodes: Vec<NodeId>) -> Self {
         let (connections, topics, latest) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let (offsets, coordinators) = (Vec::new(), BTreeMap::new());
-        Self { rng, history, nodes, connections, topics, latest, offsets, coordinators }
+        let (reported, offsets, coordinators) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
+        Self { rng, history, nodes, connections, topics, latest, reported, offsets, coordinators }
     }
 
     /// A random broker, running or not.
@@ -128,12 +130,13 @@ impl Cluster {
         };
         let (_, response) = decode_response::<MetadataRequest<'_>>(&frame, VERSION)
             .expect("the response to Metadata is valid");
-        self.update(&response);
+        self.update(node, &response);
         true
     }
 
-    fn update(&mut self, response: &MetadataResponse<'_>) {
+    fn update(&mut self, node: NodeId, response: &MetadataResponse<'_>) {
         self.topics.clear();
+        self.reported.remove(&node);
         for topic in &response.topics {
             if topic.error_code != ErrorCode::None.code() {
                 continue;
@@ -141,7 +144,7 @@ impl Cluster {
             match topic.name.as_deref() {
                 Some(CONSUMER_OFFSETS) => self.update_offsets_topic(topic),
                 _ if topic.is_internal => {}
-                _ => self.update_topic(topic),
+                _ => self.update_topic(node, topic),
             }
         }
     }
@@ -161,7 +164,7 @@ impl Cluster {
         self.offsets.sort();
     }
 
-    fn update_topic(&mut self, topic: &MetadataResponseTopic<'_>) {
+    fn update_topic(&mut self, node: NodeId, topic: &MetadataResponseTopic<'_>) {
         let mut partitions = topic.partitions.clone();
         partitions.sort_by_key(|partition| partition.partition_index);
         let (mut leaders, mut epochs) = (Vec::new(), Vec::new());
@@ -173,6 +176,7 @@ impl Cluster {
             let reported = (partition.leader_epoch, u64::try_from(partition.leader_id).ok());
             let topic_id = TopicId(topic.topic_id);
             let tp = TopicPartition { topic_id, partition: partition.partition_index };
+            self.reported.entry(node).or_default().insert(tp, partition.leader_epoch);
             if let (epoch, Some(leader)) = reported {
                 self.history.leads(tp, epoch, leader);
             }
@@ -198,6 +202,11 @@ impl Cluster {
         let topic = self.topics.get(&tp.topic_id.0);
         let at = usize::try_from(tp.partition).unwrap_or(usize::MAX);
         topic.and_then(|topic| topic.epochs.get(at)).copied().unwrap_or(-1)
+    }
+
+    /// The leader epochs in the last response of a broker.
+    pub fn epochs_reported_by(&self, node: NodeId) -> BTreeMap<TopicPartition, i32> {
+        self.reported.get(&node).cloned().unwrap_or_default()
     }
 
     /// The coordinator that a random broker reports. `key` is a group ID or a transactional ID.
@@ -243,7 +252,7 @@ impl Cluster {
     /// The latest known leader of the partition of `__consumer_offsets` with this group.
     fn offsets_leader(&self, group: &str) -> Option<NodeId> {
         let step = |hash: i32, unit: u16| hash.wrapping_mul(31).wrapping_add(i32::from(unit));
-        let hash = group.encode_utf16().fold(0, step) & i32::MAX;
+        let hash = group.encode_utf16().fold(0, step).checked_abs().unwrap_or(0);
         let at = usize::try_from(hash).ok()?.checked_rem(self.offsets.len())?;
         self.latest.get(self.offsets.get(at)?)?.1
     }

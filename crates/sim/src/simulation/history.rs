@@ -1,6 +1,7 @@
 //! History of all client operations. Checks that need only earlier events run immediately; the others run at the end
 //! (`checks`).
 
+mod groups;
 mod transactions;
 
 use std::cell::{Cell, RefCell};
@@ -8,14 +9,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chronik_types::{Acks, Offset, TopicPartition, Uuid};
 
+pub use self::groups::{DeadLetter, GroupHistory, Protocol, Resource, Subscription, Task};
 pub use self::transactions::{Ending, GroupPartition, Transaction, TransactionId};
+use super::plan::GroupKind;
 use super::trace;
 
 /// Node ID of a broker.
 pub type NodeId = u64;
 /// Unique content of a record.
 pub type Token = u64;
-/// The token of transaction markers, which have no record of a client.
+/// The token of transaction markers and dead letters, which no client has sent.
 const MARKER: Token = 0;
 
 /// Outcome of a sent record.
@@ -102,6 +105,9 @@ pub struct History {
     leaders: RefCell<BTreeMap<(TopicPartition, i32), NodeId>>,
     pub topics: RefCell<BTreeMap<Uuid, Topic>>,
     pub groups: RefCell<BTreeMap<GroupPartition, Committed>>,
+    groups_with_members: RefCell<BTreeMap<GroupKind, GroupHistory>>,
+    /// The time of the last suspension of each machine.
+    pub suspended: RefCell<BTreeMap<NodeId, u64>>,
     /// The producer that received each producer ID and epoch.
     sessions: RefCell<BTreeMap<(i64, i16), String>>,
     pub transactions: RefCell<Vec<Transaction>>,

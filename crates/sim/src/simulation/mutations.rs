@@ -91,4 +91,18 @@ table! {
     repair_above_high_watermark: "a repair copies records that are not committed";
     discard_whole_replica: "a repair needs all records from another replica, not only the damaged ones";
     repair_range_of_compacted_log: "a repair mixes the records of replicas that have removed different tombstones";
+    free_partitions_during_revocation: "a partition is assigned while its former owner revokes it";
+    show_epoch_before_replicated: "a heartbeat returns an epoch that is not replicated";
+    reject_epoch_zero: "a known member cannot join again";
+    accept_previous_epoch_without_partitions: "the previous member epoch is accepted without the owned partitions";
+    accept_commit_for_moved_partition: "an offset commit with an old epoch is accepted for a partition that has moved";
+    take_type_from_first_key: "a loaded group has the type of its first record";
+    skip_delayed_assignment: "a delayed target assignment is never computed";
+    forget_share_leader_epoch: "the leader epoch of a share partition is not written";
+    compact_share_state: "the topic with the state of share partitions is compacted";
+    advance_start_before_write: "the start offset of a share partition advances before its write";
+    complete_gaps: "records between the stored ranges of a share partition count as completed";
+    lose_lock_after_failed_write: "records have no lock deadline after a failed write";
+    close_session_of_new_connection: "the end of an old connection closes the new share session";
+    archive_before_dead_letter: "a record is archived before its dead letter is written";
 }

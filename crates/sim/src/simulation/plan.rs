@@ -1,11 +1,14 @@
 //! Plan of a run, derived from its seed: cluster, workload and faults.
 
+mod groups;
+
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use chronik_env::{CrashKind, DiskLatency, Rng};
 use chronik_types::{Acks, TransactionProtocol};
 
+pub use self::groups::{DEAD_LETTER_TOPIC, GroupKind, GroupsPlan};
 use super::args::Args;
 use super::damage;
 use super::faults::{self, Fault, Script};
@@ -25,6 +28,7 @@ pub struct Plan {
     pub client_hosts: u64,
     pub consumers: u64,
     pub committers: u64,
+    pub groups: GroupsPlan,
     /// Clients with a transactional ID.
     pub transactional: Vec<TransactionalPlan>,
     /// Clients that create and delete topics.
@@ -168,6 +172,16 @@ impl Plan {
             configs: min_isr.clone(),
         });
         let mut topics: Vec<_> = topics.collect();
+        let groups = GroupsPlan::drawn(&rng.fork("groups"), args.groups.clone());
+        if groups.has_dead_letters() {
+            let enabled = vec![("errors.deadletterqueue.group.enable", "true".to_owned())];
+            topics.push(TopicPlan {
+                name: DEAD_LETTER_TOPIC.to_owned(),
+                partitions: 2,
+                replication: replication as i16,
+                configs: [min_isr.clone(), enabled].concat(),
+            });
+        }
         let compaction = rng.fork("compaction");
         if compaction.chance(0.5) {
             topics.push(TopicPlan {
@@ -214,7 +228,9 @@ impl Plan {
             chaos,
             sizes: sizes(&rng),
             has_damage: false,
-            settings: settings(&rng, nodes, fast_path),
+            settings: settings(&rng, nodes, fast_path)
+                + &groups.settings(&rng.fork("group settings"), replication),
+            groups,
         }
     }
 

@@ -12,6 +12,7 @@ use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::{Layer, Registry};
 
 use super::args::Args;
+use crate::checkers::Checked;
 
 /// Wall-clock time at the start of the run, in milliseconds.
 pub const EPOCH: i64 = 1_700_000_000_000;
@@ -105,6 +106,13 @@ pub fn violation(what: impl fmt::Display) {
     TRACE.with_borrow_mut(|trace| {
         trace.violation.get_or_insert(what);
     });
+}
+
+/// Reports the violation that a checker has found.
+pub fn check(result: Checked) {
+    if let Err(what) = result {
+        violation(what);
+    }
 }
 
 /// The first violation.

@@ -4,6 +4,7 @@ mod admin;
 mod batch;
 mod committer;
 mod consumer;
+mod groups;
 mod producer;
 mod record;
 mod settle;
@@ -101,6 +102,12 @@ pub async fn run(stage: Rc<Stage>, rng: Rng, host: u64) -> turmoil::Result {
     for number in (0..stage.plan.committers).filter(|number| number % hosts == host) {
         let name = format!("committer-{number}");
         tokio::task::spawn_local(committer::run(Rc::clone(&stage), rng.fork(&name), name));
+    }
+    for kind in stage.plan.groups.kinds.iter().copied() {
+        for number in (0..stage.plan.groups.members).filter(|number| number % hosts == host) {
+            let rng = rng.fork(&format!("{kind} member {number}"));
+            tokio::task::spawn_local(groups::run(Rc::clone(&stage), rng, kind, number));
+        }
     }
     for (number, plan) in stage.plan.admins.iter().enumerate() {
         if host == hosts - 1 {

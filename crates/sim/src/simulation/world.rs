@@ -17,7 +17,7 @@ use super::damage;
 use super::faults::{Fault, Host};
 use super::history::{History, NodeId};
 use super::node::{self, Machine, State, host_name};
-use super::plan::Plan;
+use super::plan::{GroupKind, Plan};
 use super::replicas;
 use super::trace;
 use super::workload::{self, Phase, Stage};
@@ -46,6 +46,8 @@ fn required_counts(plan: &Plan) -> Vec<(&'static str, u64)> {
         ("elected", 1),
         ("damaged_files", u64::from(plan.has_damage)),
         ("transactions", plan.transactional.len().min(1) as u64),
+        ("assignments", plan.groups.kinds.len() as u64),
+        ("acknowledged", 20 * u64::from(plan.groups.kinds.contains(&GroupKind::Share))),
         ("crashed", crashes.min(3) / 2),
         ("started", plan.nodes + crashes.min(3) / 2),
     ]
@@ -224,6 +226,7 @@ impl World<'_> {
                 self.machine(node).wall.fetch_add(millis, Ordering::Relaxed);
             }
             Fault::Pause { node, millis } => {
+                self.stage.history.suspended.borrow_mut().insert(node, self.now + 1);
                 self.machine(node).suspend(Duration::from_millis(millis));
             }
             Fault::NetworkPartition { from, to, both: true } => {

@@ -16,6 +16,7 @@ use crate::simulation::cluster::Cluster;
 use crate::simulation::trace;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+const VERSION: i16 = 9;
 
 pub async fn run(stage: Rc<Stage>, rng: Rng, group: String) {
     let mut cluster = stage.client(&rng, &group);
@@ -47,32 +48,12 @@ pub async fn commit(
     offset: i64,
     node: u64,
 ) -> bool {
-    const VERSION: i16 = 9;
-    let Some(name) = cluster.topics.get(&tp.topic_id.0).map(|view| view.name.clone()) else {
-        return false;
-    };
     let consumer = (group.to_owned(), tp);
     stage.history.commit_offset(consumer.clone(), offset, false);
-    let request = OffsetCommitRequest {
-        group_id: group.into(),
-        topics: vec![OffsetCommitRequestTopic {
-            name: name.into(),
-            partitions: vec![OffsetCommitRequestPartition {
-                partition_index: tp.partition,
-                committed_offset: offset,
-                ..OffsetCommitRequestPartition::default()
-            }],
-            ..Default::default()
-        }],
-        ..OffsetCommitRequest::default()
-    };
-    let Ok(frame) = cluster.call(node, VERSION, &request, REQUEST_TIMEOUT).await else {
+    let request = OffsetCommitRequest { group_id: group.into(), ..OffsetCommitRequest::default() };
+    let Some(code) = send_commit(stage, cluster, request, tp, offset, node).await else {
         return false;
     };
-    let (_, response) = decode_response::<OffsetCommitRequest<'_>>(&frame, VERSION)
-        .expect("the response to OffsetCommit is valid");
-    let code = response.topics[0].partitions[0].error_code;
-    let code = ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError);
     note(group, format_args!("commits {tp} {offset} at {node}: {code}"));
     if code == ErrorCode::None {
         trace::count("committed");
@@ -81,7 +62,7 @@ pub async fn commit(
     code == ErrorCode::None
 }
 
-/// Reads a committed offset. `None` if there is no response.
+/// Reads a committed offset and checks it. `None` if there is no response.
 pub async fn fetch(
     stage: &Stage,
     cluster: &mut Cluster,
@@ -89,15 +70,65 @@ pub async fn fetch(
     tp: TopicPartition,
     node: u64,
 ) -> Option<i64> {
-    const VERSION: i16 = 9;
-    let name = cluster.topics.get(&tp.topic_id.0)?.name.clone();
     let key = (group.to_owned(), tp);
     let before = stage.history.groups.borrow().get(&key).copied().unwrap_or_default();
+    let offset = send_fetch(stage, cluster, group, tp, node).await?;
+    if offset < before.acked && cluster.is_former_coordinator(group, node).await {
+        return None;
+    }
+    if offset < before.acked || offset > before.sent {
+        trace::violation(format_args!(
+            "node {node} returned the committed offset {tp} {offset} for {group}, but {} was \
+             acknowledged and {} sent",
+            before.acked, before.sent
+        ));
+    }
+    stage.history.groups.borrow_mut().entry(key).or_default().found = offset;
+    Some(offset)
+}
+
+fn topic_name(stage: &Stage, tp: TopicPartition) -> String {
+    stage.history.topics.borrow()[&tp.topic_id.0].name.clone()
+}
+
+/// Sends `request` with one offset. `None` if there is no response.
+pub async fn send_commit(
+    stage: &Stage,
+    cluster: &mut Cluster,
+    mut request: OffsetCommitRequest<'_>,
+    tp: TopicPartition,
+    offset: i64,
+    node: u64,
+) -> Option<ErrorCode> {
+    request.topics.push(OffsetCommitRequestTopic {
+        name: topic_name(stage, tp).into(),
+        partitions: vec![OffsetCommitRequestPartition {
+            partition_index: tp.partition,
+            committed_offset: offset,
+            ..OffsetCommitRequestPartition::default()
+        }],
+        ..Default::default()
+    });
+    let frame = cluster.call(node, VERSION, &request, REQUEST_TIMEOUT).await.ok()?;
+    let (_, response) = decode_response::<OffsetCommitRequest<'_>>(&frame, VERSION)
+        .expect("the response to OffsetCommit is valid");
+    let code = response.topics[0].partitions[0].error_code;
+    Some(ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError))
+}
+
+/// Reads a committed offset, which is 0 if there is none. `None` after an error.
+pub async fn send_fetch(
+    stage: &Stage,
+    cluster: &mut Cluster,
+    group: &str,
+    tp: TopicPartition,
+    node: u64,
+) -> Option<i64> {
     let request = OffsetFetchRequest {
         groups: vec![OffsetFetchRequestGroup {
             group_id: group.into(),
             topics: Some(vec![OffsetFetchRequestTopics {
-                name: name.into(),
+                name: topic_name(stage, tp).into(),
                 partition_indexes: vec![tp.partition],
                 ..Default::default()
             }]),
@@ -120,16 +151,5 @@ pub async fn fetch(
     }
     let offset = partition.committed_offset.max(0);
     note(group, format_args!("fetches {tp} at {node}: {offset}"));
-    if offset < before.acked && cluster.is_former_coordinator(group, node).await {
-        return None;
-    }
-    if offset < before.acked || offset > before.sent {
-        trace::violation(format_args!(
-            "node {node} returned the committed offset {tp} {offset} for {group}, but {} was \
-             acknowledged and {} sent",
-            before.acked, before.sent
-        ));
-    }
-    stage.history.groups.borrow_mut().entry(key).or_default().found = offset;
     Some(offset)
 }

@@ -195,6 +195,11 @@ impl Reader {
                     self.history.see_marker(&self.name, tp, record.offset);
                     continue;
                 }
+                if let Some(letter) = record::dead_letter(&record) {
+                    trace::count("dead_letters");
+                    self.history.see_dead_letter(&self.name, tp, record.offset, &letter);
+                    continue;
+                }
                 let token = record::token(&record);
                 self.history.see(&self.name, tp, record.offset, token);
                 if is_committed && !is_aborted {

@@ -4,7 +4,7 @@ use chronik_env::Rng;
 use chronik_protocol::batch::{BatchBuilder, Header, RecordRef};
 use chronik_types::{Timestamp, TopicPartition};
 
-use crate::simulation::history::{History, Key, Token};
+use crate::simulation::history::{DeadLetter, History, Key, Token};
 use crate::simulation::trace;
 
 /// Number of keys in a partition of a compacted topic.
@@ -31,4 +31,21 @@ pub fn token(record: &RecordRef<'_>) -> Token {
     let header = record.headers.clone().next();
     let value = header.and_then(|header| header.value?.try_into().ok());
     value.map(u64::from_be_bytes).expect("every record has a token")
+}
+
+/// The headers of a record that a broker has written as a dead letter.
+pub fn dead_letter(record: &RecordRef<'_>) -> Option<DeadLetter> {
+    let text = |name: &str| {
+        let is_named = |key: &[u8]| key.strip_prefix(b"__dlq.errors.") == Some(name.as_bytes());
+        str::from_utf8(record.headers.clone().find(|header| is_named(header.key))?.value?).ok()
+    };
+    let number = |name| -> i64 {
+        text(name).and_then(|text| text.parse().ok()).expect("a dead letter has all headers")
+    };
+    Some(DeadLetter {
+        topic: text("topic")?.to_owned(),
+        partition: number("partition") as i32,
+        offset: number("offset"),
+        delivery_count: number("delivery.count") as i16,
+    })
 }

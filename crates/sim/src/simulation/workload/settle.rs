@@ -12,13 +12,13 @@ use chronik_types::{Acks, ErrorCode, TopicId, TopicPartition};
 use super::batch::{Attempt, Batch, BatchSize};
 use super::consumer::{Isolation, Reader};
 
-use super::{Phase, Stage, committer, note};
+use super::{Phase, Stage, committer, groups, note};
 use crate::simulation::cluster::Cluster;
 use crate::simulation::history::{Outcome, Sent};
 use crate::simulation::trace;
 
 /// Time limit for the recovery of the cluster after the last fault.
-const RECOVERY_TIMEOUT_MS: u64 = 60_000;
+pub const RECOVERY_TIMEOUT_MS: u64 = 60_000;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub async fn run(stage: &Rc<Stage>, rng: &Rng) {
@@ -35,6 +35,7 @@ pub async fn run(stage: &Rc<Stage>, rng: &Rng) {
                 stage.phase.set(Phase::Reading);
                 // Requests that are in flight when the workload ends must complete.
                 tokio::time::sleep(REQUEST_TIMEOUT * 2).await;
+                groups::settle::run(stage, &mut cluster).await;
                 read_everything(stage, rng).await;
                 return;
             }
@@ -78,7 +79,7 @@ async fn check_metadata(stage: &Stage, cluster: &mut Cluster) -> Result<(), Stri
     Ok(())
 }
 
-fn all_partitions(cluster: &Cluster) -> Vec<TopicPartition> {
+pub fn all_partitions(cluster: &Cluster) -> Vec<TopicPartition> {
     let of = |(id, count): (TopicId, usize)| {
         (0..count).map(move |at| TopicPartition { topic_id: id, partition: at as i32 })
     };
@@ -101,7 +102,7 @@ async fn probe(stage: &Stage, cluster: &mut Cluster, tp: TopicPartition) -> Resu
 }
 
 /// The high watermark of a partition.
-async fn end_of(cluster: &mut Cluster, tp: TopicPartition, leader: u64) -> Option<i64> {
+pub async fn end_of(cluster: &mut Cluster, tp: TopicPartition, leader: u64) -> Option<i64> {
     const VERSION: i16 = 10;
     const LATEST: i64 = -1;
     let name = cluster.topics.get(&tp.topic_id.0)?.name.clone();

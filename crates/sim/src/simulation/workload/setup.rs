@@ -1,4 +1,4 @@
-//! Creation of the permanent topics, before the faults.
+//! Creation of the permanent topics and the group configuration, before the faults.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -6,7 +6,8 @@ use std::time::Duration;
 use chronik_env::Rng;
 
 use super::admin::{self, Created};
-use super::{Phase, Stage};
+use super::{Phase, Stage, groups};
+use crate::simulation::plan::GroupKind;
 use crate::simulation::trace;
 
 /// Time limit for the start of a cluster without faults.
@@ -14,6 +15,10 @@ const SETUP_TIMEOUT_MS: u64 = 60_000;
 
 pub async fn run(stage: &Rc<Stage>, rng: &Rng) {
     let mut cluster = stage.client(rng, "setup");
+    let has_queue = stage.plan.groups.kinds.contains(&GroupKind::Share);
+    while has_queue && !groups::configure(stage, &mut cluster).await {
+        wait("the group configuration").await;
+    }
     for topic in &stage.plan.topics {
         loop {
             match admin::create(stage, &mut cluster, "setup", topic).await {
@@ -28,12 +33,22 @@ pub async fn run(stage: &Rc<Stage>, rng: &Rng) {
                     }
                 }
             }
-            if trace::now() > SETUP_TIMEOUT_MS {
-                trace::violation("the topics could not be created although there were no faults");
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
+            wait("the topics").await;
+        }
+    }
+    // Then the topics cannot be lost, and each node has the earlier group configuration.
+    for node in 1..=stage.plan.nodes {
+        while !cluster.refresh_from(node).await || cluster.topics.len() < stage.plan.topics.len() {
+            wait("the metadata").await;
         }
     }
     stage.phase.set(Phase::Chaos);
+}
+
+/// Waits before the next attempt. A violation ends the run.
+async fn wait(what: &str) {
+    if trace::now() > SETUP_TIMEOUT_MS {
+        trace::violation(format_args!("{what} could not be set up although there were no faults"));
+    }
+    tokio::time::sleep(Duration::from_millis(50)).await;
 }
