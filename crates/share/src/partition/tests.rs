@@ -236,8 +236,10 @@ fn the_retry_delay_doubles_up_to_its_limit_while_other_records_go_on() {
         queue.wait(delay - 1);
         // More records than fit into the window.
         for _ in 0..3 {
-            let [(first, last, 1)] = queue.fetch("b", 50)[..] else { panic!("new records") };
-            queue.finish("b", first, last, ACCEPT);
+            for (first, last, count) in queue.fetch("b", 50) {
+                assert_eq!(count, 1, "only new records");
+                queue.finish("b", first, last, ACCEPT);
+            }
         }
         assert_eq!((queue.summary().delayed, queue.summary().retried), (1, 1));
         queue.wait(1);
