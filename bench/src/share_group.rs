@@ -12,13 +12,14 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use crate::cluster;
-use crate::failed::{Failed, Retries, check_code};
+use crate::failed::{Failed, check_code};
 
 const ACCEPT: i8 = 1;
 /// The defaults of Kafka's client and of both brokers.
 const MAX_WAIT_MS: i32 = 500;
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
-/// Time limit for the next response to any member.
+const JOIN_BACKOFF: Duration = Duration::from_millis(20);
+/// Time limit for the first assignment, which waits for a new internal topic, and for the next response to any member.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Acquired records of one partition.
@@ -74,9 +75,12 @@ impl ShareGroup {
             assigned: Vec::new(),
         };
         let mut members: Vec<_> = (0..consumers).map(member).collect();
-        let retries = Retries::new();
+        let begin = Instant::now();
         while let Err(error) = heartbeats(&coordinator, &mut members, topic).await {
-            retries.after(error).await?;
+            if begin.elapsed() > TIMEOUT {
+                return Err(error);
+            }
+            tokio::time::sleep(JOIN_BACKOFF).await;
         }
         let mut connections = Vec::new();
         for _ in &members {
