@@ -3,6 +3,8 @@ package franz
 import (
 	"context"
 	"fmt"
+	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -95,6 +97,30 @@ func TestALockExpiresUnlessItIsRenewed(t *testing.T) {
 	}))
 	equal(t, fmt.Sprint(len(returned), returned[0].Offset, returned[0].DeliveryCount()), "1 1 2")
 	holder.acknowledge(t, held, kgo.AckAccept)
+}
+
+func TestAMemberContinuesAfterARefusedAcknowledgement(t *testing.T) {
+	if strings.HasPrefix(os.Getenv("TARGET"), "kafka") {
+		t.Skip("Kafka's error names broker 0 as the leader, and franz-go follows it")
+	}
+	topic, group := makeTopic(t, 1, nil), makeShareGroup(t, map[string]string{"share.record.lock.duration.ms": "1000"})
+	must(t, send(t, topic, 0, common.Numbers(0, 1)))
+	late := joinShare(t, group, topic, kgo.ShareMaxRecordsStrict())
+	held := late.expect(t, "0#1")
+	other := joinShare(t, group, topic)
+	other.expect(t, "0#2")
+	other.Close()
+	held[0].Ack(kgo.AckAccept)
+	must(t, late.FlushAcks(deadline(t)))
+	is(t, <-late.results, kerr.InvalidRecordState)
+	must(t, send(t, topic, 0, common.Numbers(1, 2)))
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	for offset := int64(0); offset != 1; {
+		fetches := late.PollFetches(ctx)
+		must(t, fetches.Err())
+		fetches.EachRecord(func(record *kgo.Record) { offset = max(offset, record.Offset) })
+	}
 }
 
 func TestDeadLettersAreCopies(t *testing.T) {

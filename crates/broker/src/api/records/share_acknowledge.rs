@@ -228,7 +228,9 @@ pub(super) fn current_leader(
     let leader = leaders.leader(code, TopicRef::Id(tp.topic_id), tp.partition);
     let hint =
         leader.map(|(id, epoch)| ShareLeaderIdAndEpoch { leader_id: id.0, leader_epoch: epoch.0 });
-    hint.unwrap_or_default()
+    // The default of the schema names broker 0. After an error, franz-go would fetch the partition only from there.
+    let unknown = if code.is_error() { -1 } else { 0 };
+    hint.unwrap_or(ShareLeaderIdAndEpoch { leader_id: unknown, leader_epoch: unknown })
 }
 
 pub(super) fn node_endpoints(leaders: LeaderHints<'_>) -> Vec<ShareNodeEndpoint<'static>> {
