@@ -26,6 +26,10 @@ use crate::group::record::{duration, to_millis};
 use crate::group::state::{Group, Groups};
 use crate::group::{GroupError, MemberId};
 
+/// The most bytes of members with which a group becomes a classic one. The records of a conversion must fit into
+/// one batch; otherwise the member whose removal causes it could never be removed.
+const DOWNGRADE_BYTES_MAX: usize = 8 << 20;
+
 /// Converts the group if it is a classic group with members.
 pub(super) fn upgrade(
     call: &mut Call<'_>,
@@ -183,6 +187,8 @@ fn downgrade<'g>(
         || remaining_classic < remaining
         || remaining > call.config.group_members_max
         || !call.group_config(&group.id).migration_policy().downgrade
+        || consumers.members().map(|member| stored_bytes(&group.id, member)).sum::<usize>()
+            > DOWNGRADE_BYTES_MAX
     {
         return None;
     }
@@ -209,6 +215,17 @@ fn downgrade<'g>(
     }
     call.append_group(classic);
     Some(classic)
+}
+
+/// An estimate of what a member adds to the records of a conversion: three tombstones, and its part of the group.
+fn stored_bytes(group: &str, member: &Member) -> usize {
+    let protocols =
+        member.metadata.subscription.classic.iter().flat_map(|classic| &classic.protocols);
+    // The assignment can name the topics of the subscription again.
+    let metadata = protocols.map(|(_, metadata)| 2 * metadata.len()).max().unwrap_or(0);
+    4 * (group.len() + member.id.len() + member.target.len())
+        + member.metadata.client_id.len()
+        + metadata
 }
 
 /// Before a rebalance a member has what it owns, for the case of another conversion; otherwise its target.

@@ -126,6 +126,19 @@ fn a_target_from_a_clock_that_was_ahead_does_not_delay_the_next() {
     assert_eq!(response(&harness.beat("b", &join_heartbeat("b", &["t"]))).member_epoch, 3);
 }
 
+#[test]
+fn a_group_that_is_too_large_for_the_record_of_a_classic_one_keeps_its_type() {
+    for (bytes, expected) in [(0, GroupType::Classic), (5 << 20, GroupType::Consumer)] {
+        let mut harness = Harness::new();
+        harness.beat("a", &join_heartbeat("a", &["t"]));
+        let mut request = join_request("g", "b", &[("range", &["t"])]);
+        request.protocols[0].metadata.to_mut().extend(vec![0; bytes]);
+        harness.send("b", 9, &JoinGroup { request: &request, member_uuid: Default::default() });
+        assert_eq!(code(&harness.beat("a", &heartbeat("a", -1))), ErrorCode::None);
+        assert_eq!(harness.shard.groups["g"].membership.group_type(), expected);
+    }
+}
+
 /// The query that a heartbeat of `a` returns.
 fn query(harness: &mut Harness) -> Option<PatternQuery> {
     let request = heartbeat("a", harness.consumers().member("a").unwrap().current.epoch);
