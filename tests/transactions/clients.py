@@ -1,6 +1,6 @@
 """Clients of the tests themselves."""
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
 from runner.common import Failure
@@ -45,6 +45,16 @@ def write(bootstrap, records):
         producer.produce(topic, value)
     if producer.flush(TIMEOUT_S):
         raise Failure("the input was not acknowledged")
+
+
+def can_commit(bootstrap, group, topic):
+    """Whether the group accepts the offset 0 for partition 0 of a topic."""
+    client = admin(bootstrap)
+    results = client.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(group, [TopicPartition(topic, 0, 0)])])
+    try:
+        return not results[group].result(TIMEOUT_S).topic_partitions[0].error
+    except KafkaException:
+        return False
 
 
 class Reader:

@@ -2,6 +2,8 @@
 
 Two instances count words and join two topics in a window (java/src/chronik/transactions/Streams.java). Each update of a count is written,
 so the output of a word must be 1, 2, 3, … without a gap or a repetition, and each pair of the join must appear exactly once.
+
+The application uses a classic group and a streams group (`group.protocol=streams`), and changes between them with its state and offsets.
 """
 
 import time
@@ -16,38 +18,50 @@ WORDS = [f"word{number}" for number in range(20)]
 LINES_PER_ROUND, WORDS_PER_LINE, KEYS_PER_ROUND = 100, 5, 50
 # Includes the start of an instance, its rebalance and the restore of its state.
 ROUND_TIMEOUT_S = 120
+# The exit code of a static member whose killed predecessor is still in the streams group.
+TOO_EARLY = 3
 
 
 def run(environment):
-    application = Application(environment)
+    # The first protocol creates the internal topics.
+    application = Application(environment, "proof", "streams" if len(environment.broker.nodes) > 1 else "classic")
     try:
         application.open()
         for fault in application.plan():
             application.round(fault)
     finally:
-        for instance in application.instances:
-            instance.kill()
+        application.kill()
 
 
 class Application:
-    def __init__(self, environment):
+    def __init__(self, environment, name, protocol):
         self.broker, self.random, self.long, self.kill_node = environment.broker, environment.random, environment.long, environment.kill_node
-        self.instances = [self.instance(environment.dir, name) for name in ("a", "b")]
+        self.folder, self.name, self.protocol, self.instances = environment.dir, name, protocol, []
 
-    def instance(self, folder, name):
-        replicas = str(len(self.broker.nodes))
-        arguments = programs.java("chronik.transactions.Streams", self.broker.bootstrap, name, folder / f"state-{name}", replicas, heap="256m")
-        return programs.Program(folder / name, arguments)
+    def instance(self, name):
+        arguments = self.broker.bootstrap, name, self.folder / f"state-{name}", len(self.broker.nodes), self.name, self.protocol
+        return programs.Program(self.folder / name, programs.java("chronik.transactions.Streams", *arguments, heap="256m"))
 
     def open(self):
-        clients.create_topics(self.broker.bootstrap, (*INPUTS, *OUTPUTS), PARTITIONS)
-        self.output = Output(self.broker.bootstrap)
+        clients.create_topics(self.broker.bootstrap, [f"{self.name}.{topic}" for topic in (*INPUTS, *OUTPUTS)], PARTITIONS)
+        self.output = Output(self.broker.bootstrap, f"{self.name}.")
+        self.launch()
+
+    def launch(self):
+        self.instances = [self.instance(name) for name in ("a", "b")]
         for instance in self.instances:
             instance.launch()
 
+    def kill(self):
+        for instance in self.instances:
+            instance.kill()
+
     def plan(self):
         faults = [self.kill_instance, self.kill_node]
-        return self.random.choices(faults, k=30) if self.long else faults
+        if not self.long:
+            return faults if self.protocol == "classic" else [*faults, self.change_protocol, self.kill_node]
+        first, second = (self.random.choices([*faults, *faults, self.restart_instance], k=20) for _ in range(2))
+        return [*first, self.change_protocol, *second, self.change_protocol]
 
     def round(self, fault):
         """Writes input, disturbs its processing, and waits until the output is complete."""
@@ -55,7 +69,7 @@ class Application:
         self.output.write(self.random)
         self.await_output("the first output of the round", lambda: self.output.received > before)
         began = time.monotonic()
-        print(f"  {fault()}", end="", flush=True)
+        print(f"  {self.protocol}: {fault()}", end="", flush=True)
         self.await_output("the whole output", self.output.is_complete)
         print(f": {self.output.received} results, complete after {time.monotonic() - began:.1f} s", flush=True)
 
@@ -63,6 +77,8 @@ class Application:
         def reached():
             self.output.read()
             for instance in self.instances:
+                if instance.process.poll() == TOO_EARLY:
+                    instance.launch()
                 instance.check_alive()
             return condition()
         try:
@@ -76,16 +92,34 @@ class Application:
         instance.launch()
         return f"killed instance {instance.folder.name}"
 
+    def restart_instance(self):
+        instance = self.random.choice(self.instances)
+        instance.stop()
+        instance.launch()
+        return f"restarted instance {instance.folder.name}"
+
+    def change_protocol(self):
+        self.kill()
+        self.await_empty_group()
+        self.protocol = "classic" if self.protocol == "streams" else "streams"
+        self.launch()
+        return f"killed all instances and started them with the protocol {self.protocol}"
+
+    def await_empty_group(self):
+        """Only an empty group accepts an offset from a client that is not a member."""
+        await_state("an empty group", lambda: clients.can_commit(self.broker.bootstrap, self.name, f"{self.name}.counts"), ROUND_TIMEOUT_S, 0.2)
+
 
 class Output:
     """The expected results, and those that a read_committed consumer receives."""
 
-    def __init__(self, bootstrap):
+    def __init__(self, bootstrap, prefix):
         self.words = Counter()              # expected
         self.counts = defaultdict(int)      # the last count of each word
         self.keys, self.joined = 0, {}      # joined: value to position
         self.received = 0
-        self.bootstrap, self.reader = bootstrap, clients.Reader(bootstrap, OUTPUTS, PARTITIONS)
+        self.bootstrap, self.prefix = bootstrap, prefix
+        self.reader = clients.Reader(bootstrap, [prefix + topic for topic in OUTPUTS], PARTITIONS)
 
     def write(self, random):
         lines = [random.choices(WORDS, k=WORDS_PER_LINE) for _ in range(LINES_PER_ROUND)]
@@ -94,14 +128,15 @@ class Output:
         keys = range(self.keys, self.keys + KEYS_PER_ROUND)
         self.keys = keys.stop
         clients.write(self.bootstrap, [
-            *(("lines", " ".join(line)) for line in lines), *((side, f"key{key} {side}") for key in keys for side in ("left", "right")),
+            *((self.prefix + "lines", " ".join(line)) for line in lines),
+            *((self.prefix + side, f"key{key} {side}") for key in keys for side in ("left", "right")),
         ])
 
     def read(self):
         for message in self.reader.read():
             self.received += 1
             position = f"{message.topic()}-{message.partition()}@{message.offset()}"
-            check = self.check_count if message.topic() == "counts" else self.check_pair
+            check = self.check_count if message.topic() == self.prefix + "counts" else self.check_pair
             check(position, message.key().decode(), message.value().decode())
 
     def check_count(self, position, word, count):

@@ -15,6 +15,9 @@ from runner.common import Failure, await_state
 SETTINGS = {
     "broker.session.timeout.ms": "3000", "broker.heartbeat.interval.ms": "500", "group.min.session.timeout.ms": "1000",
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "500",
+    "group.streams.session.timeout.ms": "4000", "group.streams.min.session.timeout.ms": "4000", "group.streams.num.standby.replicas": "1",
+    "group.streams.heartbeat.interval.ms": "500", "group.streams.min.heartbeat.interval.ms": "500",
+    "group.streams.initial.rebalance.delay.ms": "500",
     **QUICK_GROUPS,
 }
 
