@@ -1,5 +1,7 @@
 //! The rights of requests, through the router.
 
+mod streams_groups;
+
 use chronik_config::Authorizer;
 use chronik_controller::{CreateAcls, DeleteAcls, FeatureUpdate, Request, UpdateFeatures};
 use chronik_protocol::batch::BatchBuilder;
