@@ -18,6 +18,8 @@ pub(super) const NAME: &str = "sticky";
 
 /// The number of comparisons of client tags, after which the remaining standby tasks are placed by load only.
 const TAG_STEPS_MAX: usize = 10_000_000;
+/// The number of reported offsets that are considered, in equal parts for all members.
+const OFFSETS_MAX: usize = 1_000_000;
 
 /// A member of a streams group, as the assignor sees it.
 pub(super) struct Candidate<'a> {
@@ -95,7 +97,8 @@ fn placements<'a>(members: &[Candidate<'_>], tasks: &'a [(TaskId, bool)]) -> Vec
             .map(|task| (&task.id, claim(task, Claim::Active, Claim::Standby)));
         let target = (member.target.iter())
             .map(|task| (&task.id, claim(task, Claim::ActiveTarget, Claim::StandbyTarget)));
-        let state = member.offsets.iter().map(|(id, offset)| (id, Claim::State(Reverse(*offset))));
+        let offsets = member.offsets.iter().take(OFFSETS_MAX / members.len());
+        let state = offsets.map(|(id, offset)| (id, Claim::State(Reverse(*offset))));
         for (id, claim) in assigned.chain(target).chain(state) {
             let position = tasks.binary_search_by(|(each, _)| each.cmp(id));
             if let Some(placement) = position.ok().and_then(|index| placements.get_mut(index)) {
