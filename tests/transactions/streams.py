@@ -3,7 +3,8 @@
 Two instances count words and join two topics in a window (java/src/chronik/transactions/Streams.java). Each update of a count is written,
 so the output of a word must be 1, 2, 3, … without a gap or a repetition, and each pair of the join must appear exactly once.
 
-The application uses a classic group and a streams group (`group.protocol=streams`), and changes between them with its state and offsets.
+The application starts in a classic group on one node, and in a streams group (`group.protocol=streams`) on a cluster. In the long form it
+changes between them with its state and offsets.
 """
 
 import time
@@ -59,7 +60,7 @@ class Application:
     def plan(self):
         faults = [self.kill_instance, self.kill_node]
         if not self.long:
-            return faults if self.protocol == "classic" else [*faults, self.change_protocol, self.kill_node]
+            return faults
         first, second = (self.random.choices([*faults, *faults, self.restart_instance], k=20) for _ in range(2))
         return [*first, self.change_protocol, *second, self.change_protocol]
 
