@@ -149,7 +149,7 @@ pub fn offsets(s: &mut Session) -> Result<(), Failure> {
     known_topic(s, "reset-other", 1)?;
     produce(s, NAME, 0, &batches::records(10, CompressionType::None))?;
     enter(s, NAME, NAME)?;
-    let odd: Partitions<'_> = &[(NAME, &[0, 1, 2]), ("reset-other", &[0]), ("no-such-topic", &[0])];
+    let odd: Partitions<'_> = &[(NAME, &[0, 1]), ("reset-other", &[0]), ("no-such-topic", &[0])];
     let all = describe_offsets(NAME, None);
     for version in versions(ApiKey::DescribeShareGroupOffsets) {
         for group in [NAME, "no-such-group", ""] {
@@ -167,7 +167,9 @@ pub fn offsets(s: &mut Session) -> Result<(), Failure> {
         s.call(&format!("altered to {start}"), 0, &alter_offsets(NAME, &[(NAME, &[0])], start))?;
         s.call(&format!("after {start}"), 1, &all)?;
     }
-    s.call("odd altered", 0, &alter_offsets(NAME, odd, 0))?;
+    // Kafka would need half a minute to describe the partition that does not exist.
+    let with_missing: Partitions<'_> = &[(NAME, &[0, 1, 2]), odd[1], odd[2]];
+    s.call("odd altered", 0, &alter_offsets(NAME, with_missing, 0))?;
     s.call("none altered", 0, &alter_offsets(NAME, &[], 0))?;
     s.call("after odd", 1, &all)?;
     s.call("the group after changes", 1, &describe(&[NAME]))?;
