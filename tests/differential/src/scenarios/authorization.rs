@@ -350,6 +350,11 @@ pub fn rights(s: &mut Session) -> Result<(), Failure> {
             ordinary_groups::visit_session(live_topic, epoch, &mut responses)?;
             responses.receive()?;
         }
+        // Whether Kafka lists a partition without records and without an error depends on time.
+        responses.fields.retain(|(path, value)| {
+            !path.starts_with("ShareFetch v1 (with members): responses")
+                || value.contains("AUTHORIZATION")
+        });
         deletions(&login(number), &mut doomed, &mut responses)?;
         let fields = responses.fields;
         s.record_fields(&user.label, fields);
