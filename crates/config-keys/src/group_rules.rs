@@ -30,6 +30,9 @@ pub fn validate_group_configs(layers: &Layers<'_>, changed: &ConfigMap) -> Resul
             (Value::List(tags), _) if tags.iter().collect::<BTreeSet<_>>().len() < tags.len() => {
                 return Err(format!("{name} must not contain duplicate tag keys."));
             }
+            (Value::List(tags), _) if tags.iter().any(String::is_empty) => {
+                return Err(format!("{name} must not contain an empty tag key."));
+            }
             (Value::Text(topic), _) if name == DEAD_LETTER_TOPIC && topic.starts_with("__") => {
                 return Err(format!("{name}: the name of the topic must not start with '__'."));
             }
@@ -102,6 +105,7 @@ mod tests {
             ("share.auto.offset.reset", "none", "'earliest', 'latest'"),
             ("share.retry.delay.ms", "-1", "at least 0"),
             ("streams.rack.aware.assignment.tags", "zone, zone", "duplicate"),
+            ("streams.rack.aware.assignment.tags", "zone,,host", "empty"),
             (DEAD_LETTER_TOPIC, "__consumer_offsets", "must not start"),
         ] {
             let error = validate(&[], &[(name, value)]).unwrap_err();
