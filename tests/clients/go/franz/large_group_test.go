@@ -55,6 +55,8 @@ func TestALargeGroupLeavesAnotherGroupAlone(t *testing.T) {
 	const partitions = 50
 	topic, stem, clients := makeTopic(t, partitions, nil), common.Unique("large"), connect(t)
 	group, other := stem+ending, stem+endingWithSameHash
+	// The default interval, and the longest session: a member sends its next heartbeat after those of all others.
+	configureGroup(t, group, map[string]string{"consumer.assignment.interval.ms": "1000", "consumer.session.timeout.ms": "60000"})
 	bystander := join(t, other, topic, kgo.ServerSideBalancer())
 	settle(t, partitions, bystander)
 	bystanderID, bystanderEpoch := bystander.GroupMetadata()

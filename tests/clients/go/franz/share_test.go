@@ -18,8 +18,15 @@ import (
 // makeShareGroup names a group that starts at the first record.
 func makeShareGroup(t *testing.T, configs map[string]string) string {
 	t.Helper()
-	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: common.Unique("queue")}
+	group := common.Unique("queue")
 	configs["share.auto.offset.reset"] = "earliest"
+	configureGroup(t, group, configs)
+	return group
+}
+
+func configureGroup(t *testing.T, group string, configs map[string]string) {
+	t.Helper()
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}
 	for key, value := range configs {
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
 	}
@@ -27,7 +34,6 @@ func makeShareGroup(t *testing.T, configs map[string]string) string {
 	response, err := request.RequestWith(deadline(t), client(t))
 	must(t, err)
 	must(t, kerr.ErrorForCode(response.Resources[0].ErrorCode))
-	return resource.ResourceName
 }
 
 type shareMember struct {
