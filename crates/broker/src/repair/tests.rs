@@ -107,7 +107,11 @@ impl Test {
     fn damage_on(&self, node: i32) -> Vec<(i64, i64, Option<Obstacle>)> {
         let damaged = self.cluster.broker(node).repairs.damaged().into_iter();
         let range = |offsets: std::ops::Range<Offset>, why| (offsets.start.0, offsets.end.0, why);
-        damaged.map(|log| range(log.damage.unwrap().offsets, log.obstacle)).collect()
+        // A log stays in the list for a moment after its deletion or truncation has removed the damage.
+        let none = || Offset(0)..Offset(0);
+        damaged
+            .map(|log| range(log.damage.map_or_else(none, |d| d.offsets), log.obstacle))
+            .collect()
     }
 }
 

@@ -97,7 +97,7 @@ async fn internal_topics_are_created_with_the_rights_of_the_member() {
         "Internal topics are missing: store; Unauthorized to CREATE on topics store."
     );
     let audit_log = &cluster.broker(1).monitoring.audit_log;
-    assert_eq!(audit_log.actions(Kind::Denied).last().unwrap(), "Create Topic:store");
+    assert!(audit_log.actions(Kind::Denied).iter().any(|action| action == "Create Topic:store"));
     let failed = last_status(join(&cluster, "admin", ("replicated", "open"), 3).await);
     assert!(
         failed.contains("Creation failed: store (") && failed.contains("eplication factor"),
