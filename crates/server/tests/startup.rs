@@ -51,12 +51,12 @@ fn keys_without_effect_are_shown_with_their_reason() {
             "flush.ms is without effect, because the journal",
         ),
         ("chronik config show broker/1 | grep ^num.io.threads", "default; without effect, because"),
-        ("chronik config set group/g share.isolation.level=read_committed", ""),
+        ("chronik config set group/g streams.assignor.name=sticky", ""),
     ] {
         let output = node.shell(command, &directory.0);
         assert!(output.code == 0 && output.text.contains(expected), "{command}: {}", output.text);
     }
-    for key in ["preallocate=true", "flush.ms=5", "share.isolation.level"] {
+    for key in ["preallocate=true", "flush.ms=5", "streams.assignor.name"] {
         let wait = format!(
             "until chronik events | grep '{key} (without effect, because'; do sleep 0.1; done"
         );

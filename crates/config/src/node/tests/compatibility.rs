@@ -12,7 +12,7 @@ fn keys_without_effect_cause_a_warning() {
     for (key, value) in [
         ("record.validation", "header"),
         ("num.replica.fetchers", "0"),
-        ("share.coordinator.snapshot.update.records.per.snapshot", "1000"),
+        ("share.coordinator.threads", "2"),
         ("principal.builder.class", "x.Y"),
         ("listener.name.plaintext.ssl.engine.factory.class", "x.Y"),
     ] {
