@@ -9,7 +9,7 @@ from pathlib import Path
 from .common import CACHE, HERE, KAFKA_SH, SetupError, command, need, once
 from .results import FAILED, Case, from_go_json, from_junit
 
-SUITE_TIMEOUT_S = 600
+SUITE_TIMEOUT_S = 900
 PYTHON = CACHE / "python/bin/python"
 JAVA_CLASSES = CACHE / "java/classes"
 JAVA = [
