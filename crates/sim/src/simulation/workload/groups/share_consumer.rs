@@ -236,7 +236,7 @@ impl Consumer<'_> {
         }
     }
 
-    /// Registers acquired records, and decides what becomes of them.
+    /// Registers acquired records, and selects the acknowledgement of each.
     fn take(
         &self,
         session: &mut Session,
