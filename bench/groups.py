@@ -10,7 +10,7 @@
     idle         100,000 groups with the consumer protocol whose member has left: memory and load time
     offsets      the same for groups that have only committed an offset
 
-A run takes about six minutes after the build. Run it on an idle machine. CHRONIK_BIN selects another binary, which is not built;
+A run takes about twelve minutes after the build. Run it on an idle machine. CHRONIK_BIN selects another binary, which is not built;
 chronik-bench must be in its folder. docs/performance.md explains the measurements; --docs writes their table there.
 """
 
