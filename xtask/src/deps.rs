@@ -17,6 +17,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("controller", &["types", "metadata", "config-keys", "security", "planner"]),
     ("coordinator", &["types", "protocol", "metadata", "config-keys"]),
     ("share", &["types", "coordinator"]),
+    ("schema", &[]),
+    ("registry", &["types", "schema"]),
     ("replication", &["types", "protocol"]),
     ("raft", &["types", "protocol", "env", "journal", "log", "metadata", "peer"]),
     ("net", &["types", "protocol", "env", "config", "security"]),
@@ -83,6 +85,8 @@ const PURE: &[&str] = &[
     "coordinator",
     "replication",
     "share",
+    "schema",
+    "registry",
 ];
 /// What a pure crate must not depend on.
 const ACTING: &[&str] = &["tokio", "rustix", "chronik-env", "parking_lot", "rand", "tracing"];

@@ -1,0 +1,1 @@
+//! Schemas and record formats: Avro, Protobuf, JSON Schema, JSON and MsgPack; pure.
