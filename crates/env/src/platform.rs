@@ -65,6 +65,7 @@ pub(crate) trait Platform: Sync {
     fn set_timer(&self, timer: BorrowedFd<'_>, pause: Duration) -> io::Result<()>;
 
     /// Lowers the priority of the calling thread, and of no other.
+    #[cfg_attr(chronik_sim, allow(dead_code, reason = "a simulation has no priorities"))]
     fn lower_thread_priority(&self);
 
     /// The path with which this process starts its own program.
