@@ -1,1 +1,18 @@
 //! Schemas and record formats: Avro, Protobuf, JSON Schema, JSON and MsgPack; pure.
+//!
+//! [`Schema`] is the only entry to the three schema formats. [`framing`] finds the schema ID in a record.
+
+mod avro;
+mod difference;
+mod error;
+pub mod framing;
+pub mod json;
+mod json_schema;
+pub mod limits;
+mod protobuf;
+mod schema;
+mod time;
+
+pub use difference::{Difference, Policy};
+pub use error::{Error, ErrorKind};
+pub use schema::{Checks, Format, Reference, Schema};

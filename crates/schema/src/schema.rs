@@ -1,0 +1,280 @@
+//! A parsed schema of any format.
+
+use std::fmt;
+use std::sync::Arc;
+
+use crate::avro::AvroSchema;
+use crate::framing::Payload;
+use crate::json::{self, Comments};
+use crate::json_schema::JsonSchema;
+use crate::limits::{Budget, DIFFERENCES_MAX, REFERENCES_MAX, TEXT_MAX};
+use crate::protobuf::ProtobufSchema;
+use crate::{Difference, Error, Policy};
+
+/// The language of a schema.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub enum Format {
+    /// Apache Avro, the format of a schema without `schemaType`.
+    #[default]
+    Avro,
+    /// JSON Schema.
+    Json,
+    /// Protocol Buffers.
+    Protobuf,
+}
+
+impl Format {
+    /// All formats.
+    pub const ALL: [Self; 3] = [Self::Avro, Self::Json, Self::Protobuf];
+
+    /// The `schemaType`.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Avro => "AVRO",
+            Self::Json => "JSON",
+            Self::Protobuf => "PROTOBUF",
+        }
+    }
+
+    /// The format with exactly this `schemaType`.
+    #[must_use]
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|format| format.name() == name)
+    }
+}
+
+impl fmt::Display for Format {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+/// The text of a referenced schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Reference<'a> {
+    /// The name under which it is used: a type name, an import path or the target of a `$ref`.
+    pub name: &'a str,
+    /// Its stored text.
+    pub text: &'a str,
+}
+
+/// The checks of [`Schema::parse`] beyond those that are needed to use a schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Checks {
+    /// The checks for a new schema, such as those of names and default values.
+    New,
+    /// None: a stored or imported schema stays usable.
+    None,
+}
+
+/// A parsed schema with its references. Clones share it.
+#[derive(Clone)]
+pub struct Schema(Arc<Parsed>);
+
+#[allow(clippy::large_enum_variant, reason = "it exists only behind a pointer")]
+enum Parsed {
+    Avro(AvroSchema),
+    Json(JsonSchema),
+    Protobuf(ProtobufSchema),
+}
+
+impl Schema {
+    /// Parses a text, which can begin with a byte order mark. Protobuf can also be a descriptor in base64.
+    ///
+    /// `references` has all transitive references, each once, and each after those that it uses.
+    ///
+    /// # Errors
+    /// The line and cause, if the schema or a reference is invalid or beyond the limits.
+    pub fn parse(
+        format: Format,
+        text: &str,
+        references: &[Reference<'_>],
+        checks: Checks,
+    ) -> Result<Self, Error> {
+        if references.len() > REFERENCES_MAX {
+            return Err(Error::limit(format!(
+                "the schema has more than {REFERENCES_MAX} references"
+            )));
+        }
+        let lengths = references.iter().map(|reference| reference.text.len());
+        if lengths.fold(text.len(), usize::saturating_add) > TEXT_MAX {
+            return Err(Error::limit(format!(
+                "the schema and its references have more than {} MiB",
+                TEXT_MAX >> 20
+            )));
+        }
+        let text = json::without_bom(text);
+        let references: Vec<_> = references
+            .iter()
+            .map(|reference| Reference { text: json::without_bom(reference.text), ..*reference })
+            .collect();
+        let budget = &mut Budget::new();
+        Ok(Self(Arc::new(match format {
+            Format::Avro => Parsed::Avro(AvroSchema::parse(text, &references, checks, budget)?),
+            Format::Json => Parsed::Json(JsonSchema::parse(text, &references, checks, budget)?),
+            Format::Protobuf => {
+                Parsed::Protobuf(ProtobufSchema::parse(text, &references, checks, budget)?)
+            }
+        })))
+    }
+
+    /// The language of the schema.
+    #[must_use]
+    pub fn format(&self) -> Format {
+        match &*self.0 {
+            Parsed::Avro(_) => Format::Avro,
+            Parsed::Json(_) => Format::Json,
+            Parsed::Protobuf(_) => Format::Protobuf,
+        }
+    }
+
+    /// The text that the registry stores.
+    #[must_use]
+    pub fn canonical(&self) -> String {
+        match &*self.0 {
+            Parsed::Avro(schema) => schema.canonical(),
+            Parsed::Json(schema) => schema.canonical(),
+            Parsed::Protobuf(schema) => schema.canonical(),
+        }
+    }
+
+    /// The text that the registry stores with `normalize`.
+    #[must_use]
+    pub fn normalized(&self) -> String {
+        match &*self.0 {
+            Parsed::Avro(schema) => schema.normalized(),
+            Parsed::Json(schema) => schema.normalized(),
+            Parsed::Protobuf(schema) => schema.normalized(),
+        }
+    }
+
+    /// The text for the parameter `format`: `serialized` is a Protobuf descriptor in base64, `resolved` an Avro schema
+    /// with its references inlined. `None` if the language has no such form; the stored text applies then.
+    ///
+    /// # Errors
+    /// If the form cannot be built, or is beyond the limits.
+    pub fn formatted(&self, form: &str) -> Result<Option<String>, Error> {
+        match (&*self.0, form.to_ascii_lowercase().as_str()) {
+            (Parsed::Avro(schema), "resolved") => schema.resolved().map(Some),
+            (Parsed::Protobuf(schema), "serialized") => schema.serialized().map(Some),
+            _ => Ok(None),
+        }
+    }
+
+    /// Whether both are one schema in two spellings, so that they are the same version of a subject.
+    ///
+    /// The caller compares the lists of references. Avro compares the referenced types too, so that a schema without
+    /// references can equal one with references.
+    #[must_use]
+    pub fn is_equivalent(&self, other: &Self) -> bool {
+        match (&*self.0, &*other.0) {
+            (Parsed::Avro(one), Parsed::Avro(other)) => one.is_equivalent(other),
+            (Parsed::Json(one), Parsed::Json(other)) => one.is_equivalent(other),
+            (Parsed::Protobuf(one), Parsed::Protobuf(other)) => one.is_equivalent(other),
+            _ => false,
+        }
+    }
+
+    /// The reasons why this schema, the reader, cannot read the records of `writer`; none if it can.
+    ///
+    /// BACKWARD is `new.differences(&old, policy)`, FORWARD `old.differences(&new, policy)`.
+    ///
+    /// # Errors
+    /// If the comparison is beyond the limits.
+    pub fn differences(&self, writer: &Self, policy: Policy) -> Result<Vec<Difference>, Error> {
+        let budget = &mut Budget::new();
+        let mut differences = match (&*self.0, &*writer.0) {
+            (Parsed::Avro(reader), Parsed::Avro(writer)) => reader.differences(writer, budget)?,
+            (Parsed::Json(reader), Parsed::Json(writer)) => {
+                reader.differences(writer, policy, budget)?
+            }
+            (Parsed::Protobuf(reader), Parsed::Protobuf(writer)) => {
+                reader.differences(writer, budget)?
+            }
+            _ => vec![Difference {
+                error_type: "SCHEMA_TYPE_CHANGED",
+                path: String::new(),
+                reason: format!(
+                    "the reader has the format {}, the writer {}",
+                    self.format(),
+                    writer.format()
+                ),
+            }],
+        };
+        differences.truncate(DIFFERENCES_MAX);
+        Ok(differences)
+    }
+
+    /// The name for `RecordNameStrategy`: the full name of the Avro type or Protobuf message, or the `title` of a JSON
+    /// Schema. `message` is [`Payload::message`].
+    #[must_use]
+    pub fn record_name(&self, message: &[usize]) -> Option<String> {
+        match &*self.0 {
+            Parsed::Avro(schema) => schema.record_name(),
+            Parsed::Json(schema) => schema.record_name(),
+            Parsed::Protobuf(schema) => schema.record_name(or_first(message)),
+        }
+    }
+
+    /// The indexes of the Protobuf message with this name, with or without its package.
+    ///
+    /// # Errors
+    /// If the schema has no such message.
+    pub fn message_indexes(&self, name: &str) -> Result<Vec<usize>, Error> {
+        match &*self.0 {
+            Parsed::Protobuf(schema) => schema.message_indexes(name),
+            Parsed::Avro(_) | Parsed::Json(_) => {
+                Err(Error::invalid("only Protobuf schemas have messages"))
+            }
+        }
+    }
+
+    /// The payload as one line of JSON.
+    ///
+    /// # Errors
+    /// The path and cause, unless the bytes are exactly one value within the limits.
+    pub fn decode(&self, payload: &Payload<'_>) -> Result<String, Error> {
+        match &*self.0 {
+            Parsed::Avro(schema) => schema.decode(payload.bytes),
+            Parsed::Json(schema) => schema.decode(payload.bytes),
+            Parsed::Protobuf(schema) => schema.decode(or_first(&payload.message), payload.bytes),
+        }
+    }
+
+    /// Checks the payload against the schema, without an output.
+    ///
+    /// # Errors
+    /// The path and cause, unless the bytes are exactly one valid value within the limits.
+    pub fn validate(&self, payload: &Payload<'_>) -> Result<(), Error> {
+        match &*self.0 {
+            Parsed::Avro(schema) => schema.validate(payload.bytes),
+            Parsed::Json(schema) => schema.validate(payload.bytes),
+            Parsed::Protobuf(schema) => schema.validate(or_first(&payload.message), payload.bytes),
+        }
+    }
+
+    /// The payload, without framing, for JSON in the form of [`decode`](Self::decode). `message` is
+    /// [`Payload::message`].
+    ///
+    /// # Errors
+    /// The path and cause, if the text is not a value of the schema.
+    pub fn encode(&self, message: &[usize], text: &str) -> Result<Vec<u8>, Error> {
+        let value = json::parse(text, Comments::Rejected)?;
+        match &*self.0 {
+            Parsed::Avro(schema) => schema.encode(&value),
+            Parsed::Json(schema) => schema.encode(&value),
+            Parsed::Protobuf(schema) => schema.encode(or_first(message), &value),
+        }
+    }
+}
+
+fn or_first(message: &[usize]) -> &[usize] {
+    if message.is_empty() { &[0] } else { message }
+}
+
+impl fmt::Debug for Schema {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.format(), self.canonical())
+    }
+}
