@@ -68,6 +68,12 @@ impl ClientTls {
         Ok(Self { config: Arc::new(config) })
     }
 
+    /// The settings for connections with other protocols than Kafka's.
+    #[must_use]
+    pub fn config(&self) -> Arc<ClientConfig> {
+        Arc::clone(&self.config)
+    }
+
     pub(crate) async fn connect(
         &self,
         host: &str,

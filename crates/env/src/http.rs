@@ -1,9 +1,11 @@
 //! HTTP client for small documents: keys and tokens of identity providers, and the API of the web console.
+//! [`Service`] is the client of schema registries.
 //!
 //! The functions block; see [`blocking`](crate::blocking). The certificates of the operating system are trusted.
 //! Each request, also the one after a redirect, selects its proxy from the environment.
 
 mod proxy;
+mod service;
 
 use std::{fmt::Write as _, sync::Arc, time::Duration};
 
@@ -13,6 +15,7 @@ use ureq::{
     tls::{Certificate, RootCerts, TlsConfig},
 };
 
+pub use self::service::Service;
 use crate::{Clock as _, RealClock, env_var};
 
 /// Time limit of a request with its redirects. A client waits for it during its login.
@@ -101,7 +104,8 @@ pub fn encode_form(fields: &[(&str, &str)]) -> String {
     text
 }
 
-fn encode(part: &str, text: &mut String) {
+/// Appends a part of a path or query, with escapes for all characters that have a meaning in URLs.
+pub fn encode(part: &str, text: &mut String) {
     for byte in part.bytes() {
         if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
             text.push(char::from(byte));
@@ -171,12 +175,16 @@ impl Client {
             .timeout_global(Some(timeout))
             .tls_config(self.tls.clone())
             .http_status_as_error(false);
-        config.build().new_agent().run(request).map_err(|error| match variable {
-            Some(name) => {
-                format!("{error} (through the proxy in {name}; no_proxy lists exceptions)")
-            }
-            None => error.to_string(),
-        })
+        let response = config.build().new_agent().run(request);
+        response.map_err(|error| describe(&error, variable.as_deref()))
+    }
+}
+
+/// The text of an error, with the variable that has selected a proxy.
+fn describe(error: &ureq::Error, variable: Option<&str>) -> String {
+    match variable {
+        Some(name) => format!("{error} (through the proxy in {name}; no_proxy lists exceptions)"),
+        None => error.to_string(),
     }
 }
 
