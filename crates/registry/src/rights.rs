@@ -1,0 +1,31 @@
+//! The rights that requests need, in terms of Kafka's access control entries.
+
+/// An operation of an access control entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Operation {
+    /// Read and check schemas and settings.
+    Describe,
+    /// Register a version.
+    Write,
+    /// Delete versions.
+    Delete,
+    /// Change configuration or mode; on the cluster, also import schemas.
+    AlterConfigs,
+}
+
+/// An operation on a topic or on the cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Right {
+    /// The operation.
+    pub operation: Operation,
+    /// The name of the subject without its context and without `-key` or `-value`. `None` is the
+    /// cluster.
+    pub topic: Option<String>,
+}
+
+/// Whether the client may do an operation on a topic, or with `None` on the cluster. It is also
+/// asked for what lists omit, so it must not write to the audit log.
+pub type Rights<'a> = &'a dyn Fn(Operation, Option<&str>) -> bool;
+
+/// The rights of a client in a cluster without authorization.
+pub const ALL_RIGHTS: Rights<'static> = &|_, _| true;
