@@ -48,6 +48,7 @@ pub use lookup::{find_max_timestamp, find_timestamp};
 pub use record::{Header, HeadersIter, RecordError, RecordRef};
 pub use records::{BatchRecords, RecordsIter, records};
 
+pub(crate) use record::read_record;
 pub(crate) use scan::{RecordSource, ScannedRecord, SliceSource, StreamSource, scan_record};
 
 #[cfg(test)]

@@ -123,6 +123,13 @@ kinds! {
         /// A batch of dead letters for the partition in the head, from protocol version 5 on. The response is
         /// [`APPENDED`].
         APPEND_DEAD_LETTERS = 0x0270,
+        /// A request for committed batches of the schema registry, from protocol version 6 on.
+        READ_SCHEMAS = 0x0280,
+        /// The response, a `Result<SchemaBatches, ErrorCode>`. The payload has the batches.
+        SCHEMAS = 0x0281,
+        /// A batch for the schema registry, if its log ends at the position in the head, from protocol version 6 on.
+        /// The response is [`APPENDED`].
+        APPEND_SCHEMAS = 0x0282,
     }
 
     /// Messages between the leader and the followers of a partition: `0x03xx`.

@@ -10,7 +10,7 @@
 //! 4. matching offset range and record count; no control batch and a sequence number in client requests
 //!    (`INVALID_RECORD`)
 //! 5. each record: structure, and a key in compacted topics (`INVALID_RECORD`); timestamp
-//!    (`INVALID_TIMESTAMP`)
+//!    (`INVALID_TIMESTAMP`); then the [`ContentCheck`] of the caller, if any (`INVALID_RECORD`)
 //! 6. after a change of compression: the length again; at most `segment.bytes` (`RECORD_LIST_TOO_LARGE`)
 //!
 //! **Fast path**: a batch that keeps its compression type and has the offset deltas 0, 1, 2, … stays in
@@ -44,7 +44,7 @@ use std::borrow::Cow;
 use bytes::BytesMut;
 use chronik_types::{ErrorCode, Timestamp};
 
-use crate::batch::{BatchError, BatchHeader, TimestampType};
+use crate::batch::{BatchError, BatchHeader, RecordRef, TimestampType};
 use crate::compression::{CompressionType, DecompressError};
 
 /// The `compression.type` of a topic.
@@ -103,6 +103,9 @@ impl BatchRules {
         }
     }
 }
+
+/// A check of the key, value and headers of each record. It returns the reason to reject one.
+pub type ContentCheck<'c> = &'c mut dyn FnMut(&RecordRef<'_>) -> Result<(), String>;
 
 /// A validated batch, ready for the assignment of offset and leader epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -164,6 +167,18 @@ pub fn take_valid_batch(
     bytes: &mut BytesMut,
     rules: &BatchRules,
 ) -> Result<ValidBatch, InvalidBatch> {
+    take_checked_batch(bytes, rules, None)
+}
+
+/// Like [`take_valid_batch`], and applies `check` to each record. A batch that the check rejects stays in `bytes`.
+///
+/// # Errors
+/// [`InvalidBatch`].
+pub fn take_checked_batch(
+    bytes: &mut BytesMut,
+    rules: &BatchRules,
+    check: Option<ContentCheck<'_>>,
+) -> Result<ValidBatch, InvalidBatch> {
     let batch_bytes = framing::only_batch(bytes, rules).map_err(InvalidBatch::before_log)?;
     framing::check_base_offset(bytes, rules)?;
     bytes.truncate(batch_bytes);
@@ -173,7 +188,7 @@ pub fn take_valid_batch(
         InvalidBatch::new(ErrorCode::UnsupportedCompressionType, error.to_string())
     })?;
     framing::check_header(&header, rules)?;
-    let valid = conversion::to_stored_form(bytes, header, codec, rules)?;
+    let valid = conversion::to_stored_form(bytes, header, codec, rules, check)?;
     framing::check_size(valid.batch.len(), rules)?;
     if valid.batch.len() > rules.segment_bytes {
         return Err(InvalidBatch::new(

@@ -83,7 +83,7 @@ impl<'a> Iterator for HeadersIter<'a> {
 impl ExactSizeIterator for HeadersIter<'_> {}
 
 /// Reads a record from the start of `bytes` and advances `bytes`.
-pub(super) fn read_record<'a>(
+pub(crate) fn read_record<'a>(
     bytes: &mut &'a [u8],
     header: &BatchHeader,
 ) -> Result<RecordRef<'a>, RecordError> {

@@ -3,8 +3,8 @@
 use bytes::{BufMut, BytesMut};
 use chronik_types::{ErrorCode, Timestamp};
 
-use super::records::{RecordSummary, check_records};
-use super::{BatchRules, InvalidBatch, TopicCompression, ValidBatch};
+use super::records::{RecordSummary, check_contents, check_records};
+use super::{BatchRules, ContentCheck, InvalidBatch, TopicCompression, ValidBatch};
 use crate::batch::{
     BatchError, BatchHeader, HEADER_BYTES, RecordError, SliceSource, StreamSource, TimestampType,
 };
@@ -17,10 +17,11 @@ pub(super) fn to_stored_form(
     header: BatchHeader,
     codec: CompressionType,
     rules: &BatchRules,
+    check: Option<ContentCheck<'_>>,
 ) -> Result<ValidBatch, InvalidBatch> {
     let (target, level) = target(&header, codec, rules.compression);
     let stored = batch.get(HEADER_BYTES..).unwrap_or_default();
-    if target == codec {
+    if target == codec && check.is_none() {
         let summary = match codec {
             CompressionType::None => check_records(&mut SliceSource::new(stored), &header, rules)?,
             _ => {
@@ -44,6 +45,12 @@ pub(super) fn to_stored_form(
     let plain = decompressed_records(codec, stored, rules)?;
     let plain = plain.as_deref().unwrap_or(stored);
     let summary = check_records(&mut SliceSource::new(plain), &header, rules)?;
+    if let Some(check) = check {
+        check_contents(plain, &header, rules, check)?;
+    }
+    if summary.consecutive && target == codec {
+        return Ok(in_place(std::mem::take(batch), header, &summary, rules));
+    }
     if summary.consecutive && target == CompressionType::None {
         return Ok(rebuild(header, &summary, rules, target, plain));
     }

@@ -4,9 +4,10 @@ use std::borrow::Cow;
 
 use chronik_types::ErrorCode;
 
-use super::{BatchRules, InvalidBatch, MAX_RECORD_ERRORS, RejectedRecord};
+use super::{BatchRules, ContentCheck, InvalidBatch, MAX_RECORD_ERRORS, RejectedRecord};
 use crate::batch::{
-    BatchError, BatchHeader, RecordError, RecordSource, ScannedRecord, TimestampType, scan_record,
+    BatchError, BatchHeader, RecordError, RecordSource, ScannedRecord, TimestampType, read_record,
+    scan_record,
 };
 
 /// The first Produce version with record errors in the response (KIP-467).
@@ -57,6 +58,33 @@ pub(super) fn check_records(
         return Err(BatchError::TrailingBytes(header.record_count).into());
     }
     rejected.into_result().map(|()| summary)
+}
+
+/// Applies `check` to decompressed records that have passed [`check_records`]. The message of the batch contains the
+/// first reason, because most clients show only that.
+pub(super) fn check_contents(
+    mut records: &[u8],
+    header: &BatchHeader,
+    rules: &BatchRules,
+    check: ContentCheck<'_>,
+) -> Result<(), InvalidBatch> {
+    let mut rejected = Vec::new();
+    for batch_index in 0..header.record_count {
+        let record = read_record(&mut records, header).map_err(BatchError::from)?;
+        if let Err(reason) = check(&record) {
+            rejected.push(RejectedRecord { batch_index, message: reason.into() });
+            if rejected.len() == MAX_RECORD_ERRORS {
+                break;
+            }
+        }
+    }
+    let Some(first) = rejected.first() else { return Ok(()) };
+    let message = format!("record {} of the batch: {}", first.batch_index, first.message);
+    if rules.produce_version < RECORD_ERRORS_VERSION_MIN {
+        rejected.clear();
+    }
+    let invalid = InvalidBatch::new(ErrorCode::InvalidRecord, message);
+    Err(InvalidBatch { record_errors: rejected, ..invalid })
 }
 
 /// The reason why a record is rejected.
