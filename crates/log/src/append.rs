@@ -36,6 +36,14 @@ pub enum AppendOrigin {
     Coordinator,
     /// A transaction marker.
     Marker(MarkerChecks),
+    /// A batch without a producer that was derived from all records of the log. It is appended only if the log still
+    /// has exactly those.
+    Conditional {
+        /// The expected log end offset.
+        end: Offset,
+        /// The expected leader epoch of the offset before `end`.
+        last_epoch: LeaderEpoch,
+    },
 }
 
 /// What distinguishes a new transaction marker from a late copy of an earlier one.
@@ -173,6 +181,12 @@ impl Log {
         if let Some(current) = state.epochs.latest().filter(|current| append.epoch < *current) {
             return Err(AppendError::StaleEpoch { current, found: append.epoch });
         }
+        if let AppendOrigin::Conditional { end, last_epoch } = append.origin
+            && (end != state.offsets.end()
+                || state.epochs.contradicts(last_epoch, Offset(end.0.saturating_sub(1))))
+        {
+            return Err(AppendError::ConditionFailed);
+        }
         if !append.header.is_idempotent() {
             return Ok(None);
         }
@@ -282,7 +296,7 @@ impl LogState {
                 let existing = producers.check_marker(header, marker, checks)?;
                 return Ok(existing.map(|at| duplicate(at, at, header.max_timestamp)));
             }
-            (AppendOrigin::Coordinator, _) => {}
+            (AppendOrigin::Coordinator | AppendOrigin::Conditional { .. }, _) => {}
             (AppendOrigin::Marker(_), None) => return Ok(None),
         }
         if header.attributes.is_transactional()

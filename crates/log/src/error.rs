@@ -242,6 +242,9 @@ pub enum AppendError {
         /// The leader epoch of the append.
         found: LeaderEpoch,
     },
+    /// The log has other records than a conditional append expects.
+    #[error("the log has other records than the append expects")]
+    ConditionFailed,
     /// Batches with assigned offsets do not start at the log end offset.
     #[error("batch with base offset {found} does not follow the log end offset {end}")]
     NotContiguous {
