@@ -31,9 +31,10 @@ pub use group_config::{
 };
 pub use group_rules::{group_default_notices, validate_group_configs};
 pub use offset_reset::OffsetReset;
+pub use topic::{SCHEMA_REGISTRY_MANAGED, is_schema_key};
 pub use topic_config::{
-    CleanupPolicy, InvalidTopicConfig, TimestampType, TopicCompression, TopicConfig,
-    validate_topic_config, validate_topic_configs,
+    CleanupPolicy, InvalidTopicConfig, SubjectNameStrategy, TimestampType, TopicCompression,
+    TopicConfig, validate_topic_config, validate_topic_configs,
 };
 pub use types::{Check, ConfigKey, ConfigType, DynamicScope, Synonym};
 pub use validate::{
@@ -45,7 +46,7 @@ pub fn broker_keys() -> impl Iterator<Item = &'static ConfigKey> {
     broker::SECTIONS.iter().flat_map(|section| section.iter())
 }
 
-/// All topic keys: those of Kafka in alphabetical order, then `write.caching`.
+/// All topic keys: those of Kafka in alphabetical order, then the others.
 pub fn topic_keys() -> impl Iterator<Item = &'static ConfigKey> {
     topic::TOPIC.iter()
 }

@@ -1,10 +1,30 @@
-//! Topic keys: those of Kafka 4.4, and `write.caching`.
+//! Topic keys: those of Kafka 4.4, `write.caching`, and those of the schema registry.
 
 use crate::types::{Check, ConfigKey, ConfigType, DynamicScope, Synonym};
 
 const SAME: i64 = 1;
 const MINUTES: i64 = 60_000;
 const HOURS: i64 = 3_600_000;
+
+/// The subject name strategies, with and without their Java package.
+const STRATEGIES: &[&str] = &[
+    TOPIC_NAME_STRATEGY,
+    "io.confluent.kafka.serializers.subject.RecordNameStrategy",
+    "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy",
+    "TopicNameStrategy",
+    "RecordNameStrategy",
+    "TopicRecordNameStrategy",
+];
+const TOPIC_NAME_STRATEGY: &str = "io.confluent.kafka.serializers.subject.TopicNameStrategy";
+
+/// The topic key with which the schema registry owns its topic.
+pub const SCHEMA_REGISTRY_MANAGED: &str = "schema.registry.managed";
+
+/// Whether this topic key belongs to the schema registry. Releases before 0.6.0 do not know these keys.
+#[must_use]
+pub fn is_schema_key(name: &str) -> bool {
+    name.starts_with("schema.") || name.starts_with("confluent.")
+}
 
 /// `"name": Type = default, check, ["broker key" factor, …], "doc";` for each key.
 macro_rules! topic_table {
@@ -99,4 +119,16 @@ topic_table! {
         "Allow the election of a replica that is not in sync when no in-sync replica is available; records can be lost.";
     "write.caching": Bool = Some("false"), Any, ["write.caching" SAME],
         "Acknowledge records before they are on disk. A crash of the machine can then lose acknowledged records.";
+    "confluent.key.schema.validation": Bool = Some("false"), Any, [],
+        "Whether the key of each produced record must have the ID of a schema that is registered under its subject.";
+    "confluent.key.subject.name.strategy": String = Some(TOPIC_NAME_STRATEGY), OneOf(STRATEGIES), [],
+        "The subject of keys: TOPIC-key (TopicNameStrategy), the name of the record (RecordNameStrategy), or TOPIC-NAME (TopicRecordNameStrategy).";
+    "confluent.value.schema.validation": Bool = Some("false"), Any, [],
+        "Whether the value of each produced record must have the ID of a schema that is registered under its subject.";
+    "confluent.value.subject.name.strategy": String = Some(TOPIC_NAME_STRATEGY), OneOf(STRATEGIES), [],
+        "The subject of values: TOPIC-value (TopicNameStrategy), the name of the record (RecordNameStrategy), or TOPIC-NAME (TopicRecordNameStrategy).";
+    "schema.registry.managed": Bool = Some("false"), Any, [],
+        "Whether only the schema registry writes the topic _schemas. It is set by the registry and by `chronik schema adopt`; false gives the topic back to clients.";
+    "schema.validation.payload": Bool = Some("false"), Any, [],
+        "Whether keys and values whose schema ID is validated must also decode with that schema.";
 }

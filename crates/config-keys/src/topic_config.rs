@@ -29,6 +29,11 @@ pub enum InvalidTopicConfig {
         "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."
     )]
     NoRemoteTier,
+    /// Payloads are validated, but no schema IDs.
+    #[error(
+        "schema.validation.payload=true requires confluent.value.schema.validation=true or confluent.key.schema.validation=true; change the keys together."
+    )]
+    PayloadWithoutId,
 }
 
 /// Checks the value of one topic key.
@@ -63,6 +68,11 @@ pub fn validate_topic_configs(layers: &Layers<'_>) -> Result<(), InvalidTopicCon
     let has_tier = tier.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
     if config.remote_storage_enable && !has_tier {
         return Err(InvalidTopicConfig::NoRemoteTier);
+    }
+    let checks_ids =
+        config.confluent_key_schema_validation || config.confluent_value_schema_validation;
+    if config.schema_validation_payload && !checks_ids {
+        return Err(InvalidTopicConfig::PayloadWithoutId);
     }
     Ok(())
 }
@@ -102,12 +112,27 @@ pub enum TimestampType {
     LogAppendTime,
 }
 
+/// The subject under which the schema of a key or value must be registered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SubjectNameStrategy {
+    /// `TOPIC-key` or `TOPIC-value`.
+    Topic,
+    /// The full name of the record.
+    Record,
+    /// `TOPIC-NAME`, with the full name of the record.
+    TopicRecord,
+}
+
 /// The typed effective configuration of a topic. Fields are named after the keys.
 #[derive(Clone, Debug, PartialEq)]
 #[allow(missing_docs, reason = "each field is documented in the key table, under its own name")]
 pub struct TopicConfig {
     pub cleanup_policy: CleanupPolicy,
     pub compression_type: TopicCompression,
+    pub confluent_key_schema_validation: bool,
+    pub confluent_key_subject_name_strategy: SubjectNameStrategy,
+    pub confluent_value_schema_validation: bool,
+    pub confluent_value_subject_name_strategy: SubjectNameStrategy,
     pub delete_retention_ms: i64,
     pub errors_deadletterqueue_group_enable: bool,
     pub file_delete_delay_ms: i64,
@@ -131,6 +156,8 @@ pub struct TopicConfig {
     pub remote_storage_enable: bool,
     pub retention_bytes: i64,
     pub retention_ms: i64,
+    pub schema_registry_managed: bool,
+    pub schema_validation_payload: bool,
     pub segment_bytes: i32,
     pub segment_index_bytes: i32,
     pub segment_jitter_ms: i64,
@@ -148,6 +175,12 @@ impl TopicConfig {
         Self {
             cleanup_policy: read.cleanup_policy(),
             compression_type: read.compression(),
+            confluent_key_schema_validation: read.flag("confluent.key.schema.validation"),
+            confluent_key_subject_name_strategy: read
+                .strategy("confluent.key.subject.name.strategy"),
+            confluent_value_schema_validation: read.flag("confluent.value.schema.validation"),
+            confluent_value_subject_name_strategy: read
+                .strategy("confluent.value.subject.name.strategy"),
             delete_retention_ms: read.number("delete.retention.ms"),
             errors_deadletterqueue_group_enable: read.flag("errors.deadletterqueue.group.enable"),
             file_delete_delay_ms: read.number("file.delete.delay.ms"),
@@ -171,6 +204,8 @@ impl TopicConfig {
             remote_storage_enable: read.flag("remote.storage.enable"),
             retention_bytes: read.number("retention.bytes"),
             retention_ms: read.number("retention.ms"),
+            schema_registry_managed: read.flag("schema.registry.managed"),
+            schema_validation_payload: read.flag("schema.validation.payload"),
             segment_bytes: read.int("segment.bytes"),
             segment_index_bytes: read.int("segment.index.bytes"),
             segment_jitter_ms: read.number("segment.jitter.ms"),
@@ -267,6 +302,14 @@ impl EffectiveValues<'_> {
         }
     }
 
+    fn strategy(&self, name: &str) -> SubjectNameStrategy {
+        match self.text(name).rsplit('.').next() {
+            Some("RecordNameStrategy") => SubjectNameStrategy::Record,
+            Some("TopicRecordNameStrategy") => SubjectNameStrategy::TopicRecord,
+            _ => SubjectNameStrategy::Topic,
+        }
+    }
+
     fn timestamp_type(&self) -> TimestampType {
         match self.text("message.timestamp.type").as_str() {
             "LogAppendTime" => TimestampType::LogAppendTime,
@@ -338,6 +381,9 @@ mod tests {
         );
         assert!(check(&[("remote.storage.enable", "true")]).unwrap_err().starts_with("Tiered"));
         assert_eq!(check(&[("min.compaction.lag.ms", "50")]), Ok(()));
+        let payload = ("schema.validation.payload", "true");
+        assert!(check(&[payload]).unwrap_err().contains("change the keys together"));
+        assert_eq!(check(&[payload, ("confluent.key.schema.validation", "true")]), Ok(()));
     }
 
     #[test]

@@ -15,6 +15,8 @@ pub const KAFKA_METADATA_TOPIC: &str = "__cluster_metadata";
 pub const AUDIT: &str = "__chronik_audit";
 /// The event log.
 pub const HISTORY: &str = "__chronik_history";
+/// The schema registry. Clients do not see it as internal, because another registry or a mirror can write it.
+pub const SCHEMAS: &str = "_schemas";
 
 /// Whether the cluster writes about itself in this topic. Such a log has no state, so it does not use the resources
 /// that are reserved for coordinators.

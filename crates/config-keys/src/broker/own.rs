@@ -54,6 +54,10 @@ broker_table! { OWN;
         "The client secret of the web console at the OpenID Connect provider; not set for a public client.";
     "console.oidc.scope": String = Some("openid"), NonEmpty, ReadOnly,
         "The scopes that the web console requests, separated by spaces. Some providers issue refresh tokens only with offline_access, or need a scope of the cluster.";
+    "schema.registry.listener": String = Some("127.0.0.1:8081"), Any, ReadOnly,
+        "The HTTP address of the schema registry, as host:port; empty disables it. With https://host:port it uses TLS with the keys ssl.* or listener.name.registry.ssl.*.";
+    "schema.registry.max.bytes": Long = Some("268435456"), AtLeast(0), ClusterWide,
+        "The total size of all schemas above which the schema registry refuses new ones. Each broker keeps them in memory.";
     "worker.threads": Int = Some("0"), AtLeast(0), ReadOnly,
         "The number of worker threads; 0 means one for each core. For several nodes on one machine, divide the cores between them.";
     "log.format": String = Some("text"), OneOf(&["text", "json"]), ReadOnly,
