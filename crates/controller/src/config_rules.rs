@@ -17,6 +17,7 @@ use crate::error::ApiError;
 use crate::internal_topics::is_internal;
 use crate::options::Options;
 use crate::partition_change::ELR_FEATURE;
+use crate::schema_topic;
 use crate::topic_name::validate_topic_name;
 
 /// Kafka's limit: some messages encode the length of a value in 16 bits.
@@ -42,11 +43,11 @@ pub(crate) fn check_configs(
                 ApiError::new(ErrorCode::InvalidTopicException, error.to_string())
             })?;
             check_topic_configs(options, image, name, configs)?;
-            if image.topic_named(name).is_none() {
+            let Some(topic) = image.topic_named(name) else {
                 let message = format!("The topic '{name}' does not exist.");
                 return Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, message));
-            }
-            Ok(())
+            };
+            schema_topic::check_configs(image, name, topic.partitions.len(), configs)
         }
         ConfigResource::Broker(id) => {
             check_broker_configs(options, &changed(), true)?;

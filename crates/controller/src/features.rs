@@ -21,6 +21,9 @@ pub const JOURNAL_2_LEVEL: i16 = 2;
 pub const OPERATIONS_LEVEL: i16 = 3;
 /// The level of [`RECORD_VERSION`] from which all nodes evaluate ranges of addresses in access control entries.
 pub const ADDRESS_RANGES_LEVEL: i16 = 4;
+/// The level of [`RECORD_VERSION`] from which all brokers protect the topic of the schema registry and validate
+/// records.
+pub const SCHEMAS_LEVEL: i16 = 5;
 
 /// A feature that this version supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,12 +44,7 @@ pub const FEATURES: &[SupportedFeature] = &[
     SupportedFeature { name: ELR_FEATURE, min: 0, max: 1, initial: 1 },
     // From level 2 on, producers let partition leaders add partitions to transactions (KIP-890).
     SupportedFeature { name: "transaction.version", min: 0, max: 2, initial: 2 },
-    SupportedFeature {
-        name: RECORD_VERSION,
-        min: 0,
-        max: ADDRESS_RANGES_LEVEL,
-        initial: ADDRESS_RANGES_LEVEL,
-    },
+    SupportedFeature { name: RECORD_VERSION, min: 0, max: SCHEMAS_LEVEL, initial: SCHEMAS_LEVEL },
     up_to(GroupFeature::ConsumerGroups),
     up_to(GroupFeature::DeadLetters),
     up_to(GroupFeature::StreamsGroups),

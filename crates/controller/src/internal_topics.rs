@@ -1,9 +1,11 @@
 //! Internal topics: the topics with the state of coordinators, and those in which the cluster writes about itself.
 
+use chronik_config_keys::SCHEMA_REGISTRY_MANAGED;
 use chronik_metadata::MetadataImage;
 use chronik_types::TopicId;
 use chronik_types::internal_topics::{
-    AUDIT, CONSUMER_OFFSETS, HISTORY, SHARE_GROUP_STATE, TRANSACTION_STATE, is_internal_log,
+    AUDIT, CONSUMER_OFFSETS, HISTORY, SCHEMAS, SHARE_GROUP_STATE, TRANSACTION_STATE,
+    is_internal_log,
 };
 
 use crate::handlers::{CreatableTopic, NamedValues};
@@ -149,6 +151,27 @@ pub fn event_log(options: &Options, image: &MetadataImage, topic_id: TopicId) ->
             ("retention.ms", "604800000"),
             ("retention.bytes", "268435456"),
             ("segment.bytes", "16777216"),
+        ]),
+    }
+}
+
+/// The definition of the topic of the schema registry, which is created at the first write. With three replicas, an
+/// acknowledged schema is on two of them.
+#[must_use]
+pub fn schemas(options: &Options, image: &MetadataImage, topic_id: TopicId) -> CreatableTopic {
+    let factor = replication_factor(options, "offsets.topic.replication.factor", image);
+    CreatableTopic {
+        name: SCHEMAS.to_owned(),
+        topic_id,
+        num_partitions: 1,
+        replication_factor: factor,
+        assignments: Vec::new(),
+        configs: configs(&[
+            ("cleanup.policy", "compact"),
+            ("min.insync.replicas", if factor >= 3 { "2" } else { "1" }),
+            (SCHEMA_REGISTRY_MANAGED, "true"),
+            ("segment.bytes", "104857600"),
+            ("unclean.leader.election.enable", "false"),
         ]),
     }
 }

@@ -75,6 +75,7 @@ mod proposals;
 mod quorum_recovery;
 mod request;
 mod request_bytes;
+mod schema_topic;
 mod sessions;
 #[cfg(test)]
 mod testing;
@@ -87,11 +88,12 @@ pub use durability::{Durability, LeaderGate, MetadataAcks, Release};
 pub use error::ApiError;
 pub use features::{
     ADDRESS_RANGES_LEVEL, FEATURES, JOURNAL_2_LEVEL, OPERATIONS_LEVEL, RECORD_VERSION,
-    SupportedFeature, initial_features, supported_features,
+    SCHEMAS_LEVEL, SupportedFeature, initial_features, supported_features,
 };
 pub use handlers::*;
 pub use internal_topics::{
-    audit_log, consumer_offsets, event_log, is_internal, share_group_state, transaction_state,
+    audit_log, consumer_offsets, event_log, is_internal, schemas, share_group_state,
+    transaction_state,
 };
 pub use mutation_quota::MutatingClient;
 pub use options::Options;
@@ -99,4 +101,5 @@ pub use overridden_settings::{OverriddenSetting, StoredIn, overridden_settings};
 pub use quorum_recovery::{RecoveredImage, recover_image};
 pub use request::{Context, Request, Response};
 pub use request_bytes::REQUEST_BYTES_MAX;
+pub use schema_topic::{GIVE_BACK, check_schemas_level, is_managed, is_managed_by};
 pub use topic_name::{InvalidTopicName, validate_topic_name};

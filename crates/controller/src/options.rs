@@ -10,6 +10,7 @@ use chronik_types::BrokerId;
 
 use crate::durability::MetadataAcks;
 use crate::internal_topics::is_internal;
+use crate::schema_topic::is_managed;
 
 /// Options of the controller, from the configuration of its node.
 #[derive(Clone, Debug)]
@@ -112,7 +113,7 @@ impl Options {
             let key = topic_key("write.caching")?;
             key.parse(layers.topic_value(key).value.as_deref()?).ok()
         });
-        effective == Some(Value::Bool(true)) && !is_internal(&topic.name)
+        effective == Some(Value::Bool(true)) && !is_internal(&topic.name) && !is_managed(topic)
     }
 
     fn value(&self, name: &str) -> Option<Value> {

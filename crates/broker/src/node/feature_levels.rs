@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 use chronik_controller::{
     ADDRESS_RANGES_LEVEL, FEATURES, JOURNAL_2_LEVEL, OPERATIONS_LEVEL, RECORD_VERSION,
+    SCHEMAS_LEVEL,
 };
 use chronik_env::Env;
 use chronik_metadata::{GroupFeature, MetadataImage};
@@ -67,8 +68,10 @@ impl FeatureFile {
     /// Refuses nodes that are too old for these levels. Nodes that are only controllers do not register, so the
     /// controller cannot refuse them.
     pub fn refuse_older_nodes(&self, peers: &Peers) {
-        // Also after such a feature is disabled again: an older coordinator would ignore the stored groups.
-        if GroupFeature::ALL.iter().any(|feature| self.level(feature.name()) > 0) {
+        if self.level(RECORD_VERSION) >= SCHEMAS_LEVEL {
+            peers.require_version(6);
+        } else if GroupFeature::ALL.iter().any(|feature| self.level(feature.name()) > 0) {
+            // Also after such a feature is disabled again: an older coordinator would ignore the stored groups.
             peers.require_version(5);
         } else if self.level(RECORD_VERSION) >= ADDRESS_RANGES_LEVEL {
             peers.require_version(4);

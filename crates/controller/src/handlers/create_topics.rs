@@ -17,6 +17,7 @@ use crate::metadata_update::MetadataUpdate;
 use crate::mutation_quota::{MutatingClient, MutationQuota};
 use crate::new_partitions::{NewPartitions, assign_partitions, place_partitions};
 use crate::options::Options;
+use crate::schema_topic;
 use crate::topic_configs::TopicConfigs;
 use crate::topic_name::validate_topic_name;
 
@@ -163,6 +164,7 @@ fn create_topic(
     resolved.check?;
     check_topic_caching(&topic.name, &configs)?;
     let new = partitions(options, update.image(), seed, topic)?;
+    schema_topic::check_configs(update.image(), &topic.name, new.len(), &configs)?;
     quota.use_for(new.len())?;
     let topic_id = topic.topic_id.into();
     update.push(Change::Topic(TopicRecord { topic_id, name: topic.name.clone() }));

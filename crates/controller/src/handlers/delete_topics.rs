@@ -10,6 +10,7 @@ use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutation_quota::{MutatingClient, MutationQuota};
 use crate::options::Options;
+use crate::schema_topic;
 
 /// Deletes topics.
 #[derive(Clone, Debug, Default)]
@@ -131,7 +132,8 @@ fn delete_topic(
             reject(ErrorCode::UnknownTopicId, "This server does not host this topic ID.")
         };
     };
-    if let Err(error) = quota.use_for(found.partitions.len()) {
+    let permitted = schema_topic::check_unmanaged(&found, "be deleted");
+    if let Err(error) = permitted.and_then(|()| quota.use_for(found.partitions.len())) {
         return DeleteTopicResult {
             name: topic.name.clone(),
             topic_id: topic.topic_id,
