@@ -3,9 +3,9 @@
 use std::{collections::BTreeSet, num::NonZeroU32, sync::LazyLock, time::Duration};
 
 use chronik_security::sasl::{
-    ClientCredentials, ClientExchange, Credentials, Exchange, ITERATIONS_MIN, Mechanism,
-    NONCE_BYTES, PlainUsers, ScramCredential, ScramMechanism, Step, TokenKeys, TokenRules,
-    TokenVerifier, salt_password,
+    ClientCredentials, ClientExchange, Credentials, Exchange, HttpCredentials, ITERATIONS_MIN,
+    Mechanism, NONCE_BYTES, PlainUsers, ScramCredential, ScramMechanism, Step, TokenKeys,
+    TokenRules, TokenVerifier, salt_password,
 };
 use chronik_types::{Secret, Timestamp};
 
@@ -78,6 +78,19 @@ impl Credentials for Users {
     }
 }
 
+/// Handles the value of the HTTP header `Authorization`.
+fn http_login(header: &[u8]) {
+    let user = match HttpCredentials::parse(header) {
+        Ok(HttpCredentials::Password(given)) => given.is_of(&USERS.plain).then_some(given.user),
+        Ok(HttpCredentials::Token(token)) => {
+            let principal = USERS.tokens().and_then(|verifier| verifier.user_of(&token).ok());
+            principal.map(|principal| principal.name().to_owned())
+        }
+        Err(_) => None,
+    };
+    assert!(user.is_none_or(|user| user == USER));
+}
+
 /// Handles the messages of a client, or those of a server. Only a client that has a credential of the user can log in,
 /// as this user.
 pub fn logins(mut data: &[u8]) {
@@ -88,6 +101,7 @@ pub fn logins(mut data: &[u8]) {
             let mut exchange = Exchange::new(*mechanism);
             for message in messages {
                 let _ = USERS.keys.suffice_for(message);
+                http_login(message);
                 if let Ok(Step::Complete { principal, .. }) = exchange.step(message, &*USERS, NONCE)
                 {
                     assert_eq!(principal.name(), USER);
@@ -117,6 +131,9 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
         [vec![choice], messages.join(&END)].concat()
     };
     let mut samples = vec![sample(KEYS, &[PROVIDER.to_vec()])];
+    for header in ["Basic YWxpY2U6c2VjcmV0".to_owned(), format!("Bearer {TOKEN}")] {
+        samples.push(sample(0, &[header.into_bytes()]));
+    }
     for (mechanism, password) in [(Mechanism::Plain, PASSWORD), (Mechanism::OAuthBearer, TOKEN)] {
         let credentials =
             ClientCredentials { mechanism, user: USER.to_owned(), password: Secret::new(password) };

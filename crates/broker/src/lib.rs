@@ -43,6 +43,7 @@ mod share_state;
 mod testing;
 mod transaction;
 
+pub use authentication::http_logins::HttpLogins;
 pub use monitoring::metrics::clients::{ClientName, ClientReport, Usage};
 pub use monitoring::metrics::disk_times::DiskTimes;
 pub use monitoring::metrics::recent_requests::{ApiLatency, Latency, SlowRequest};

@@ -16,6 +16,7 @@ use tokio::{
     time::timeout,
 };
 
+pub use self::pending::client_network;
 pub(crate) use self::pending::{PendingConnection, PendingConnections};
 use crate::Connection;
 

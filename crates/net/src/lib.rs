@@ -52,6 +52,7 @@ mod tls;
 mod tests;
 
 pub use connection::{ClientSoftware, CloseReason, Connection, ListenerInfo};
+pub use handshakes::client_network;
 pub use limits::Limits;
 pub use memory::{MemoryPermit, RequestMemory};
 pub use metrics::Metrics;

@@ -10,6 +10,7 @@
 //! - Unknown users take the same steps and time as wrong passwords.
 
 mod client;
+mod http;
 mod login;
 mod plain;
 mod scram;
@@ -18,6 +19,7 @@ mod token;
 mod token_keys;
 
 pub use client::{ClientCredentials, ClientExchange, InvalidServer};
+pub use http::{HttpCredentials, Password};
 pub use login::{FrameKind, Login, LoginResponse, RequestKind, Session};
 pub use plain::PlainUsers;
 pub use scram::{

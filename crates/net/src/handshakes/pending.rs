@@ -168,7 +168,8 @@ impl State {
 }
 
 /// The address of an IPv4 client, or the network of an IPv6 client, which usually has 2^64 addresses.
-fn client_network(address: IpAddr) -> IpAddr {
+#[must_use]
+pub fn client_network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(v6) => IpAddr::V6(Ipv6Addr::from_bits(v6.to_bits() & !u128::from(u64::MAX))),
         v4 @ IpAddr::V4(_) => v4,

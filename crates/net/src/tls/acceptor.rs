@@ -4,6 +4,7 @@ use std::{io, sync::Arc};
 
 use chronik_config::Tls;
 use chronik_env::Disk;
+use chronik_security::Principal;
 use tokio::io::{AsyncRead, AsyncWrite};
 pub use tokio_rustls::server::TlsStream;
 
@@ -22,15 +23,18 @@ impl TlsAcceptor {
         Ok(Self(Arc::new(TlsListener::load(settings, None, disk)?)))
     }
 
-    /// Performs a handshake with the active stores, without a time limit.
+    /// Performs a handshake with the active stores, without a time limit. Also returns the principal of a client with a
+    /// certificate.
     ///
     /// # Errors
-    /// The handshake has failed.
+    /// The handshake has failed, or the certificate has no valid name.
     pub async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         stream: S,
-    ) -> io::Result<TlsStream<S>> {
-        tokio_rustls::TlsAcceptor::from(self.0.config()).accept(stream).await
+    ) -> io::Result<(TlsStream<S>, Option<Principal>)> {
+        let stream = tokio_rustls::TlsAcceptor::from(self.0.config()).accept(stream).await?;
+        let principal = self.0.client_of(&stream).map_err(io::Error::other)?;
+        Ok((stream, principal))
     }
 
     /// Activates changed stores forever. `listener` is the name in log lines.

@@ -110,12 +110,18 @@ impl TlsListener {
         let accepted = place.exchange_keys(|| hello.into_stream(config)).await;
         let accepted = accepted.ok_or(io::ErrorKind::ConnectionAborted).map_err(io::Error::from)?;
         let stream = accepted.await.map_err(handshake_error)?;
-        let (_, session) = stream.get_ref();
-        let principal = match session.peer_certificates().and_then(|chain| chain.first()) {
-            Some(certificate) => Some(principal(&self.settings.principal_mapping, certificate)?),
-            None => None,
-        };
+        let principal = self.client_of(&stream)?;
         Ok((stream, principal))
+    }
+
+    /// The principal of a client with a certificate.
+    pub(super) fn client_of<S>(
+        &self,
+        stream: &TlsStream<S>,
+    ) -> Result<Option<Principal>, TlsHandshakeError> {
+        let (_, session) = stream.get_ref();
+        let certificate = session.peer_certificates().and_then(|chain| chain.first());
+        certificate.map(|own| principal(&self.settings.principal_mapping, own)).transpose()
     }
 
     /// The active configuration for handshakes.

@@ -108,7 +108,7 @@ impl ScramCredential {
 
     /// The credential of an unknown user. No proof matches it. Its salt does not change between attempts and
     /// nodes, as that of a known user.
-    fn of_unknown_user(mechanism: ScramMechanism, user: &str, key: &[u8]) -> Self {
+    pub(super) fn of_unknown_user(mechanism: ScramMechanism, user: &str, key: &[u8]) -> Self {
         let text = format!("{} {user}", mechanism.name());
         let random = ScramMechanism::Sha256.hmac(key, text.as_bytes());
         Self {
