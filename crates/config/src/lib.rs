@@ -35,9 +35,9 @@ pub use connection_limits::{AcceptLimits, AddressLimits, ConnectionLimits};
 pub use error::{ConfigError, Origin};
 pub use node::{
     AdminListener, AdminUsers, Authorizer, ClientAuth, Cluster, ConsoleMode, Exposure, Groups,
-    HostPort, IdentityProvider, Journal, Listener, LogFormat, Memory, Network, NodeAuthentication,
-    NodeConfig, OidcClient, Quorum, Roles, Sasl, Store, Tls, TlsVersions, Voter, parse,
-    warning_of_unused_keys,
+    HostPort, HttpAddress, IdentityProvider, Journal, Listener, LogFormat, Memory, Network,
+    NodeAuthentication, NodeConfig, OidcClient, Quorum, RegistryListener, Roles, Sasl, Store, Tls,
+    TlsVersions, Voter, parse, warning_of_unused_keys,
 };
 pub use show::{Row, rows};
 pub use sources::{ConfigFile, Machine, Sources, UnreadableConfig};

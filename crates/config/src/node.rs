@@ -5,12 +5,14 @@ mod cluster;
 mod console;
 mod endpoint;
 mod exposures;
+mod http_address;
 mod identity_provider;
 mod java_extensions;
 mod listener_security;
 mod listeners;
 mod node_authentication;
 mod quorum;
+mod registry_listener;
 mod sasl;
 mod tls;
 mod values;
@@ -27,9 +29,11 @@ pub use self::admin_listener::{AdminListener, AdminUsers};
 pub use self::cluster::{Cluster, Quorum, Roles, Voter};
 pub use self::console::{ConsoleMode, OidcClient};
 pub use self::exposures::Exposure;
+pub use self::http_address::HttpAddress;
 pub use self::identity_provider::IdentityProvider;
 pub use self::listener_security::Authorizer;
 pub use self::node_authentication::NodeAuthentication;
+pub use self::registry_listener::RegistryListener;
 pub use self::sasl::Sasl;
 pub use self::tls::{ClientAuth, Store, Tls, TlsVersions};
 pub use self::without_effect::warning_of_unused_keys;
@@ -54,6 +58,8 @@ pub struct NodeConfig {
     pub node_authentication: NodeAuthentication,
     /// `admin.listener`; `None` if it is disabled.
     pub admin_listener: Option<AdminListener>,
+    /// `schema.registry.listener`; `None` if it is disabled.
+    pub registry_listener: Option<RegistryListener>,
     /// `console.mode`.
     pub console: ConsoleMode,
     /// `console.oidc.*`; `None` if users log in only with passwords.
@@ -300,9 +306,12 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     let authorizer = listener_security::authorizer(&mut values);
     let oidc_client = console::oidc_client(&mut values, &listeners.all);
     let admin_listener = admin_listener::resolve(&mut values, &listeners.all);
+    let in_image = image::is_image(&sources.environment);
+    let registry_listener = registry_listener::resolve(&mut values, &listeners.all, in_image);
     let is_secured = authorizer.is_some()
         || listeners.all.iter().any(|listener| listener.security_protocol() != 0)
-        || admin_listener.as_ref().is_some_and(|admin| admin.tls.is_some());
+        || admin_listener.as_ref().is_some_and(|admin| admin.address.tls.is_some())
+        || registry_listener.as_ref().is_some_and(|registry| registry.address.tls.is_some());
     java_extensions::reject(&mut values, is_secured);
     listener_security::check_prefixes(&mut values);
     values.notices.extend(warning_of_unused_keys(values.set_keys()));
@@ -312,6 +321,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         &node_authentication,
         oidc_client.as_ref(),
         admin_listener.as_ref(),
+        registry_listener.as_ref(),
     );
     let config = NodeConfig {
         node_id,
@@ -320,6 +330,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         listeners: listeners.all,
         node_authentication,
         admin_listener,
+        registry_listener,
         console: console::mode(&values),
         oidc_client,
         log_dirs: log_dirs(&mut values),
@@ -348,7 +359,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
             _ => LogFormat::Text,
         },
         log_level: values.text("log.level"),
-        in_image: image::is_image(&sources.environment),
+        in_image,
         static_configs: static_configs(&settings, &values),
         notices: std::mem::take(&mut values.notices),
         derived: std::mem::take(&mut values.derived),

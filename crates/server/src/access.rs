@@ -1,14 +1,15 @@
-//! Access to the admin listener: which requests of browsers and of other machines are accepted.
+//! Access to the HTTP listeners: which requests of browsers and of other machines are accepted.
 //!
 //! **Invariants**
-//! - Other machines reach only health and metrics, unless users must log in or the console is public.
+//! - Other machines reach only health and metrics of the admin listener, unless users must log in or the console is public.
 //! - A web page of another origin can neither change anything nor read more than health and metrics, also if its
 //!   name is resolved to this machine (DNS rebinding).
 
-use std::net::{IpAddr, SocketAddr};
+use std::{net::IpAddr, sync::Arc};
 
 use axum::{
-    extract::{ConnectInfo, Request, State},
+    Extension,
+    extract::{Request, State},
     http::{
         HeaderMap, Method, StatusCode,
         header::{HOST, ORIGIN},
@@ -19,17 +20,19 @@ use axum::{
 };
 use chronik_config::AdminUsers;
 
+use crate::listener::Peer;
+
 /// The paths that monitoring systems use, from any machine and with any name in `Host`.
 const FOR_MONITORING: [&str; 3] = ["/livez", "/readyz", "/metrics"];
 
-/// Rejects requests that are not allowed.
+/// Rejects requests to the admin listener that are not allowed.
 pub(crate) async fn check(
     State(users): State<AdminUsers>,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    Extension(peer): Extension<Arc<Peer>>,
     request: Request,
     next: Next,
 ) -> Response {
-    let is_local = peer.ip().to_canonical().is_loopback();
+    let is_local = peer.address.ip().to_canonical().is_loopback();
     match reason_to_reject(
         users,
         is_local,
@@ -37,7 +40,10 @@ pub(crate) async fn check(
         request.uri().path(),
         request.headers(),
     ) {
-        None => next.run(request).await,
+        None => {
+            peer.admit();
+            next.run(request).await
+        }
         Some(reason) => (StatusCode::FORBIDDEN, format!("{reason}\n")).into_response(),
     }
 }
@@ -57,9 +63,20 @@ fn reason_to_reject(
             "other machines can only use /livez, /readyz and /metrics, because clients need no login; see console.public",
         );
     }
-    let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     // The cookies of a session protect users who log in, because browsers do not send them to other names.
-    if is_local && users != AdminUsers::LoggedIn && !is_this_machine(host) {
+    foreign_page(is_local && users != AdminUsers::LoggedIn, &[], method, headers)
+}
+
+/// The reason if the request can come from a web page of another origin. With `checks_host`, the only names of this
+/// machine are `localhost` and `own_names`.
+pub(crate) fn foreign_page(
+    checks_host: bool,
+    own_names: &[String],
+    method: &Method,
+    headers: &HeaderMap,
+) -> Option<&'static str> {
+    let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    if checks_host && !is_this_machine(host, own_names) {
         return Some("the Host header is neither localhost nor an IP address");
     }
     let is_change = !matches!(*method, Method::GET | Method::HEAD);
@@ -73,11 +90,12 @@ fn reason_to_reject(
     None
 }
 
-/// Whether the host is `localhost` or an IP address. Requests without a host do not come from browsers.
-fn is_this_machine(host: &str) -> bool {
+/// Whether the host is a name of this machine or an IP address. Requests without a host do not come from browsers.
+fn is_this_machine(host: &str, own_names: &[String]) -> bool {
     let Ok(authority) = host.parse::<Authority>() else { return host.is_empty() };
     let name = authority.host().trim_start_matches('[').trim_end_matches(']');
-    name.eq_ignore_ascii_case("localhost") || name.parse::<IpAddr>().is_ok()
+    let mut names = own_names.iter().map(String::as_str).chain(["localhost"]);
+    name.parse::<IpAddr>().is_ok() || names.any(|own| own.eq_ignore_ascii_case(name))
 }
 
 #[cfg(test)]

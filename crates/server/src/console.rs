@@ -12,7 +12,7 @@ use chronik_broker::Node;
 use chronik_cli::{ConsoleArgs, Failure, Global};
 use chronik_client::{ClientTls, ConnectionOptions, TlsSettings};
 use chronik_config::{
-    AdminUsers, ConsoleMode, HostPort, Listener, NodeConfig, OidcClient, Store, Tls,
+    AdminUsers, ConsoleMode, HostPort, HttpAddress, Listener, NodeConfig, OidcClient, Store, Tls,
 };
 pub(crate) use chronik_console::{Console, run_filter_process};
 use chronik_console::{IdentityProvider, Options};
@@ -26,10 +26,15 @@ use chronik_types::CONSOLE_CLIENT_ID;
 use tokio::sync::RwLock;
 
 use self::node_data::NodeData;
-use crate::http;
+use crate::{
+    http,
+    listener::{HttpListener, HttpListenerError},
+};
 
 /// Time limit of a request to the node.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// Limit of the connections of `chronik console`.
+const CONNECTIONS_MAX: usize = 256;
 /// Size limit of a store.
 const STORE_BYTES_MAX: u64 = 16 << 20;
 
@@ -150,10 +155,15 @@ fn reachable(bound: &ListenerInfo) -> HostPort {
 /// `chronik console`: serves the console of any cluster on this machine until Ctrl-C.
 pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<(), Failure> {
     let cluster = chronik_cli::connect(global).await?;
-    let failed = |error: &dyn std::fmt::Display| Failure::other(error.to_string());
-    let localhost = Ipv4Addr::LOCALHOST.to_string();
-    let listener = http::bind(&localhost, args.port).await.map_err(|error| failed(&error))?;
-    let address = listener.local_addr().map_err(|error| failed(&error))?;
+    let host = Ipv4Addr::LOCALHOST.to_string();
+    let address = HttpAddress { key: "--port", host, port: args.port, tls: None };
+    let listener =
+        HttpListener::bind(&cluster.env, &address).await.map_err(|error| match error {
+            HttpListenerError::Bind { address, error, .. } => {
+                Failure::other(format!("{address}: {error}; `--port 0` selects a free port"))
+            }
+            HttpListenerError::Tls { .. } => Failure::other(error.to_string()),
+        })?;
     let options = Options {
         client: cluster.options,
         own_address: None,
@@ -164,14 +174,13 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<(), Failu
         own_node: None,
     };
     let routes = Console::new(cluster.env, options).router();
-    let url = format!("http://{address}/");
+    let url = format!("http://{}:{}/", address.host, listener.port);
+    let _serving =
+        listener.start("console", http::service(routes, AdminUsers::Local, CONNECTIONS_MAX));
     cluster.output.text(&format!("{url}\n"))?;
     if !args.no_browser {
         chronik_cli::open_browser(&cluster.output, &url);
     }
-    tokio::select! {
-        () = http::serve(listener, None, routes, AdminUsers::Local) => {}
-        _ = tokio::signal::ctrl_c() => {}
-    }
+    let _ = tokio::signal::ctrl_c().await;
     Ok(())
 }

@@ -11,12 +11,7 @@
 //!
 //! `access` specifies who can use them. The default address is the loopback interface.
 
-use std::{
-    io,
-    net::{self, SocketAddr},
-    sync::Arc,
-    thread,
-};
+use std::sync::Arc;
 
 use axum::{
     Router,
@@ -25,22 +20,16 @@ use axum::{
     middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Response},
     routing::{get, post},
-    serve::ListenerExt,
 };
 use chronik_broker::Node;
 use chronik_config::AdminUsers;
-#[cfg(not(chronik_sim))]
-use chronik_env::net::{ListenOptions, listen};
-use chronik_net::TlsAcceptor;
 use prometheus_client::encoding::text;
-use tokio::{net::TcpListener, runtime::Builder, sync::RwLock};
+use tokio::sync::RwLock;
 
-use crate::{access, console::Console, https::HttpsListener, logging::LogLevel};
+use crate::{access, console::Console, listener::Service, logging::LogLevel};
 
 /// Size limit of request bodies.
 const BODY_BYTES_MAX: usize = 4096;
-/// Threads of the admin listener. A long request of the console must not delay health checks.
-const THREADS: usize = 2;
 
 /// State of the handlers. `node` is `None` before the start and after the stop of the node.
 #[derive(Clone)]
@@ -50,73 +39,10 @@ pub(crate) struct Admin {
     pub serves_metrics: bool,
 }
 
-/// The admin listener cannot be bound.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "admin.listener {host}:{port}: {error}; set admin.listener to a free port of this machine, or \
-     leave it empty to disable the admin listener"
-)]
-pub struct AdminBindError {
-    host: String,
-    port: u16,
-    error: io::Error,
-}
-
-/// Binds the admin listener.
-pub(crate) async fn bind(host: &str, port: u16) -> Result<net::TcpListener, AdminBindError> {
-    // A simulation has no admin listener, and `listen` returns a simulated socket there.
-    #[cfg(chronik_sim)]
-    let bound = TcpListener::bind((host, port)).await;
-    #[cfg(not(chronik_sim))]
-    let bound = if ["", "0.0.0.0", "::"].contains(&host) {
-        listen((net::Ipv6Addr::UNSPECIFIED, port).into(), ListenOptions::default()).await
-    } else {
-        TcpListener::bind((host, port)).await
-    };
-    let bound = bound.and_then(TcpListener::into_std);
-    bound.map_err(|error| AdminBindError { host: host.to_owned(), port, error })
-}
-
-/// Handles requests on other threads than the node, so that the console does not delay its clients.
-pub(crate) fn start(
-    listener: net::TcpListener,
-    tls: Option<TlsAcceptor>,
-    routes: Router,
-    users: AdminUsers,
-) {
-    let mut builder = Builder::new_multi_thread();
-    let runtime = builder.worker_threads(THREADS).thread_name("admin").enable_all().build();
-    let started = runtime.and_then(|runtime| {
-        let thread = thread::Builder::new().name("admin".to_owned());
-        thread.spawn(move || runtime.block_on(serve(listener, tls, routes, users)))
-    });
-    if let Err(error) = started {
-        tracing::error!(%error, "the threads of the admin listener cannot be started");
-    }
-}
-
-/// Handles requests until the process exits.
-pub(crate) async fn serve(
-    listener: net::TcpListener,
-    tls: Option<TlsAcceptor>,
-    routes: Router,
-    users: AdminUsers,
-) {
+/// Serves the routes to those whom `access` accepts.
+pub(crate) fn service(routes: Router, users: AdminUsers, connections_max: usize) -> Service {
     let routes = routes.layer(from_fn_with_state(users, access::check));
-    let service = routes.into_make_service_with_connect_info::<SocketAddr>();
-    let served = async {
-        let listener = TcpListener::from_std(listener)?;
-        match tls {
-            None => axum::serve(listener, service).await,
-            // axum provides the address of the peer only for its own listeners and this wrapper.
-            Some(tls) => {
-                axum::serve(HttpsListener::new(listener, tls).tap_io(|_| {}), service).await
-            }
-        }
-    };
-    if let Err(error) = served.await {
-        tracing::error!(%error, "admin listener failed");
-    }
+    Service { routes, connections_max, has_streams: true }
 }
 
 /// The routes of a node.

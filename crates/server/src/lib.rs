@@ -1,4 +1,4 @@
-//! The program `chronik`: start and stop of a node, admin listener, journal and quorum commands.
+//! The program `chronik`: start and stop of a node, HTTP listeners, journal and quorum commands.
 //!
 //! ```text
 //!  command line ─► configuration ─► sockets bound ─► node started ─► ready line ─► serving
@@ -25,9 +25,9 @@ mod config_command;
 #[cfg_attr(not(feature = "console"), path = "no_console.rs")]
 mod console;
 mod http;
-mod https;
 #[cfg(feature = "cli")]
 mod journal_command;
+mod listener;
 mod logging;
 mod machine;
 mod net_metrics;
@@ -42,7 +42,7 @@ mod start;
 
 #[cfg(feature = "cli")]
 pub use chronik_cli::Exit;
-pub use http::AdminBindError;
+pub use listener::HttpListenerError;
 pub use logging::LogLevel;
 pub use running::{Running, StartError};
 

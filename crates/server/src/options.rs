@@ -3,15 +3,17 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use chronik_config::{ConsoleMode, HostPort, NodeAuthentication, NodeConfig};
+use chronik_config::{ConsoleMode, HostPort, HttpAddress, NodeAuthentication, NodeConfig};
 use chronik_coordinator::group::{GroupCoordinatorConfig, GroupSettings};
 use chronik_coordinator::transaction::TransactionCoordinatorConfig;
 use chronik_net::{ListenerInfo, Server};
 use chronik_raft::ElectionTimeouts;
 
+use crate::listener::is_wildcard;
+
 /// Time limit for requests in flight when the node stops. Longer than produce requests take, and than the
 /// default wait time of a fetch.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Open files that are neither connections nor segments: journal, listeners, async runtime.
 const FILES_RESERVED: usize = 128;
@@ -47,12 +49,20 @@ pub(crate) fn net(config: &NodeConfig, open_files: usize) -> chronik_net::Option
 pub(crate) fn console_url(config: &NodeConfig, port: Option<u16>) -> Option<String> {
     let has_console = cfg!(feature = "console") && config.console != ConsoleMode::Off;
     let admin = config.admin_listener.as_ref().filter(|_| has_console)?;
-    let host = match admin.host.as_str() {
-        "" | "0.0.0.0" | "::" => config.listeners.first()?.advertised_host.clone(),
-        host => host.to_owned(),
-    };
-    let scheme = if admin.tls.is_some() { "https" } else { "http" };
-    Some(format!("{scheme}://{}/", HostPort { host, port: port.unwrap_or(admin.port) }))
+    Some(url(config, &admin.address, port.unwrap_or(admin.address.port)) + "/")
+}
+
+/// The URL of an HTTP listener that is bound to `port`.
+pub(crate) fn url(config: &NodeConfig, address: &HttpAddress, port: u16) -> String {
+    let advertised = config.listeners.first().filter(|_| is_wildcard(&address.host));
+    let host = advertised.map_or(&address.host, |listener| &listener.advertised_host).clone();
+    let scheme = if address.tls.is_some() { "https" } else { "http" };
+    format!("{scheme}://{}", HostPort { host, port })
+}
+
+/// The limit of connections of each HTTP listener.
+pub(crate) fn http_connections(open_files: usize) -> usize {
+    (open_files / 16).clamp(64, 10_000)
 }
 
 /// A page for people who open the port of Kafka clients in a browser.
@@ -73,7 +83,7 @@ fn http_response(config: &NodeConfig) -> Bytes {
 }
 
 /// A quarter of the worker threads, at least one.
-fn handshake_threads(config: &NodeConfig) -> usize {
+pub(crate) fn handshake_threads(config: &NodeConfig) -> usize {
     let workers = config.worker_threads.or_else(|| std::thread::available_parallelism().ok());
     workers.map_or(1, |workers| workers.get().div_ceil(4))
 }

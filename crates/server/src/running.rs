@@ -7,7 +7,7 @@ use std::sync::Arc;
 use chronik_broker::{Node, Starting};
 use chronik_config::NodeConfig;
 use chronik_env::{DecompressionBudget, Env};
-use chronik_net::{ListenerInfo, Server, TlsAcceptor};
+use chronik_net::{ListenerInfo, Server};
 use tokio::{
     sync::{RwLock, oneshot},
     task::JoinHandle,
@@ -16,6 +16,7 @@ use tokio::{
 use crate::{
     console,
     http::{self, Admin},
+    listener::{HttpListener, HttpListenerError, Serving},
     logging::LogLevel,
     net_metrics::NetMetrics,
     options,
@@ -29,12 +30,9 @@ pub enum StartError {
     /// A listener cannot be bound.
     #[error(transparent)]
     Bind(#[from] chronik_net::BindError),
-    /// The admin listener cannot be bound.
+    /// The admin listener or that of the schema registry cannot be started.
     #[error(transparent)]
-    Admin(#[from] http::AdminBindError),
-    /// The stores of the admin listener are invalid.
-    #[error("admin.listener: {0}")]
-    AdminTls(#[from] chronik_net::TlsError),
+    Http(#[from] HttpListenerError),
     /// The node itself cannot be started.
     #[error(transparent)]
     Node(#[from] chronik_broker::StartError),
@@ -45,6 +43,8 @@ pub struct Running {
     node: Arc<RwLock<Option<Node>>>,
     listeners: Vec<Arc<ListenerInfo>>,
     console_url: Option<String>,
+    /// Stops with this value, so that health checks get responses while the node stops.
+    _admin: Option<Serving>,
     stop_serving: oneshot::Sender<()>,
     serving: JoinHandle<()>,
 }
@@ -64,18 +64,18 @@ impl Running {
         let server = Server::bind(options::net(config, open_files), &env).await?;
         let node = Arc::new(RwLock::new(None));
         let decompression = DecompressionBudget::new(config.memory.decompressed_bytes);
-        let mut console_url = None;
+        let (mut console_url, mut _admin) = (None, None);
+        let connections_max = options::http_connections(open_files);
         if let (Some(admin), Some(level)) = (&config.admin_listener, level.clone()) {
-            let tls = admin.tls.clone().map(|tls| TlsAcceptor::load(tls, Arc::clone(&env.disk)));
-            let listener = http::bind(&admin.host, admin.port).await?;
+            let listener = HttpListener::bind(&env, &admin.address).await?;
             let console =
                 console::of_node(&env, config, &server.listeners(), &node, &decompression);
-            let port = listener.local_addr().ok().map(|address| address.port());
-            console_url = console.as_ref().and(options::console_url(config, port));
+            console_url = console.as_ref().and(options::console_url(config, Some(listener.port)));
             let state =
                 Admin { node: Arc::clone(&node), level, serves_metrics: admin.serves_metrics };
             let routes = http::routes(state, admin.users, console);
-            http::start(listener, tls.transpose()?, routes, admin.users);
+            _admin =
+                Some(listener.start("admin", http::service(routes, admin.users, connections_max)));
         }
         let listeners = server.listeners();
         let mut options = options::broker(config, &server, open_files, decompression);
@@ -113,7 +113,7 @@ impl Running {
             }));
         }
         *node.write().await = Some(started);
-        Ok(Self { node, listeners, console_url, stop_serving, serving })
+        Ok(Self { node, listeners, console_url, _admin, stop_serving, serving })
     }
 
     /// The bound listeners, in the order of the configuration.

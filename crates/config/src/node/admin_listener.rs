@@ -1,8 +1,8 @@
 //! Settings of the admin listener: `admin.*`, its `ssl.*` keys, and `console.public`.
 
-use std::sync::Arc;
-
-use super::{HostPort, Listener, Tls, listener_security::is_authenticated, tls, values::Values};
+use super::{
+    HttpAddress, Listener, http_address, listener_security::is_authenticated, values::Values,
+};
 
 /// The name in keys such as `listener.name.admin.ssl.keystore.location`.
 pub(super) const NAME: &str = "ADMIN";
@@ -12,12 +12,8 @@ const PUBLIC: &str = "console.public";
 /// The HTTP listener for the web console, health checks and metrics.
 #[derive(Clone)]
 pub struct AdminListener {
-    /// The host to bind; empty for all interfaces.
-    pub host: String,
-    /// The port.
-    pub port: u16,
-    /// The TLS settings, if the address begins with `https://`.
-    pub tls: Option<Arc<Tls>>,
+    /// The address.
+    pub address: HttpAddress,
     /// Who can use more than health checks and metrics.
     pub users: AdminUsers,
     /// `admin.metrics.enable`.
@@ -39,19 +35,8 @@ pub enum AdminUsers {
 pub(super) fn resolve(values: &mut Values<'_>, listeners: &[Listener]) -> Option<AdminListener> {
     let users = users(values, listeners);
     let serves_metrics = values.flag("admin.metrics.enable");
-    let text = values.text(KEY);
-    if text.is_empty() {
-        return None;
-    }
-    let (scheme, address) = text.split_once("://").unwrap_or(("http", &text));
-    let address = HostPort::parse_lax(address).filter(|_| ["http", "https"].contains(&scheme));
-    let Some(HostPort { host, port }) = address else {
-        values.reject(KEY, format!("`{text}` is not of the form host:port or https://host:port"));
-        return None;
-    };
-    // As with SASL, users log in, and need a certificate only if it is required for this listener itself.
-    let tls = (scheme == "https").then(|| tls::resolve(&mut values.for_listener(NAME), NAME, true));
-    Some(AdminListener { host, port, tls: tls.flatten().map(Arc::new), users, serves_metrics })
+    let address = http_address::resolve(values, KEY, NAME, true)?;
+    Some(AdminListener { address, users, serves_metrics })
 }
 
 fn users(values: &mut Values<'_>, listeners: &[Listener]) -> AdminUsers {

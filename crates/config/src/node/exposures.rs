@@ -2,7 +2,8 @@
 
 use super::{
     AdminListener, AdminUsers, Authorizer, Listener, NodeAuthentication, OidcClient,
-    listener_security::{is_authenticated, is_loopback},
+    RegistryListener,
+    listener_security::{is_authenticated, is_loopback, requires_certificates},
 };
 use chronik_security::{Principal, sasl::Mechanism};
 
@@ -22,6 +23,7 @@ pub(super) fn find(
     nodes: &NodeAuthentication,
     oidc_client: Option<&OidcClient>,
     admin: Option<&AdminListener>,
+    registry: Option<&RegistryListener>,
 ) -> Vec<Exposure> {
     let mut found = Vec::new();
     let mut add = |kind, text| found.push(Exposure { kind, text });
@@ -65,16 +67,21 @@ pub(super) fn find(
             );
         }
     }
-    match admin.filter(|admin| !is_loopback(&admin.host)) {
+    match admin.filter(|admin| !is_loopback(&admin.address.host)) {
         Some(AdminListener { users: AdminUsers::Public, .. }) => {
             let text = "any host can use the web console without a login while console.public=true (remove this setting)";
             add("open_console", text.to_owned());
         }
-        Some(AdminListener { users: AdminUsers::LoggedIn, tls: None, .. }) => {
+        Some(AdminListener { users: AdminUsers::LoggedIn, address, .. })
+            if address.tls.is_none() =>
+        {
             let text = "admin.listener receives passwords without encryption (use https://)";
             add("plain_passwords", text.to_owned());
         }
         _ => {}
+    }
+    if let Some((kind, text)) = registry.and_then(of_registry) {
+        add(kind, text.to_owned());
     }
     let issuer = oidc_client.map_or("", |client| client.issuer.as_str());
     if is_unencrypted(issuer) {
@@ -95,6 +102,21 @@ pub(super) fn find(
         add("anonymous_super_user", text);
     }
     found
+}
+
+/// The default address gives no further access, so it is not reported beside the listener for clients.
+fn of_registry(registry: &RegistryListener) -> Option<(&'static str, &'static str)> {
+    let RegistryListener { address, is_default, requires_login, sasl_listeners } = registry;
+    if *is_default || is_loopback(&address.host) {
+        return None;
+    }
+    let has_certificates = requires_certificates(address.tls.as_deref());
+    if !requires_login && !has_certificates {
+        let text = "any host can use the schema registry without a login (require logins of clients, or bind schema.registry.listener to 127.0.0.1)";
+        return Some(("open_listener", text));
+    }
+    let text = "schema.registry.listener receives passwords without encryption (use https://)";
+    (address.tls.is_none() && !sasl_listeners.is_empty()).then_some(("plain_passwords", text))
 }
 
 /// Whether other machines can read or change the responses of the server.

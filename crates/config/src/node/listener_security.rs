@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use super::{
     Listener, Sasl, Tls, admin_listener,
     endpoint::Endpoint,
-    sasl,
+    registry_listener, sasl,
     tls::{self, ClientAuth},
     values::Values,
 };
@@ -148,7 +148,8 @@ pub(super) fn report_unknown_listeners(values: &mut Values<'_>, endpoints: &[End
         let is_of = |name: &str| {
             rest.strip_prefix(&name.to_lowercase()).is_some_and(|key| key.starts_with('.'))
         };
-        if !is_of(admin_listener::NAME) && !endpoints.iter().any(|endpoint| is_of(&endpoint.name)) {
+        let is_of_http = is_of(admin_listener::NAME) || is_of(registry_listener::NAME);
+        if !is_of_http && !endpoints.iter().any(|endpoint| is_of(&endpoint.name)) {
             values.notices.push(format!(
                 "{key} has no effect: `listeners` has no listener with this name (in lower case)"
             ));
@@ -179,8 +180,11 @@ pub(super) fn check_prefixes(values: &mut Values<'_>) {
 
 /// Whether a client needs a certificate or a login.
 pub(super) fn is_authenticated(listener: &Listener) -> bool {
-    listener.sasl.is_some()
-        || listener.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required)
+    listener.sasl.is_some() || requires_certificates(listener.tls.as_deref())
+}
+
+pub(super) fn requires_certificates(tls: Option<&Tls>) -> bool {
+    tls.is_some_and(|tls| tls.client_auth == ClientAuth::Required)
 }
 
 /// Whether only processes of this machine can connect to a listener with this host.

@@ -7,6 +7,7 @@ mod environment;
 mod exposures;
 mod migration;
 mod node_authentication;
+mod registry_listener;
 mod sasl;
 mod tls;
 
@@ -43,7 +44,8 @@ fn the_default_is_one_node_on_the_loopback_address() {
     assert_eq!((listener.port, listener.advertised().to_string()), (9092, "127.0.0.1:9092".into()));
     assert!(!listener.controller && !listener.internal && listener.tls.is_none());
     let admin = config.admin_listener.as_ref().unwrap();
-    assert_eq!((&*admin.host, admin.port, admin.users), ("127.0.0.1", 9644, AdminUsers::Local));
+    let HttpAddress { host, port, .. } = &admin.address;
+    assert_eq!((host.as_str(), *port, admin.users), ("127.0.0.1", 9644, AdminUsers::Local));
     assert_eq!(config.log_dirs, [PathBuf::from("./data")]);
     assert!(config.auto_create_topics);
     assert_eq!(config.static_configs, ConfigMap::new());

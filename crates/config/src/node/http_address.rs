@@ -1,0 +1,42 @@
+//! Address of an HTTP listener, with its `ssl.*` keys.
+
+use std::sync::Arc;
+
+use super::{HostPort, Tls, tls, values::Values};
+
+/// The address of an HTTP listener.
+#[derive(Clone)]
+pub struct HttpAddress {
+    /// The key that sets the address.
+    pub key: &'static str,
+    /// The host to bind; empty for all interfaces.
+    pub host: String,
+    /// The port.
+    pub port: u16,
+    /// The TLS settings, if the address begins with `https://`.
+    pub tls: Option<Arc<Tls>>,
+}
+
+/// The address in `key`; `None` if it is empty. `name` is that of the listener in keys such as
+/// `listener.name.admin.ssl.keystore.location`. If users can log in without a certificate (`has_logins`), then, as with
+/// SASL, certificates are requested only if that is set for this listener itself.
+pub(super) fn resolve(
+    values: &mut Values<'_>,
+    key: &'static str,
+    name: &str,
+    has_logins: bool,
+) -> Option<HttpAddress> {
+    let text = values.text(key);
+    if text.is_empty() {
+        return None;
+    }
+    let (scheme, address) = text.split_once("://").unwrap_or(("http", &text));
+    let address = HostPort::parse_lax(address).filter(|_| ["http", "https"].contains(&scheme));
+    let Some(HostPort { host, port }) = address else {
+        values.reject(key, format!("`{text}` is not of the form host:port or https://host:port"));
+        return None;
+    };
+    let tls =
+        (scheme == "https").then(|| tls::resolve(&mut values.for_listener(name), name, has_logins));
+    Some(HttpAddress { key, host, port, tls: tls.flatten().map(Arc::new) })
+}

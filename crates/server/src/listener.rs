@@ -1,0 +1,255 @@
+//! HTTP listeners: the sockets, threads, TLS and time limits of the admin listener and of the schema registry.
+//!
+//! ```text
+//!  accept ─► connections (limit) ─► [TLS handshake] ─► requests ─► routes, which admit the connection
+//! ```
+//!
+//! **Invariants**
+//! - Each listener has its own threads, so that it delays neither the clients of the node nor the other listener.
+//! - A connection that is not admitted within [`ADMISSION_TIMEOUT`] is closed.
+//! - No connection receives requests for longer than [`AGE_MAX`], so that a removed certificate authority takes effect.
+
+mod connections;
+
+use std::{io, net, pin::pin, sync::Arc, thread, time::Duration};
+
+use axum::{Router, extract::Request};
+use chronik_config::{HostPort, HttpAddress};
+#[cfg(not(chronik_sim))]
+use chronik_env::net::{ListenOptions, listen};
+use chronik_env::{Env, LogLimit};
+use chronik_net::{TlsAcceptor, TlsError};
+use chronik_security::tls::describe;
+use hyper::{
+    body::Incoming,
+    server::conn::http1,
+    service::{Service as _, service_fn},
+};
+use hyper_util::{
+    rt::{TokioIo, TokioTimer},
+    service::TowerToHyperService,
+};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::{TcpListener, TcpStream},
+    runtime::Builder,
+    sync::watch,
+    time::{sleep, timeout},
+};
+
+pub(crate) use self::connections::Peer;
+use self::connections::{Connections, Place};
+
+/// Threads of a listener. A long request must not delay all others, such as health checks.
+const THREADS: usize = 2;
+/// Time limit for the TLS handshake, the headers of the first request and the login.
+const ADMISSION_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time limit for the headers of the next request.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+/// The age at which a connection is closed after its current response.
+const AGE_MAX: Duration = Duration::from_secs(300);
+/// Time limit for the last response of a connection, unless it is an endless stream.
+const LAST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
+/// Size limit of the first line and the headers of a request.
+const HEAD_BYTES_MAX: usize = 128 << 10;
+
+/// An HTTP listener cannot be started.
+#[derive(Debug, thiserror::Error)]
+pub enum HttpListenerError {
+    /// The address cannot be bound.
+    #[error(
+        "{key} {address}: {error}; set {key} to a free port of this machine, or leave it empty to \
+         disable this listener"
+    )]
+    Bind {
+        /// The key that sets the address.
+        key: &'static str,
+        /// The address.
+        address: HostPort,
+        /// The error of the system.
+        error: io::Error,
+    },
+    /// The stores are invalid.
+    #[error("{key}: {error}")]
+    Tls {
+        /// The key that sets the address.
+        key: &'static str,
+        /// The error.
+        error: TlsError,
+    },
+}
+
+/// A bound listener. Clients can connect, but their requests wait until it is served.
+pub(crate) struct HttpListener {
+    env: Env,
+    key: &'static str,
+    socket: net::TcpListener,
+    tls: Option<TlsAcceptor>,
+    /// The port, also if the system has selected it.
+    pub port: u16,
+}
+
+/// The routes of a listener and its limits. Each request has the extension `Arc<Peer>`.
+pub(crate) struct Service {
+    pub routes: Router,
+    pub connections_max: usize,
+    /// Whether responses can be endless, as the live data of the console.
+    pub has_streams: bool,
+}
+
+/// A listener on its own threads. It stops when this value is dropped.
+pub(crate) struct Serving(watch::Sender<bool>);
+
+impl Serving {
+    /// Closes the socket, and waits until the requests in flight are complete.
+    pub async fn stop(self, limit: Duration) {
+        self.0.send_replace(true);
+        let _ = timeout(limit, self.0.closed()).await;
+    }
+}
+
+impl HttpListener {
+    /// Loads the stores and binds the address.
+    pub async fn bind(env: &Env, address: &HttpAddress) -> Result<Self, HttpListenerError> {
+        let HttpAddress { key, ref host, port, ref tls } = *address;
+        let bound = bind(host, port).await.and_then(|socket| Ok((socket.local_addr()?, socket)));
+        let (local, socket) = bound.map_err(|error| HttpListenerError::Bind {
+            key,
+            address: HostPort { host: host.clone(), port },
+            error,
+        })?;
+        let tls = tls.clone().map(|tls| TlsAcceptor::load(tls, Arc::clone(&env.disk)));
+        let tls = tls.transpose().map_err(|error| HttpListenerError::Tls { key, error })?;
+        Ok(Self { env: env.clone(), key, socket, tls, port: local.port() })
+    }
+
+    /// Handles requests on new threads with this name.
+    pub fn start(self, name: &str, service: Service) -> Serving {
+        let (stop, stopping) = watch::channel(false);
+        let mut builder = Builder::new_multi_thread();
+        builder.worker_threads(THREADS).thread_name(name).enable_all();
+        let key = self.key;
+        let served = thread::Builder::new().name(name.to_owned()).spawn(move || {
+            let served = builder.build().and_then(|on| on.block_on(self.serve(service, stopping)));
+            if let Err(error) = served {
+                tracing::error!(%error, "{key} has failed");
+            }
+        });
+        if let Err(error) = served {
+            tracing::error!(%error, "the threads of {key} cannot be started");
+        }
+        Serving(stop)
+    }
+
+    /// Handles requests until the sender of `stopping` is dropped.
+    async fn serve(self, service: Service, mut stopping: watch::Receiver<bool>) -> io::Result<()> {
+        let Self { env, key, socket, tls, .. } = self;
+        let mut socket = TcpListener::from_std(socket)?;
+        if let Some(tls) = tls.clone() {
+            tokio::spawn(tls.watch(key));
+        }
+        let connections = Connections::new(service.connections_max);
+        let context = Arc::new(Context { env, key, tls, service, log: LogLimit::default() });
+        let mut tasks = tokio::task::JoinSet::new();
+        loop {
+            tokio::select! {
+                // This function waits and tries again after errors.
+                (stream, address) = axum::serve::Listener::accept(&mut socket) => {
+                    let place = connections.enter(address);
+                    tasks.spawn(Arc::clone(&context).run(stream, place, stopping.clone()));
+                }
+                Some(_) = tasks.join_next() => {}
+                _ = stopping.changed() => break,
+            }
+        }
+        drop(socket);
+        tokio::select! {
+            _ = tasks.join_all() => {}
+            _ = async { while stopping.changed().await.is_ok() {} } => {}
+        }
+        Ok(())
+    }
+}
+
+async fn bind(host: &str, port: u16) -> io::Result<net::TcpListener> {
+    // A simulation has no HTTP listeners, and `listen` returns a simulated socket there.
+    #[cfg(not(chronik_sim))]
+    if is_wildcard(host) {
+        let address = (net::Ipv6Addr::UNSPECIFIED, port).into();
+        return listen(address, ListenOptions::default()).await?.into_std();
+    }
+    TcpListener::bind((host, port)).await?.into_std()
+}
+
+/// Whether the host means all interfaces.
+pub(crate) fn is_wildcard(host: &str) -> bool {
+    ["", "0.0.0.0", "::"].contains(&host)
+}
+
+/// State shared by the connections of a listener.
+struct Context {
+    env: Env,
+    key: &'static str,
+    tls: Option<TlsAcceptor>,
+    service: Service,
+    log: LogLimit,
+}
+
+impl Context {
+    async fn run(self: Arc<Self>, stream: TcpStream, place: Place, stop: watch::Receiver<bool>) {
+        let peer = &place.peer;
+        let _ = stream.set_nodelay(true);
+        let serving = async {
+            let Some(tls) = &self.tls else { return self.serve(stream, peer, stop).await };
+            match tls.accept(stream).await {
+                Ok((stream, principal)) => {
+                    peer.certificate.get_or_init(|| principal);
+                    self.serve(stream, peer, stop).await;
+                }
+                // Probes of load balancers only open and close a connection.
+                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {}
+                Err(error) => self.warn(peer, &describe(&error, "client")),
+            }
+        };
+        let late = async {
+            sleep(ADMISSION_TIMEOUT).await;
+            if peer.is_admitted() {
+                std::future::pending::<()>().await;
+            }
+        };
+        tokio::select! {
+            () = serving => {}
+            () = late => {}
+            () = place.displaced() => self.warn(peer, "the limit of connections is reached"),
+        }
+    }
+
+    async fn serve<S>(&self, stream: S, peer: &Arc<Peer>, mut stop: watch::Receiver<bool>)
+    where
+        S: AsyncRead + AsyncWrite + Unpin,
+    {
+        let routes = TowerToHyperService::new(self.service.routes.clone());
+        let peer = Arc::clone(peer);
+        let service = service_fn(move |mut request: Request<Incoming>| {
+            request.extensions_mut().insert(Arc::clone(&peer));
+            routes.call(request)
+        });
+        let mut http = http1::Builder::new();
+        http.timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT);
+        http.max_buf_size(HEAD_BYTES_MAX);
+        let mut connection = pin!(http.serve_connection(TokioIo::new(stream), service));
+        tokio::select! {
+            _ = &mut connection => return,
+            _ = timeout(AGE_MAX, stop.changed()) => {}
+        }
+        connection.as_mut().graceful_shutdown();
+        let limit = if self.service.has_streams { Duration::MAX } else { LAST_RESPONSE_TIMEOUT };
+        let _ = timeout(limit, connection).await;
+    }
+
+    fn warn(&self, peer: &Peer, reason: &str) {
+        if self.log.allows(&*self.env.clock) {
+            tracing::warn!(peer = %peer.address, reason, "{}: connection closed", self.key);
+        }
+    }
+}
