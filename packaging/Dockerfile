@@ -17,6 +17,6 @@ WORKDIR /var/lib/chronik
 VOLUME /var/lib/chronik
 # Selects the defaults in crates/config/src/image.rs. KAFKA_* variables here would override a mounted file.
 ENV CHRONIK_IMAGE=true
-EXPOSE 9092
+EXPOSE 9092 8081
 ENTRYPOINT ["chronik-entrypoint"]
 CMD ["start"]

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Starts a cluster of three nodes on this machine: clients on localhost:9092, 9093 and 9094, health
-# and metrics on 9644, 9645 and 9646. Returns when every node is ready.
+# and metrics on 9644, 9645 and 9646, the schema registry on 8081, 18082 and 18083. Returns when every
+# node is ready.
 #
 #   start.sh [--clean] [--override KEY=VALUE]… [NODE…]
 #

@@ -16,12 +16,16 @@ use std::{
 use chronik_admin::topics::NewTopic;
 use chronik_client::{Client, ConnectionOptions, Options};
 use chronik_env::{Env, env_var};
-use chronik_types::HostPort;
 use clap::Args;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
-use self::{cleanup::Cleanup, node::Node, plan::CLIENT_PORT, ports::Ports};
+use self::{
+    cleanup::Cleanup,
+    node::Node,
+    plan::{CLIENT_PORT, Plan, REGISTRY_PORT},
+    ports::Ports,
+};
 use crate::{
     args::Global,
     cluster,
@@ -77,10 +81,11 @@ pub struct DevNode {
     running: bool,
     address: String,
     admin: String,
+    registry: String,
     log: String,
 }
 
-const COLUMNS: [Column<DevNode>; 4] = [
+const COLUMNS: [Column<DevNode>; 5] = [
     Column { title: "NODE", align: Align::Left, cell: |row| row.node.to_string().into() },
     Column {
         title: "STATE",
@@ -92,6 +97,7 @@ const COLUMNS: [Column<DevNode>; 4] = [
     },
     Column { title: "ADDRESS", align: Align::Left, cell: |row| row.address.as_str().into() },
     Column { title: "CONSOLE", align: Align::Left, cell: |row| row.admin.as_str().into() },
+    Column { title: "REGISTRY", align: Align::Left, cell: |row| row.registry.as_str().into() },
 ];
 
 /// Runs until the user ends it, then deletes the data.
@@ -168,7 +174,7 @@ async fn serve(
         topics::create(&connect().await?, &options, &args.topics).await?;
     }
     show(output, &mut nodes)?;
-    introduce(output, &options.bootstrap, directory);
+    introduce(output, nodes.values().next().map(|node| &node.plan), directory);
     let _traffic = match args.traffic {
         true => Some(traffic::start(&connect().await?, cleanup).await?),
         false => None,
@@ -219,21 +225,21 @@ fn show(output: &Output, nodes: &mut BTreeMap<u16, Node>) -> Result<()> {
         running: node.is_running(),
         address: node.plan.address().to_string(),
         admin: node.plan.admin(),
+        registry: node.plan.registry(),
         log: node.plan.log().display().to_string(),
     };
     output.rows(&COLUMNS, &nodes.values_mut().map(row).collect::<Vec<_>>())
 }
 
 /// Suggests the first commands. They find a cluster at the default port without further options.
-fn introduce(output: &Output, bootstrap: &[HostPort], directory: &Path) {
-    let is_default = bootstrap.first().is_some_and(|address| address.port == CLIENT_PORT);
-    let option = match bootstrap.first() {
-        Some(address) if !is_default => format!(" -b {address}"),
-        _ => String::new(),
-    };
+fn introduce(output: &Output, first: Option<&Plan>, directory: &Path) {
+    let address = first.map(Plan::address).filter(|address| address.port != CLIENT_PORT);
+    let option = address.map(|address| format!(" -b {address}")).unwrap_or_default();
+    let other = first.filter(|plan| plan.registry_port.is_some_and(|port| port != REGISTRY_PORT));
+    let registry = other.map(|plan| format!(" --registry {}", plan.registry())).unwrap_or_default();
     let logs = directory.display();
     output.note(&format!(
-        "\nTry in another terminal:\n  chronik produce greetings hello{option}\n  chronik consume greetings{option}\n\n\
+        "\nTry in another terminal:\n  chronik produce greetings hello{option}\n  chronik consume greetings{option}{registry}\n\n\
          {HELP}. Ctrl-C ends the cluster.\nLogs: {logs}"
     ));
 }

@@ -35,6 +35,8 @@ class Broker:
     """The value of `bootstrap.servers` for clients."""
     console_url: str
     """The address of the web console, the health checks and the metrics of the first node."""
+    schema_registry_url: str
+    """The value of `schema.registry.url` for serializers: the schema registry of the first node."""
 
     def __init__(
         self,
@@ -71,6 +73,8 @@ class Broker:
             messages = _text(errors).splitlines()
         self.bootstrap_servers = ",".join(node["address"] for node in started)
         self.console_url = started[0]["admin"]
+        # CHRONIK_BIN can name a release without a registry.
+        self.schema_registry_url = started[0].get("registry", "")
         self._logs = [Path(node["log"]) for node in started]
         for message in messages:
             if message.startswith("warning: "):

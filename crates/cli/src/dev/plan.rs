@@ -17,6 +17,9 @@ use crate::{
 /// The ports of the first node, if they are free.
 pub(super) const CLIENT_PORT: u16 = 9092;
 const ADMIN_PORT: u16 = 9644;
+pub(super) const REGISTRY_PORT: u16 = 8081;
+
+const REGISTRY: &str = "schema.registry.listener";
 
 /// The file in a kept directory with the ports of the controllers, separated by spaces.
 const CONTROLLER_PORTS: &str = "controller-ports";
@@ -25,7 +28,13 @@ const CONTROLLER_PORTS: &str = "controller-ports";
 const OWN_KEYS: [(&str, &[&str]); 3] = [
     (
         "--port",
-        &["listeners", "advertised.listeners", "admin.listener", "controller.listener.names"],
+        &[
+            "listeners",
+            "advertised.listeners",
+            "admin.listener",
+            REGISTRY,
+            "controller.listener.names",
+        ],
     ),
     ("--keep", &["log.dirs", "log.dir", "journal.dir"]),
     (
@@ -46,6 +55,8 @@ pub(super) struct Plan {
     pub id: u16,
     client_port: u16,
     admin_port: u16,
+    /// `None` if the user has disabled the listener.
+    pub registry_port: Option<u16>,
     controller_port: u16,
     pub directory: PathBuf,
     /// `controller.quorum.voters`.
@@ -61,6 +72,8 @@ pub(super) fn parse_override(text: &str) -> Result<(String, String), String> {
     let (key, value) = parse_assignment(text)?;
     match OWN_KEYS.iter().find(|(_, keys)| keys.contains(&key.as_str())) {
         None => Ok((key, value)),
+        // This leaves the port to another registry.
+        Some(_) if key == REGISTRY && value.is_empty() => Ok((key, value)),
         Some((option, _)) => Err(format!(
             "`chronik dev` sets {key} for each node; use {option}, or run a node with `chronik start`"
         )),
@@ -91,10 +104,15 @@ pub(super) fn plan(
             Some(first) => reserve_named(ports, first, id)?,
         };
         let admin_port = if args.port == Some(0) { 0 } else { ADMIN_PORT + id - 1 };
+        // The next ports are the defaults of Confluent's REST Proxy and of Kafka Connect.
+        let registry_port = if args.port == Some(0) || id > 1 { 0 } else { REGISTRY_PORT };
+        let has_registry = args.overrides.iter().all(|(key, _)| key != REGISTRY);
+        let registry_port = has_registry.then(|| ports.prefer(registry_port));
         plans.push(Plan {
             id,
             client_port,
             admin_port: ports.prefer(admin_port).map_err(failed)?,
+            registry_port: registry_port.transpose().map_err(failed)?,
             controller_port,
             directory: directory.join(format!("node{id}")),
             voters: String::new(),
@@ -162,6 +180,11 @@ impl Plan {
         format!("http://127.0.0.1:{}", self.admin_port)
     }
 
+    /// The URL of the schema registry; empty if it is disabled.
+    pub fn registry(&self) -> String {
+        self.registry_port.map(|port| format!("http://127.0.0.1:{port}")).unwrap_or_default()
+    }
+
     /// The file with the log output.
     pub fn log(&self) -> PathBuf {
         self.directory.with_extension("log")
@@ -182,6 +205,7 @@ impl Plan {
             "controller.listener.names=CONTROLLER".to_owned(),
             "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned(),
             format!("admin.listener=127.0.0.1:{admin_port}"),
+            format!("{REGISTRY}={}", self.registry()),
             format!("default.replication.factor={replicas}"),
             format!("offsets.topic.replication.factor={replicas}"),
             format!("transaction.state.log.replication.factor={replicas}"),

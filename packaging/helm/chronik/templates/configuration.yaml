@@ -13,6 +13,9 @@ stringData:
     controller.quorum.voters=
     {{- range $i, $id := list 1 2 3 }}{{ if $i }},{{ end }}{{ $id }}@{{ $.Release.Name }}-{{ $id }}.{{ $domain }}:9093{{ end }}
     admin.listener=:9644
+    {{- with include "chronik.registryScheme" . }}
+    schema.registry.listener={{ . }}://:8081
+    {{- end }}
     default.replication.factor=3
     min.insync.replicas=2
     {{- .Values.properties | trim | nindent 4 }}

@@ -57,6 +57,7 @@ spec:
             - { name: kafka, containerPort: 9092 }
             - { name: controller, containerPort: 9093 }
             - { name: admin, containerPort: 9644 }
+            - { name: registry, containerPort: 8081 }
           readinessProbe:
             httpGet: { path: /readyz, port: admin }
             periodSeconds: 5

@@ -8,6 +8,7 @@ spec:
   selector: {{- include "chronik.labels" . | nindent 4 }}
   ports:
     - { name: kafka, port: 9092, targetPort: kafka }
+    - { name: registry, port: 8081, targetPort: registry }
 ---
 # Gives each pod a name, also while it starts: the nodes need each other to become ready.
 apiVersion: v1
