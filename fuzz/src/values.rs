@@ -1,6 +1,6 @@
 //! Values of records, as the command line and the console decode them.
 
-use chronik_admin::{json, msgpack};
+use chronik_schema::{json, msgpack};
 
 /// Decodes a value. MsgPack must become valid JSON of limited size.
 pub fn values(data: &[u8]) {

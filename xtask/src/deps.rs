@@ -24,9 +24,15 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("net", &["types", "protocol", "env", "config", "security"]),
     ("peer", &["types", "protocol", "env"]),
     ("client", &["types", "protocol", "env", "security"]),
-    ("admin", &["types", "protocol", "security", "planner", "client"]),
-    ("cli", &["types", "protocol", "env", "security", "config", "client", "admin"]),
-    ("console", &["types", "protocol", "env", "security", "client", "admin"]),
+    ("admin", &["types", "protocol", "security", "planner", "client", "env", "schema", "registry"]),
+    (
+        "cli",
+        &[
+            "types", "protocol", "env", "security", "config", "client", "admin", "schema",
+            "registry",
+        ],
+    ),
+    ("console", &["types", "protocol", "env", "security", "client", "admin", "schema", "registry"]),
     (
         "broker",
         &[

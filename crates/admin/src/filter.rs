@@ -5,14 +5,13 @@
 use std::fmt;
 
 use chronik_client::ConsumedRecord;
+use chronik_schema::{json, msgpack};
 use jaq_core::{
     Compiler, Ctx, Vars, data,
     load::{Arena, File, Loader, lex, parse},
     native, unwrap_valr,
 };
 use jaq_json::{Map, Val, ValR, read};
-
-use crate::{json, msgpack};
 
 type Data = data::JustLut<Val>;
 
@@ -146,6 +145,7 @@ fn from_json(input: &Val) -> ValR {
 #[cfg(test)]
 mod tests {
     use chronik_client::{PartitionName, Record, RecordHeader};
+    use chronik_schema::limits::DEPTH_MAX;
 
     use super::*;
 
@@ -183,8 +183,7 @@ mod tests {
         }
         let closed = "[".repeat(100_000) + &"]".repeat(100_000);
         assert_eq!(extract("type", &closed), Ok(Some(b"string".to_vec())));
-        let deepest =
-            format!("{}\"#[\"{}", "[".repeat(json::DEPTH_MAX), "]".repeat(json::DEPTH_MAX));
+        let deepest = format!("{}\"#[\"{}", "[".repeat(DEPTH_MAX), "]".repeat(DEPTH_MAX));
         assert_eq!(extract("type", &deepest), Ok(Some(b"array".to_vec())));
         assert_eq!(extract("tonumber + 1", "\"05\""), Ok(Some(b"6".to_vec())));
     }

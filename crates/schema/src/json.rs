@@ -1,10 +1,12 @@
 //! A JSON tree that keeps the order of keys, the text of numbers and the line of each value.
 
+mod compact;
 mod parser;
 
 use std::cmp::Ordering;
 use std::fmt::{self, Write as _};
 
+pub use compact::{compact, is_within_limits};
 pub use parser::{Comments, parse};
 
 /// A value with its place. Equality ignores the place, but not the order of keys or the spelling of numbers.

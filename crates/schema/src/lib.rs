@@ -9,6 +9,7 @@ pub mod framing;
 pub mod json;
 mod json_schema;
 pub mod limits;
+pub mod msgpack;
 mod protobuf;
 mod schema;
 mod time;

@@ -1,7 +1,7 @@
 //! Conversion of values to JSON text.
 
-use chronik_admin::{json, msgpack};
 use chronik_client::ConsumedRecord;
+use chronik_schema::{json, msgpack};
 use clap::ValueEnum;
 
 /// The format of values.

@@ -11,12 +11,13 @@ use axum::{
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use chronik_admin::{extent, msgpack};
+use chronik_admin::extent;
 use chronik_client::{
     Client, ConsumedRecord, Fetched, Isolation, PartitionName, Partitioner, Position, Producer,
     ProducerOptions, Range, ReadOptions, Reader, Record, RecordHeader, Rejection, Topics,
 };
 use chronik_protocol::compression::CompressionType;
+use chronik_schema::msgpack;
 use chronik_types::{ErrorCode, Timestamp};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -6,7 +6,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Buf as _;
 use rmp::Marker;
 
-use crate::json::DEPTH_MAX;
+use crate::limits::DEPTH_MAX;
 
 /// The JSON text of exactly one value. `None` if the value is invalid, too deep, or has keys that are not scalars.
 #[must_use]

@@ -1,7 +1,7 @@
 //! JSON in records, checked without a conversion of its numbers.
 
-/// Limit of nested arrays and objects. Parsers use the stack for each level.
-pub(crate) const DEPTH_MAX: usize = 100;
+use crate::limits::DEPTH_MAX;
+
 /// Limit of the digits of a number. The time of its conversion grows with their square.
 const DIGITS_MAX: usize = 400;
 
@@ -16,9 +16,10 @@ pub fn compact(bytes: &[u8]) -> Option<String> {
     String::from_utf8(kept.map(|(byte, _)| byte).collect()).ok()
 }
 
-/// Whether the bytes are standard JSON within [`DEPTH_MAX`] and [`DIGITS_MAX`]. jaq also accepts comments, which would
+/// Whether the bytes are standard JSON within the limits of depth and digits. jaq also accepts comments, which would
 /// hide levels, and numbers such as `+1.5`, on which it can panic.
-pub(crate) fn is_within_limits(bytes: &[u8]) -> bool {
+#[must_use]
+pub fn is_within_limits(bytes: &[u8]) -> bool {
     let (mut depth, mut digits) = (0_usize, 0_usize);
     is_valid(bytes)
         && mark_strings(bytes).filter(|(_, is_string)| !is_string).all(|(byte, _)| {
