@@ -89,6 +89,16 @@ pub struct Global {
         hide_env = true
     )]
     pub properties: Vec<String>,
+    /// URL of the schema registry, or none [default: port 8081 of the brokers]
+    #[arg(
+        long,
+        alias = "schema-registry",
+        global = true,
+        value_name = "URL",
+        env = "CHRONIK_REGISTRY",
+        hide_env = true
+    )]
+    pub registry: Option<String>,
     /// Output format: json, yaml, wide, table, or a template such as '%t %p:%o %k %s\n'
     #[arg(
         short,

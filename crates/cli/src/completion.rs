@@ -110,6 +110,8 @@ fn typed_options() -> Global {
     Global {
         bootstrap: after(["-b", "--bootstrap"]).or_else(|| variable("CHRONIK_BOOTSTRAP")),
         profile: after(["-P", "--profile"]).or_else(|| variable("CHRONIK_PROFILE")),
+        registry: after(["--registry", "--schema-registry"])
+            .or_else(|| variable("CHRONIK_REGISTRY")),
         timeout: Some(TIMEOUT),
         ..Global::default()
     }

@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use chronik_admin::schemas::Registry;
 use chronik_client::{Client, ConnectionOptions, Options};
 use chronik_env::Env;
 use chronik_types::{CONSOLE_CLIENT_ID, HostPort, Timestamp};
@@ -16,7 +17,9 @@ use crate::{
     failure::{Failure, Result},
     output::{Output, write_error},
     profile::{Profiles, Protection},
-    properties, security,
+    properties::{self, Properties},
+    registry::{self, OptionalRegistry},
+    security,
 };
 
 /// The address of a node with the default configuration.
@@ -30,6 +33,8 @@ pub struct Context {
     /// Standard output.
     pub output: Output,
     options: Options,
+    /// Those of the schema registry are checked only by the commands that use it.
+    properties: Properties,
     protection: Protection,
     profile: Option<String>,
 }
@@ -45,6 +50,10 @@ impl Context {
         let mut properties = profile.map(|profile| profile.properties.clone()).unwrap_or_default();
         properties.keys().try_for_each(|name| properties::check_name(name))?;
         let typed = properties::parse_all(&global.properties)?;
+        let typed_url = typed.iter().rfind(|(name, _)| name == registry::URL).map(|(_, url)| url);
+        if let Some(url) = typed_url.or(global.registry.as_ref()).filter(|url| !url.is_empty()) {
+            registry::set_url(&mut properties, url);
+        }
         typed.iter().try_for_each(|(name, value)| properties::set(&mut properties, name, value))?;
         let from_profile = profile.map(|profile| profile.bootstrap.as_str());
         let bootstrap = global
@@ -56,6 +65,7 @@ impl Context {
             .to_owned();
         let bootstrap = properties::parse_bootstrap(&bootstrap, &mut properties)?;
         typed.iter().try_for_each(|(name, _)| security::require_protocol(name, &properties))?;
+        typed.iter().try_for_each(|(name, _)| registry::require_url(name, &properties))?;
         let timeout = properties::timeout(&properties);
         let connection = ConnectionOptions {
             decompression: None,
@@ -67,6 +77,7 @@ impl Context {
             env,
             output,
             options: Options { bootstrap, connection },
+            properties,
             protection: profile.map(|profile| profile.protection).unwrap_or_default(),
             profile: name,
         })
@@ -77,12 +88,37 @@ impl Context {
         Ok(Client::connect(&self.env, self.options.clone()).await?)
     }
 
-    pub(crate) fn into_cluster(mut self) -> Cluster {
+    /// The schema registry, for a command that needs one.
+    pub(crate) fn registry(&self) -> Result<Registry> {
+        let found = self.locate_registry(true)?.map(|found| found.registry);
+        found.ok_or_else(|| Failure::usage("the schema registry is disabled").help(registry::HELP))
+    }
+
+    /// The schema registry, for a command that also works without one.
+    pub(crate) fn optional_registry(&self) -> Result<Option<OptionalRegistry>> {
+        self.locate_registry(false)
+    }
+
+    fn locate_registry(&self, is_required: bool) -> Result<Option<OptionalRegistry>> {
+        let timeout = self.options.connection.timeout;
+        registry::locate(&self.env, &self.properties, self.bootstrap(), timeout, is_required)
+    }
+
+    pub(crate) fn into_cluster(mut self) -> Result<Cluster> {
+        let registry = self.optional_registry()?;
+        let is_registry_guessed = registry.as_ref().is_some_and(|found| found.is_guessed);
         if self.options.connection.client_id == CLIENT_ID {
             self.options.connection.client_id = CONSOLE_CLIENT_ID.to_owned();
         }
         let is_read_only = self.protection == Protection::ReadOnly;
-        Cluster { env: self.env, options: self.options, is_read_only, output: self.output }
+        Ok(Cluster {
+            env: self.env,
+            options: self.options,
+            registry: registry.map(|found| found.registry),
+            is_registry_guessed,
+            is_read_only,
+            output: self.output,
+        })
     }
 
     /// The addresses of the cluster.

@@ -14,6 +14,7 @@ use crate::{
     exit::Exit,
     failure::{Failure, Result},
     properties::{self, BOOTSTRAP, Properties},
+    registry,
     security::{self, PROTOCOL},
 };
 
@@ -37,6 +38,7 @@ const PREFIXES: &[&str] = &[
     "admin.",
     "consumer.",
     "producer.",
+    "value.converter.",
 ];
 
 /// A client file, converted.
@@ -45,6 +47,8 @@ pub(crate) struct Imported {
     pub properties: Properties,
     /// The names in the file that have no effect on the command line.
     pub unused: Vec<String>,
+    /// The reason why the properties of the schema registry are left out. Most commands work without them.
+    pub registry_fault: Option<String>,
 }
 
 fn invalid(message: impl Into<String>) -> Failure {
@@ -72,9 +76,12 @@ pub(crate) fn convert(
     }
     changes.iter().try_for_each(|(name, value)| properties::set(&mut properties, name, value))?;
     let is_from_file = |value: &String| !changes.iter().any(|(_, typed)| typed == value);
+    let is_of_registry = |name: &String| registry::PROPERTIES.contains(&name.as_str());
     let unresolved =
-        properties.iter().find(|(_, value)| is_placeholder(value) && is_from_file(value));
-    if let Some((name, _)) = unresolved {
+        properties.iter().filter(|(_, value)| is_placeholder(value) && is_from_file(value));
+    let (of_registry, of_brokers): (Vec<String>, Vec<String>) =
+        unresolved.map(|(name, _)| name.clone()).partition(is_of_registry);
+    if let Some(name) = of_brokers.first() {
         return Err(invalid(format!("{name} contains a placeholder"))
             .help(format!("Add its value with `-X {name}=…`.")));
     }
@@ -88,9 +95,14 @@ pub(crate) fn convert(
         make_absolute(env, name, value, path.parent());
     }
     security::resolve(env, &properties)?;
+    let registry_fault = match of_registry.first() {
+        Some(name) => Some(format!("{name} contains a placeholder")),
+        None => registry::check(env, &properties).err().map(|failure| failure.message),
+    };
+    properties.retain(|name, _| registry_fault.is_none() || !is_of_registry(name));
     unused.sort();
     unused.dedup();
-    Ok(Imported { bootstrap, properties, unused })
+    Ok(Imported { bootstrap, properties, unused, registry_fault })
 }
 
 /// The entries of a file of Java, or of librdkafka, in which a backslash is an ordinary character.
@@ -238,6 +250,25 @@ mod tests {
         let numbers =
             "kafka_api:\n  brokers: a:1\n  sasl: {user: 1, password: 0123, mechanism: PLAIN}";
         assert_eq!(import(numbers).unwrap(), "a:1 PLAIN 0123 1 SASL_PLAINTEXT");
+    }
+
+    #[test]
+    fn the_registry_is_imported_if_it_can_be_used() {
+        let file = |url: &str, login: &str| {
+            format!(
+                "bootstrap.servers=a:1\nschema.registry.url={url}\nbasic.auth.user.info={login}"
+            )
+        };
+        assert_eq!(import(&file("https://r", "ann:p")).unwrap(), "a:1 ann:p https://r");
+        let rpk = "kafka_api: {brokers: ['a:1'], sasl: {user: ann, password: p}}\n\
+            schema_registry: {addresses: ['r:1', 'r:2'], tls: {}}";
+        let found = import(rpk).unwrap();
+        assert!(found.contains("SASL_INHERIT") && found.contains(" https://r:1,https://r:2 "));
+        for text in
+            [file("https://r", "{{ KEY }}:{{ SECRET }}"), file("mock://r", "a:b"), file("", "a:b")]
+        {
+            assert_eq!(import(&text).unwrap(), "a:1", "{text}");
+        }
     }
 
     #[test]

@@ -49,6 +49,7 @@ mod properties;
 mod quota;
 mod reassignment;
 mod records;
+mod registry;
 mod security;
 mod settings;
 mod similarity;
@@ -127,6 +128,11 @@ impl Cli {
                  KEY=VALUE, or a command such as `cluster status` or `config show broker/ID`",
             );
         }
+        if is_local && is_typed("registry") {
+            return Err(
+                "--registry selects the registry of a command; a node serves one at schema.registry.listener",
+            );
+        }
         let is_profile_command = matches!(self.command, Some(Command::Profile(_)));
         if is_profile_command && !is_typed("properties") {
             self.global.properties.clear();
@@ -136,6 +142,9 @@ impl Cli {
             && names.any(|name| properties::stored_name(name) == properties::BOOTSTRAP);
         if !is_typed("bootstrap") && (is_typed("profile") || has_addresses || is_profile_command) {
             self.global.bootstrap = None;
+        }
+        if !is_typed("registry") && (is_typed("profile") || is_profile_command) {
+            self.global.registry = None;
         }
         Ok(())
     }
@@ -179,6 +188,10 @@ pub struct Cluster {
     pub env: chronik_env::Env,
     /// The addresses, and the settings of connections.
     pub options: chronik_client::Options,
+    /// The schema registry; `None` if the user has disabled it.
+    pub registry: Option<chronik_admin::schemas::Registry>,
+    /// Whether that is only the default port of the brokers, where none may be.
+    pub is_registry_guessed: bool,
     /// Whether the profile rejects changes.
     pub is_read_only: bool,
     /// Standard output.
@@ -192,7 +205,7 @@ pub struct Cluster {
 pub async fn connect(global: &Global) -> Result<Cluster, Failure> {
     let context = Context::new(global)?;
     context.client().await?;
-    Ok(context.into_cluster())
+    context.into_cluster()
 }
 
 /// Reports the failure of a command. Returns its exit code.

@@ -16,7 +16,7 @@ use crate::{
     output::Output,
     profile::{Profile, Profiles, Protection},
     properties::{self, BOOTSTRAP, Properties},
-    security,
+    registry, security,
     settings::parse_assignment,
 };
 
@@ -44,7 +44,7 @@ enum ProfileCommand {
         /// The profile
         name: String,
     },
-    /// Create or change a profile; `--bootstrap` sets its cluster
+    /// Create or change a profile; `--bootstrap` sets its cluster, `--registry` its schema registry
     Set(SetArgs),
     /// Delete a profile
     #[command(visible_alias = "rm")]
@@ -155,10 +155,11 @@ fn list(output: &Output, profiles: &Profiles) -> Result<()> {
     output.rows(&COLUMNS, &listed)
 }
 
-/// The properties of `-X` and the addresses of `-b`.
+/// The properties of `-X`, the addresses of `-b` and the URL of `--registry`.
 fn typed_properties(global: &Global) -> Result<Vec<(String, String)>> {
     let mut typed = properties::parse_all(&global.properties)?;
     typed.extend(global.bootstrap.clone().map(|addresses| (BOOTSTRAP.to_owned(), addresses)));
+    typed.extend(global.registry.clone().map(|url| (registry::URL.to_owned(), url)));
     Ok(typed)
 }
 
@@ -187,6 +188,7 @@ fn set(env: &Env, global: &Global, profiles: &mut Profiles, args: &SetArgs) -> R
         return Err(Failure::usage("a new profile needs `--bootstrap HOST:PORT`"));
     }
     properties::parse_bootstrap(&profile.bootstrap, &mut Properties::new())?;
+    profile.properties.get(registry::URL).map(|url| registry::parse_urls(url)).transpose()?;
     profiles.profiles.insert(args.name.clone(), profile);
     Ok(())
 }
@@ -203,12 +205,20 @@ fn import(
         .map_err(|error| Failure::new(Exit::NotFound, format!("{}: {error}", file.display())))?;
     let imported =
         import::convert(env, (file, &text), default_properties(), &typed_properties(global)?);
-    let Imported { bootstrap, properties, unused } = imported.map_err(|failure| Failure {
-        message: format!("{}: {}", file.display(), failure.message),
-        ..failure
-    })?;
+    let Imported { bootstrap, properties, unused, registry_fault } =
+        imported.map_err(|failure| Failure {
+            message: format!("{}: {}", file.display(), failure.message),
+            ..failure
+        })?;
     let protocol = properties.get(security::PROTOCOL).map_or("PLAINTEXT", String::as_str);
     let mut report = format!("Profile {name}: {bootstrap} with {protocol}");
+    if let Some(Ok((urls, _))) = properties.get(registry::URL).map(|url| registry::parse_urls(url))
+    {
+        report.push_str(&format!("\nSchema registry: {}", urls.join(",")));
+    }
+    if let Some(fault) = registry_fault {
+        report.push_str(&format!("\nThe schema registry is left out: {fault}"));
+    }
     if !unused.is_empty() {
         report.push_str(&format!("\nNot needed by the command line: {}", unused.join(", ")));
     }

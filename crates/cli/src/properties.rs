@@ -7,7 +7,7 @@ use chronik_types::HostPort;
 use crate::{
     exit::Exit,
     failure::{Failure, Result},
-    security,
+    registry, security,
     similarity::nearest,
     units::parse_duration,
 };
@@ -18,7 +18,7 @@ pub(crate) const BOOTSTRAP: &str = "bootstrap.servers";
 const TIMEOUT: &str = "request.timeout.ms";
 const DEFAULT_PORT: u16 = 9092;
 
-/// The properties besides those of `security`.
+/// The properties besides those of `security` and `registry`.
 const GENERAL: &[&str] = &[BOOTSTRAP, "client.id", TIMEOUT];
 
 /// Other names of properties, and the names under which they are stored.
@@ -31,6 +31,9 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("ssl.ca.pem", "ssl.truststore.certificates"),
     ("ssl.certificate.pem", "ssl.keystore.certificate.chain"),
     ("ssl.key.pem", "ssl.keystore.key"),
+    ("schema.registry.basic.auth.user.info", registry::USER_INFO),
+    ("schema.registry.basic.auth.credentials.source", registry::LOGIN_SOURCE),
+    ("schema.registry.ssl.ca.location", "schema.registry.ssl.truststore.location"),
 ];
 
 /// Properties that replace each other.
@@ -68,7 +71,7 @@ const REPLACEMENTS: &[(&[&str], &str)] = &[
 /// All accepted names.
 pub(crate) fn names() -> impl Iterator<Item = &'static str> {
     let synonyms = SYNONYMS.iter().map(|(name, _)| name);
-    GENERAL.iter().chain(security::PROPERTIES).chain(synonyms).copied()
+    GENERAL.iter().chain(security::PROPERTIES).chain(registry::PROPERTIES).chain(synonyms).copied()
 }
 
 /// The name under which a property is stored.

@@ -93,7 +93,7 @@ pub(crate) fn resolve(env: &Env, properties: &Properties) -> Result<Security> {
     })
 }
 
-fn resolve_tls(env: &Env, properties: &Properties) -> Result<ClientTls> {
+pub(crate) fn resolve_tls(env: &Env, properties: &Properties) -> Result<ClientTls> {
     let value = |key: &str| properties.get(key).map(String::as_str).filter(|text| !text.is_empty());
     if value("enable.ssl.certificate.verification")
         .is_some_and(|text| !["true", "t", "1"].contains(&&*text.to_lowercase()))

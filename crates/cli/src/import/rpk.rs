@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::invalid;
-use crate::{failure::Result, properties::BOOTSTRAP, security::PROTOCOL};
+use crate::{failure::Result, properties::BOOTSTRAP, registry, security::PROTOCOL};
 
 /// The file, or a part of it that describes a cluster.
 #[derive(Default, Deserialize)]
@@ -15,6 +15,7 @@ struct Section {
     name: Option<String>,
     from_cloud: bool,
     kafka_api: Option<Api>,
+    schema_registry: Option<Api>,
     /// Older versions have these two beside `kafka_api`.
     tls: Option<Tls>,
     sasl: Option<Sasl>,
@@ -23,6 +24,7 @@ struct Section {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Api {
+    #[serde(alias = "addresses")]
     brokers: Option<Brokers>,
     tls: Option<Tls>,
     sasl: Option<Sasl>,
@@ -103,6 +105,9 @@ pub(super) fn parse(text: &str) -> Result<Vec<(String, String)>> {
             tls.insecure_skip_verify.then(|| "false".to_owned()),
         ),
     ];
+    if let Some(api) = section.schema_registry {
+        entries.extend(of_registry(api, sasl.is_some()));
+    }
     if let Some(Sasl { user, password, mechanism }) = sasl {
         let mechanism =
             mechanism.filter(|name| !name.is_empty()).unwrap_or_else(|| "SCRAM-SHA-256".to_owned());
@@ -113,4 +118,23 @@ pub(super) fn parse(text: &str) -> Result<Vec<(String, String)>> {
         ]);
     }
     Ok(entries.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect())
+}
+
+/// The properties of the schema registry, to which rpk sends the login for the brokers.
+fn of_registry(api: Api, has_login: bool) -> Vec<(&'static str, Option<String>)> {
+    let addresses = match api.brokers {
+        Some(Brokers::One(address)) => vec![address],
+        Some(Brokers::Many(addresses)) if !addresses.is_empty() => addresses,
+        _ => return Vec::new(),
+    };
+    let scheme = if api.tls.is_some() { "https" } else { "http" };
+    let url = |one: String| if one.contains("://") { one } else { format!("{scheme}://{one}") };
+    let tls = api.tls.unwrap_or_default();
+    vec![
+        (registry::URL, Some(addresses.into_iter().map(url).collect::<Vec<_>>().join(","))),
+        (registry::LOGIN_SOURCE, has_login.then(|| "SASL_INHERIT".to_owned())),
+        ("schema.registry.ssl.ca.location", tls.ca_file),
+        ("schema.registry.ssl.certificate.location", tls.cert_file),
+        ("schema.registry.ssl.key.location", tls.key_file),
+    ]
 }
