@@ -12,6 +12,9 @@ class Acknowledged:
     records: dict[str, list[list[str]]] = field(default_factory=dict)
     # The offset that each group has committed for partition 0 of a topic.
     group_offsets: dict[str, dict[str, int]] = field(default_factory=dict)
+    # The type of each group that is not classic, and the start offset of each share group in its only partition.
+    group_types: dict[str, str] = field(default_factory=dict)
+    queue_starts: dict[str, int] = field(default_factory=dict)
     # Transactional IDs.
     open_transactions: list[str] = field(default_factory=list)
     # For each user: the SCRAM mechanism and password, the topics that it may read, and its quotas.

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from contextlib import closing
 
 import admin
+import groups
 from acknowledged import Acknowledged, compact, line
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient
@@ -30,6 +31,8 @@ def compare(cluster: Cluster, state: Acknowledged) -> None:
                 eventually(functools.partial(compare_replica, node, state, topic, partition))
     compare_committed_records(cluster, state)
     compare_group_offsets(cluster, state)
+    if state.group_types:
+        eventually(functools.partial(compare_groups, cluster.brokers[0], state))
     compare_logins(cluster.brokers[-1], state)
 
 
@@ -126,6 +129,11 @@ def compare_group_offsets(cluster: Cluster, state: Acknowledged) -> None:
         with closing(group_client(cluster, group)) as consumer:
             found = consumer.committed([TopicPartition(topic, 0) for topic in state.records], TIMEOUT_S)
         expect(f"offsets of group {group}", {entry.topic: entry.offset for entry in found if entry.offset >= 0}, expected)
+
+
+def compare_groups(node: Node, state: Acknowledged) -> None:
+    expect("types of groups", groups.types(node), state.group_types)
+    expect("start offsets of queues", {group: groups.queue_start(node, group) for group in state.queue_starts}, state.queue_starts)
 
 
 def compare_logins(node: Node, state: Acknowledged) -> None:

@@ -5,6 +5,7 @@ import re
 from pathlib import Path
 
 import admin
+import groups
 import journal
 from acknowledged import offset_of
 from compare import OBSOLETE_SETTING, compare, initial_state
@@ -62,6 +63,16 @@ class Contents:
         admin.set_quota(self.node, user, "producer_byte_rate", 1e6)
         self.state.quotas[user] = {"producer_byte_rate": 1e6}
 
+    def add_groups(self) -> None:
+        if not groups.has_group_types(self.node):
+            return
+        groups.work_on_queue(self.cluster, self.state)
+        # With an offset, a group stays when the session of its member has expired.
+        for kind in ("consumer", "streams"):
+            self.commit_offset(kind, groups.TOPIC, 1)
+        for kind in groups.HEARTBEATS:
+            groups.join(self.cluster, self.state, kind)
+
     def write_records(self) -> None:
         """Writes to all topics, with all codecs, and in transactions."""
         for codec in CODECS:
@@ -111,6 +122,7 @@ class Contents:
             self.create_topic(f"since-start-{number}", len(cluster.nodes))
             self.write_records()
         self.delete_records("since-start-1", 3)
+        self.add_groups()
         self.compact()
         cluster.flush()
         self.write_after_flush()

@@ -2,12 +2,11 @@
 
 import functools
 import json
-import socket
-import struct
 import subprocess
 from pathlib import Path
 from typing import Any
 
+import groups
 import releases
 from compare import eventually, expect
 from nodes import TIMEOUT_S, Cluster, Node
@@ -15,11 +14,11 @@ from runner.common import Failure, command
 
 CONDITION_NOT_MET = 10
 UNSUPPORTED_VERSION = 35
-# For each feature, the API key, the version and the last fields of a heartbeat that changes nothing.
+# For each feature, the group type and the last fields of a heartbeat that changes nothing.
 HEARTBEATS = {
-    "group.version": (68, 0, "0000ffffffff00000000"),
-    "share.version": (76, 1, "000000"),
-    "streams.version": (88, 0, "000000000000ffffffffff00000000ff0000000000"),
+    "group.version": ("consumer", "0000ffffffff00000000"),
+    "share.version": ("share", "000000"),
+    "streams.version": ("streams", "000000000000ffffffffff00000000ff0000000000"),
 }
 
 
@@ -39,14 +38,8 @@ def version_of(program: Path) -> str:
 
 def heartbeat_error(node: Node, feature: str) -> int:
     """The error code for an unknown member of the group type that the feature enables."""
-    key, version, fields = HEARTBEATS[feature]
-    request = struct.pack(">hhihb", key, version, 1, -1, 0) + b"\x02g\x02m\0\0\0\x01" + bytes.fromhex(fields)
-    host, port = node.address.rsplit(":", 1)
-    with socket.create_connection((host, int(port)), TIMEOUT_S) as connection, connection.makefile("rb") as response:
-        connection.sendall(struct.pack(">i", len(request)) + request)
-        # The length, the header and the throttle time precede it.
-        code: int = struct.unpack(">13xh", response.read(15))[0]
-    return code
+    kind, fields = HEARTBEATS[feature]
+    return groups.heartbeat(node, kind, "g", 1, bytes.fromhex(fields))
 
 
 def check_report(cluster: Cluster, finished: bool) -> None:
