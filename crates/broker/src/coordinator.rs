@@ -17,6 +17,7 @@
 //! **Not here:** the decisions (`chronik-coordinator`), checks that the topics of a request exist
 //! (`api`).
 
+mod fair_lock;
 mod groups;
 mod load;
 pub(crate) mod marker_queue;

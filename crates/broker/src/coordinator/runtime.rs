@@ -69,7 +69,7 @@ impl<S: ExecuteActions> Coordinator<S> {
         request: &R,
     ) -> Result<PendingResponse<R::Response>, ErrorCode> {
         let partition = self.partition_of(broker, id).ok_or(ErrorCode::CoordinatorNotAvailable)?;
-        self.submit_to(broker, client, partition, request).await
+        self.submit_for(broker, client, partition, id, request).await
     }
 
     /// Sends a request to the shard of a partition.
@@ -83,11 +83,22 @@ impl<S: ExecuteActions> Coordinator<S> {
         partition: PartitionId,
         request: &R,
     ) -> Result<PendingResponse<R::Response>, ErrorCode> {
+        self.submit_for(broker, client, partition, "", request).await
+    }
+
+    async fn submit_for<R: Request<S>>(
+        &self,
+        broker: &Arc<Broker>,
+        client: ClientInfo<'_>,
+        partition: PartitionId,
+        key: &str,
+        request: &R,
+    ) -> Result<PendingResponse<R::Response>, ErrorCode> {
         let shard = self.shard(broker, partition)?;
         shard.wait_for_load(broker).await;
         let number = self.next_request.fetch_add(1, Ordering::Relaxed);
         let id = RequestId::new(number);
-        let receiver = shard.handle(broker, number, id, request, &client).await;
+        let receiver = shard.handle(broker, key, number, request, &client).await;
         Ok(PendingResponse { id, coordinator_epoch: shard.term().coordinator_epoch, receiver })
     }
 

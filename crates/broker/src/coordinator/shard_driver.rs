@@ -18,6 +18,7 @@ use tokio::sync::{Notify, oneshot, watch};
 
 use crate::Broker;
 use crate::coordinator::ExecuteActions;
+use crate::coordinator::fair_lock::FairLock;
 use crate::coordinator::load;
 use crate::coordinator::marker_queue::ShardTerm;
 use crate::coordinator::running_clock::RunningClock;
@@ -41,7 +42,7 @@ pub(super) struct ShardDriver<S: ExecuteActions> {
     /// The leader epoch at the load. It identifies the shard in transaction markers, so it does not change when
     /// this broker leads the partition in a later epoch.
     coordinator_epoch: LeaderEpoch,
-    pub(super) state: Arc<tokio::sync::Mutex<ShardState<S>>>,
+    pub(super) state: FairLock<ShardState<S>>,
     pub(super) is_loaded: watch::Sender<bool>,
     clock: Arc<RunningClock>,
     /// The changes that the shard has not seen yet, in order.
@@ -78,7 +79,7 @@ impl<S: ExecuteActions> ShardDriver<S> {
             config,
             partition,
             coordinator_epoch,
-            state: Arc::new(tokio::sync::Mutex::new(state)),
+            state: FairLock::new(state),
             is_loaded: watch::Sender::new(false),
             clock,
             topic_changes: parking_lot::Mutex::default(),
@@ -97,17 +98,17 @@ impl<S: ExecuteActions> ShardDriver<S> {
         self.partition.has_ended()
     }
 
-    /// Passes a request to the shard. Returns the receiver of the response.
+    /// Passes a request for the group ID or transactional ID `key` to the shard. Returns the receiver of the response.
     pub async fn handle<R: Request<S>>(
         self: &Arc<Self>,
         broker: &Arc<Broker>,
+        key: &str,
         number: u64,
-        id: RequestId<R::Response>,
         request: &R,
         client: &ClientInfo<'_>,
     ) -> oneshot::Receiver<CompletedResponse> {
         let (sender, receiver) = oneshot::channel();
-        let mut state = Arc::clone(&self.state).lock_owned().await;
+        let mut state = self.state.lock_for(key).await;
         state.waiting.0.insert(number, sender);
         let effects = self.call(broker, &mut state, |shard, ctx| {
             let leader = ctx.image.partition(self.partition.tp).map(|partition| partition.leader);
@@ -115,7 +116,7 @@ impl<S: ExecuteActions> ShardDriver<S> {
                 // The shard is about to resign. Its successor could not read a record that depends on this image.
                 return Effects::default();
             }
-            shard.handle(ctx, id, request, client)
+            shard.handle(ctx, RequestId::new(number), request, client)
         });
         if effects.is_full {
             limits::refused(broker, S::LIMIT_KEY, &self.partition);
