@@ -17,6 +17,7 @@ mod acls;
 mod cluster;
 mod configs;
 mod consumer_groups;
+pub(crate) mod described_groups;
 mod groups;
 mod quotas;
 mod share_groups;

@@ -1,6 +1,7 @@
 //! APIs for consumer groups.
 
 pub(crate) mod consumer_groups;
+mod describe;
 pub(crate) mod find_coordinator;
 pub(crate) mod group_admin;
 pub(crate) mod group_membership;
@@ -11,6 +12,7 @@ pub(crate) mod share_group_offsets;
 pub(crate) mod streams_groups;
 
 use chronik_coordinator::ClientInfo;
+use chronik_metadata::GroupFeature;
 use chronik_types::{TopicId, Uuid};
 
 use crate::Broker;
@@ -18,6 +20,11 @@ use crate::request::context::RequestContext;
 
 /// From this version on, topics in OffsetCommit and OffsetFetch have IDs instead of names.
 const TOPIC_IDS_FROM: i16 = 10;
+
+/// Whether the feature level and the configuration enable a group type.
+pub(crate) fn is_enabled(broker: &Broker, feature: GroupFeature) -> bool {
+    broker.options.groups.settings.is_enabled(&broker.committed.borrow().image, feature)
+}
 
 /// The name of a topic; empty if it does not exist.
 pub(crate) fn topic_name(broker: &Broker, id: Uuid) -> String {

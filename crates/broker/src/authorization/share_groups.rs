@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use chronik_protocol::messages::*;
-use chronik_security::acl::{Operation, ResourceType};
+use chronik_security::acl::Operation;
 
 use super::{Authorize, GROUP_DENIED, Restricted, TOPIC_DENIED, unrestricted};
 use crate::request::context::RequestContext;
@@ -30,54 +30,6 @@ impl<'a> Authorize<'a> for ShareGroupHeartbeatRequest<'a> {
             return Ok(());
         };
         Err(ShareGroupHeartbeatResponse { error_code, ..Default::default() })
-    }
-}
-
-impl<'a> Authorize<'a> for ShareGroupDescribeRequest<'a> {
-    type Denied = Option<(RequestContext, Vec<ShareGroupDescribedGroup<'static>>)>;
-
-    fn authorize(
-        &mut self,
-        ctx: &RequestContext,
-    ) -> Result<Self::Denied, ShareGroupDescribeResponse<'static>> {
-        let denied = ctx.remove_denied(&mut self.group_ids, |group| {
-            ctx.allows_group(Operation::Describe, group)
-        });
-        let denied = denied.iter().map(|group| ShareGroupDescribedGroup {
-            error_code: GROUP_DENIED,
-            group_id: group.to_string().into(),
-            ..Default::default()
-        });
-        Ok(ctx.is_restricted().then(|| (ctx.clone(), denied.collect())))
-    }
-}
-
-/// Hides a group that has assigned a topic which the client may not describe.
-impl Restricted for ShareGroupDescribeResponse<'_> {
-    type Denied = Option<(RequestContext, Vec<ShareGroupDescribedGroup<'static>>)>;
-
-    fn restrict(&mut self, denied: Self::Denied) {
-        let Some((ctx, denied)) = denied else { return };
-        for group in &mut self.groups {
-            let mut topics =
-                group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
-            if !topics.all(|topic| ctx.allows_topic(Operation::Describe, &topic.topic_name)) {
-                ctx.audit_denial();
-                *group = ShareGroupDescribedGroup {
-                    error_code: TOPIC_DENIED,
-                    error_message: Some(
-                        "The group reads a topic that the client may not describe.".into(),
-                    ),
-                    group_id: std::mem::take(&mut group.group_id),
-                    ..Default::default()
-                };
-            } else if group.authorized_operations != i32::MIN {
-                let (all, name) = (group.authorized_operations, &group.group_id);
-                group.authorized_operations =
-                    ctx.authorized_operations(all, ResourceType::Group, name);
-            }
-        }
-        self.groups.extend(denied);
     }
 }
 

@@ -1,11 +1,9 @@
 //! Rights for streams groups (KIP-1071).
 
-use std::collections::BTreeSet;
-
 use chronik_protocol::messages::*;
-use chronik_security::acl::{Operation, ResourceType};
+use chronik_security::acl::Operation;
 
-use super::{Authorize, GROUP_DENIED, Restricted, TOPIC_DENIED, unrestricted, whole_requests};
+use super::{Authorize, GROUP_DENIED, TOPIC_DENIED, unrestricted, whole_requests};
 use crate::request::context::RequestContext;
 
 unrestricted! {
@@ -35,6 +33,14 @@ pub(crate) fn topology_topics<'r>(
     subtopologies.flat_map(|subtopology| topics_of!(subtopology))
 }
 
+/// All topics that the topology of a described group names.
+pub(super) fn described_topics<'g>(
+    group: &'g StreamsGroupDescribedGroup<'g>,
+) -> impl Iterator<Item = &'g str> {
+    let subtopologies = group.topology.iter().flat_map(|one| one.subtopologies.iter().flatten());
+    subtopologies.flat_map(|subtopology| topics_of!(subtopology))
+}
+
 impl<'a> Authorize<'a> for StreamsGroupHeartbeatRequest<'a> {
     type Denied = ();
 
@@ -61,50 +67,4 @@ impl RequestContext {
         }
         self.remove_denied(&mut topics, |topic| self.allows_topic(Operation::Create, topic))
     }
-}
-
-/// The client, if an authorizer restricts it, and the groups that it may not describe.
-type Denied = Option<(RequestContext, Vec<StreamsGroupDescribedGroup<'static>>)>;
-
-impl<'a> Authorize<'a> for StreamsGroupDescribeRequest<'a> {
-    type Denied = Denied;
-
-    fn authorize(
-        &mut self,
-        ctx: &RequestContext,
-    ) -> Result<Denied, StreamsGroupDescribeResponse<'static>> {
-        let denied =
-            ctx.remove_denied(&mut self.group_ids, |id| ctx.allows_group(Operation::Describe, id));
-        let denied = denied.iter().map(|id| failed(id, GROUP_DENIED));
-        Ok(ctx.is_restricted().then(|| (ctx.clone(), denied.collect())))
-    }
-}
-
-/// Hides a group whose topology contains a topic that the client may not describe.
-impl Restricted for StreamsGroupDescribeResponse<'_> {
-    type Denied = Denied;
-
-    fn restrict(&mut self, denied: Denied) {
-        let Some((ctx, denied)) = denied else { return };
-        for group in &mut self.groups {
-            let subtopologies =
-                group.topology.iter().flat_map(|one| one.subtopologies.iter().flatten());
-            let names: BTreeSet<&str> = subtopologies.flat_map(|each| topics_of!(each)).collect();
-            if !names.into_iter().all(|name| ctx.allows_topic(Operation::Describe, name)) {
-                ctx.audit_denial();
-                let message = "The group has topics that the client may not describe.";
-                *group = failed(&group.group_id, TOPIC_DENIED);
-                group.error_message = Some(message.into());
-            } else if group.authorized_operations != i32::MIN {
-                let (all, name) = (group.authorized_operations, &group.group_id);
-                group.authorized_operations =
-                    ctx.authorized_operations(all, ResourceType::Group, name);
-            }
-        }
-        self.groups.splice(..0, denied);
-    }
-}
-
-fn failed(id: &str, error_code: i16) -> StreamsGroupDescribedGroup<'static> {
-    StreamsGroupDescribedGroup { group_id: id.to_owned().into(), error_code, ..Default::default() }
 }

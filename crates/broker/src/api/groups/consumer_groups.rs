@@ -1,8 +1,5 @@
 //! ConsumerGroupHeartbeat and ConsumerGroupDescribe (KIP-848), and the matching of subscription patterns.
 
-use std::collections::BTreeSet;
-
-use chronik_coordinator::Request as _;
 use chronik_coordinator::group::{
     ConsumerGroupHeartbeat, DescribeConsumerGroup, GroupError, HeartbeatOutcome, PatternMatches,
     PatternQuery,
@@ -15,8 +12,8 @@ use chronik_protocol::messages::{
 use chronik_security::acl::Operation;
 use chronik_types::{ErrorCode, Uuid};
 
-use crate::Broker;
-use crate::api::groups::group_admin::GROUP_OPERATIONS;
+use super::describe::describe_each;
+use super::is_enabled;
 use crate::request::context::RequestContext;
 
 /// Handles ConsumerGroupHeartbeat.
@@ -25,7 +22,7 @@ pub(crate) async fn heartbeat(
     request: ConsumerGroupHeartbeatRequest<'_>,
 ) -> ConsumerGroupHeartbeatResponse<'static> {
     let broker = &ctx.broker;
-    if !is_enabled(broker) {
+    if !is_enabled(broker, GroupFeature::ConsumerGroups) {
         return GroupError::from(ErrorCode::UnsupportedVersion).into();
     }
     // Only a request of version 0 can lack a member ID.
@@ -71,32 +68,19 @@ async fn run(ctx: RequestContext, query: PatternQuery) -> Result<PatternMatches,
     chronik_env::background(work).await
 }
 
-/// Handles ConsumerGroupDescribe. The response contains each group once.
+/// Handles ConsumerGroupDescribe.
 pub(crate) async fn describe(
     ctx: &RequestContext,
     request: ConsumerGroupDescribeRequest<'_>,
 ) -> ConsumerGroupDescribeResponse<'static> {
-    let broker = &ctx.broker;
-    let mut response = ConsumerGroupDescribeResponse::default();
-    let mut seen = BTreeSet::new();
-    for id in request.group_ids.iter().filter(|id| seen.insert(*id)) {
-        let describe = DescribeConsumerGroup(id);
-        let mut group = if !is_enabled(broker) {
-            describe.error_response(ErrorCode::UnsupportedVersion, ctx.version)
-        } else if id.is_empty() {
-            describe.error_response(ErrorCode::InvalidGroupId, ctx.version)
-        } else {
-            broker.groups.request(broker, ctx.into(), id, &describe).await
-        };
-        if request.include_authorized_operations && group.error_code == ErrorCode::None.code() {
-            group.authorized_operations = GROUP_OPERATIONS;
-        }
-        response.groups.push(group);
-    }
-    response
-}
-
-fn is_enabled(broker: &Broker) -> bool {
-    let settings = &broker.options.groups.settings;
-    settings.is_enabled(&broker.committed.borrow().image, GroupFeature::ConsumerGroups)
+    let (ids, with_operations) = (&request.group_ids, request.include_authorized_operations);
+    let groups = describe_each(
+        ctx,
+        GroupFeature::ConsumerGroups,
+        ids,
+        with_operations,
+        DescribeConsumerGroup,
+    )
+    .await;
+    ConsumerGroupDescribeResponse { groups, ..Default::default() }
 }

@@ -1,27 +1,21 @@
 //! ShareGroupHeartbeat and ShareGroupDescribe: the members of share groups.
 
-use std::collections::BTreeSet;
-
 use chronik_coordinator::group::{DescribeShareGroup, GroupError};
 use chronik_metadata::{GroupFeature, MetadataImage};
 use chronik_protocol::messages::{
-    ShareGroupDescribeRequest, ShareGroupDescribeResponse, ShareGroupDescribedGroup,
-    ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
+    ShareGroupDescribeRequest, ShareGroupDescribeResponse, ShareGroupHeartbeatRequest,
+    ShareGroupHeartbeatResponse,
 };
 use chronik_types::ErrorCode;
 
-use super::group_admin::GROUP_OPERATIONS;
+use super::describe::describe_each;
+use super::is_enabled;
 use crate::request::context::RequestContext;
 
 /// The image for a request; `None` if share groups are not enabled.
 pub(super) fn enabled_image(ctx: &RequestContext) -> Option<MetadataImage> {
-    let image = ctx.broker.committed.borrow().image.clone();
-    ctx.broker
-        .options
-        .groups
-        .settings
-        .is_enabled(&image, GroupFeature::ShareGroups)
-        .then_some(image)
+    let image = || ctx.broker.committed.borrow().image.clone();
+    is_enabled(&ctx.broker, GroupFeature::ShareGroups).then(image)
 }
 
 /// Handles ShareGroupHeartbeat.
@@ -29,35 +23,20 @@ pub(crate) async fn heartbeat(
     ctx: &RequestContext,
     request: ShareGroupHeartbeatRequest<'_>,
 ) -> ShareGroupHeartbeatResponse<'static> {
-    if enabled_image(ctx).is_none() {
+    if !is_enabled(&ctx.broker, GroupFeature::ShareGroups) {
         return GroupError::from(ErrorCode::UnsupportedVersion).into();
     }
     ctx.broker.groups.request(&ctx.broker, ctx.into(), &request.group_id, &request).await
 }
 
-/// Handles ShareGroupDescribe. The response contains each group once.
+/// Handles ShareGroupDescribe.
 pub(crate) async fn describe(
     ctx: &RequestContext,
     request: ShareGroupDescribeRequest<'_>,
 ) -> ShareGroupDescribeResponse<'static> {
-    let (broker, is_enabled) = (&ctx.broker, enabled_image(ctx).is_some());
-    let mut response = ShareGroupDescribeResponse::default();
-    let mut seen = BTreeSet::new();
-    for id in request.group_ids.iter().filter(|id| seen.insert(*id)) {
-        let refused = |code: ErrorCode| ShareGroupDescribedGroup {
-            group_id: id.to_string().into(),
-            error_code: code.code(),
-            ..Default::default()
-        };
-        let mut group = match is_enabled {
-            false => refused(ErrorCode::UnsupportedVersion),
-            true if id.is_empty() => refused(ErrorCode::InvalidGroupId),
-            true => broker.groups.request(broker, ctx.into(), id, &DescribeShareGroup(id)).await,
-        };
-        if request.include_authorized_operations && group.error_code == ErrorCode::None.code() {
-            group.authorized_operations = GROUP_OPERATIONS;
-        }
-        response.groups.push(group);
-    }
-    response
+    let (ids, with_operations) = (&request.group_ids, request.include_authorized_operations);
+    let groups =
+        describe_each(ctx, GroupFeature::ShareGroups, ids, with_operations, DescribeShareGroup)
+            .await;
+    ShareGroupDescribeResponse { groups, ..Default::default() }
 }

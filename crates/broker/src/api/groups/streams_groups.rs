@@ -1,7 +1,6 @@
 //! StreamsGroupHeartbeat, StreamsGroupDescribe and StreamsGroupTopologyDescriptionUpdate (KIP-1071, KIP-1331), and
 //! the creation of the internal topics of an application.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chronik_controller::{
@@ -18,8 +17,9 @@ use chronik_protocol::messages::{
 use chronik_types::internal_topics::is_internal_log;
 use chronik_types::{ErrorCode, TopicId};
 
-use crate::Broker;
-use crate::api::groups::group_admin::GROUP_OPERATIONS;
+use super::describe::describe_each;
+use super::is_enabled;
+use crate::authorization::described_groups::DescribedGroup;
 use crate::authorization::streams_groups::topology_topics;
 use crate::request::context::RequestContext;
 
@@ -36,7 +36,7 @@ pub(crate) async fn heartbeat(
     request: StreamsGroupHeartbeatRequest<'_>,
 ) -> StreamsGroupHeartbeatResponse<'static> {
     let broker = &ctx.broker;
-    if !is_enabled(broker) {
+    if !is_enabled(broker, GroupFeature::StreamsGroups) {
         return request.error_response(ErrorCode::UnsupportedVersion, ctx.version).response;
     }
     if let Some(message) = unusable_topics(&request) {
@@ -119,33 +119,20 @@ async fn create_topics(ctx: &RequestContext, topics: &[StreamsTopicInfo<'_>]) ->
     (!failure.is_empty()).then(|| format!("Creation failed: {failure}."))
 }
 
-/// Handles StreamsGroupDescribe. The response contains each group once.
+/// Handles StreamsGroupDescribe.
 pub(crate) async fn describe(
     ctx: &RequestContext,
     request: StreamsGroupDescribeRequest<'_>,
 ) -> StreamsGroupDescribeResponse<'static> {
-    let broker = &ctx.broker;
-    let mut response = StreamsGroupDescribeResponse::default();
-    let mut seen = BTreeSet::new();
-    for id in request.group_ids.iter().filter(|id| seen.insert(*id)) {
-        let describe = DescribeStreamsGroup(id);
-        let mut group = if !is_enabled(broker) {
-            describe.error_response(ErrorCode::UnsupportedVersion, ctx.version)
-        } else if id.is_empty() {
-            describe.error_response(ErrorCode::InvalidGroupId, ctx.version)
-        } else {
-            broker.groups.request(broker, ctx.into(), id, &describe).await
-        };
-        let is_found = group.error_code == ErrorCode::None.code();
-        if is_found && request.include_authorized_operations {
-            group.authorized_operations = GROUP_OPERATIONS;
-        }
-        if is_found && request.include_topology_description {
-            group.topology_description_status = NOT_STORED;
-        }
-        response.groups.push(group);
+    let (ids, with_operations) = (&request.group_ids, request.include_authorized_operations);
+    let mut groups =
+        describe_each(ctx, GroupFeature::StreamsGroups, ids, with_operations, DescribeStreamsGroup)
+            .await;
+    if request.include_topology_description {
+        let found = groups.iter_mut().filter(|group| group.is_found());
+        found.for_each(|group| group.topology_description_status = NOT_STORED);
     }
-    response
+    StreamsGroupDescribeResponse { groups, ..Default::default() }
 }
 
 /// Handles StreamsGroupTopologyDescriptionUpdate, as Kafka does without a plug-in. No heartbeat asks for it.
@@ -158,9 +145,4 @@ pub(crate) async fn update_description(
         error_message: Some("The broker does not store descriptions of topologies.".into()),
         ..Default::default()
     }
-}
-
-fn is_enabled(broker: &Broker) -> bool {
-    let settings = &broker.options.groups.settings;
-    settings.is_enabled(&broker.committed.borrow().image, GroupFeature::StreamsGroups)
 }

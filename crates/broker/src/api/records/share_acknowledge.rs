@@ -16,6 +16,7 @@ use chronik_share::{
 };
 use chronik_types::{ErrorCode, Offset, TopicId, TopicPartition};
 
+use crate::api::groups::is_enabled;
 use crate::api::records::leader_hint::{LeaderHints, TopicRef};
 use crate::monitoring::metrics::phases::Phase;
 use crate::request::context::RequestContext;
@@ -84,8 +85,7 @@ pub(super) fn session_request<'r>(
     member: Option<&'r str>,
     epoch: i32,
 ) -> Result<SessionRequest<'r>, ErrorCode> {
-    let settings = &ctx.broker.options.groups.settings;
-    if !settings.is_enabled(&ctx.broker.committed.borrow().image, GroupFeature::ShareGroups) {
+    if !is_enabled(&ctx.broker, GroupFeature::ShareGroups) {
         return Err(ErrorCode::UnsupportedVersion);
     }
     let is_valid = |id: &&str| !id.is_empty() && id.encode_utf16().nth(MEMBER_ID_MAX).is_none();
