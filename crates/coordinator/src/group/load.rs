@@ -39,16 +39,44 @@ pub(super) struct StoredRecord {
     pub(super) value: Bytes,
 }
 
-/// The records of all group types during a load, by key.
+/// The records of all group types during a load, by group.
+///
+/// A log that is not compacted has about ten records for each group, mostly next to each other. One map of all
+/// keys would miss the processor's cache for each of them.
 #[derive(Debug, Default)]
-pub(super) struct LoadedRecords(HashMap<Bytes, (GroupId, i16, Offset, Bytes)>);
+pub(super) struct LoadedRecords(HashMap<GroupId, Vec<Replayed>>);
+
+/// A record, or a tombstone.
+#[derive(Debug)]
+struct Replayed {
+    offset: Offset,
+    kind: i16,
+    key: Box<[u8]>,
+    value: Option<Bytes>,
+}
+
+/// Keeps the last record of each key unless it is a tombstone, ordered by key.
+fn keep_last(records: &mut Vec<Replayed>) {
+    records.reverse();
+    records.sort_by(|one, other| one.key.cmp(&other.key));
+    records.dedup_by(|one, other| one.key == other.key);
+    records.retain(|record| record.value.is_some());
+}
+
+fn stored(mut records: Vec<Replayed>) -> Vec<StoredRecord> {
+    keep_last(&mut records);
+    let stored = records.into_iter().filter_map(|Replayed { offset, kind, key, value }| {
+        Some(StoredRecord { offset, kind, key: key.into(), value: value? })
+    });
+    stored.collect()
+}
 
 impl LoadedRecords {
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Stores a record with its group and kind, or applies a tombstone.
+    /// Stores a record or a tombstone with its group and kind.
     pub(super) fn replay(
         &mut self,
         offset: Offset,
@@ -56,12 +84,13 @@ impl LoadedRecords {
         key: &[u8],
         value: Option<&Bytes>,
     ) {
-        match value {
-            Some(value) => {
-                self.0.insert(Bytes::copy_from_slice(key), (group, kind, offset, value.clone()))
-            }
-            None => self.0.remove(key),
-        };
+        let records = self.0.entry(group).or_default();
+        if records.len() == records.capacity() {
+            keep_last(records);
+            // Doubling keeps the cost of the sorts proportional to the number of records.
+            records.reserve_exact(records.len().max(4));
+        }
+        records.push(Replayed { offset, kind, key: key.into(), value: value.cloned() });
     }
 
     /// Gives each group its type. `groups` contains those with offsets.
@@ -69,24 +98,20 @@ impl LoadedRecords {
     /// # Errors
     /// When a value cannot be decoded.
     pub(super) fn build(
-        self,
+        mut self,
         groups: &mut BTreeMap<GroupId, Group>,
     ) -> Result<(), (Offset, ReplayError)> {
-        let mut by_group: HashMap<GroupId, Vec<StoredRecord>> =
-            HashMap::with_capacity(groups.len());
-        for (key, (group, kind, offset, value)) in self.0 {
-            by_group.entry(group).or_default().push(StoredRecord { offset, kind, key, value });
-        }
         for group in groups.values_mut() {
-            if let Some(records) = by_group.remove(&group.id) {
-                build_group(group, records)?;
+            if let Some(records) = self.0.remove(&group.id) {
+                build_group(group, stored(records))?;
             }
         }
-        for (id, records) in by_group.into_iter().collect::<BTreeMap<_, _>>() {
-            build_group(
-                groups.entry(id).or_insert_with_key(|id| Group::simple(id.clone())),
-                records,
-            )?;
+        for (id, records) in self.0.into_iter().collect::<BTreeMap<_, _>>() {
+            let records = stored(records);
+            if !records.is_empty() {
+                let group = groups.entry(id).or_insert_with_key(|id| Group::simple(id.clone()));
+                build_group(group, records)?;
+            }
         }
         Ok(())
     }
@@ -96,7 +121,6 @@ fn build_group(
     group: &mut Group,
     mut records: Vec<StoredRecord>,
 ) -> Result<(), (Offset, ReplayError)> {
-    records.sort_unstable_by(|one, other| one.key.cmp(&other.key));
     let group_type = type_of(group, &records);
     let is_unused = |record: &mut StoredRecord| {
         GroupType::of_record(record.kind) != group_type || is_obsolete(record)
