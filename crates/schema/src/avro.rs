@@ -1,59 +1,91 @@
-//! Apache Avro.
+//! Apache Avro. Texts and verdicts are those of Java's library, which Confluent's registry uses.
+
+mod compatibility;
+mod decimal;
+mod decoder;
+mod defaults;
+mod encoder;
+mod input;
+mod logical;
+mod parser;
+mod printer;
+#[cfg(test)]
+mod tests;
+mod types;
+mod validator;
 
 use crate::json::Json;
 use crate::limits::Budget;
 use crate::{Checks, Difference, Error, Reference};
+use printer::Style;
+use types::{Id, Types};
 
 /// A parsed schema with its references. [`Schema`](crate::Schema) documents the functions.
-pub(crate) enum AvroSchema {}
+pub(crate) struct AvroSchema {
+    types: Types,
+    root: Id,
+    /// The texts are printed at once, because a type that is used before its definition moves there, and the result
+    /// can be beyond the limits.
+    canonical: String,
+    normalized: String,
+    identity: String,
+}
 
 impl AvroSchema {
     pub(crate) fn parse(
-        _text: &str,
-        _references: &[Reference<'_>],
-        _checks: Checks,
-        _budget: &mut Budget,
+        text: &str,
+        references: &[Reference<'_>],
+        checks: Checks,
+        budget: &mut Budget,
     ) -> Result<Self, Error> {
-        Err(Error::invalid("Avro is not supported"))
+        let parser::Parsed { types, root, referenced } =
+            parser::parse(text, references, checks, budget)?;
+        Ok(Self {
+            canonical: printer::print(&types, root, &referenced, Style::Canonical)?,
+            normalized: printer::print(&types, root, &referenced, Style::Normalized)?,
+            identity: printer::identity(&types, root)?,
+            types,
+            root,
+        })
     }
 
     pub(crate) fn canonical(&self) -> String {
-        match *self {}
+        self.canonical.clone()
     }
 
     pub(crate) fn normalized(&self) -> String {
-        match *self {}
+        self.normalized.clone()
     }
 
     pub(crate) fn resolved(&self) -> Result<String, Error> {
-        match *self {}
+        printer::print(&self.types, self.root, &[], Style::Canonical)
     }
 
-    pub(crate) fn is_equivalent(&self, _other: &Self) -> bool {
-        match *self {}
+    pub(crate) fn is_equivalent(&self, other: &Self) -> bool {
+        self.identity == other.identity
     }
 
     pub(crate) fn differences(
         &self,
-        _writer: &Self,
-        _budget: &mut Budget,
+        writer: &Self,
+        budget: &mut Budget,
     ) -> Result<Vec<Difference>, Error> {
-        match *self {}
+        compatibility::differences(self, writer, budget)
     }
 
     pub(crate) fn record_name(&self) -> Option<String> {
-        match *self {}
+        self.types.get(self.root).named.as_ref().map(|named| named.name.full().to_owned())
     }
 
-    pub(crate) fn decode(&self, _bytes: &[u8]) -> Result<String, Error> {
-        match *self {}
+    pub(crate) fn decode(&self, bytes: &[u8]) -> Result<String, Error> {
+        decoder::decode(&self.types, self.root, bytes)
     }
 
-    pub(crate) fn validate(&self, _bytes: &[u8]) -> Result<(), Error> {
-        match *self {}
+    pub(crate) fn validate(&self, bytes: &[u8]) -> Result<(), Error> {
+        validator::validate(&self.types, self.root, bytes)
     }
 
-    pub(crate) fn encode(&self, _value: &Json) -> Result<Vec<u8>, Error> {
-        match *self {}
+    pub(crate) fn encode(&self, value: &Json) -> Result<Vec<u8>, Error> {
+        encoder::encode(&self.types, self.root, value)
     }
 }

@@ -12,6 +12,8 @@ pub mod limits;
 pub mod msgpack;
 mod protobuf;
 mod schema;
+#[cfg(test)]
+mod tests;
 mod time;
 
 pub use difference::{Difference, Policy};

@@ -1,0 +1,134 @@
+//! The conversion of Avro's binary encoding to JSON text.
+
+use std::fmt::{Debug, Write as _};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+
+use super::input::{Blocks, Input};
+use super::types::{Id, Kind, Record, Type, Types};
+use crate::Error;
+use crate::json::write_string;
+use crate::limits::{OUTPUT_MAX, check_output, descend};
+
+pub(super) fn decode(types: &Types, root: Id, bytes: &[u8]) -> Result<String, Error> {
+    let out = String::with_capacity((256 + 3 * bytes.len()).min(OUTPUT_MAX));
+    let mut decoder = Decoder { types, input: Input(bytes), out };
+    let of = types.get(root);
+    if matches!(of.kind, Kind::Bytes) {
+        // Confluent's serializers write such a payload without its length.
+        decoder.bytes(of, bytes, 0)?;
+    } else {
+        decoder.value(root, 0)?;
+        decoder.input.finish()?;
+    }
+    check_output(decoder.out.len())?;
+    Ok(decoder.out)
+}
+
+struct Decoder<'d> {
+    types: &'d Types,
+    input: Input<'d>,
+    out: String,
+}
+
+impl Decoder<'_> {
+    fn value(&mut self, id: Id, depth: usize) -> Result<(), Error> {
+        check_output(self.out.len())?;
+        let of = self.types.get(id);
+        match &of.kind {
+            Kind::Null => self.out.push_str("null"),
+            Kind::Boolean => {
+                self.out.push_str(if self.input.boolean()? { "true" } else { "false" })
+            }
+            Kind::Int => self.input.int().map(|number| self.integer(of, number.into()))?,
+            Kind::Long => self.input.long().map(|number| self.integer(of, number))?,
+            Kind::Float => self.input.array().map(|bytes| self.float(f32::from_le_bytes(bytes)))?,
+            Kind::Double => {
+                self.input.array().map(|bytes| self.float(f64::from_le_bytes(bytes)))?
+            }
+            Kind::Bytes => self.input.bytes().and_then(|bytes| self.bytes(of, bytes, depth))?,
+            Kind::Fixed(size) => {
+                self.input.fixed(*size).and_then(|bytes| self.bytes(of, bytes, depth))?
+            }
+            Kind::String => self.input.string().and_then(|text| self.string(text))?,
+            Kind::Enum(values) => write_string(&mut self.out, self.input.symbol(values)?),
+            Kind::Union(branches) => {
+                self.input.branch(branches).and_then(|id| self.value(id, depth))?
+            }
+            Kind::Record(record) => self.record(record, descend(depth)?)?,
+            Kind::Array(items) => self.entries(*items, false, descend(depth)?)?,
+            Kind::Map(values) => self.entries(*values, true, descend(depth)?)?,
+        }
+        Ok(())
+    }
+
+    fn record(&mut self, record: &Record, depth: usize) -> Result<(), Error> {
+        self.out.push('{');
+        for field in &record.fields {
+            self.out.push_str(&field.key);
+            self.value(field.of, depth).map_err(|error| error.in_field(&field.name))?;
+        }
+        self.out.push('}');
+        Ok(())
+    }
+
+    fn entries(&mut self, of: Id, has_keys: bool, depth: usize) -> Result<(), Error> {
+        self.out.push(if has_keys { '{' } else { '[' });
+        let (mut blocks, mut index) = (Blocks::default(), 0);
+        let least = self.types.get(of).empty.map_or(0, |extent| extent.bytes);
+        while let Some(count) = self.input.block(&mut blocks)? {
+            check_output(count.saturating_mul(least))?;
+            for _ in 0..count {
+                if index > 0 {
+                    self.out.push(',');
+                }
+                if has_keys {
+                    let key = self.input.string()?;
+                    self.string(key)?;
+                    self.out.push(':');
+                    self.value(of, depth).map_err(|error| error.in_field(key))?;
+                } else {
+                    self.value(of, depth).map_err(|error| error.in_item(index))?;
+                }
+                index += 1;
+            }
+        }
+        self.out.push(if has_keys { '}' } else { ']' });
+        Ok(())
+    }
+
+    fn integer(&mut self, of: &Type, number: i64) {
+        if !of.logical.is_some_and(|logical| logical.write_integer(&mut self.out, number)) {
+            _ = write!(self.out, "{number}");
+        }
+    }
+
+    fn float(&mut self, number: impl Into<f64> + Debug + Copy) {
+        match number.into() {
+            f64::INFINITY => self.out.push_str(r#""Infinity""#),
+            f64::NEG_INFINITY => self.out.push_str(r#""-Infinity""#),
+            wide if wide.is_nan() => self.out.push_str(r#""NaN""#),
+            _ => _ = write!(self.out, "{number:?}"),
+        }
+    }
+
+    fn string(&mut self, text: &str) -> Result<(), Error> {
+        check_output(text.len())?;
+        write_string(&mut self.out, text);
+        Ok(())
+    }
+
+    fn bytes(&mut self, of: &Type, bytes: &[u8], depth: usize) -> Result<(), Error> {
+        check_output(bytes.len())?;
+        let start = self.out.len();
+        if !of.logical.is_some_and(|logical| logical.write_bytes(&mut self.out, bytes)) {
+            self.out.push_str(r#"{"base64":""#);
+            STANDARD.encode_string(bytes, &mut self.out);
+            self.out.push_str(r#""}"#);
+        }
+        if self.out.as_bytes().get(start) == Some(&b'{') {
+            descend(depth)?;
+        }
+        Ok(())
+    }
+}

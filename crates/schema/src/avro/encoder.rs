@@ -1,0 +1,304 @@
+//! The conversion of JSON to Avro's binary encoding.
+//!
+//! It accepts the output of the decoder, and Avro's own JSON encoding, in which unions are wrapped and bytes are strings.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+
+use super::defaults::non_finite;
+use super::logical::Logical;
+use super::types::{Enum, Id, Kind, Record, Type, Types};
+use crate::error::excerpt;
+use crate::framing::write_zigzag;
+use crate::json::{Json, Value};
+use crate::limits::{Budget, check_output, descend};
+use crate::{Error, ErrorKind};
+
+/// The steps for a type of a union that was tried in vain, in proportion to the time of its message.
+const ATTEMPT_STEPS: usize = 40;
+
+pub(super) fn encode(types: &Types, root: Id, value: &Json) -> Result<Vec<u8>, Error> {
+    let mut encoder = Encoder { types, out: Vec::new(), budget: Budget::new(), is_default: false };
+    let of = types.get(root);
+    if matches!(of.kind, Kind::Bytes) {
+        // Confluent's deserializers read such a payload without a length.
+        return encoder.to_bytes(root, value, None);
+    }
+    encoder.value(root, value, 0)?;
+    check_output(encoder.out.len())?;
+    Ok(encoder.out)
+}
+
+struct Encoder<'e> {
+    types: &'e Types,
+    out: Vec<u8>,
+    budget: Budget,
+    /// The value is a default of the schema, which has the form of the underlying type.
+    is_default: bool,
+}
+
+/// The degree to which a value has the form of a type.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Fit {
+    /// The decoder writes the type in this form.
+    Exact,
+    Possible,
+    None,
+}
+
+impl Encoder<'_> {
+    fn value(&mut self, id: Id, value: &Json, depth: usize) -> Result<(), Error> {
+        let text = value.as_str().or(value.as_number()).unwrap_or_default();
+        self.budget.spend(1 + text.len() / 64)?;
+        check_output(self.out.len())?;
+        let of = self.types.get(id);
+        match (&of.kind, &value.value) {
+            (Kind::Null, Value::Null) => {}
+            (Kind::Boolean, Value::Bool(value)) => self.out.push(u8::from(*value)),
+            (Kind::Int | Kind::Long, _) => self.integer(id, value)?,
+            (Kind::Float, _) => {
+                self.float::<f32>(id, value).map(|n| self.out.extend(n.to_le_bytes()))?
+            }
+            (Kind::Double, _) => {
+                self.float::<f64>(id, value).map(|n| self.out.extend(n.to_le_bytes()))?
+            }
+            (Kind::Bytes, _) => self.to_bytes(id, value, None).map(|bytes| self.bytes(&bytes))?,
+            (Kind::Fixed(size), _) => {
+                self.to_bytes(id, value, Some(*size)).map(|bytes| self.out.extend(bytes))?;
+            }
+            (Kind::String, Value::String(text)) => {
+                self.logical(of).map(|uuid| uuid.to_bytes(value, None)).transpose()?;
+                self.bytes(text.as_bytes());
+            }
+            (Kind::Enum(values), Value::String(symbol)) => self.symbol(values, symbol)?,
+            (Kind::Union(branches), _) => self.union(id, branches, value, depth)?,
+            (Kind::Record(record), Value::Object(members)) => {
+                self.record(record, members, descend(depth)?)?
+            }
+            (Kind::Array(of), Value::Array(items)) => self.items(*of, items, descend(depth)?)?,
+            (Kind::Map(of), Value::Object(members)) => {
+                self.entries(*of, members, descend(depth)?)?
+            }
+            _ => return Err(self.unexpected(id, value)),
+        }
+        Ok(())
+    }
+
+    fn record(
+        &mut self,
+        record: &Record,
+        members: &[(String, Json)],
+        depth: usize,
+    ) -> Result<(), Error> {
+        self.budget.spend(record.fields.len())?;
+        let mut values = vec![None; record.fields.len()];
+        for (name, member) in members {
+            self.budget.spend(1 + name.len() / 64)?;
+            match record.indexes.get(name).and_then(|index| values.get_mut(*index)) {
+                Some(value) => *value = Some(member),
+                None if self.is_default => {}
+                None => return Err(Error::invalid("the schema has no such field").in_field(name)),
+            }
+        }
+        for (field, value) in record.fields.iter().zip(values) {
+            let written = match (value, &field.default) {
+                (Some(value), _) => self.value(field.of, value, depth),
+                (None, Some(default)) => self.default(field.of, default, depth),
+                (None, None) => Err(Error::invalid("the field is missing, and has no default")),
+            };
+            written.map_err(|error| error.in_field(&field.name))?;
+        }
+        Ok(())
+    }
+
+    fn default(&mut self, of: Id, default: &Json, depth: usize) -> Result<(), Error> {
+        let is_nested = std::mem::replace(&mut self.is_default, true);
+        let written = self.value(of, default, depth);
+        self.is_default = is_nested;
+        written.map_err(|error| match error.kind() {
+            ErrorKind::Invalid if !is_nested => {
+                Error::invalid(format!("the field is missing, and its default is invalid: {error}"))
+            }
+            _ => error,
+        })
+    }
+
+    fn items(&mut self, of: Id, items: &[Json], depth: usize) -> Result<(), Error> {
+        self.count(items.len());
+        for (index, item) in items.iter().enumerate() {
+            self.value(of, item, depth).map_err(|error| error.in_item(index))?;
+        }
+        self.out.extend((!items.is_empty()).then_some(0_u8));
+        Ok(())
+    }
+
+    fn entries(&mut self, of: Id, members: &[(String, Json)], depth: usize) -> Result<(), Error> {
+        self.count(members.len());
+        for (key, member) in members {
+            self.budget.spend(key.len() / 64)?;
+            self.bytes(key.as_bytes());
+            self.value(of, member, depth).map_err(|error| error.in_field(key))?;
+        }
+        self.out.extend((!members.is_empty()).then_some(0_u8));
+        Ok(())
+    }
+
+    /// Takes the first type that accepts the value, those with an exact fit first. After them, an object with one key
+    /// can name the type.
+    fn union(&mut self, id: Id, branches: &[Id], value: &Json, depth: usize) -> Result<(), Error> {
+        let types = self.types;
+        self.budget.spend(branches.len())?;
+        let numbered = || branches.iter().copied().enumerate();
+        let with = |wanted| numbered().filter(move |(_, of)| fit(types.get(*of), value) == wanted);
+        let wrapped = match value.as_object() {
+            Some([(name, inner)]) => numbered()
+                .find(|(_, of)| types.get(*of).full_name() == name)
+                .map(|branch| (branch, inner)),
+            _ => None,
+        };
+        let unwrapped = with(Fit::Exact).chain(with(Fit::Possible)).map(|branch| (branch, value));
+        let (start, mut failures, mut last) = (self.out.len(), 0, None);
+        for ((index, of), value) in unwrapped.chain(wrapped) {
+            self.count(index);
+            match self.value(of, value, depth) {
+                Err(error) if error.kind() == ErrorKind::Invalid => last = Some((of, error)),
+                done => return done,
+            }
+            failures += 1;
+            self.out.truncate(start);
+            self.budget.spend(ATTEMPT_STEPS)?;
+        }
+        Err(match last {
+            None => self.unexpected(id, value),
+            Some((_, error)) if failures == 1 || wrapped.is_some() => error,
+            Some((of, _)) => Error::invalid(format!(
+                r#"the value fits no type of the union {}; to select a type and see the cause, wrap the value as in {{"{}":...}}"#,
+                types.describe(id),
+                excerpt(types.get(of).full_name()),
+            )),
+        })
+    }
+
+    fn integer(&mut self, id: Id, value: &Json) -> Result<(), Error> {
+        let of = self.types.get(id);
+        let number = match (value.as_i64(), self.logical(of)) {
+            (Some(number), _) => Some(number),
+            (None, Some(logical)) => Some(logical.to_integer(value)?),
+            (None, None) => None,
+        };
+        let fits = |number: &i64| matches!(of.kind, Kind::Long) || i32::try_from(*number).is_ok();
+        let number = number.filter(fits).ok_or_else(|| self.unexpected(id, value))?;
+        write_zigzag(&mut self.out, number);
+        Ok(())
+    }
+
+    fn float<F: std::str::FromStr + Into<f64> + Copy>(
+        &self,
+        id: Id,
+        value: &Json,
+    ) -> Result<F, Error> {
+        let number = match &value.value {
+            Value::Number(text) => {
+                text.parse::<F>().ok().filter(|number| f64::is_finite((*number).into()))
+            }
+            Value::String(text) => non_finite(text).and_then(|_| text.parse().ok()),
+            _ => None,
+        };
+        number.ok_or_else(|| self.unexpected(id, value))
+    }
+
+    fn symbol(&mut self, values: &Enum, symbol: &str) -> Result<(), Error> {
+        let index = values.indexes.get(symbol).ok_or_else(|| {
+            let first: Vec<_> =
+                values.symbols.iter().take(10).map(|known| excerpt(known)).collect();
+            let more = if values.symbols.len() > first.len() { ", ..." } else { "" };
+            let (symbol, known) = (excerpt(symbol), first.join(", "));
+            Error::invalid(format!("the enum has no symbol `{symbol}`, only {known}{more}"))
+        })?;
+        self.count(*index);
+        Ok(())
+    }
+
+    fn to_bytes(&mut self, id: Id, value: &Json, size: Option<usize>) -> Result<Vec<u8>, Error> {
+        let bytes = match (base64_text(value), self.logical(self.types.get(id))) {
+            (Some(text), _) => {
+                self.budget.spend(text.len() / 64)?;
+                STANDARD.decode(text).map_err(|_| Error::invalid("the text is not base64"))?
+            }
+            (None, Some(logical)) => logical.to_bytes(value, size)?,
+            (None, None) => {
+                let latin = |text: &str| {
+                    text.chars().map(|c| u8::try_from(c).ok()).collect::<Option<Vec<_>>>()
+                };
+                value.as_str().and_then(latin).ok_or_else(|| {
+                    let found = value.describe();
+                    Error::invalid(format!(
+                        r#"expected bytes as in {{"base64":"AQI="}}, found {found}"#
+                    ))
+                })?
+            }
+        };
+        match size {
+            Some(size) if size != bytes.len() => {
+                Err(Error::invalid(format!("expected {size} bytes, found {}", bytes.len())))
+            }
+            _ => Ok(bytes),
+        }
+    }
+
+    fn logical(&self, of: &Type) -> Option<Logical> {
+        of.logical.filter(|_| !self.is_default)
+    }
+
+    fn bytes(&mut self, bytes: &[u8]) {
+        self.count(bytes.len());
+        self.out.extend_from_slice(bytes);
+    }
+
+    fn count(&mut self, count: usize) {
+        write_zigzag(&mut self.out, count as i64);
+    }
+
+    fn unexpected(&self, id: Id, value: &Json) -> Error {
+        Error::invalid(format!("expected {}, found {}", self.types.describe(id), value.describe()))
+    }
+}
+
+fn base64_text(value: &Json) -> Option<&str> {
+    match value.as_object()? {
+        [(key, text)] if key == "base64" => text.as_str(),
+        _ => None,
+    }
+}
+
+fn fit(of: &Type, value: &Json) -> Fit {
+    let exact_if = |is_exact| if is_exact { Fit::Exact } else { Fit::Possible };
+    let has_fraction = |text: &str| text.contains(['.', 'e', 'E']);
+    let is_decimal = matches!(of.logical, Some(Logical::Decimal { .. } | Logical::BigDecimal));
+    match (&of.kind, &value.value) {
+        (Kind::Null, Value::Null)
+        | (Kind::Boolean, Value::Bool(_))
+        | (Kind::String | Kind::Enum(_), Value::String(_))
+        | (Kind::Array(_), Value::Array(_))
+        | (Kind::Map(_) | Kind::Record(_), Value::Object(_)) => Fit::Exact,
+        (Kind::Int | Kind::Long, Value::Number(_)) => exact_if(of.logical.is_none()),
+        (Kind::Int | Kind::Long, Value::String(_)) if of.logical.is_some() => Fit::Exact,
+        (Kind::Float, Value::Number(text)) => {
+            let narrowed = text.parse::<f32>().ok().and_then(|n| n.to_string().parse::<f64>().ok());
+            exact_if(has_fraction(text) && narrowed == text.parse().ok())
+        }
+        (Kind::Double, Value::Number(text)) => exact_if(has_fraction(text)),
+        (Kind::Float | Kind::Double, Value::String(text)) if non_finite(text).is_some() => {
+            Fit::Possible
+        }
+        (Kind::Bytes | Kind::Fixed(_), Value::Number(_)) if is_decimal => Fit::Exact,
+        (Kind::Bytes | Kind::Fixed(_), Value::String(_)) => {
+            exact_if(matches!(of.logical, Some(Logical::Uuid)))
+        }
+        (Kind::Bytes | Kind::Fixed(_), Value::Object(_))
+            if base64_text(value).is_some() || matches!(of.logical, Some(Logical::Duration)) =>
+        {
+            Fit::Exact
+        }
+        _ => Fit::None,
+    }
+}

@@ -1,0 +1,6 @@
+//! Tests of all formats together, and of the parts that they share.
+
+mod framing;
+mod json;
+mod time;
+mod vectors;
