@@ -48,6 +48,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "coordinator",
             "replication",
             "share",
+            "schema",
+            "registry",
             "security",
             "raft",
             "net",

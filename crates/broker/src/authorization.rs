@@ -26,6 +26,7 @@ pub(crate) mod streams_groups;
 pub(crate) mod topics;
 mod transactions;
 
+use std::net::IpAddr;
 use std::sync::LazyLock;
 
 use chronik_protocol::codec::Request;
@@ -34,6 +35,7 @@ use chronik_security::acl::{Action, CLUSTER, Operation, ResourceType};
 use chronik_types::{ErrorCode, TopicId};
 use parking_lot::Mutex;
 
+use crate::Broker;
 use crate::monitoring::audit::Kind;
 use crate::mutations;
 use crate::request::context::RequestContext;
@@ -95,6 +97,16 @@ macro_rules! whole_requests {
 use unrestricted;
 use whole_requests;
 
+impl Broker {
+    /// Whether a user at an address may perform an action.
+    pub fn allows(&self, principal: &Principal, client: IpAddr, action: Action<'_>) -> bool {
+        let Some(authorizer) = &self.options.authorizer else { return true };
+        let open = authorizer.allow_without_acl;
+        authorizer.super_users.contains(principal.as_str())
+            || self.committed.borrow().image.acls().allows(principal, client, action, open)
+    }
+}
+
 impl RequestContext {
     /// The fingerprint of the access control entries, if they apply to the client.
     pub fn current_acls(&self) -> Option<u64> {
@@ -105,17 +117,14 @@ impl RequestContext {
 
     /// Whether the client may perform an operation. Without an authorizer, every client may perform all.
     pub fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
-        let Some(authorizer) = &self.broker.options.authorizer else { return true };
+        if !self.is_restricted() {
+            return true;
+        }
         let claimed = || Principal::authenticated(self.client_id.as_deref()?).ok();
         let claimed = mutations::trust_client_ids().then(claimed).flatten();
         let principal = claimed.as_ref().unwrap_or_else(|| self.principal());
-        if authorizer.super_users.contains(principal.as_str()) {
-            return true;
-        }
         let action = Action { operation, resource_type, resource: name };
-        let committed = self.broker.committed.borrow();
-        let (client, open) = (self.connection.peer.ip(), authorizer.allow_without_acl);
-        let is_allowed = committed.image.acls().allows(principal, client, action, open);
+        let is_allowed = self.broker.allows(principal, self.connection.peer.ip(), action);
         if !is_allowed && self.broker.options.audit {
             let denial = format!("{operation:?} {resource_type:?}:{name}");
             *self.last_denial.0.lock() = Some(denial);

@@ -39,6 +39,7 @@ use crate::replication::Replication;
 use crate::replication::quota::ReplicationQuotas;
 use crate::request::context::RequestContext;
 use crate::request::quotas::ClientQuotas;
+use crate::schema_registry::Schemas;
 use crate::share::ShareLeader;
 use crate::share_groups::GroupLocks;
 use crate::share_state::StateSender;
@@ -78,6 +79,7 @@ pub(crate) struct Broker {
     pub monitoring: Monitoring,
     pub reader: LogReader,
     pub repairs: Repairs,
+    pub schemas: Schemas,
 }
 
 /// The components that start before the [`Broker`] is created.
@@ -144,6 +146,7 @@ impl Broker {
             lost_brokers: LostBrokers::new(options.node_id, env.clock.monotonic()),
             reader: LogReader::default(),
             repairs: Repairs::default(),
+            schemas: Schemas::default(),
             scram_sessions: ScramSessions::default(),
             quotas,
             replication_quotas,

@@ -36,6 +36,7 @@ mod reader;
 mod repair;
 mod replication;
 mod request;
+mod schema_registry;
 mod share;
 mod share_groups;
 mod share_state;
@@ -57,5 +58,6 @@ pub use node::metadata_log::MetadataEntry;
 pub use node::options::{Endpoint, Options};
 pub use node::start::{StartError, Starting};
 pub use node::stopped::{QuorumRecoveryPlan, StoppedNode, StoppedNodeError};
+pub use schema_registry::SchemaRegistry;
 
 pub(crate) use broker::{Broker, NodeEndpoint};

@@ -33,6 +33,14 @@ chronik_types::define_mutations! {
     compact_share_state;
     /// A record of a share group is archived before its dead letter is written.
     archive_before_dead_letter;
+    /// A batch of the schema registry is appended although the log has changed since its decision.
+    append_schemas_without_condition;
+    /// The schema registry reports a missing schema without catching up.
+    skip_schema_catch_up;
+    /// The schema registry replays the batches of aborted transactions.
+    apply_aborted_schemas;
+    /// The schema registry catches up with the leader in the metadata of its node, which can be outdated.
+    trust_local_schema_leader;
 }
 
 #[cfg(test)]

@@ -36,9 +36,9 @@ use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::Broker;
 use crate::monitoring::{event_log, metrics};
 use crate::node::broker_lifecycle::Lifecycle;
+use crate::{Broker, SchemaRegistry};
 
 /// Time limit for the transfer of leaderships before a shutdown. Acknowledged data is on disk in any case.
 const RETIREMENT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -58,6 +58,12 @@ impl Node {
     #[must_use]
     pub fn registry(&self) -> Arc<Mutex<Registry>> {
         Arc::clone(&self.registry)
+    }
+
+    /// The schema registry.
+    #[must_use]
+    pub fn schema_registry(&self) -> SchemaRegistry {
+        SchemaRegistry(Arc::clone(&self.broker))
     }
 
     /// Requests new values of the metrics by topic and group before a scrape, and waits briefly for them.

@@ -24,6 +24,7 @@ use super::protobuf::{Protobuf, Value, converted, delimited, last, messages, put
 use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
 use crate::monitoring::lag::unread::{ReadPosition, Unread};
 use crate::repair::messages::{ReadIntact, ReplicaState};
+use crate::schema_registry::messages::{LogPrefix, ReadSchemas, SchemaBatches};
 use crate::transaction::messages::{
     AddPartitions, AddedPartitions, TransactionMarker, WriteMarkers, WrittenMarkers,
 };
@@ -200,6 +201,12 @@ messages! {
     struct QueueReport {
         1 = topic, 2 = partition, 3 = waiting, 4 = in_flight, 5 = retried, 6 = dead, 7 = is_window_full,
         8 = dead_letter_error,
+    }
+    struct LogPrefix { 1 = topic_id, 2 = end, 3 = last_epoch }
+    struct ReadSchemas { 1 = after, 2 = leader_epoch, 3 = max_bytes, 4 = waits }
+    struct SchemaBatches {
+        1 = read, 2 = leader_epoch, 3 = log_start, 4 = log_end, 5 = stable_end, 6 = is_current,
+        7 = purged_end,
     }
     struct TrafficReport {
         1 = node, 2 = seconds, 3 = produced_bytes, 4 = fetched_bytes, 5 = produce_micros,

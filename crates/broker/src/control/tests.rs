@@ -15,6 +15,7 @@ use samples::Samples;
 use super::*;
 use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
 use crate::repair::messages::{ReadIntact, ReplicaState};
+use crate::schema_registry::messages::{LogPrefix, ReadSchemas, SchemaBatches};
 use crate::transaction::messages::WrittenMarkers;
 
 const REQUESTS: usize = 18;
@@ -48,6 +49,27 @@ fn completed(response: Response) -> ForwardOutcome {
 
 fn throttled(response: Response) -> Response {
     Response::Throttled { response: Box::new(response), throttle_time_ms: 5 }
+}
+
+fn schema_samples(version: u32) -> [Sample; 3] {
+    let topic_id = chronik_types::TopicId(chronik_types::Uuid([7; 16]));
+    let [last_epoch, leader_epoch] = [3, 4].map(chronik_types::LeaderEpoch);
+    let after = LogPrefix { topic_id, end: Offset(5), last_epoch };
+    let read = ReadSchemas { after, leader_epoch, max_bytes: 1 << 20, waits: true };
+    let state = SchemaBatches {
+        read: after,
+        leader_epoch,
+        log_start: Offset(1),
+        log_end: Offset(9),
+        stable_end: Offset(8),
+        is_current: true,
+        purged_end: Offset(2),
+    };
+    [
+        sample(kind::READ_SCHEMAS, "", &read, version),
+        sample(kind::SCHEMAS, "", &Ok::<_, ErrorCode>(state), version),
+        sample(kind::APPEND_SCHEMAS, "", &after, version),
+    ]
 }
 
 /// A sample of each kind of message, request and response. Each has its own values from `g`.
@@ -115,6 +137,9 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         all.push(sample(kind::DESCRIBE_QUEUES, "", &"workers".to_owned(), version));
         all.push(sample(kind::QUEUES, "", &vec![report], version));
     }
+    if version >= 6 {
+        all.extend(schema_samples(version));
+    }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
         let name = variant(&request);
@@ -169,8 +194,23 @@ fn every_kind_has_a_sample() {
 fn nodes_with_version_1_know_all_topic_keys() {
     let known = chronik_golden::read("messages/control-1", "topic keys");
     let known: Vec<_> = str::from_utf8(&known).unwrap().split(',').collect();
-    for key in chronik_config_keys::topic_keys() {
-        assert!(known.contains(&key.name), "{}", key.name);
+    let config = |key: &chronik_config_keys::ConfigKey| chronik_controller::EffectiveConfig {
+        name: key.name.into(),
+        value: None,
+        source: 5,
+        is_sensitive: false,
+    };
+    let created = chronik_controller::CreatedTopic {
+        topic_id: chronik_types::TopicId::default(),
+        num_partitions: 1,
+        replication_factor: 1,
+        configs: chronik_config_keys::topic_keys().map(config).collect(),
+    };
+    let sent: chronik_controller::CreatedTopic =
+        decode_response(kind::FORWARDED, &encode(kind::FORWARDED, &created, 1)).unwrap();
+    assert!(sent.configs.len() > 30);
+    for config in sent.configs.iter() {
+        assert!(known.contains(&&*config.name), "{}", config.name);
     }
 }
 

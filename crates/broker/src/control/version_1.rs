@@ -17,6 +17,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use chronik_config_keys::is_schema_key;
 use chronik_controller::*;
 use chronik_coordinator::share_state::{Outcome as StateOutcome, StateRequest};
 use chronik_metadata::{
@@ -36,6 +37,7 @@ use super::DecodeError;
 use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
 use crate::monitoring::lag::unread::{ReadPosition, Unread};
 use crate::repair::messages::{ReadIntact, ReplicaState};
+use crate::schema_registry::messages::{LogPrefix, ReadSchemas, SchemaBatches};
 use crate::transaction::messages::{
     AddPartitions, AddedPartitions, TransactionMarker, WriteMarkers, WrittenMarkers,
 };
@@ -212,7 +214,6 @@ layouts! {
     }
     struct ReplicaAssignment { partition, brokers }
     struct CreateTopicResult { name, result }
-    struct CreatedTopic { topic_id, num_partitions, replication_factor, configs }
     struct EffectiveConfig { name, value, source, is_sensitive }
     struct DeleteTopics { topics, client }
     struct TopicReference { name, topic_id }
@@ -279,6 +280,29 @@ macro_rules! later_versions {
 }
 
 later_versions!(crate::QueueReport, StateRequest, StateOutcome);
+later_versions!(LogPrefix, ReadSchemas, SchemaBatches);
+
+/// The number of fields of [`CreatedTopic`].
+const CREATED_TOPIC_FIELDS: u8 = 4;
+
+/// Without the keys of later releases, with which a node of this version cannot decode the response.
+impl Positional for CreatedTopic {
+    fn encode(&self, out: &mut Vec<u8>) {
+        let mut configs = self.configs.to_vec();
+        configs.retain(|config| !is_schema_key(&config.name));
+        let sizes = (self.num_partitions, self.replication_factor);
+        ((CREATED_TOPIC_FIELDS, self.topic_id), (sizes, configs)).encode(out);
+    }
+
+    fn decode(input: &mut &[u8]) -> Result<Self, DecodeError> {
+        if u8::decode(input)? != CREATED_TOPIC_FIELDS {
+            return Err(DecodeError);
+        }
+        let (topic_id, ((num_partitions, replication_factor), configs)) =
+            Positional::decode(input)?;
+        Ok(Self { topic_id, num_partitions, replication_factor, configs })
+    }
+}
 
 /// Its fields follow each other without their number.
 impl Positional for ForwardedRequest {

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_config_keys::SCHEMA_REGISTRY_MANAGED;
 use chronik_controller::{CreatableTopic, CreateTopics, Request, Response};
 use chronik_types::internal_topics::{
-    AUDIT, CONSUMER_OFFSETS, HISTORY, SHARE_GROUP_STATE, TRANSACTION_STATE,
+    AUDIT, CONSUMER_OFFSETS, HISTORY, SCHEMAS, SHARE_GROUP_STATE, TRANSACTION_STATE,
 };
 use chronik_types::{ErrorCode, TopicId};
 
@@ -25,6 +26,12 @@ pub(crate) async fn auto_create(ctx: &RequestContext, names: Vec<String>) {
         topics.push(match name.as_str() {
             AUDIT | HISTORY | CONSUMER_OFFSETS | SHARE_GROUP_STATE | TRANSACTION_STATE => {
                 internal_topic(broker, &name)
+            }
+            SCHEMAS => {
+                // A mirror or another registry writes it, and the broker's defaults would delete schemas.
+                let mut topic = internal_topic(broker, &name);
+                topic.configs.retain(|(key, _)| key != SCHEMA_REGISTRY_MANAGED);
+                topic
             }
             _ => with_defaults(broker, name),
         });
@@ -72,6 +79,7 @@ fn internal_topic(broker: &Broker, name: &str) -> CreatableTopic {
         SHARE_GROUP_STATE => chronik_controller::share_group_state(&options, &image, topic_id),
         AUDIT => chronik_controller::audit_log(&options, &image, topic_id),
         HISTORY => chronik_controller::event_log(&options, &image, topic_id),
+        SCHEMAS => chronik_controller::schemas(&options, &image, topic_id),
         _ => chronik_controller::consumer_offsets(&options, &image, topic_id),
     }
 }

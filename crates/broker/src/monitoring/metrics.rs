@@ -17,6 +17,7 @@ pub(crate) mod recent_requests;
 mod repair;
 mod replication;
 mod responses;
+mod schemas;
 pub(crate) mod series;
 mod storage;
 pub(crate) mod topics;
@@ -52,6 +53,7 @@ use crate::monitoring::metrics::quorum::QuorumMetrics;
 use crate::monitoring::metrics::repair::RepairMetrics;
 use crate::monitoring::metrics::replication::ReplicationMetrics;
 use crate::monitoring::metrics::responses::Responses;
+use crate::monitoring::metrics::schemas::{SchemaImageMetrics, SchemaMetrics};
 use crate::monitoring::metrics::storage::StorageMetrics;
 use crate::monitoring::metrics::topics::{TopicMeter, TopicSeries};
 use crate::monitoring::metrics::traffic::TrafficCounters;
@@ -96,6 +98,7 @@ pub(crate) struct Metrics {
     pub traffic: Arc<TrafficCounters>,
     pub cluster: ClusterMetrics,
     pub repair: RepairMetrics,
+    pub schemas: SchemaMetrics,
     limits: Arc<limits::Refusals>,
     pub produced_bytes: Counter,
     pub fetched_bytes: Counter,
@@ -123,6 +126,7 @@ impl Metrics {
             traffic: Arc::default(),
             cluster: ClusterMetrics::register(&mut root),
             repair: RepairMetrics::register(root.sub_registry_with_prefix(PREFIX)),
+            schemas: SchemaMetrics::register(root.sub_registry_with_prefix(PREFIX)),
             limits: Arc::default(),
             produced_bytes: Counter::default(),
             fetched_bytes: Counter::default(),
@@ -205,6 +209,7 @@ pub(crate) fn register_collectors(root: &mut Registry, broker: &Arc<Broker>) {
     register(root, Box::new(ReplicationMetrics(Arc::downgrade(broker))));
     register(root, Box::new(TransactionMetrics(Arc::downgrade(broker))));
     register(root, Box::new(queues::QueueMetrics(Arc::downgrade(broker))));
+    register(root, Box::new(SchemaImageMetrics(Arc::downgrade(broker))));
     register(root, Box::new(problems::ProblemMetrics(Arc::downgrade(broker))));
     root.register_collector(Box::new(QuorumMetrics(broker.metadata.clone())));
 }

@@ -22,6 +22,7 @@ mod local;
 mod partitions;
 mod queues;
 mod report;
+pub(crate) mod schemas;
 #[cfg(test)]
 pub(crate) mod tests;
 pub(crate) mod watch;

@@ -32,6 +32,7 @@ use crate::partition::orphaned_logs::OrphanedLogs;
 use crate::repair::Repairs;
 use crate::replication::Replication;
 use crate::replication::follower::LeaderLinks;
+use crate::schema_registry;
 
 /// Starts all tasks. They end when `stop` becomes true.
 pub(crate) fn spawn(
@@ -89,6 +90,7 @@ pub(crate) fn spawn_unregistered(broker: &Arc<Broker>, stop: &watch::Receiver<bo
     tokio::spawn(until(stop.clone(), Repairs::run(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), open_blocking_logs(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), Replication::run(Arc::clone(broker))));
+    tokio::spawn(until(stop.clone(), schema_registry::reader::run(Arc::clone(broker))));
 }
 
 pub(super) async fn until(mut stop: watch::Receiver<bool>, task: impl Future<Output = ()>) {

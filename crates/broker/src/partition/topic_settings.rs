@@ -16,6 +16,7 @@ use parking_lot::RwLock;
 
 use crate::mutations;
 use crate::replication::quota::ThrottledReplicas;
+use crate::schema_registry::validation::SchemaRules;
 
 /// The settings of one topic; shared by its partitions.
 #[derive(Debug)]
@@ -25,6 +26,8 @@ pub(crate) struct TopicSettings {
     pub config: TopicConfig,
     /// Whether only brokers write to the topic.
     pub internal: bool,
+    /// The validation of produced records against the schema registry.
+    pub schemas: Option<SchemaRules>,
     /// The replicas on this broker whose replication is throttled.
     pub throttled: ThrottledReplicas,
     /// The maximum decompressed size of the records of one batch.
@@ -61,12 +64,20 @@ impl TopicSettings {
             delete_retention_ms: config.delete_retention_ms,
             is_coordinator_log: internal,
             max_message_bytes: usize::try_from(config.max_message_bytes).unwrap_or(0),
-            // Records of internal topics are never acknowledged before they are durable.
-            write_caching: config.write_caching && !internal,
+            // Records of internal topics and schemas are never acknowledged before they are durable.
+            write_caching: config.write_caching && !internal && !config.schema_registry_managed,
             producer_id_expiration_ms,
             file_delete_delay_ms: config.file_delete_delay_ms,
         };
-        Self { log: Arc::new(log), config, internal, throttled, decompressed_batch_max_bytes }
+        let schemas = SchemaRules::of(&config);
+        Self {
+            log: Arc::new(log),
+            config,
+            internal,
+            schemas,
+            throttled,
+            decompressed_batch_max_bytes,
+        }
     }
 
     /// `min.insync.replicas`.

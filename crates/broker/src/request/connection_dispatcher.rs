@@ -162,6 +162,9 @@ impl Inner {
             kind::SHARE_STATE => broker.share_state.handle(&broker, &request).await,
             kind::WRITE_MARKERS => markers::handle(&broker, &request).await,
             kind::APPEND_DEAD_LETTERS => dead_letters::append::handle(&broker, &request).await,
+            kind::READ_SCHEMAS | kind::APPEND_SCHEMAS => {
+                crate::schema_registry::messages::handle(&broker, &request).await
+            }
             kind::APPEND => internal_log::handle(&broker, &request).await,
             _ => None,
         }

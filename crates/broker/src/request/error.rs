@@ -59,6 +59,7 @@ pub(crate) fn append_error(error: &AppendError) -> RequestError {
         AppendError::UnverifiedTransaction => ErrorCode::NotEnoughReplicas,
         AppendError::TransactionCoordinatorFenced { .. } => ErrorCode::TransactionCoordinatorFenced,
         AppendError::StaleEpoch { .. } => ErrorCode::NotLeaderOrFollower,
+        AppendError::ConditionFailed => ErrorCode::OffsetOutOfRange,
         _ => ErrorCode::KafkaStorageError,
     };
     RequestError::with_message(code, error.to_string())

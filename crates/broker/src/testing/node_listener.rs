@@ -14,8 +14,8 @@ use tokio::task::JoinHandle;
 use super::TestCoordinator;
 use crate::broker::Broker;
 use crate::control::kind::{
-    ADD_PARTITIONS, ADDED_PARTITIONS, APPEND, APPEND_DEAD_LETTERS, DESCRIBE_UNREAD, READ_INTACT,
-    SHARE_STATE, WRITE_MARKERS,
+    ADD_PARTITIONS, ADDED_PARTITIONS, APPEND, APPEND_DEAD_LETTERS, APPEND_SCHEMAS, DESCRIBE_UNREAD,
+    READ_INTACT, READ_SCHEMAS, SHARE_STATE, WRITE_MARKERS,
 };
 use crate::control::{decode_request, encode};
 use crate::monitoring::internal_log;
@@ -92,6 +92,10 @@ impl PeerService for TestPeerService {
                 APPEND => internal_log::handle(&self.broker, &request).await.expect("valid"),
                 APPEND_DEAD_LETTERS => {
                     dead_letters::append::handle(&self.broker, &request).await.expect("valid")
+                }
+                READ_SCHEMAS | APPEND_SCHEMAS => {
+                    let handled = crate::schema_registry::messages::handle(&self.broker, &request);
+                    handled.await.expect("valid")
                 }
                 READ_INTACT => {
                     repair::messages::handle(&self.broker, &request).await.expect("valid")

@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
+use chronik_config_keys::SCHEMA_REGISTRY_MANAGED;
 use chronik_controller::{
     AlterConfigs, AlterConfigsResult, ConfigChange, IncrementalAlterConfigs, Request, ResourceName,
-    Response,
+    Response, is_managed, is_managed_by,
 };
 use chronik_protocol::messages::{
     AlterConfigsRequest, AlterConfigsResourceResponse, AlterConfigsResponse,
     IncrementalAlterConfigsRequest, IncrementalAlterConfigsResourceResponse,
     IncrementalAlterConfigsResponse,
 };
+use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{BrokerId, ErrorCode};
 
 use crate::Broker;
@@ -21,7 +23,8 @@ use crate::request::context::RequestContext;
 /// field.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Kafka's resource type for brokers.
+/// Kafka's resource types.
+const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 
 /// Error code and message for one resource.
@@ -47,7 +50,7 @@ pub(crate) async fn replace(
         .collect();
     let validate_only = request.validate_only;
     let make = |resources| Request::AlterConfigs(AlterConfigs { resources, validate_only });
-    let responses = alter(ctx, resources, make)
+    let responses = alter(ctx, resources, |(name, value)| (name, value), make)
         .await
         .into_iter()
         .map(|(resource, code, message)| AlterConfigsResourceResponse {
@@ -85,7 +88,7 @@ pub(crate) async fn incremental(
     let make = |resources| {
         Request::IncrementalAlterConfigs(IncrementalAlterConfigs { resources, validate_only })
     };
-    let responses = alter(ctx, resources, make)
+    let responses = alter(ctx, resources, |change| (&change.name, &change.value), make)
         .await
         .into_iter()
         .map(|(resource, code, message)| IncrementalAlterConfigsResourceResponse {
@@ -98,17 +101,19 @@ pub(crate) async fn incremental(
     IncrementalAlterConfigsResponse { responses, ..Default::default() }
 }
 
-/// Forwards the changes to the controller. Rejects changes for other brokers.
+/// Forwards the changes to the controller. Rejects changes for other brokers, and an adoption without its checks.
 async fn alter<C>(
     ctx: &RequestContext,
     resources: Vec<(ResourceName, Vec<C>)>,
+    name_and_value: fn(&C) -> (&String, &Option<String>),
     make: impl FnOnce(Vec<(ResourceName, Vec<C>)>) -> Request,
 ) -> Vec<ResourceResult> {
     let broker = &ctx.broker;
     let mut rejected = Vec::new();
     let mut accepted = Vec::with_capacity(resources.len());
     for (resource, changes) in resources {
-        match another_broker(broker, &resource) {
+        let adoption = || unchecked_adoption(broker, &resource, changes.iter().map(name_and_value));
+        match another_broker(broker, &resource).or_else(adoption) {
             Some(reason) => rejected.push((resource, ErrorCode::InvalidRequest, Some(reason))),
             None => accepted.push((resource, changes)),
         }
@@ -138,4 +143,26 @@ fn another_broker(broker: &Broker, resource: &ResourceName) -> Option<String> {
     let id = resource.name.parse::<i32>().ok().filter(|_| resource.resource_type == BROKER)?;
     (id != own)
         .then(|| format!("Unexpected broker id, expected {own} or empty string, but received {id}"))
+}
+
+/// The error message if the changes give the topic of the schema registry to the registry.
+fn unchecked_adoption<'c>(
+    broker: &Broker,
+    resource: &ResourceName,
+    mut changes: impl Iterator<Item = (&'c String, &'c Option<String>)>,
+) -> Option<String> {
+    let is_adoption = resource.resource_type == TOPIC
+        && resource.name == SCHEMAS
+        && changes.any(|(name, value)| {
+            name == SCHEMA_REGISTRY_MANAGED && is_managed_by(value.as_deref())
+        })
+        && broker
+            .committed
+            .borrow()
+            .image
+            .topic_named(SCHEMAS)
+            .is_some_and(|topic| !is_managed(topic));
+    is_adoption.then(|| {
+        format!("Run `chronik schema adopt`, which checks the topic and then sets {SCHEMA_REGISTRY_MANAGED}.")
+    })
 }

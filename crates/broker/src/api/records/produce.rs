@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use chronik_controller::GIVE_BACK;
 use chronik_log::{AppendOrigin, AppendPermit};
 use chronik_net::RequestFrame;
 use chronik_protocol::codec::Records;
@@ -174,7 +175,12 @@ fn find(
         ctx.client_id.as_deref() == Some(ADMIN_CLIENT)
             && ctx.allows_cluster(Operation::ClusterAction)
     };
-    if partition.settings().internal && !is_admin() {
+    let settings = partition.settings();
+    if settings.config.schema_registry_managed {
+        let message = format!("Only the schema registry writes this topic. {GIVE_BACK}");
+        return Err(RequestError::with_message(ErrorCode::InvalidTopicException, message));
+    }
+    if settings.internal && !is_admin() {
         ctx.audit(Kind::Denied, &format!("Write Topic:{}", partition.topic));
         return Err(ErrorCode::InvalidTopicException.into());
     }

@@ -74,6 +74,20 @@ kinds! {
     SHARE_SESSIONS_FULL: "share_sessions_full", Warn,
         "Stop members that are not needed, or increase group.share.max.share.sessions and restart the node.",
         "chronik group list --type share";
+    SCHEMAS_UNREADABLE: "schemas_unreadable", Warn,
+        "Resolve the other problems of the topic _schemas and of its leader. Until then, the node serves the schemas \
+         that it has (docs/schemas.md#storage-and-availability).",
+        "chronik topic describe _schemas";
+    SCHEMAS_SKIPPED: "schemas_skipped", Notice,
+        "Compare the subjects with those of the registry that wrote the topic. If they differ, delete the topic and \
+         copy that registry with `chronik schema import URL`.",
+        "chronik schema list";
+    SCHEMAS_EXPIRING: "schemas_expiring", Notice,
+        "Compact the topic instead.",
+        "chronik config set topic/_schemas cleanup.policy=compact";
+    SCHEMAS_NEARLY_FULL: "schemas_nearly_full", Notice,
+        "Delete unused subjects permanently, or increase schema.registry.max.bytes for the cluster. Each node keeps \
+         all schemas in memory.";
     CERTIFICATE_EXPIRING: "certificate_expiring", Notice,
         "Replace the key store. The node loads it within 10 seconds, without a restart.";
     CERTIFICATE_EXPIRED: "certificate_expired", Bad,

@@ -56,7 +56,7 @@ async fn append(broker: &Broker, tp: TopicPartition, batch: BytesMut) -> Result<
     }
     let partition = broker.partitions.by_id(tp).map_err(|error| error.code)?;
     let settings = partition.settings();
-    if settings.internal {
+    if settings.internal || settings.config.schema_registry_managed {
         return Err(ErrorCode::InvalidTopicException);
     }
     if partition.is_under_min_isr() {

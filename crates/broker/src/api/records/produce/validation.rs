@@ -5,6 +5,8 @@
 //!   └─ too much after decompression ─┐
 //! all others ────────────────────────┴─► decompression budget
 //! ```
+//!
+//! A check that parses schemas or payloads always uses the budget.
 
 use std::time::Duration;
 
@@ -12,14 +14,17 @@ use bytes::BytesMut;
 use chronik_protocol::batch::BatchHeader;
 use chronik_protocol::compression::CompressionType;
 use chronik_protocol::validate::{
-    BatchRules, InvalidBatch, TopicCompression, ValidBatch, take_valid_batch,
+    BatchRules, InvalidBatch, TopicCompression, ValidBatch, take_checked_batch, take_valid_batch,
 };
+use chronik_types::ErrorCode;
 
 use super::response::RejectedAppend;
 use crate::Broker;
 use crate::partition::Partition;
 use crate::request::context::RequestContext;
 use crate::request::error::RequestError;
+use crate::schema_registry::catch_up;
+use crate::schema_registry::validation::{Doubt, RecordCheck, SchemaRules};
 
 /// The size of a batch for which a change of the thread costs more than its compression or decompression.
 const SMALL_BYTES: usize = 16 << 10;
@@ -29,19 +34,29 @@ const SMALL_DECOMPRESSED_BYTES: usize = 1 << 20;
 /// small batches.
 const YIELD_AFTER: Duration = Duration::from_micros(200);
 
-type Validated = Result<ValidBatch, InvalidBatch>;
+/// A batch that is not accepted.
+struct Rejected {
+    invalid: InvalidBatch,
+    /// The batch, if a newer image of the schema registry can accept it.
+    unknown: Option<BytesMut>,
+}
+
+type Validated = Result<ValidBatch, Rejected>;
 
 pub(super) async fn validate(
     ctx: &RequestContext,
     partition: &Partition,
-    mut batch: BytesMut,
+    batch: BytesMut,
 ) -> Result<ValidBatch, RejectedAppend> {
-    let rules = partition.settings().rules(ctx.broker.env.clock.wall(), ctx.version);
-    let validated = match uses_codec(&batch, &rules) {
-        true => with_codec(&ctx.broker, batch, &rules).await,
-        false => take_valid_batch(&mut batch, &rules),
+    let settings = partition.settings();
+    let rules = settings.rules(ctx.broker.env.clock.wall(), ctx.version);
+    let validated = match settings.schemas {
+        None => run(&ctx.broker, batch, &rules, None).await,
+        Some(schemas) => {
+            Box::pin(with_schemas(&ctx.broker, partition, batch, &rules, schemas)).await
+        }
     };
-    validated.map_err(|invalid| {
+    validated.map_err(|Rejected { invalid, .. }| {
         let before_log = invalid.before_log;
         let records = invalid.record_errors.into_iter().map(|r| (r.batch_index, r.message));
         let error = RequestError {
@@ -53,21 +68,75 @@ pub(super) async fn validate(
     })
 }
 
-/// Whether the batch is compressed, or will be.
-fn uses_codec(batch: &[u8], rules: &BatchRules) -> bool {
-    matches!(rules.compression, TopicCompression::Fixed { codec, .. } if codec != CompressionType::None)
-        || BatchHeader::parse(batch).is_ok_and(|header| header.is_compressed())
+/// INVALID_RECORD is final for producers, so only a current image rejects a schema ID.
+async fn with_schemas(
+    broker: &Broker,
+    partition: &Partition,
+    batch: BytesMut,
+    rules: &BatchRules,
+    schemas: SchemaRules,
+) -> Validated {
+    let check = |image| Some(Box::new(RecordCheck::new(broker, schemas, &partition.topic, image)));
+    let validated = match run(broker, batch, rules, check(broker.schemas.replayed())).await {
+        Err(Rejected { invalid, unknown: Some(batch) }) => match catch_up(broker).await {
+            Some(current) => run(broker, batch, rules, check(current)).await,
+            None => {
+                let message = "the broker cannot look up a schema ID, because it does not reach the \
+                               leader of the topic _schemas or of the metadata quorum";
+                let invalid = InvalidBatch { message: message.into(), ..invalid };
+                Err(retriable(invalid, ErrorCode::NotEnoughReplicas))
+            }
+        },
+        validated => validated,
+    };
+    if validated.as_ref().is_err_and(|rejected| rejected.invalid.error == ErrorCode::InvalidRecord)
+    {
+        broker.monitoring.metrics.schemas.rejected_batches.inc();
+    }
+    validated
 }
 
-async fn with_codec(broker: &Broker, mut batch: BytesMut, rules: &BatchRules) -> Validated {
-    let (rules, bytes, bytes_max) = (*rules, batch.len(), rules.decompression_limit());
-    let mut attempt = move |limit| {
-        take_valid_batch(&mut batch, &BatchRules { max_decompressed_bytes: limit, ..rules })
+/// Without errors of records, which clients treat as final.
+fn retriable(invalid: InvalidBatch, error: ErrorCode) -> Rejected {
+    Rejected {
+        invalid: InvalidBatch { error, record_errors: Vec::new(), ..invalid },
+        unknown: None,
+    }
+}
+
+fn attempt(batch: &mut BytesMut, rules: &BatchRules, check: Option<&mut RecordCheck>) -> Validated {
+    let Some(check) = check else {
+        return take_valid_batch(batch, rules)
+            .map_err(|invalid| Rejected { invalid, unknown: None });
     };
-    let is_over_limit = |result: &Validated| result.as_ref().is_err_and(|e| e.is_over_limit);
-    if bytes <= SMALL_BYTES {
+    let checked = take_checked_batch(batch, rules, Some(&mut |record| check.check(record)));
+    checked.map_err(|invalid| match check.doubt {
+        Some(Doubt::TimedOut) => retriable(invalid, ErrorCode::RequestTimedOut),
+        Some(Doubt::UnknownSchema) => Rejected { invalid, unknown: Some(std::mem::take(batch)) },
+        None => Rejected { invalid, unknown: None },
+    })
+}
+
+async fn run(
+    broker: &Broker,
+    mut batch: BytesMut,
+    rules: &BatchRules,
+    mut check: Option<Box<RecordCheck>>,
+) -> Validated {
+    let is_costly = check.as_ref().is_some_and(|check| check.is_costly());
+    if !is_costly && !uses_codec(&batch, rules) {
+        return attempt(&mut batch, rules, check.as_deref_mut());
+    }
+    let (rules, bytes, bytes_max) = (*rules, batch.len(), rules.decompression_limit());
+    let mut within = move |limit| {
+        let rules = BatchRules { max_decompressed_bytes: limit, ..rules };
+        attempt(&mut batch, &rules, check.as_deref_mut())
+    };
+    let is_over_limit =
+        |result: &Validated| result.as_ref().is_err_and(|e| e.invalid.is_over_limit);
+    if bytes <= SMALL_BYTES && !is_costly {
         let started = broker.env.clock.monotonic();
-        let result = attempt(SMALL_DECOMPRESSED_BYTES.min(bytes_max));
+        let result = within(SMALL_DECOMPRESSED_BYTES.min(bytes_max));
         match broker.env.clock.monotonic().since(started) > YIELD_AFTER {
             true => tokio::task::yield_now().await,
             false => tokio::task::coop::consume_budget().await,
@@ -76,5 +145,11 @@ async fn with_codec(broker: &Broker, mut batch: BytesMut, rules: &BatchRules) ->
             return result;
         }
     }
-    Box::pin(broker.options.decompression.run(bytes, bytes_max, attempt, is_over_limit)).await
+    Box::pin(broker.options.decompression.run(bytes, bytes_max, within, is_over_limit)).await
+}
+
+/// Whether the batch is compressed, or will be.
+fn uses_codec(batch: &[u8], rules: &BatchRules) -> bool {
+    matches!(rules.compression, TopicCompression::Fixed { codec, .. } if codec != CompressionType::None)
+        || BatchHeader::parse(batch).is_ok_and(|header| header.is_compressed())
 }

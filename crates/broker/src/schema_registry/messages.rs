@@ -1,0 +1,159 @@
+//! Calls to the leader of `_schemas`, which can be this node.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::Bytes;
+use chronik_controller::{RECORD_VERSION, SCHEMAS_LEVEL};
+use chronik_metadata::{FeatureRange, MetadataImage};
+use chronik_peer::Message;
+use chronik_types::internal_topics::SCHEMAS;
+use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicId};
+
+use super::leader;
+use crate::Broker;
+use crate::control::{self, Content, kind};
+
+/// The error for a position at which the log does not end (append), or that it does not contain (read).
+pub(super) const OTHER_RECORDS: ErrorCode = ErrorCode::OffsetOutOfRange;
+/// The longest wait of the leader, for new records or for the replication of a batch. It delays the stop of a leader
+/// that has no successor.
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(2);
+/// The time limit of a call.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Identifies a prefix of the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LogPrefix {
+    /// Zero if there is no topic.
+    pub topic_id: TopicId,
+    pub end: Offset,
+    /// The leader epoch of the offset before `end`.
+    pub last_epoch: LeaderEpoch,
+}
+
+impl LogPrefix {
+    pub fn empty(topic_id: TopicId) -> Self {
+        Self { topic_id, end: Offset::ZERO, last_epoch: LeaderEpoch::NONE }
+    }
+}
+
+/// A request for committed batches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ReadSchemas {
+    /// The records that the sender has.
+    pub after: LogPrefix,
+    /// The leader epoch in the metadata of the sender.
+    pub leader_epoch: LeaderEpoch,
+    /// 0 requests only the offsets.
+    pub max_bytes: u32,
+    /// Whether the leader waits for records if it has no new ones.
+    pub waits: bool,
+}
+
+/// The state of the leader's log after a read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SchemaBatches {
+    /// The records that the sender has with these batches.
+    pub read: LogPrefix,
+    pub leader_epoch: LeaderEpoch,
+    pub log_start: Offset,
+    pub log_end: Offset,
+    /// The last stable offset.
+    pub stable_end: Offset,
+    /// Whether `stable_end` includes all records that earlier leaders have committed.
+    pub is_current: bool,
+    /// Compaction has removed tombstones below this offset.
+    pub purged_end: Offset,
+}
+
+/// The partition of the registry in a metadata image.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Source {
+    pub topic_id: TopicId,
+    /// `None` also if the leader has a release without a registry.
+    pub leader: Option<BrokerId>,
+    pub leader_epoch: LeaderEpoch,
+}
+
+impl Source {
+    /// `None` if the topic does not exist.
+    pub fn of(image: &MetadataImage) -> Option<Self> {
+        let topic = image.topic_named(SCHEMAS)?;
+        let state = topic.partitions.get(0)?;
+        let has_registry =
+            |feature: &FeatureRange| feature.name == RECORD_VERSION && feature.max >= SCHEMAS_LEVEL;
+        let leader = image.broker(state.leader).filter(|one| one.features.iter().any(has_registry));
+        let leader = leader.map(|leader| leader.id);
+        Some(Self { topic_id: topic.id, leader, leader_epoch: state.leader_epoch })
+    }
+
+    /// The same in the committed image of this node.
+    pub fn current(broker: &Broker) -> Option<Self> {
+        Self::of(&broker.committed.borrow().image)
+    }
+
+    /// Reads the batches after a prefix.
+    pub async fn read(
+        self,
+        broker: &Broker,
+        after: LogPrefix,
+        max_bytes: u32,
+        waits: bool,
+    ) -> Result<(SchemaBatches, Bytes), ErrorCode> {
+        let request = ReadSchemas { after, leader_epoch: self.leader_epoch, max_bytes, waits };
+        if self.leader == Some(broker.options.node_id) {
+            return leader::read(broker, request).await;
+        }
+        let response = self.call(broker, (kind::READ_SCHEMAS, &request), None).await?;
+        let state = control::decode_response(kind::SCHEMAS, &response)
+            .unwrap_or(Err(ErrorCode::UnsupportedVersion));
+        Ok((state?, response.payload.concat().into()))
+    }
+
+    /// Appends a batch if the log ends with a prefix, and waits for its replication.
+    pub async fn append(
+        self,
+        broker: &Broker,
+        after: LogPrefix,
+        batch: Bytes,
+    ) -> Result<(), ErrorCode> {
+        if self.leader == Some(broker.options.node_id) {
+            return leader::append(broker, after, &batch).await;
+        }
+        let response = self.call(broker, (kind::APPEND_SCHEMAS, &after), Some(batch)).await?;
+        control::decode_response(kind::APPENDED, &response)
+            .unwrap_or(Err(ErrorCode::UnsupportedVersion))
+    }
+
+    async fn call(
+        self,
+        broker: &Broker,
+        request: (u16, &impl Content),
+        payload: Option<Bytes>,
+    ) -> Result<Message, ErrorCode> {
+        let leader = self.leader.ok_or(ErrorCode::LeaderNotAvailable)?;
+        let deadline = broker.env.clock.monotonic().after(TIMEOUT);
+        let response = control::call(broker.controller.peers(), leader, request, payload, deadline);
+        response.await.map_err(|_| ErrorCode::NetworkException)
+    }
+}
+
+/// Handles the read or append of another node; `None` if the message is malformed.
+pub(crate) async fn handle(broker: &Broker, message: &Message) -> Option<Message> {
+    if message.kind == kind::READ_SCHEMAS {
+        let request = control::decode_request(kind::READ_SCHEMAS, message).ok()?;
+        let (state, payload) = match leader::read(broker, request).await {
+            Ok((state, batches)) => (Ok(state), vec![batches]),
+            Err(error) => (Err(error), Vec::new()),
+        };
+        return Some(control::encode(kind::SCHEMAS, &state, message.version).with_payload(payload));
+    }
+    let after = control::decode_request(kind::APPEND_SCHEMAS, message).ok()?;
+    let [batch] = message.payload.as_slice() else { return None };
+    let appended = leader::append(broker, after, batch).await;
+    if appended == Err(OTHER_RECORDS) {
+        broker.schemas.is_contended.store(true, Ordering::Relaxed);
+    }
+    Some(control::encode(kind::APPENDED, &appended, message.version))
+}
