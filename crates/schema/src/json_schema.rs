@@ -1,56 +1,112 @@
-//! JSON Schema.
+//! JSON Schema, drafts 4 to 2020-12.
+//!
+//! ```text
+//!  text ─► load, resolve ─► Graph ─► validate ─► assertions (the library)
+//!                             └────► shape ─► rules ─► compare
+//! ```
+//!
+//! **Invariants**
+//! - A `$ref` is resolved among texts that are in memory. The library never sees one.
+//! - Only this module applies subschemas, so that each application takes a step of the budget.
 
-use crate::json::Json;
-use crate::limits::Budget;
+mod assertions;
+mod compare;
+mod graph;
+mod keywords;
+mod load;
+mod number;
+mod resolve;
+mod rules;
+mod shape;
+#[cfg(test)]
+mod tests;
+mod validate;
+
+use self::graph::Graph;
+use crate::json::{self, Comments, Json};
+use crate::limits::{Budget, check_output};
 use crate::{Checks, Difference, Error, Policy, Reference};
 
 /// A parsed schema with its references. [`Schema`](crate::Schema) documents the functions.
-pub(crate) enum JsonSchema {}
+pub(crate) struct JsonSchema {
+    canonical: String,
+    title: Option<String>,
+    graph: Graph,
+}
 
 impl JsonSchema {
     pub(crate) fn parse(
-        _text: &str,
-        _references: &[Reference<'_>],
-        _checks: Checks,
-        _budget: &mut Budget,
+        text: &str,
+        references: &[Reference<'_>],
+        checks: Checks,
+        budget: &mut Budget,
     ) -> Result<Self, Error> {
-        Err(Error::invalid("JSON Schema is not supported"))
+        let mut root = json::parse(text, Comments::Rejected)?;
+        let mut documents = Vec::new();
+        for Reference { name, text } in references {
+            budget.spend(text.len() / 8)?;
+            let document = json::parse(text, Comments::Rejected);
+            documents.push((*name, document.map_err(|error| error.in_reference(name))?));
+        }
+        let graph = resolve::graph(&root, &documents, checks, budget)?;
+        root.map_numbers(number::canonical);
+        let title = root.get("title").and_then(Json::as_str).map(str::to_owned);
+        Ok(Self { canonical: root.to_string(), title, graph })
     }
 
     pub(crate) fn canonical(&self) -> String {
-        match *self {}
+        self.canonical.clone()
     }
 
     pub(crate) fn normalized(&self) -> String {
-        match *self {}
+        let Ok(mut root) = json::parse(&self.canonical, Comments::Rejected) else {
+            return self.canonical();
+        };
+        root.sort_keys();
+        root.to_string()
     }
 
-    pub(crate) fn is_equivalent(&self, _other: &Self) -> bool {
-        match *self {}
+    pub(crate) fn is_equivalent(&self, other: &Self) -> bool {
+        self.canonical == other.canonical
+            || (self.canonical.len() == other.canonical.len()
+                && self.normalized() == other.normalized())
     }
 
     pub(crate) fn differences(
         &self,
-        _writer: &Self,
-        _policy: Policy,
-        _budget: &mut Budget,
+        writer: &Self,
+        policy: Policy,
+        budget: &mut Budget,
     ) -> Result<Vec<Difference>, Error> {
-        match *self {}
+        compare::differences(&writer.graph, &self.graph, policy, budget)
     }
 
     pub(crate) fn record_name(&self) -> Option<String> {
-        match *self {}
+        self.title.clone()
     }
 
-    pub(crate) fn decode(&self, _bytes: &[u8]) -> Result<String, Error> {
-        match *self {}
+    /// The payload describes itself, so one that breaks the schema is readable too.
+    pub(crate) fn decode(&self, bytes: &[u8]) -> Result<String, Error> {
+        let text = parse_payload(bytes)?.to_string();
+        check_output(text.len())?;
+        Ok(text)
     }
 
-    pub(crate) fn validate(&self, _bytes: &[u8]) -> Result<(), Error> {
-        match *self {}
+    pub(crate) fn validate(&self, bytes: &[u8]) -> Result<(), Error> {
+        validate::check(&self.graph, &parse_payload(bytes)?)
     }
 
-    pub(crate) fn encode(&self, _value: &Json) -> Result<Vec<u8>, Error> {
-        match *self {}
+    pub(crate) fn encode(&self, value: &Json) -> Result<Vec<u8>, Error> {
+        validate::check(&self.graph, value)?;
+        let text = value.to_string();
+        check_output(text.len())?;
+        Ok(text.into_bytes())
     }
+}
+
+fn parse_payload(bytes: &[u8]) -> Result<Json, Error> {
+    let text = std::str::from_utf8(bytes).map_err(|error| {
+        Error::invalid(format!("the payload is not UTF-8 at byte {}", error.valid_up_to()))
+    })?;
+    json::parse(text, Comments::Rejected)
 }
