@@ -5,6 +5,7 @@
 mod avro;
 mod difference;
 mod error;
+mod field_names;
 pub mod framing;
 pub mod json;
 mod json_schema;
