@@ -1,5 +1,23 @@
 //! The decision of a request: its response, and the records that it appends.
 
+mod access;
+mod batch;
+mod candidate;
+mod compatibility;
+mod delete;
+mod list;
+mod read;
+mod register;
+mod settings;
+
+use std::borrow::Cow;
+
+use chronik_types::internal_topics::SCHEMAS;
+use serde::Serialize;
+use serde_json::json;
+
+pub(crate) use self::access::Reader;
+use crate::request::{Parameters, Route};
 use crate::{Error, Record, Request, Response, Right, Rights, SchemaCache, SchemaImage, code};
 
 /// All that a decision depends on, beside the image and the request.
@@ -62,11 +80,123 @@ pub struct Change {
 
 /// Decides a request. The result depends only on the arguments, not on the content of the cache.
 #[must_use]
-pub fn decide(
-    _image: &SchemaImage,
-    _request: &Request,
-    _environment: &Environment<'_>,
-) -> Decision {
-    let response = Error::new(code::UNKNOWN_ROUTE, "HTTP 404 Not Found").into();
-    Decision { response, records: Vec::new(), change: None, denied: None }
+pub fn decide(image: &SchemaImage, request: &Request, environment: &Environment<'_>) -> Decision {
+    let Request { route, scope, parameters } = request;
+    let reader = Reader { image, rights: environment.rights };
+    let outcome = Decider { image, reader, environment, parameters }.dispatch(route, scope);
+    let is_check = matches!(route, Route::Check(..));
+    let is_final = environment.is_current
+        || match &outcome {
+            Ok(decision) => decision.records.is_empty() && !is_check,
+            Err(failure) => matches!(failure, Failure::Denied(_)),
+        };
+    match outcome {
+        _ if !is_final => Response::from(outdated()).into(),
+        Ok(decision) => decision,
+        Err(Failure::Error(error)) => Response::from(error).into(),
+        Err(Failure::Denied(right)) => denial(format!("This needs {right}."), right),
+        Err(Failure::Unreadable(what, right)) => {
+            denial(format!("Reading {what} needs DESCRIBE on the topic of its subject."), right)
+        }
+    }
+}
+
+fn outdated() -> Error {
+    let message = format!(
+        "The leader of the topic {SCHEMAS} does not respond, so this node can lack recent changes. \
+         Try again."
+    );
+    Error::new(code::UNKNOWN_LEADER, message)
+}
+
+fn denial(reason: String, right: Right) -> Decision {
+    let error = Error::new(code::DENIED, format!("Access denied. {reason}"));
+    Decision { denied: Some(right), ..Response::from(error).into() }
+}
+
+impl From<Response> for Decision {
+    fn from(response: Response) -> Self {
+        Self { response, records: Vec::new(), change: None, denied: None }
+    }
+}
+
+/// A request that ends with an error.
+#[derive(Debug)]
+pub(crate) enum Failure {
+    Error(Error),
+    Denied(Right),
+    /// The client has no right to this schema, neither through a subject nor through a referrer.
+    /// Later records can give it one. The response does not name the subject.
+    Unreadable(String, Right),
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self::Error(error)
+    }
+}
+
+type Outcome = Result<Decision, Failure>;
+
+fn respond(body: &impl Serialize) -> Outcome {
+    Ok(Response::json(body).into())
+}
+
+/// The inputs of one decision. Each module adds the methods of its routes.
+#[derive(Clone, Copy)]
+struct Decider<'a> {
+    image: &'a SchemaImage,
+    reader: Reader<'a>,
+    environment: &'a Environment<'a>,
+    parameters: &'a Parameters,
+}
+
+impl Decider<'_> {
+    fn dispatch(&self, route: &Route, scope: &str) -> Outcome {
+        // Settings belong to the alias itself; versions and rights are those of its subject.
+        let subject = || -> Cow<'_, str> { self.image.resolve_alias(scope) };
+        match route {
+            Route::Root => respond(&json!({})),
+            Route::Types => respond(&["JSON", "PROTOBUF", "AVRO"]),
+            Route::ClusterId => {
+                let clusters = json!({
+                    "kafka-cluster": self.environment.cluster_id,
+                    "schema-registry-cluster": "schema-registry",
+                });
+                respond(&json!({"scope": {"path": [], "clusters": clusters}, "id": ""}))
+            }
+            Route::ServerVersion => {
+                respond(&json!({"version": env!("CARGO_PKG_VERSION"), "commitId": ""}))
+            }
+            Route::Deployment => respond(&json!({"attributes": []})),
+            Route::Adopt => {
+                Err(Error::new(code::NOT_PERMITTED, "Only a broker can adopt the topic.").into())
+            }
+            Route::ListSubjects => self.list_subjects(scope),
+            Route::ListVersions => self.list_versions(&subject()),
+            Route::GetVersion(version, shape) => self.get_version(&subject(), *version, *shape),
+            Route::ListReferrers(version) => self.list_referrers(&subject(), *version),
+            Route::GetByMetadata => self.get_by_metadata(&subject()),
+            Route::Register(body) => self.register(&subject(), body),
+            Route::LookUp(body) => self.look_up(&subject(), body),
+            Route::Check(version, body) => self.check(&subject(), *version, body),
+            Route::DeleteSubject => self.delete_subject(&subject()),
+            Route::DeleteVersion(version) => self.delete_version(&subject(), *version),
+            Route::ListSchemas => self.list_schemas(scope),
+            Route::GetById(id, shape) => self.get_by_id(*id, &subject(), *shape),
+            Route::ListSubjectsOfId(id) => self.list_subjects_of_id(*id, &subject()),
+            Route::ListVersionsOfId(id) => self.list_versions_of_id(*id, &subject()),
+            Route::GetByGuid(guid) => self.get_by_guid(*guid),
+            Route::ListIdsOfGuid(guid) => self.list_ids_of_guid(*guid),
+            Route::GetConfig => self.get_config(scope),
+            Route::SetConfig(update) => self.set_config(scope, update),
+            Route::DeleteConfig => self.delete_config(scope),
+            Route::GetMode => self.get_mode(scope),
+            Route::SetMode(mode) => self.set_mode(scope, *mode),
+            Route::DeleteMode => self.delete_mode(scope),
+            Route::ListContexts => self.list_contexts(),
+            Route::DeleteContext => self.delete_context(scope),
+            Route::ListAssociations(associated) => self.list_associations(associated, &subject()),
+        }
+    }
 }

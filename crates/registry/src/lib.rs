@@ -1,6 +1,6 @@
 //! The schema registry: its records, their image and the decisions of requests; pure.
 //!
-//! A driver replays the topic [`TOPIC`] into a [`SchemaImage`], and serves a request in these steps:
+//! A driver replays the topic `_schemas` into a [`SchemaImage`], and serves a request in these steps:
 //!
 //! 1. [`Request::parse`].
 //! 2. Unless [`Request::is_local`], wait until the image is current.
@@ -13,18 +13,21 @@ pub mod api;
 mod cache;
 mod decision;
 mod image;
+mod mutations;
 mod record;
 mod request;
 mod response;
 mod rights;
+mod stored;
+mod subject;
+#[cfg(test)]
+mod tests;
 
 pub use cache::SchemaCache;
 pub use decision::{Change, Decision, Environment, Limits, decide};
-pub use image::{Counts, SchemaImage, StoredSchema};
+pub use image::{Counts, SchemaImage};
 pub use record::Record;
 pub use request::{REQUEST_BYTES_MAX, Request};
 pub use response::{Error, Response, code};
 pub use rights::{ALL_RIGHTS, Operation, Right, Rights};
-
-/// The topic of the registry.
-pub const TOPIC: &str = "_schemas";
+pub use stored::StoredSchema;

@@ -1,6 +1,10 @@
 //! Responses and errors of the REST API.
 
+use std::fmt::Display;
+
 use serde::{Deserialize, Serialize};
+
+use crate::api::Reference;
 
 /// The values of `error_code`. The first three digits are the HTTP status.
 pub mod code {
@@ -85,6 +89,26 @@ impl Error {
     #[must_use]
     pub fn status(&self) -> u16 {
         u16::try_from(if self.code < 1000 { self.code } else { self.code / 100 }).unwrap_or(500)
+    }
+
+    pub(crate) fn subject_not_found(subject: &str) -> Self {
+        Self::new(code::SUBJECT_NOT_FOUND, format!("Subject '{subject}' not found."))
+    }
+
+    pub(crate) fn schema_not_found(id: impl Display) -> Self {
+        Self::new(code::SCHEMA_NOT_FOUND, format!("Schema {id} not found"))
+    }
+
+    pub(crate) fn invalid_schema(cause: impl Display) -> Self {
+        Self::new(code::INVALID_SCHEMA, format!("Invalid schema: {cause}"))
+    }
+
+    pub(crate) fn missing_reference(subject: &str, reference: &Reference) -> Self {
+        let Reference { name, version, .. } = reference;
+        Self::invalid_schema(format!(
+            "the reference '{name}' needs version {version} of the subject '{subject}', which does \
+             not exist or is deleted"
+        ))
     }
 }
 

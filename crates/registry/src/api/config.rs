@@ -89,7 +89,7 @@ named! {
     ReadWrite = "READWRITE",
     /// No changes.
     ReadOnly = "READONLY",
-    /// No changes, whatever the modes of the subjects are.
+    /// An older name for no changes.
     ReadOnlyOverride = "READONLY_OVERRIDE",
     /// Schemas arrive with their IDs and versions.
     Import = "IMPORT",
@@ -123,7 +123,7 @@ pub struct Config {
     /// Whether the checks for new schemas apply. They do by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub validate_new_schemas: Option<bool>,
-    /// Whether rules are validated.
+    /// Confluent's switch for checking the expressions of rules. It is only stored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub validate_rules: Option<bool>,
     /// The compatibility level.
@@ -160,5 +160,31 @@ impl Config {
             fields.insert("compatibility".to_owned(), level);
         }
         body
+    }
+
+    /// This configuration with the fields that `update` has. An empty text removes a field.
+    pub(crate) fn updated(self, update: Self) -> Self {
+        let text = |new: Option<String>, old| new.or(old).filter(|text| !text.is_empty());
+        Self {
+            alias: text(update.alias, self.alias),
+            alias_for_deks: text(update.alias_for_deks, self.alias_for_deks),
+            normalize: update.normalize.or(self.normalize),
+            validate_fields: update.validate_fields.or(self.validate_fields),
+            validate_new_schemas: update.validate_new_schemas.or(self.validate_new_schemas),
+            validate_rules: update.validate_rules.or(self.validate_rules),
+            compatibility_level: update.compatibility_level.or(self.compatibility_level),
+            compatibility_policy: update.compatibility_policy.or(self.compatibility_policy),
+            compatibility_group: text(update.compatibility_group, self.compatibility_group),
+            default_metadata: update.default_metadata.or(self.default_metadata),
+            override_metadata: update.override_metadata.or(self.override_metadata),
+            default_rule_set: update.default_rule_set.or(self.default_rule_set),
+            override_rule_set: update.override_rule_set.or(self.override_rule_set),
+        }
+    }
+
+    /// Whether it adds metadata or rules to new versions.
+    pub(crate) fn adds_to_versions(&self) -> bool {
+        [&self.default_metadata, &self.override_metadata].iter().any(|it| it.is_some())
+            || [&self.default_rule_set, &self.override_rule_set].iter().any(|it| it.is_some())
     }
 }

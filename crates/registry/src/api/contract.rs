@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
 
 use super::or_default;
+use crate::{Error, code};
 
 /// Properties of a schema and tags of its fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -14,7 +16,7 @@ pub struct Metadata {
     #[serde(deserialize_with = "or_default", skip_serializing_if = "BTreeMap::is_empty")]
     pub tags: BTreeMap<String, BTreeSet<String>>,
     /// Any names and values.
-    #[serde(deserialize_with = "or_default", skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(deserialize_with = "texts", skip_serializing_if = "BTreeMap::is_empty")]
     pub properties: BTreeMap<String, String>,
     /// The names of the properties that are confidential.
     #[serde(deserialize_with = "or_default", skip_serializing_if = "BTreeSet::is_empty")]
@@ -63,7 +65,7 @@ pub struct Rule {
     #[serde(deserialize_with = "or_default", skip_serializing_if = "BTreeSet::is_empty")]
     pub tags: BTreeSet<String>,
     /// Parameters of the executor.
-    #[serde(deserialize_with = "or_default", skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(deserialize_with = "texts", skip_serializing_if = "BTreeMap::is_empty")]
     pub params: BTreeMap<String, String>,
     /// The expression.
     #[serde(deserialize_with = "or_default", skip_serializing_if = "String::is_empty")]
@@ -77,4 +79,109 @@ pub struct Rule {
     /// Whether clients skip it.
     #[serde(deserialize_with = "or_default")]
     pub disabled: bool,
+}
+
+impl Metadata {
+    /// This metadata with the entries of `upper` in place of its own.
+    pub(crate) fn overlaid(mut self, upper: Self) -> Self {
+        self.tags.extend(upper.tags);
+        self.properties.extend(upper.properties);
+        self.sensitive.extend(upper.sensitive);
+        self
+    }
+}
+
+impl RuleSet {
+    pub(crate) fn rules(&self) -> impl Iterator<Item = &Rule> {
+        self.migration_rules.iter().chain(&self.domain_rules).chain(&self.encoding_rules)
+    }
+
+    /// These rules, except those with a name in `upper`, followed by those of `upper`.
+    pub(crate) fn overlaid(self, upper: Self) -> Self {
+        let overlay = |mut lower: Vec<Rule>, upper: Vec<Rule>| {
+            let names: BTreeSet<_> = upper.iter().map(|rule| rule.name.clone()).collect();
+            lower.retain(|rule| !names.contains(&rule.name));
+            [lower, upper].concat()
+        };
+        Self {
+            migration_rules: overlay(self.migration_rules, upper.migration_rules),
+            domain_rules: overlay(self.domain_rules, upper.domain_rules),
+            encoding_rules: overlay(self.encoding_rules, upper.encoding_rules),
+            enable_at: upper.enable_at.or(self.enable_at),
+        }
+    }
+
+    /// Fills in the defaults of a request, and rejects what clients could not read.
+    pub(crate) fn complete(&mut self) -> Result<(), Error> {
+        const MIGRATION: &[&str] = &["UPGRADE", "DOWNGRADE", "UPDOWN"];
+        const OTHER: &[&str] = &["WRITE", "READ", "WRITEREAD"];
+        let invalid = |cause| Error::new(code::INVALID_RULES, format!("Invalid rules: {cause}."));
+        self.enable_at.take_if(|place| place.is_empty());
+        if !matches!(
+            self.enable_at.as_deref(),
+            None | Some("ALL" | "CLIENT" | "GATEWAY" | "SERVER" | "NONE")
+        ) {
+            return Err(invalid(
+                "enableAt must be ALL, CLIENT, GATEWAY, SERVER or NONE".to_owned(),
+            ));
+        }
+        let mut names = BTreeSet::new();
+        for (rules, modes) in [
+            (&mut self.migration_rules, MIGRATION),
+            (&mut self.domain_rules, OTHER),
+            (&mut self.encoding_rules, OTHER),
+        ] {
+            for rule in rules {
+                let is_unique = names.insert(rule.name.clone());
+                let fault =
+                    if is_unique { rule.complete(modes) } else { Some("a unique name".into()) };
+                if let Some(needed) = fault {
+                    return Err(invalid(format!("the rule '{:.256}' needs {needed}", rule.name)));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Rule {
+    /// Fills in the defaults, and returns what an invalid rule needs.
+    fn complete(&mut self, modes: &[&str]) -> Option<String> {
+        for (field, default) in [(&mut self.kind, "TRANSFORM"), (&mut self.mode, "WRITEREAD")] {
+            if field.is_empty() {
+                field.push_str(default);
+            }
+        }
+        let is_name = self.name.starts_with(|c: char| c.is_alphabetic() || c == '_')
+            && self.name.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '-')
+            && self.name.chars().count() <= 256;
+        let has_two_actions = self.on_success.contains(',') || self.on_failure.contains(',');
+        Some(if !is_name {
+            "a name of at most 256 letters, digits, _ and - that begins with a letter or _".into()
+        } else if self.executor.is_empty() {
+            "a type".into()
+        } else if !matches!(self.kind.as_str(), "TRANSFORM" | "CONDITION") {
+            "the kind TRANSFORM or CONDITION".into()
+        } else if !modes.contains(&self.mode.as_str()) {
+            format!("one of the modes {}", modes.join(", "))
+        } else if has_two_actions && !matches!(self.mode.as_str(), "WRITEREAD" | "UPDOWN") {
+            "the mode WRITEREAD or UPDOWN for two actions".into()
+        } else {
+            return None;
+        })
+    }
+}
+
+/// A map of texts. Numbers and booleans count as their text, and null values are omitted.
+fn texts<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String, String>, D::Error> {
+    let values: BTreeMap<String, Value> = or_default(deserializer)?;
+    let texts = values.into_iter().filter_map(|(name, value)| match value {
+        Value::Null => None,
+        Value::String(text) => Some(Ok((name, text))),
+        Value::Bool(_) | Value::Number(_) => Some(Ok((name, value.to_string()))),
+        Value::Array(_) | Value::Object(_) => {
+            Some(Err(serde::de::Error::custom(format!("the value of '{name}' must be a string"))))
+        }
+    });
+    texts.collect()
 }

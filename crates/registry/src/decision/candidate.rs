@@ -1,0 +1,168 @@
+//! The schema in a request, and the versions that are equal to it.
+
+use std::sync::Arc;
+
+use chronik_schema::Checks;
+use chronik_schema::limits::REFERENCES_MAX;
+
+use super::{Decider, Failure};
+use crate::api::{Config, Metadata, RuleSet, SchemaBody};
+use crate::cache::Parsed;
+use crate::image::Version;
+use crate::request::Selector;
+use crate::{Error, StoredSchema, subject};
+
+/// The metadata property with the number of its version. It lets one text have several versions.
+pub(super) const VERSION_PROPERTY: &str = "confluent:version";
+
+/// The schema of a request, as it would be stored.
+#[derive(Clone)]
+pub(super) struct Candidate {
+    pub(super) stored: Arc<StoredSchema>,
+    pub(super) parsed: Parsed,
+    /// The error of the checks for new schemas. An existing version need not pass them.
+    pub(super) rejection: Option<Error>,
+}
+
+impl Candidate {
+    /// The candidate with the metadata and rules that it gets as a new version: its own or else
+    /// those of the latest version, between the defaults and the overrides.
+    pub(super) fn inherit(&self, subject: &str, config: &Config, latest: Option<&Version>) -> Self {
+        let latest = latest.map(|version| &version.schema);
+        let inherited = latest.and_then(|schema| without_version(schema.metadata()));
+        let metadata = self.stored.metadata().cloned().or(inherited);
+        let rule_set = self.stored.rule_set().or(latest.and_then(|it| it.rule_set())).cloned();
+        let metadata =
+            [config.default_metadata.clone(), metadata, config.override_metadata.clone()];
+        let rule_set =
+            [config.default_rule_set.clone(), rule_set, config.override_rule_set.clone()];
+        self.with(subject, |body| {
+            body.metadata = metadata.into_iter().flatten().reduce(Metadata::overlaid);
+            body.rule_set = rule_set.into_iter().flatten().reduce(RuleSet::overlaid);
+        })
+    }
+
+    /// The candidate with other metadata or rules.
+    pub(super) fn with(&self, subject: &str, change: impl FnOnce(&mut SchemaBody)) -> Self {
+        let mut body = self.stored.to_body();
+        change(&mut body);
+        Self { stored: stored(subject, body), ..self.clone() }
+    }
+}
+
+pub(super) fn stored(subject: &str, body: SchemaBody) -> Arc<StoredSchema> {
+    Arc::new(StoredSchema::new(subject::context_of(subject), body))
+}
+
+impl<'a> Decider<'a> {
+    /// The schema as it was sent, with the numbers of its references. All of them are readable.
+    pub(super) fn sent(
+        &self,
+        subject: &str,
+        body: &SchemaBody,
+    ) -> Result<Arc<StoredSchema>, Failure> {
+        let mut body = body.clone();
+        if body.schema.trim().is_empty() {
+            return Err(Error::invalid_schema("the field schema is empty").into());
+        }
+        if body.references.len() > REFERENCES_MAX {
+            let cause = format!("it has more than {REFERENCES_MAX} references");
+            return Err(Error::invalid_schema(cause).into());
+        }
+        for reference in &mut body.references {
+            if reference.name.is_empty() {
+                return Err(Error::invalid_schema("a reference has no name").into());
+            }
+            let target = subject::qualify(subject::context_of(subject), &reference.subject);
+            let number = reference.version;
+            let selector = if number == -1 { Selector::Latest } else { Selector::Number(number) };
+            let version = self.reader.version(&target, selector)?;
+            let version = version.ok_or_else(|| Error::missing_reference(&target, reference))?;
+            reference.version = version.number;
+        }
+        Ok(stored(subject, body))
+    }
+
+    pub(super) fn normalizes(&self, config: &Config) -> bool {
+        self.parameters.normalize || config.normalize == Some(true)
+    }
+
+    /// Parses the schema, and gives it its canonical or normalized text.
+    pub(super) fn candidate(
+        &self,
+        subject: &str,
+        sent: &Arc<StoredSchema>,
+        config: &Config,
+    ) -> Result<Candidate, Error> {
+        let checked = (config.validate_new_schemas != Some(false))
+            .then(|| self.image.parse_with(sent, Checks::New, self.environment.cache));
+        let (parsed, rejection) = match checked {
+            Some(Ok(parsed)) => (parsed, None),
+            Some(Err(error)) => (self.parse(sent).map_err(|_| error.clone())?, Some(error)),
+            None => (self.parse(sent)?, None),
+        };
+        let mut body = sent.to_body();
+        if self.normalizes(config) {
+            body.schema = parsed.schema.normalized();
+            body.references.sort_by(|a, b| (&a.subject, a.version).cmp(&(&b.subject, b.version)));
+            body.references.dedup();
+        } else {
+            body.schema = parsed.schema.canonical();
+        }
+        // Comparisons use the text that is stored, as they will when it is an earlier version.
+        let stored = stored(subject, body);
+        Ok(Candidate { parsed: self.parse(&stored)?, stored, rejection })
+    }
+
+    pub(super) fn parse(&self, schema: &Arc<StoredSchema>) -> Result<Parsed, Error> {
+        self.image.parse_with(schema, Checks::None, self.environment.cache)
+    }
+
+    /// The first version that has exactly the sent text. This needs no parser, so it also finds a
+    /// copied version that ours rejects.
+    pub(super) fn find_verbatim(
+        &self,
+        mut versions: impl Iterator<Item = &'a Version>,
+        sent: &StoredSchema,
+        config: &Config,
+    ) -> Option<&'a Version> {
+        versions.find(|version| version.schema.is_same(sent)).filter(|_| !self.normalizes(config))
+    }
+
+    /// The first version with the candidate's GUID, or else the first with another spelling of it.
+    pub(super) fn find_equal(
+        &self,
+        mut versions: impl Iterator<Item = &'a Version> + Clone,
+        candidate: &Candidate,
+    ) -> Option<&'a Version> {
+        let new = &candidate.stored;
+        let is_equivalent = |version: &&Version| {
+            let old = &version.schema;
+            new.schema_type() == old.schema_type()
+                && (new.references().is_empty() || new.references() == old.references())
+                && new.rule_set() == old.rule_set()
+                && has_metadata_of(new, version)
+                && self
+                    .parse(old)
+                    .is_ok_and(|old| candidate.parsed.schema.is_equivalent(&old.schema))
+        };
+        versions.clone().find(|it| it.schema.is_same(new)).or_else(|| versions.find(is_equivalent))
+    }
+}
+
+/// Whether the metadata is equal, apart from a version property that only one of both has.
+fn has_metadata_of(new: &StoredSchema, version: &Version) -> bool {
+    let old = &version.schema;
+    let rest = |schema: &StoredSchema| without_version(schema.metadata()).unwrap_or_default();
+    match (new.property(VERSION_PROPERTY), old.property(VERSION_PROPERTY)) {
+        (None, Some(_)) => rest(new) == rest(old),
+        (Some(number), None) => number.parse() == Ok(version.number) && rest(new) == rest(old),
+        _ => new.metadata() == old.metadata(),
+    }
+}
+
+fn without_version(metadata: Option<&Metadata>) -> Option<Metadata> {
+    let mut metadata = metadata?.clone();
+    let had_version = metadata.properties.remove(VERSION_PROPERTY).is_some();
+    (!had_version || metadata != Metadata::default()).then_some(metadata)
+}

@@ -1,0 +1,230 @@
+//! The registration and the import of a version.
+
+use std::sync::Arc;
+
+use chronik_schema::Format;
+
+use super::batch::{Batch, title};
+use super::candidate::{self, Candidate, VERSION_PROPERTY};
+use super::{Change, Decider, Outcome};
+use crate::api::{Config, Mode, SchemaBody};
+use crate::image::Version;
+use crate::record::{Key, Value};
+use crate::{Error, Operation, Response, Right, StoredSchema, code, subject};
+
+/// A version that is about to be written.
+struct Addition {
+    number: i32,
+    id: i32,
+    schema: Arc<StoredSchema>,
+}
+
+impl Decider<'_> {
+    pub(super) fn register(&self, subject: &str, body: &SchemaBody) -> Outcome {
+        // An alias can name any subject.
+        subject::check_subject(subject)?;
+        let mode = self.image.effective_mode(subject);
+        if let (Mode::Import, Some(id)) = (mode, body.id) {
+            return self.import(subject, id, body);
+        }
+        if !self.reader.may_describe(subject) {
+            self.reader.require(Operation::Write, subject)?;
+        }
+        let config = self.image.effective_config(subject);
+        let latest = self.image.latest(subject);
+        let sent = match latest {
+            // A request without a text changes the metadata or rules of the latest version.
+            Some(latest) if body.schema.trim().is_empty() => {
+                let (metadata, rule_set) = (body.metadata.clone(), body.rule_set.clone());
+                candidate::stored(
+                    subject,
+                    SchemaBody { metadata, rule_set, ..latest.schema.to_body() },
+                )
+            }
+            _ => self.sent(subject, body)?,
+        };
+        // Some clients send 0 for no ID.
+        let id = body.id.filter(|id| *id > 0);
+        let live = self.image.newest_first(subject, false);
+        let live = live.take(if body.version == Some(-1) { 1 } else { usize::MAX }).filter(|it| {
+            id.is_none_or(|id| id == it.id) && body.version.is_none_or(|n| n < 0 || n == it.number)
+        });
+        let as_sent = live.clone().take(if config.adds_to_versions() { 0 } else { usize::MAX });
+        if let Some(version) = self.find_verbatim(as_sent.clone(), &sent, &config) {
+            return self.existing(version);
+        }
+        let plain = self.candidate(subject, &sent, &config)?;
+        let candidate = plain.inherit(subject, &config, latest);
+        let is_changed = config.adds_to_versions() || !candidate.stored.is_same(&plain.stored);
+        let equal = self.find_equal(as_sent, &plain);
+        if let Some(version) =
+            equal.or_else(|| self.find_equal(live.filter(|_| is_changed), &candidate))
+        {
+            return self.existing(version);
+        }
+        let right = self.reader.require(Operation::Write, subject)?;
+        let batch = self.batch_in(subject)?;
+        let refusal = match (mode, id) {
+            (Mode::Import, _) => "is in import mode. Send an id, or set the mode READWRITE",
+            (_, Some(_)) => "is not in import mode. Send no id, or set the mode IMPORT",
+            (_, None) => {
+                let addition = self.admit(subject, body.version, candidate, &config)?;
+                return self.add(batch, subject, &addition, right, "registered");
+            }
+        };
+        Err(Error::new(code::NOT_PERMITTED, format!("{} {refusal}.", title(subject))).into())
+    }
+
+    /// Checks a new version, and gives it its number and ID.
+    fn admit(
+        &self,
+        subject: &str,
+        requested: Option<i32>,
+        mut candidate: Candidate,
+        config: &Config,
+    ) -> Result<Addition, Error> {
+        self.check_new(&candidate)?;
+        let earlier = self.image.newest_first(subject, false);
+        let reasons = self.incompatibilities(&candidate, earlier, config)?;
+        if !reasons.is_empty() {
+            let message = format!(
+                "Schema being registered is incompatible with an earlier schema for subject \
+                 \"{subject}\", details: [{}]",
+                reasons.join(", ")
+            );
+            return Err(Error::new(code::INCOMPATIBLE, message));
+        }
+        let number = self.next_number(subject)?;
+        if let Some(requested) = requested.filter(|it| *it > 0 && *it != number) {
+            let cause = format!("the next version of the subject is {number}, not {requested}");
+            return Err(Error::invalid_schema(cause));
+        }
+        let is_numbered = |schema: &StoredSchema| schema.property(VERSION_PROPERTY).is_some();
+        if requested.is_some()
+            || is_numbered(&candidate.stored)
+            || self.image.latest(subject).is_some_and(|latest| is_numbered(&latest.schema))
+        {
+            candidate = candidate.with(subject, |body| {
+                let properties = &mut body.metadata.get_or_insert_default().properties;
+                properties.insert(VERSION_PROPERTY.to_owned(), number.to_string());
+            });
+        }
+        let (id, schema) = self.assign_id(subject, candidate.stored)?;
+        Ok(Addition { number, id, schema })
+    }
+
+    /// The ID that the schema had in this subject or has in the context, or else the next one.
+    fn assign_id(
+        &self,
+        subject: &str,
+        schema: Arc<StoredSchema>,
+    ) -> Result<(i32, Arc<StoredSchema>), Error> {
+        let Some(context) = self.image.context(subject::context_of(subject)) else {
+            return Ok((1, schema));
+        };
+        let own = self.image.newest_first(subject, true).map(|it| (it.id, &it.schema));
+        let others = context.ids_of(schema.guid()).filter_map(|id| Some((id, context.schema(id)?)));
+        if let Some((id, stored)) = own.chain(others).find(|(_, it)| it.is_same(&schema)) {
+            return Ok((id, stored.clone()));
+        }
+        let message = "The context has used its last ID. Register the schema in another context.";
+        let id = context.highest_id().checked_add(1);
+        Ok((id.ok_or_else(|| Error::new(code::NOT_PERMITTED, message))?, schema))
+    }
+
+    fn next_number(&self, subject: &str) -> Result<i32, Error> {
+        let last = self.image.versions(subject).last().map_or(0, |version| version.number);
+        let message = "The subject has used its last version. Register under another subject.";
+        last.checked_add(1).ok_or_else(|| Error::new(code::NOT_PERMITTED, message))
+    }
+
+    /// Stores a version with its ID and number, and with its text as it was sent.
+    fn import(&self, subject: &str, id: i32, body: &SchemaBody) -> Outcome {
+        let right = self.reader.require(Operation::AlterConfigs, "")?;
+        let mut schema = self.sent(subject, body)?;
+        let parsed = self.parse(&schema)?.schema;
+        let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
+        if parsed.format() == Format::Protobuf && schema.text().trim().bytes().all(is_base64) {
+            // Clients expect text, not a descriptor.
+            let body = SchemaBody { schema: parsed.canonical(), ..schema.to_body() };
+            schema = candidate::stored(subject, body);
+        }
+        let refuse = |message: String| Err(Error::new(code::NOT_PERMITTED, message).into());
+        match self.image.context(subject::context_of(subject)).and_then(|it| it.schema(id)) {
+            Some(stored) if stored.is_same(&schema) => schema = stored.clone(),
+            Some(_) => {
+                return refuse(format!(
+                    "ID {id} belongs to another schema. Import into an empty context, or delete \
+                     that schema permanently."
+                ));
+            }
+            None => {}
+        }
+        let present = match body.version.filter(|number| *number > 0) {
+            Some(number) => self.image.version(subject, number),
+            None => self.image.newest_first(subject, false).find(|version| version.id == id),
+        };
+        let number = match (present, body.version) {
+            (Some(&Version { number, id: other, .. }), _) if other != id => {
+                return refuse(format!(
+                    "Version {number} of the subject '{subject}' has ID {other}, not {id}. Delete \
+                     it permanently first."
+                ));
+            }
+            (Some(version), _) if !version.is_deleted => return self.existing(version),
+            (_, Some(number @ 1..)) => number,
+            _ => self.next_number(subject)?,
+        };
+        self.add(
+            self.batch_in(subject)?,
+            subject,
+            &Addition { number, id, schema },
+            right,
+            "imported",
+        )
+    }
+
+    fn add(
+        &self,
+        mut batch: Batch,
+        subject: &str,
+        addition: &Addition,
+        right: Right,
+        verb: &str,
+    ) -> Outcome {
+        let &Addition { number, id, ref schema } = addition;
+        let context = subject::context_of(subject);
+        if !context.is_empty() && !self.image.contains(&Key::Context(context.into())) {
+            batch.put(&Key::Context(context.into()), &Value::Context);
+        }
+        let value = Value::Schema { id, is_deleted: false, schema: schema.clone() };
+        batch.put(&Key::Schema(subject.into(), number), &value);
+        // The new version takes the place of deleted ones with its ID. An import copies those too.
+        for old in self.image.versions(subject) {
+            if old.is_deleted
+                && old.id == id
+                && self.image.effective_mode(subject) != Mode::Import
+                && self.image.referrers(subject, old.number).next().is_none()
+            {
+                batch.delete(&Key::Schema(subject.into(), old.number));
+            }
+        }
+        let description = format!("{verb} version {number} with ID {id}");
+        let change = Change { right, subject: subject.to_owned(), description };
+        self.commit(batch, change, self.registration(number, id, schema)?)
+    }
+
+    fn existing(&self, version: &Version) -> Outcome {
+        Ok(self.registration(version.number, version.id, &version.schema)?.into())
+    }
+
+    fn registration(
+        &self,
+        number: i32,
+        id: i32,
+        schema: &Arc<StoredSchema>,
+    ) -> Result<Response, Error> {
+        let body = SchemaBody { version: Some(number), id: Some(id), ..schema.to_body() };
+        Ok(Response::json(&self.present(schema, body)?))
+    }
+}

@@ -1,0 +1,58 @@
+//! The parts of the registry that depend on the format of a schema.
+
+use super::*;
+
+const REGISTER: &str = "POST /subjects/s/versions";
+
+fn protobuf(text: &str) -> Value {
+    json!({"schemaType": "PROTOBUF", "schema": text})
+}
+
+fn json_schema(schema: Value) -> Value {
+    json!({"schemaType": "JSON", "schema": schema.to_string()})
+}
+
+#[test]
+fn protobuf_arrives_as_text_or_descriptor_and_is_stored_as_text() {
+    let mut r = Registry::new();
+    let response = r.send(REGISTER, protobuf("syntax=\"proto3\"; message A{int32 a=1;}"));
+    assert_eq!(response["guid"], "05d11e3e-8216-7752-10e2-4d2a5c4aa4d6");
+    let serialized = r.ok("GET /schemas/ids/1?format=serialized");
+    assert_eq!(serialized["guid"], response["guid"]);
+    let descriptor = protobuf(serialized["schema"].as_str().unwrap());
+    assert_eq!(r.register("s", descriptor.clone()), (1, 1));
+    r.send("PUT /mode/t", json!({"mode": "IMPORT"}));
+    let imported = r.send("POST /subjects/t/versions", with(descriptor, json!({"id": 9})));
+    assert_eq!(imported["schema"], response["schema"]);
+    r.rejects(REGISTER, avro(&[]), 40901);
+}
+
+#[test]
+fn the_policy_applies_to_json_schemas() {
+    let mut r = Registry::new();
+    let object = |properties| json_schema(json!({"type": "object", "properties": properties}));
+    r.register("s", object(json!({"a": {"type": "string"}})));
+    let more = object(json!({"a": {"type": "string"}, "b": {"type": "string"}}));
+    r.rejects(REGISTER, more.clone(), 40901);
+    r.send("PUT /config", json!({"compatibilityPolicy": "lenient"}));
+    assert_eq!(r.register("s", more), (2, 2));
+}
+
+#[test]
+fn one_text_in_two_formats_has_two_ids() {
+    let mut r = Registry::new();
+    let text = r#"{"type":"string","title":"t"}"#;
+    assert_eq!(r.register("a", json!({"schema": text})), (1, 1));
+    assert_eq!(r.register("b", json!({"schema": text, "schemaType": "JSON"})), (1, 2));
+    assert_eq!(r.ok("GET /schemas/ids/2")["schemaType"], "JSON");
+}
+
+#[test]
+fn reserved_names_apply_to_all_formats() {
+    let mut r = Registry::new();
+    let reserved = json!({"properties": {"confluent:reserved": "old"}});
+    r.send("PUT /config", json!({"validateFields": true, "defaultMetadata": reserved}));
+    r.rejects(REGISTER, protobuf("syntax=\"proto3\"; message A{oneof o{int32 old=1;}}"), 40901);
+    r.rejects(REGISTER, json_schema(json!({"properties": {"old": {}}})), 40901);
+    r.register("s", protobuf("syntax=\"proto3\"; message A{message B{int32 old=1;}}"));
+}
