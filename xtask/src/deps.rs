@@ -70,6 +70,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "log",
             "metadata",
             "coordinator",
+            "registry",
             "raft",
             "net",
             "peer",

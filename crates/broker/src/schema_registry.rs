@@ -30,8 +30,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use chronik_controller::is_managed;
 use chronik_registry::{Request, Response, SchemaCache};
 use chronik_security::Principal;
+use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{ErrorCode, Monotonic, TopicId};
 use tokio::sync::{Mutex, Semaphore, watch};
 
@@ -57,6 +59,12 @@ impl SchemaRegistry {
         let response = client.serve(request).await.unwrap_or_else(Response::from);
         self.0.monitoring.metrics.schemas.count_request(operation, response.status);
         response
+    }
+
+    /// Whether the topic exists, but another registry or a mirror writes it.
+    #[must_use]
+    pub fn has_foreign_topic(&self) -> bool {
+        self.0.committed.borrow().image.topic_named(SCHEMAS).is_some_and(|topic| !is_managed(topic))
     }
 }
 

@@ -36,6 +36,7 @@ mod process_metrics;
 #[cfg(feature = "cli")]
 mod quorum_command;
 mod quorum_discovery;
+mod registry;
 mod running;
 #[cfg(feature = "cli")]
 mod start;

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use chronik_broker::{Node, Starting};
+use chronik_broker::{Node, SchemaRegistry, Starting};
 use chronik_config::NodeConfig;
 use chronik_env::{DecompressionBudget, Env};
 use chronik_net::{ListenerInfo, Server};
@@ -22,6 +22,7 @@ use crate::{
     options,
     process_metrics::ProcessMetrics,
     quorum_discovery,
+    registry::{Prepared, RunningRegistry},
 };
 
 /// Error of a node start.
@@ -45,13 +46,15 @@ pub struct Running {
     console_url: Option<String>,
     /// Stops with this value, so that health checks get responses while the node stops.
     _admin: Option<Serving>,
+    registry: Option<RunningRegistry>,
     stop_serving: oneshot::Sender<()>,
     serving: JoinHandle<()>,
 }
 
 impl Running {
     /// Starts a node. `open_files` is the limit of open files for connections and segments together. The admin
-    /// listener changes `level`; without a level there is no admin listener.
+    /// listener changes `level`; without a level there is no admin listener, and the schema registry listens only at a
+    /// configured address.
     ///
     /// # Errors
     /// See [`StartError`].
@@ -77,6 +80,12 @@ impl Running {
             _admin =
                 Some(listener.start("admin", http::service(routes, admin.users, connections_max)));
         }
+        let registry = match &config.registry_listener {
+            Some(settings) if level.is_some() || !settings.is_default => {
+                Some(Prepared::new(&env, config, settings).await?)
+            }
+            _ => None,
+        };
         let listeners = server.listeners();
         let mut options = options::broker(config, &server, open_files, decompression);
         let quorum = &mut options.cluster.quorum;
@@ -84,7 +93,7 @@ impl Running {
             quorum.voters = quorum_discovery::voters(&env, &quorum.bootstrap_servers).await;
         }
         let process = ProcessMetrics::new(&env);
-        let starting = Starting::prepare(env, options)?;
+        let starting = Starting::prepare(env.clone(), options)?;
         let counters = NetMetrics { metrics: server.metrics(), memory: server.memory() };
         let (stop_serving, stop_requested) = oneshot::channel();
         // Starting requires communication with the other nodes. Requests of clients wait meanwhile.
@@ -112,8 +121,12 @@ impl Running {
                 }
             }));
         }
+        let registry = match registry {
+            Some(prepared) => prepared.start(&env, &started, connections_max).await,
+            None => None,
+        };
         *node.write().await = Some(started);
-        Ok(Self { node, listeners, console_url, _admin, stop_serving, serving })
+        Ok(Self { node, listeners, console_url, _admin, registry, stop_serving, serving })
     }
 
     /// The bound listeners, in the order of the configuration.
@@ -128,6 +141,17 @@ impl Running {
         self.console_url.as_deref()
     }
 
+    /// The URL of the schema registry, if it has a listener.
+    #[must_use]
+    pub fn registry_url(&self) -> Option<&str> {
+        self.registry.as_ref().map(|registry| registry.url.as_str())
+    }
+
+    /// The schema registry, for requests without HTTP.
+    pub async fn schema_registry(&self) -> Option<SchemaRegistry> {
+        self.node.read().await.as_ref().map(Node::schema_registry)
+    }
+
     /// Completes with the reason when the storage or the metadata quorum stops. Nothing can be acknowledged after that.
     pub async fn failed(&self) -> String {
         match &*self.node.read().await {
@@ -138,6 +162,10 @@ impl Running {
 
     /// Transfers leaderships to other nodes, completes requests in flight, then stops the node.
     pub async fn stop(self) {
+        // Its requests need the connections to other nodes.
+        if let Some(registry) = self.registry {
+            registry.serving.stop(options::DRAIN_TIMEOUT).await;
+        }
         if let Some(node) = &*self.node.read().await {
             node.retire().await;
         }

@@ -133,6 +133,9 @@ fn print_ready_line(running: &Running, config: &NodeConfig) {
     if let Some(url) = running.console_url() {
         tracing::info!("web console at {url}");
     }
+    if let Some(url) = running.registry_url() {
+        tracing::info!("schema registry at {url}");
+    }
     let mut stdout = io::stdout().lock();
     // Standard output can be closed.
     let _ = writeln!(

@@ -199,7 +199,11 @@ fn a_port_conflict_is_reported_with_its_address() {
     let directory = Directory::new("port");
     let holder = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = holder.local_addr().unwrap().port();
-    for key in ["listeners=PLAINTEXT://127.0.0.1:", "admin.listener=127.0.0.1:"] {
+    for key in [
+        "listeners=PLAINTEXT://127.0.0.1:",
+        "admin.listener=127.0.0.1:",
+        "schema.registry.listener=127.0.0.1:",
+    ] {
         let output = binary()
             .args(["start", "--override", "listeners=PLAINTEXT://127.0.0.1:0"])
             .args(["--override", "admin.listener=", "--override", &format!("{key}{port}")])

@@ -145,6 +145,8 @@ fn topics_and_overrides_are_in_force_when_the_addresses_appear() {
     let log = std::fs::read_to_string(dev.nodes[1]["log"].as_str().unwrap()).unwrap();
     let console = format!("web console at {}/", dev.nodes[1]["admin"].as_str().unwrap());
     assert!(log.contains(&console), "{log}");
+    let registry = format!("schema registry at {}\n", dev.nodes[1]["registry"].as_str().unwrap());
+    assert!(log.contains(&registry), "{log}");
     let messages = dev.end();
     assert_eq!(messages.matches("offsets.topic.compression.codec").count(), 1, "{messages}");
     assert!(is_empty(&folder));
