@@ -24,6 +24,7 @@ mod queue;
 mod rebalance_plan;
 mod reconnects;
 mod replicated;
+mod schemas;
 mod share_group;
 mod stats;
 mod topics;
@@ -110,6 +111,8 @@ enum Command {
         #[command(flatten)]
         records: keyed::Records,
     },
+    /// Measure the schema registry, or produce requests that are validated.
+    Schemas(schemas::Load),
     /// Measure a share group on one node.
     Queue {
         #[arg(long, default_value = "127.0.0.1:9092")]
@@ -193,6 +196,7 @@ fn main() -> Result<(), Failed> {
     let mut builder = match command {
         Command::Consume { .. }
         | Command::Keyed { .. }
+        | Command::Schemas(_)
         | Command::Failover { .. }
         | Command::CoordinatorFailover { .. } => Builder::new_current_thread(),
         _ => Builder::new_multi_thread(),
@@ -234,6 +238,7 @@ async fn run(command: Command) -> Result<(), Failed> {
         Command::Keyed { bootstrap, topic, records } => {
             keyed::run(bootstrap, &topic, records).await
         }
+        Command::Schemas(load) => schemas::run(load).await,
         Command::Queue { bootstrap, command } => queue::run(bootstrap, command).await,
         Command::LargeGroup { bootstrap, load } => large_group::run(bootstrap, load).await,
         Command::IdleGroups { bootstrap, command } => idle_groups::run(bootstrap, command).await,
