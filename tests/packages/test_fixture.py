@@ -38,6 +38,13 @@ def refuses(address):
         return client.connect_ex((host, int(port))) != 0
 
 
+def test_each_broker_has_its_own_schema_registry(chronik):
+    urllib.request.urlopen(f"{chronik.schema_registry_url}/subjects/a/versions", rb'{"schema": "\"int\""}', TIMEOUT_S)
+    with Broker() as other, Broker(config={"schema.registry.listener": ""}) as disabled:
+        subjects = [urllib.request.urlopen(f"{one.schema_registry_url}/subjects", timeout=TIMEOUT_S).read() for one in (chronik, other)]
+        assert subjects == [b'["a"]', b"[]"] and disabled.schema_registry_url == ""
+
+
 @pytest.mark.chronik(topics=["orders"])
 def test_a_group_reads_a_record(chronik):
     producer = Producer({"bootstrap.servers": chronik.bootstrap_servers})

@@ -19,7 +19,7 @@ const PROGRAMS: &[(&str, &str)] = &[
 const STEPS: &[&[Lane]] = &[
     &[&[TESTS]],
     &[
-        &[CLIENTS, GROUPS, RELEASES, FIXTURE],
+        &[CLIENTS, GROUPS, SCHEMAS, RELEASES, FIXTURE],
         &[DIFFERENTIAL, AUTHORIZATION, CLUSTER, SECURE, TRANSACTIONS, CONSOLE],
     ],
     &[&[CHAOS, OUTAGES]],
@@ -52,6 +52,7 @@ const TRANSACTIONS: Stage = suite(
     &["clients"],
 );
 const GROUPS: Stage = suite("groups", "tests/groups/run", &["clients"]);
+const SCHEMAS: Stage = suite("schemas", "tests/schemas/run", &["programs", "schemas"]);
 const RELEASES: Stage = suite("releases", "tests/upgrade/run --fixtures", &["programs", "clients"]);
 const FIXTURE: Stage = suite("fixture", "tests/packages/run fixture", &["clients"]);
 const CONSOLE: Stage = suite("console", "tests/console/run", &["console"]);
@@ -87,6 +88,7 @@ const SOAK: Lane = &[
     Stage::new("false-alarms", 90, "tests/chaos/false_alarms.py").needs(&["programs"]),
     Stage::new("transactions-long", 120, "tests/transactions/run --long").needs(&["clients"]),
     Stage::new("groups-long", 60, "tests/groups/run --long").needs(&["clients"]).isolated(),
+    suite("schemas-long", "tests/schemas/run --long", &["programs", "schemas"]),
     Stage::new("wheel", 60, "tests/packages/run wheel").needs(&["programs"]),
     Stage::new("cargo-install", 60, "tests/packages/run cargo").needs(&["programs"]),
     Stage::new("deb", 90, "tests/packages/run deb").needs(&["programs", "cargo-deb"]),

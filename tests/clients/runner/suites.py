@@ -65,30 +65,29 @@ def install_java():
     once("java", [*sources, HERE / "kafka/pom.xml"], build)
 
 
-def install_python():
+def install_python(requirements=HERE / "python/requirements.txt", name="python"):
     need("python3", "Python 3.11 or newer with venv")
-    requirements = HERE / "python/requirements.txt"
 
     def build():
-        command([sys.executable, "-m", "venv", "--clear", CACHE / "python"])
-        command([PYTHON, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "-r", requirements])
+        command([sys.executable, "-m", "venv", "--clear", CACHE / name])
+        command([CACHE / name / "bin/python", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "-r", requirements])
 
-    once("python", [requirements], build)
+    once(name, [requirements], build)
 
 
-def install_node():
+def install_node(folder=HERE / "node", name="node"):
     need("node", "Node.js 20 or newer")
     need("npm", "the package manager of Node.js")
-    files = [HERE / "node/package.json", HERE / "node/package-lock.json"]
+    files = [folder / "package.json", folder / "package-lock.json"]
 
     def build():
-        target = CACHE / "node"
+        target = CACHE / name
         target.mkdir(parents=True, exist_ok=True)
         for file in files:
             (target / file.name).write_bytes(file.read_bytes())
-        command(["npm", "ci", "--no-fund", "--no-audit"], cwd=target)
+        command(["npm", "ci", "--no-fund", "--no-audit", "--ignore-scripts"], cwd=target)
 
-    once("node", files, build)
+    once(name, files, build)
 
 
 def install_go():

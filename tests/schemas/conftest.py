@@ -1,0 +1,24 @@
+import pytest
+from identity_provider import IdentityProvider
+from nodes import Cluster, secured
+
+
+@pytest.fixture(scope="session")
+def provider(tmp_path_factory):
+    provider = IdentityProvider(tmp_path_factory.mktemp("provider"))
+    yield provider
+    provider.stop()
+
+
+@pytest.fixture(scope="session")
+def cluster(provider):
+    """Three secured nodes."""
+    with Cluster(3, secured(provider)) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def single():
+    """A new node without logins."""
+    with Cluster(1) as cluster:
+        yield cluster
