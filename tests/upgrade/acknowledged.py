@@ -15,6 +15,9 @@ class Acknowledged:
     # The type of each group that is not classic, and the start offset of each share group in its only partition.
     group_types: dict[str, str] = field(default_factory=dict)
     queue_starts: dict[str, int] = field(default_factory=dict)
+    # The response of the schema registry for some paths, and the highest ID that it has assigned.
+    registry_responses: dict[str, dict[str, object]] = field(default_factory=dict)
+    highest_schema_id: int = 0
     # Transactional IDs.
     open_transactions: list[str] = field(default_factory=list)
     # For each user: the SCRAM mechanism and password, the topics that it may read, and its quotas.

@@ -6,6 +6,7 @@ from contextlib import closing
 
 import admin
 import groups
+import schemas
 from acknowledged import Acknowledged, compact, line
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient
@@ -26,6 +27,7 @@ def initial_state(cluster: Cluster) -> Acknowledged:
 def compare(cluster: Cluster, state: Acknowledged) -> None:
     for node in cluster.brokers:
         eventually(functools.partial(compare_metadata, node, state))
+        schemas.compare(node, state)
         for topic, partitions in state.records.items():
             for partition in range(len(partitions)):
                 eventually(functools.partial(compare_replica, node, state, topic, partition))
@@ -61,6 +63,7 @@ def eventually(check: Callable[[], None]) -> None:
 
 def compare_metadata(node: Node, state: Acknowledged) -> None:
     topics = {topic.name: len(topic.partitions) for topic in admin.metadata(node).topics if not topic.name.startswith("__")}
+    topics.pop(schemas.TOPIC, None)
     expect(f"topics on node {node.number}", topics, {topic: len(partitions) for topic, partitions in state.records.items()})
     for topic, expected in state.settings.items():
         found = admin.settings(node, topic)

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import admin
 import journal
+import schemas
 import versions
 from acknowledged import offset_of
 from compare import compare
@@ -39,6 +40,7 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
             cluster.flush()
         if finish:
             versions.finish(cluster)
+            schemas.check_writes(cluster, state, is_enabled=True)
         write_to_all_topics(writer)
         for transactions in resumed:
             transactions.commit("transactions", 2)

@@ -7,6 +7,7 @@ from pathlib import Path
 import admin
 import groups
 import journal
+import schemas
 from acknowledged import offset_of
 from compare import OBSOLETE_SETTING, compare, initial_state
 from confluent_kafka import TopicPartition
@@ -17,7 +18,7 @@ from confluent_kafka.admin import (
     UserScramCredentialUpsertion,
 )
 from fixture import Fixture
-from nodes import POLL_S, TIMEOUT_S, Cluster, Node, has_security
+from nodes import POLL_S, TIMEOUT_S, Cluster, Node, has_registry, has_security
 from runner.common import Failure, await_state
 from writer import COMPACTED, TransactionWriter, Writer, client_settings, group_client
 
@@ -123,6 +124,8 @@ class Contents:
             self.write_records()
         self.delete_records("since-start-1", 3)
         self.add_groups()
+        if has_registry(self.node.program):
+            schemas.write_contents(self.node, self.state)
         self.compact()
         cluster.flush()
         self.write_after_flush()
@@ -147,6 +150,9 @@ class Contents:
         self.configure("", "log.index.interval.bytes", "200")
         self.configure("trimmed", "retention.bytes", "1000000000")
         self.add_user("bob", ScramMechanism.SCRAM_SHA_512)
+        if has_registry(self.node.program):
+            # The highest ID then belongs to no schema.
+            schemas.register_and_remove(self.node, self.state, "unflushed")
         self.write_records()
         compare(cluster, self.state)
         if self.transactions:

@@ -47,6 +47,12 @@ def has_security(program: Path) -> bool:
     return subprocess.run([program, "config", *overrides(SECURITY)], check=False, capture_output=True).returncode == 0
 
 
+@functools.cache
+def has_registry(program: Path) -> bool:
+    version = subprocess.run([program, "--version"], check=True, capture_output=True, text=True).stdout.split()[1]
+    return [int(number) for number in version.split(".")[:2]] >= [0, 6]
+
+
 class Node(Process):
     def __init__(self, folder: Path, host: str, number: int, program: Path, settings: dict[str, object]) -> None:
         super().__init__(folder / f"node{number}")
@@ -56,6 +62,7 @@ class Node(Process):
         self.session = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
         # Below the range of ephemeral ports.
         self.port, self.sasl_port, self.controller_port, self.admin_port = (base + number for base in range(21000, 21400, 100))
+        self.registry_port = 21400 + number
         self.address = f"{host}:{self.port}"
 
     def arguments(self) -> list[object]:
@@ -69,6 +76,8 @@ class Node(Process):
             "process.roles": "broker,controller" if self.is_broker else "controller",
             "admin.listener": f"{self.host}:{self.admin_port}",
         }
+        if has_registry(self.program):
+            settings["schema.registry.listener"] = f"{self.host}:{self.registry_port}"
         # A relative path, so that no path of this machine gets into a fixture.
         return [self.program, "start", "--data-dir", self.data.name, *overrides(settings)]
 

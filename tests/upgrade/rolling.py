@@ -3,10 +3,11 @@
 from pathlib import Path
 
 import releases
+import schemas
 import versions
 from compare import compare, initial_state
 from load import Load
-from nodes import Cluster
+from nodes import Cluster, has_registry
 from runner.common import Failure
 
 ELECTIONS_MAX = 10
@@ -21,8 +22,10 @@ def rolling(folder: Path, host: str, secret: bool) -> None:
             load.await_rounds()
             for source, target in ((old, new), (new, old), (old, new)):
                 replace_all(cluster, load, source, target)
+                schemas.check_writes(cluster, state, is_enabled=has_registry(old))
             versions.check_report(cluster, finished=False)
             versions.finish(cluster)
+            schemas.check_writes(cluster, state, is_enabled=True)
             load.await_rounds()
         compare(cluster, state)
         cluster.stop()

@@ -1,0 +1,97 @@
+"""The schema registry: its contents in a fixture, and its feature level."""
+
+import base64
+import json
+import urllib.error
+import urllib.request
+from typing import Any
+
+from acknowledged import Acknowledged
+from nodes import POLL_S, TIMEOUT_S, Cluster, Node, has_registry
+from runner.common import Failure, await_state
+
+TOPIC = "_schemas"
+NOT_PERMITTED = 42205
+HEADERS = {"Authorization": f"Basic {base64.b64encode(b'admin:password').decode()}", "Content-Type": "application/json"}
+MONEY = {"type": "record", "name": "Money", "fields": [{"name": "cents", "type": "long"}]}
+ORDER = {"type": "record", "name": "Order", "fields": [{"name": "price", "type": "Money"}]}
+
+
+def call(node: Node, method: str, path: str, body: object = None) -> Any:
+    """The body of the response. Repeats the request after status 500, as clients do."""
+    data = None if body is None else json.dumps(body).encode()
+    request = urllib.request.Request(f"http://{node.host}:{node.registry_port}{path}", data, HEADERS, method=method)
+
+    def responses() -> list[Any]:
+        try:
+            with node.session.open(request, timeout=TIMEOUT_S) as response:
+                return [json.load(response)]
+        except urllib.error.HTTPError as error:
+            return [] if error.code == 500 else [json.load(error)]
+
+    return await_state(f"{method} {path} on node {node.number}", responses, TIMEOUT_S, POLL_S)[0]
+
+
+def change(node: Node, method: str, path: str, body: object = None) -> Any:
+    response = call(node, method, path, body)
+    if isinstance(response, dict) and "error_code" in response:
+        raise Failure(f"{method} {path} on node {node.number}: {response}")
+    return response
+
+
+def note(node: Node, state: Acknowledged, *paths: str) -> None:
+    for path in paths:
+        response = call(node, "GET", path)
+        is_error = isinstance(response, dict) and "error_code" in response
+        state.registry_responses[path] = {"error_code": response["error_code"]} if is_error else response
+
+
+def register(node: Node, state: Acknowledged, subject: str, body: dict[str, Any] | None = None) -> None:
+    """Registers a new schema, which must get a new ID."""
+    new = {"schema": json.dumps({"type": "fixed", "name": "Filler", "size": state.highest_schema_id + 1})}
+    found = change(node, "POST", f"/subjects/{subject}/versions", body or new)["id"]
+    if found <= state.highest_schema_id:
+        raise Failure(f"node {node.number} assigned the ID {found} after {state.highest_schema_id}")
+    state.highest_schema_id = found
+    note(node, state, f"/schemas/ids/{found}", f"/subjects/{subject}/versions/1")
+
+
+def register_and_remove(node: Node, state: Acknowledged, subject: str) -> None:
+    register(node, state, subject)
+    for query in ("", "?permanent=true"):
+        change(node, "DELETE", f"/subjects/{subject}{query}")
+    note(node, state, *state.registry_responses)
+
+
+def write_contents(node: Node, state: Acknowledged) -> None:
+    register(node, state, "money", {"schema": json.dumps(MONEY)})
+    references = [{"name": "Money", "subject": "money", "version": 1}]
+    register(node, state, "avro", {"schema": json.dumps(ORDER), "references": references, "metadata": {"properties": {"owner": "shop"}}})
+    register(node, state, "protobuf", {"schemaType": "PROTOBUF", "schema": 'syntax = "proto3"; message Order { int64 cents = 1; }'})
+    register(node, state, "json", {"schemaType": "JSON", "schema": '{"type": "object"}'})
+    change(node, "POST", "/subjects/:.team:money/versions", {"schema": json.dumps(MONEY)})
+    change(node, "PUT", "/config/avro", {"compatibility": "FULL"})
+    change(node, "PUT", "/mode/json", {"mode": "READONLY"})
+    register(node, state, "deleted")
+    change(node, "DELETE", "/subjects/deleted")
+    register_and_remove(node, state, "removed")
+    note(node, state, "/subjects/:.team:money/versions/1", "/config/avro", "/mode/json")
+
+
+def compare(node: Node, state: Acknowledged) -> None:
+    """Later releases can add fields."""
+    for path, expected in state.registry_responses.items():
+        found = call(node, "GET", path)
+        if {key: found.get(key) for key in expected} != expected:
+            raise Failure(f"GET {path} on node {node.number}: found {found}, expected {expected}")
+
+
+def check_writes(cluster: Cluster, state: Acknowledged, is_enabled: bool) -> None:
+    """Each node with a registry accepts a schema, or names the command that enables it."""
+    for node in (node for node in cluster.brokers if has_registry(node.program)):
+        if is_enabled:
+            register(node, state, f"after-{state.highest_schema_id}")
+            continue
+        refusal = call(node, "POST", "/subjects/early/versions", {"schema": '"int"'})
+        if refusal.get("error_code") != NOT_PERMITTED or "finish-upgrade" not in refusal["message"]:
+            raise Failure(f"node {node.number} before the end of the upgrade: {refusal}")
