@@ -187,6 +187,44 @@ groups:
           description: >-
             Upgrade the remaining nodes, then run `chronik cluster finish-upgrade`.
 
+  - name: chronik-schemas
+    rules:
+      - alert: ChronikSchemasUnreadable
+        expr: max by (job) (chronik_problems{kind="schemas_unreadable"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a node cannot read the topic of the schema registry"
+          description: >-
+            It serves only the schemas that it has. `chronik cluster health` names the node and the reason.
+
+      - alert: ChronikSchemasSkipped
+        expr: max by (job) (chronik_problems{kind="schemas_skipped"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: the topic of the schema registry has records that it cannot use"
+          description: >-
+            Compare the subjects with those of the registry that wrote the topic.
+
+      - alert: ChronikSchemasExpiring
+        expr: max by (job) (chronik_problems{kind="schemas_expiring"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: retention will delete schemas"
+          description: >-
+            Set cleanup.policy=compact on the topic _schemas.
+
+      - alert: ChronikSchemasNearlyFull
+        expr: max by (job) (chronik_problems{kind="schemas_nearly_full"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: the schema registry is near its size limit"
+          description: >-
+            Delete unused subjects permanently, or increase schema.registry.max.bytes.
+
   - name: chronik-consumers
     rules:
       - alert: ChronikDeadLettersFailing
