@@ -123,6 +123,24 @@ mod tests {
         assert_detected(&[("archive_before_dead_letter", test)]);
     }
 
+    #[test]
+    fn mutations_of_the_schema_registry_are_detected() {
+        use crate::schema_registry::tests::{self, faults, foreign_topic};
+        let detected_by: [(&str, fn()); 4] = [
+            (
+                "append_schemas_without_condition",
+                tests::concurrent_writes_on_all_nodes_get_different_ids,
+            ),
+            ("skip_schema_catch_up", faults::a_node_that_lags_reports_nothing_as_missing),
+            ("apply_aborted_schemas", foreign_topic::only_committed_transactions_count),
+            (
+                "trust_local_schema_leader",
+                faults::a_leader_that_may_have_a_successor_reports_nothing_as_missing,
+            ),
+        ];
+        assert_detected(&detected_by);
+    }
+
     fn assert_detected(detected_by: &[(&'static str, fn())]) {
         for &(mutation, test) in detected_by {
             assert!(super::ALL.contains(&mutation), "there is no mutation {mutation}");

@@ -125,6 +125,11 @@ impl TestController {
         self.state.lock().preceding = Some(change);
     }
 
+    /// Stops responding to a broker.
+    pub fn disconnect(&self, id: i32) {
+        self.state.lock().disconnected.insert(BrokerId(id));
+    }
+
     /// Handles the request of a broker.
     fn respond_to(&self, from: BrokerId, authorized: AuthorizedRequest) -> Option<ForwardOutcome> {
         if self.state.lock().disconnected.contains(&from) {
