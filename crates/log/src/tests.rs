@@ -1,3 +1,4 @@
+mod conditional_appends;
 mod derived_files;
 mod dir_moves;
 mod flushing;
