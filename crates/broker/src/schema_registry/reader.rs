@@ -119,7 +119,7 @@ async fn read(broker: &Broker, source: Source, last: &Replayed) -> Result<Replay
         // A batch is never skipped: its IDs would be assigned again.
         image = replayed.map_err(|_| ErrorCode::CorruptMessage)?;
     }
-    let is_loaded = last.is_loaded || leader.read.end >= leader.stable_end;
+    let is_loaded = last.is_loaded || (leader.is_current && leader.read.end >= leader.stable_end);
     Ok(Replayed { image, prefix: leader.read, leader: Some(leader), is_loaded })
 }
 
