@@ -1,7 +1,6 @@
 //! Apache Avro. Texts and verdicts are those of Java's library, which Confluent's registry uses.
 
 mod compatibility;
-mod decimal;
 mod decoder;
 mod defaults;
 mod encoder;

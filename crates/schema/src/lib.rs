@@ -3,6 +3,7 @@
 //! [`Schema`] is the only entry to the three schema formats. [`framing`] finds the schema ID in a record.
 
 mod avro;
+mod decimal;
 mod difference;
 mod error;
 mod field_names;

@@ -4,10 +4,10 @@
 
 use std::fmt::Write as _;
 
-use super::decimal::{self, Decimal};
 use super::input::Input;
 use super::types::Kind;
 use crate::Error;
+use crate::decimal::{self, Decimal};
 use crate::framing::{Guid, write_zigzag};
 use crate::json::Json;
 use crate::time;

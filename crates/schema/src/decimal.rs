@@ -10,7 +10,7 @@ const DIGITS_MAX: usize = 300;
 const BYTES_MAX: usize = 125;
 
 /// Appends the number with all digits of its scale. Returns false, and appends nothing, beyond the limits.
-pub(super) fn write(out: &mut String, unscaled: &[u8], scale: i64) -> bool {
+pub(crate) fn write(out: &mut String, unscaled: &[u8], scale: i64) -> bool {
     let places = usize::try_from(scale.unsigned_abs()).unwrap_or(usize::MAX);
     let Some(first) =
         unscaled.first().filter(|_| unscaled.len() <= BYTES_MAX && places <= DIGITS_MAX)
@@ -65,7 +65,7 @@ fn negate(bytes: &mut [u8]) {
 }
 
 /// A number as it was written.
-pub(super) struct Decimal {
+pub(crate) struct Decimal {
     is_negative: bool,
     /// Without leading zeros; empty for 0.
     digits: String,
@@ -85,6 +85,11 @@ impl Decimal {
             digits: digits.trim_start_matches('0').to_owned(),
             scale: scale.into(),
         })
+    }
+
+    /// The digits of the unscaled integer.
+    pub fn precision(&self) -> u32 {
+        u32::try_from(self.digits.len().max(1)).unwrap_or(u32::MAX)
     }
 
     /// The unscaled integer for this scale, in the fewest bytes or in `size` bytes. It is never rounded.
