@@ -17,7 +17,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("controller", &["types", "metadata", "config-keys", "security", "planner"]),
     ("coordinator", &["types", "protocol", "metadata", "config-keys"]),
     ("share", &["types", "coordinator"]),
-    ("schema", &[]),
+    ("schema", &["types"]),
     ("registry", &["types", "schema"]),
     ("replication", &["types", "protocol"]),
     ("raft", &["types", "protocol", "env", "journal", "log", "metadata", "peer"]),

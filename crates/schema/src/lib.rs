@@ -12,6 +12,7 @@ pub mod json;
 mod json_schema;
 pub mod limits;
 pub mod msgpack;
+mod mutations;
 mod protobuf;
 mod schema;
 #[cfg(test)]

@@ -1,63 +1,206 @@
 //! Protocol Buffers.
+//!
+//! A text or a descriptor becomes a [syntax tree](syntax), from which all texts are printed. The [linker](link) joins
+//! it with its references and the [built-in files](built_in) into [`Types`], which payloads and comparisons use.
+//!
+//! The libraries for Protobuf are not used: they lose spellings that the canonical text keeps, reject texts that
+//! Confluent's registry stores, and panic on some descriptors.
 
+mod built_in;
+mod checks;
+mod compatibility;
+mod decode;
+mod descriptor;
+mod encode;
+mod lexer;
+mod link;
+mod normalize;
+mod parser;
+mod printer;
+mod scalar;
+mod syntax;
+#[cfg(test)]
+pub(crate) mod tests;
+mod types;
+mod validate;
+mod well_known;
+mod wire;
+
+use std::sync::OnceLock;
+
+use self::descriptor::Names;
+use self::link::{Source, link};
+use self::normalize::{Form, normalize};
+use self::printer::print;
+use self::syntax::{File, ImportKind};
+use self::types::{Id, Types};
+use crate::error::excerpt;
 use crate::json::Json;
 use crate::limits::Budget;
 use crate::{Checks, Difference, Error, Reference};
 
 /// A parsed schema with its references. [`Schema`](crate::Schema) documents the functions.
-pub(crate) enum ProtobufSchema {}
+pub(crate) struct ProtobufSchema {
+    file: File,
+    types: Types,
+    is_from_descriptor: bool,
+    /// The text in [`Form::Compared`].
+    compared: OnceLock<String>,
+}
 
 impl ProtobufSchema {
     pub(crate) fn parse(
-        _text: &str,
-        _references: &[Reference<'_>],
-        _checks: Checks,
-        _budget: &mut Budget,
+        text: &str,
+        references: &[Reference<'_>],
+        checks: Checks,
+        budget: &mut Budget,
     ) -> Result<Self, Error> {
-        Err(Error::invalid("Protobuf is not supported"))
+        let base = built_in::types();
+        let mut imported = Vec::new();
+        for Reference { name, text } in references {
+            // Some clients register these files. The built-in ones have the same types, which stay readable.
+            if !name.starts_with("google/protobuf/") || base.file(name).is_none() {
+                let (file, _) = read(text, budget).map_err(|error| error.in_reference(name))?;
+                imported.push((*name, file));
+            }
+        }
+        let link_with = |file: &File, checks: Checks, budget: &mut Budget| {
+            let imported = imported.iter().map(|(name, file)| Source {
+                path: Some((*name).into()),
+                file,
+                checks: Checks::None,
+            });
+            let sources: Vec<_> = imported.chain([Source { path: None, file, checks }]).collect();
+            link(Some(base), &sources, budget)
+        };
+        let (mut file, descriptor) = read(text, budget)?;
+        if let Some(bytes) = &descriptor {
+            // Custom options and short names need the types of the file itself. The pass through the text makes
+            // sure that it can be parsed once it is stored.
+            let types = link_with(&file, Checks::None, budget)?;
+            let text = print(&descriptor::read(bytes, &types, Names::Short, budget)?);
+            *budget = Budget::new();
+            file = parser::parse(&text, 0, budget)?;
+        }
+        if checks == Checks::New {
+            checks::check(&file)?;
+        }
+        let types = link_with(&file, checks, budget)?;
+        if checks == Checks::New {
+            normalize(&file, &types, Form::Normalized)?;
+        }
+        let is_from_descriptor = descriptor.is_some();
+        Ok(Self { file, types, is_from_descriptor, compared: OnceLock::new() })
     }
 
     pub(crate) fn canonical(&self) -> String {
-        match *self {}
+        print(&self.file)
     }
 
     pub(crate) fn normalized(&self) -> String {
-        match *self {}
+        self.text_in(Form::Normalized)
+    }
+
+    /// A stored schema that is too complex to normalize keeps its canonical text.
+    fn text_in(&self, form: Form) -> String {
+        print(normalize(&self.file, &self.types, form).as_ref().unwrap_or(&self.file))
     }
 
     pub(crate) fn serialized(&self) -> Result<String, Error> {
-        match *self {}
+        descriptor::write(&self.file, &self.types)
     }
 
-    pub(crate) fn message_indexes(&self, _name: &str) -> Result<Vec<usize>, Error> {
-        match *self {}
+    pub(crate) fn is_equivalent(&self, other: &Self) -> bool {
+        // A producer must also find the version that Confluent's registry has stored for its descriptor.
+        let is_stored_as = |sent: &Self, stored: &Self| {
+            sent.is_from_descriptor
+                && sent.text_in(Form::ComparedWithoutCustomOptions) == stored.compared()
+        };
+        self.compared() == other.compared()
+            || is_stored_as(self, other)
+            || is_stored_as(other, self)
     }
 
-    pub(crate) fn is_equivalent(&self, _other: &Self) -> bool {
-        match *self {}
+    fn compared(&self) -> &str {
+        self.compared.get_or_init(|| self.text_in(Form::Compared))
     }
 
     pub(crate) fn differences(
         &self,
-        _writer: &Self,
-        _budget: &mut Budget,
+        writer: &Self,
+        budget: &mut Budget,
     ) -> Result<Vec<Difference>, Error> {
-        match *self {}
+        let reader = (self.file.package.as_str(), &self.types);
+        compatibility::differences(reader, (&writer.file.package, &writer.types), budget)
     }
 
-    pub(crate) fn record_name(&self, _message: &[usize]) -> Option<String> {
-        match *self {}
+    pub(crate) fn message_indexes(&self, name: &str) -> Result<Vec<usize>, Error> {
+        let name = name.strip_prefix('.').unwrap_or(name);
+        let find = |local: &str| {
+            let mut messages = self.messages();
+            let indexes = local.split('.').map(|part| {
+                let mut definitions = messages.iter().map(|id| self.types.get(*id)).enumerate();
+                let (index, found) = definitions.find(|(_, one)| one.simple_name() == part)?;
+                messages = &found.messages;
+                Some(index)
+            });
+            indexes.collect::<Option<Vec<_>>>()
+        };
+        let by_full_name = self.types.message_named(name).map(|id| self.types.get(id));
+        let found = by_full_name
+            .and_then(|message| find(message.local_name()))
+            .filter(|indexes| self.record_name(indexes).is_some_and(|own| own == name));
+        found.or_else(|| find(name)).ok_or_else(|| {
+            let names = self.messages().iter().take(40).map(|id| self.types.get(*id).local_name());
+            let names = excerpt(&names.collect::<Vec<_>>().join(", "));
+            Error::invalid(format!("the schema has no message {}, only [{names}]", excerpt(name)))
+        })
     }
 
-    pub(crate) fn decode(&self, _message: &[usize], _bytes: &[u8]) -> Result<String, Error> {
-        match *self {}
+    pub(crate) fn record_name(&self, message: &[usize]) -> Option<String> {
+        self.message(message).ok().map(|id| self.types.get(id).full_name.clone())
     }
 
-    pub(crate) fn validate(&self, _message: &[usize], _bytes: &[u8]) -> Result<(), Error> {
-        match *self {}
+    pub(crate) fn decode(&self, message: &[usize], bytes: &[u8]) -> Result<String, Error> {
+        decode::decode(&self.types, self.message(message)?, bytes)
     }
 
-    pub(crate) fn encode(&self, _message: &[usize], _value: &Json) -> Result<Vec<u8>, Error> {
-        match *self {}
+    pub(crate) fn validate(&self, message: &[usize], bytes: &[u8]) -> Result<(), Error> {
+        validate::message(&self.types, self.message(message)?, bytes, 0, &mut Budget::new())
     }
+
+    pub(crate) fn encode(&self, message: &[usize], value: &Json) -> Result<Vec<u8>, Error> {
+        encode::encode(&self.types, self.message(message)?, value)
+    }
+
+    fn message(&self, indexes: &[usize]) -> Result<Id, Error> {
+        let found = indexes.split_first().and_then(|(first, nested)| {
+            let outermost = *self.messages().get(*first)?;
+            let inner = |id, index: &usize| self.types.get(id).messages.get(*index).copied();
+            nested.iter().try_fold(outermost, inner)
+        });
+        found.ok_or_else(|| {
+            Error::invalid(format!("the schema has no message with the indexes {indexes:?}"))
+        })
+    }
+
+    /// The outermost messages. A file that only imports another in public stands for that file.
+    fn messages(&self) -> &[Id] {
+        match self.file.imports.as_slice() {
+            [only] if only.kind == ImportKind::Public && self.types.messages.is_empty() => {
+                self.types.file(&only.path).map_or(&[], |file| &file.messages)
+            }
+            _ => &self.types.messages,
+        }
+    }
+}
+
+/// The tree of a text, or that of a descriptor with its bytes. The latter has full names and no custom options.
+fn read(text: &str, budget: &mut Budget) -> Result<(File, Option<Vec<u8>>), Error> {
+    let bytes = descriptor::bytes_of(text);
+    let file = match &bytes {
+        Some(bytes) => descriptor::read(bytes, built_in::types(), Names::Full, budget)?,
+        None => parser::parse(text, 1, budget)?,
+    };
+    Ok((file, bytes))
 }

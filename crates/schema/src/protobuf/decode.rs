@@ -1,0 +1,242 @@
+//! A payload as JSON text, with the fields in the order of their numbers.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+
+use super::scalar::Scalar;
+use super::types::{Definition, Field, Id, Kind, Types};
+use super::validate;
+use super::well_known::WellKnown;
+use super::wire::{self, Item, Items, Wire};
+use crate::Error;
+use crate::json::write_string;
+use crate::limits::{Budget, check_output, descend};
+
+pub(super) fn decode(types: &Types, id: Id, bytes: &[u8]) -> Result<String, Error> {
+    // The decoder skips values that later ones replace, and relies on the wire types.
+    validate::message(types, id, bytes, 0, &mut Budget::new())?;
+    let mut decoder = Decoder { types, out: String::new(), budget: Budget::new() };
+    decoder.message(id, &[Item::message(bytes)], 0)?;
+    check_output(decoder.out.len())?;
+    Ok(decoder.out)
+}
+
+struct Decoder<'a> {
+    types: &'a Types,
+    out: String,
+    budget: Budget,
+}
+
+impl Decoder<'_> {
+    fn message(&mut self, id: Id, parts: &[Item<'_>], depth: usize) -> Result<(), Error> {
+        let (definition, depth) = (self.types.get(id), descend(depth)?);
+        let items = self.items(definition, parts)?;
+        match (definition.well_known, definition.fields.first()) {
+            (Some(WellKnown::Wrapper), Some(only)) => {
+                return self.field(only, items.all(only.number), depth);
+            }
+            (Some(WellKnown::Value), Some(null)) => {
+                let set = items.fields().find_map(|(at, own)| Some((definition.field(at)?, own)));
+                let (field, own) = set.unwrap_or((null, &[]));
+                return self.single(field, own, depth);
+            }
+            (Some(WellKnown::Text(readable)), _) => {
+                if let Some(text) = readable.decode(&items) {
+                    self.out.push_str(&text);
+                    return Ok(());
+                }
+            }
+            _ => {}
+        }
+        self.out.push('{');
+        if definition.well_known != Some(WellKnown::Any) || !self.any(&items, depth)? {
+            self.members(id, &items, depth)?;
+        }
+        self.out.push('}');
+        Ok(())
+    }
+
+    /// The fields of a message, without the members of oneofs that a later member replaces.
+    fn items<'b>(&mut self, of: &Definition, parts: &[Item<'b>]) -> Result<Items<'b>, Error> {
+        self.budget.spend(of.fields.len() + of.oneofs.len())?;
+        let mut items = wire::read_all(parts, &mut self.budget)?;
+        if !of.oneofs.is_empty() {
+            let mut chosen = vec![None; of.oneofs.len()];
+            items.reverse();
+            items.retain(|item| {
+                let oneof = of.field(item.number).and_then(|field| field.oneof);
+                let Some(member) = oneof.and_then(|index| chosen.get_mut(index)) else {
+                    return true;
+                };
+                let is_last = *member.get_or_insert(item.number) == item.number;
+                // No field has the number 0, so all earlier values are dropped.
+                *member = member.filter(|_| is_last).or(Some(0));
+                is_last
+            });
+            items.reverse();
+        }
+        Ok(Items::new(items))
+    }
+
+    fn members(&mut self, id: Id, items: &Items<'_>, depth: usize) -> Result<(), Error> {
+        let (types, definition) = (self.types, self.types.get(id));
+        for field in &definition.fields {
+            let own = items.all(field.number);
+            let has_default = field.default.is_some() && field.oneof.is_none();
+            if !own.is_empty() || field.is_repeated() || !field.has_presence || has_default {
+                self.key(&field.name)?;
+                self.field(field, own, depth).map_err(|error| error.in_field(&field.name))?;
+            }
+        }
+        for (number, own) in items.fields().filter(|(at, _)| definition.field(*at).is_none()) {
+            match types.extension(id, number) {
+                Some(field) => {
+                    self.key(&field.name)?;
+                    self.field(field, own, depth).map_err(|error| error.in_field(&field.name))?;
+                }
+                None => self.unknown(number, own)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the type and the members of an `Any`, if the schema has that type and the bytes fit it.
+    fn any(&mut self, items: &Items<'_>, depth: usize) -> Result<bool, Error> {
+        let url = str::from_utf8(items.bytes(1)).unwrap_or_default();
+        let content = Item::message(items.bytes(2));
+        let id = url.rsplit('/').next().and_then(|name| self.types.message_named(name));
+        let fits = |id: &Id| {
+            validate::message(self.types, *id, content.bytes, depth, &mut self.budget).is_ok()
+        };
+        let Some(id) = id.filter(fits) else { return Ok(false) };
+        self.key("@type")?;
+        write_string(&mut self.out, url);
+        if self.types.get(id).well_known.is_some() {
+            self.key("value")?;
+            self.message(id, &[content], depth)?;
+        } else {
+            let items = self.items(self.types.get(id), &[content])?;
+            self.members(id, &items, descend(depth)?)?;
+        }
+        Ok(true)
+    }
+
+    /// A field that the schema does not have is shown by its number, so that no data is hidden.
+    fn unknown(&mut self, number: u32, items: &[Item<'_>]) -> Result<(), Error> {
+        self.key(&number.to_string())?;
+        self.out.push('[');
+        for item in items {
+            self.separate()?;
+            match item.wire {
+                Wire::Length | Wire::Group => self.bytes(item.bytes)?,
+                _ => Scalar::Uint64.write(item.bits, &mut self.out),
+            }
+        }
+        self.out.push(']');
+        Ok(())
+    }
+
+    fn field(&mut self, field: &Field, items: &[Item<'_>], depth: usize) -> Result<(), Error> {
+        if !field.is_repeated() {
+            return self.single(field, items, depth);
+        }
+        if let Some((_, key, value)) = self.types.map_entry(field) {
+            return self.map(key, value, items, depth);
+        }
+        self.out.push('[');
+        let items = wire::unpack(items, field.kind.wire(), &mut self.budget)?;
+        for (index, item) in items.into_iter().enumerate() {
+            self.separate()?;
+            self.single(field, &[item], descend(depth)?).map_err(|error| error.in_item(index))?;
+        }
+        self.out.push(']');
+        Ok(())
+    }
+
+    fn map(
+        &mut self,
+        key: Scalar,
+        value: &Field,
+        entries: &[Item<'_>],
+        depth: usize,
+    ) -> Result<(), Error> {
+        let (mut members, mut indexes) = (Vec::new(), BTreeMap::new());
+        for entry in entries {
+            let items = Items::read(&[*entry], &mut self.budget)?;
+            let name = match key {
+                Scalar::String => String::from_utf8_lossy(items.bytes(1)).into_owned(),
+                _ => key.literal(items.bits(1)),
+            };
+            let index = *indexes.entry(name.clone()).or_insert(members.len());
+            match members.get_mut(index) {
+                Some((_, replaced)) => *replaced = items,
+                None => members.push((name, items)),
+            }
+        }
+        self.out.push('{');
+        for (name, items) in members {
+            self.key(&name)?;
+            self.field(value, items.all(2), descend(depth)?).map_err(|e| e.in_field(&name))?;
+        }
+        self.out.push('}');
+        Ok(())
+    }
+
+    /// One value: the last of the items, all of them for a message, or the default.
+    fn single(&mut self, field: &Field, items: &[Item<'_>], depth: usize) -> Result<(), Error> {
+        let default = || field.default.as_ref().map(|(bits, bytes)| (*bits, bytes.as_slice()));
+        let last = items.last().map(|item| (item.bits, item.bytes));
+        let (bits, bytes) = last.or_else(default).unwrap_or_default();
+        match field.kind {
+            Kind::Message(id) | Kind::Group(id) => return self.message(id, items, depth),
+            Kind::Unknown => return Err(validate::undefined(field)),
+            Kind::Enum(id) => match (self.types.get(id), bits as i32) {
+                (of, _) if of.well_known == Some(WellKnown::Null) => self.out.push_str("null"),
+                (of, number) => match of.constant(number) {
+                    Some(name) => write_string(&mut self.out, name),
+                    None => Scalar::Int32.write(bits, &mut self.out),
+                },
+            },
+            Kind::Scalar(Scalar::Bytes) => self.bytes(bytes)?,
+            Kind::Scalar(Scalar::String) => match str::from_utf8(bytes) {
+                Ok(text) => {
+                    check_output(self.out.len() + text.len())?;
+                    write_string(&mut self.out, text);
+                }
+                Err(_) => self.bytes(bytes)?,
+            },
+            Kind::Scalar(scalar) => match scalar.special(bits) {
+                None => scalar.write(bits, &mut self.out),
+                Some(f64::INFINITY) => self.out.push_str("\"Infinity\""),
+                Some(f64::NEG_INFINITY) => self.out.push_str("\"-Infinity\""),
+                Some(_) => self.out.push_str("\"NaN\""),
+            },
+        }
+        Ok(())
+    }
+
+    fn bytes(&mut self, bytes: &[u8]) -> Result<(), Error> {
+        check_output(self.out.len() + bytes.len())?;
+        self.out.push_str("{\"base64\":\"");
+        BASE64_STANDARD.encode_string(bytes, &mut self.out);
+        self.out.push_str("\"}");
+        Ok(())
+    }
+
+    fn key(&mut self, name: &str) -> Result<(), Error> {
+        self.separate()?;
+        write_string(&mut self.out, name);
+        self.out.push(':');
+        Ok(())
+    }
+
+    /// Begins a member or item.
+    fn separate(&mut self) -> Result<(), Error> {
+        if !self.out.ends_with(['{', '[']) {
+            self.out.push(',');
+        }
+        check_output(self.out.len())
+    }
+}

@@ -1,0 +1,157 @@
+//! Built-in messages that have a form of their own in JSON, and the text of those that are one scalar in it.
+
+use std::fmt::Write as _;
+
+use super::scalar::parse_decimal;
+use super::wire::{Items, Output};
+use crate::decimal::{self, Decimal};
+use crate::json::{Json, Value};
+use crate::time;
+
+const NANOS_PER_SECOND: u32 = 1_000_000_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum WellKnown {
+    /// The form of its only field: the wrappers of scalars, `Struct` and `ListValue`.
+    Wrapper,
+    Value,
+    /// The enum in `Value`.
+    Null,
+    Any,
+    Text(Readable),
+}
+
+/// A message that is a string or number in JSON. If its fields are out of range, it is an object like others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Readable {
+    Timestamp,
+    Duration,
+    Date,
+    TimeOfDay,
+    Decimal,
+}
+
+impl WellKnown {
+    pub(super) fn named(full_name: &str) -> Option<Self> {
+        Some(match full_name.rsplit_once('.')? {
+            ("google.protobuf", name) => match name {
+                "DoubleValue" | "FloatValue" | "Int64Value" | "UInt64Value" | "Int32Value"
+                | "UInt32Value" | "BoolValue" | "StringValue" | "BytesValue" | "Struct"
+                | "ListValue" => Self::Wrapper,
+                "Value" => Self::Value,
+                "NullValue" => Self::Null,
+                "Any" => Self::Any,
+                "Timestamp" => Self::Text(Readable::Timestamp),
+                "Duration" => Self::Text(Readable::Duration),
+                _ => return None,
+            },
+            ("google.type", "Date") => Self::Text(Readable::Date),
+            ("google.type", "TimeOfDay") => Self::Text(Readable::TimeOfDay),
+            ("confluent.type", "Decimal") => Self::Text(Readable::Decimal),
+            _ => return None,
+        })
+    }
+}
+
+impl Readable {
+    pub(super) fn example(self) -> &'static str {
+        match self {
+            Self::Timestamp => "a timestamp such as \"2026-01-31T23:59:59Z\"",
+            Self::Duration => "a duration such as \"1.5s\"",
+            Self::Date => "a date such as \"2026-01-31\"",
+            Self::TimeOfDay => "a time such as \"23:59:59\"",
+            Self::Decimal => "a number such as 12.50",
+        }
+    }
+
+    /// The JSON of the message.
+    pub(super) fn decode(self, items: &Items<'_>) -> Option<String> {
+        let nanos =
+            |number| u32::try_from(items.int32(number)).ok().filter(|n| *n < NANOS_PER_SECOND);
+        let (mut text, seconds) = (String::from('"'), items.bits(1).cast_signed());
+        let [first, second, third] = [1, 2, 3].map(|number| i64::from(items.int32(number)));
+        match self {
+            Self::Timestamp => {
+                let nanos = nanos(2)?;
+                time::write_timestamp(&mut text, seconds, nanos, digits(nanos)).then_some(())?;
+                text.push('Z');
+            }
+            Self::Duration => {
+                let nanos =
+                    Some(items.int32(2).unsigned_abs()).filter(|n| *n < NANOS_PER_SECOND)?;
+                (seconds.signum() * second.signum() >= 0).then_some(())?;
+                let sign = if seconds < 0 || second < 0 { "-" } else { "" };
+                _ = write!(text, "{sign}{}", seconds.unsigned_abs());
+                if nanos > 0 {
+                    let width = digits(nanos);
+                    _ = write!(text, ".{:01$}", nanos / 10_u32.pow(9 - width), width as usize);
+                }
+                text.push('s');
+            }
+            Self::Date => {
+                let date = format!("{first:04}-{second:02}-{third:02}");
+                time::parse_date(&date).filter(|_| first > 0)?;
+                text.push_str(&date);
+            }
+            Self::TimeOfDay => {
+                ((0..60).contains(&second) && (0..60).contains(&third)).then_some(())?;
+                let (seconds, nanos) = (first * 3600 + second * 60 + third, nanos(4)?);
+                time::write_time(&mut text, seconds, nanos, digits(nanos)).then_some(())?;
+            }
+            Self::Decimal => return decode_decimal(items.bytes(1), items.int32(3)),
+        }
+        Some(text + "\"")
+    }
+
+    /// The fields of the message.
+    pub(super) fn encode(self, value: &Json) -> Option<Output> {
+        let text = match (self, &value.value) {
+            (_, Value::String(text)) | (Self::Decimal, Value::Number(text)) => text.as_str(),
+            _ => return None,
+        };
+        let fields: [i64; 4] = match self {
+            Self::Timestamp => time::parse_timestamp(text).map(|(s, n)| [s, n.into(), 0, 0])?,
+            Self::Duration => {
+                let (nanos, scale) = parse_decimal(text.strip_suffix('s')?)?;
+                let factor = 10_i128.checked_pow(u32::try_from(9 - i64::from(scale)).ok()?)?;
+                let (nanos, second) = (nanos.checked_mul(factor)?, i128::from(NANOS_PER_SECOND));
+                [i64::try_from(nanos / second).ok()?, (nanos % second) as i64, 0, 0]
+            }
+            Self::Date => {
+                time::parse_date(text)?;
+                let mut parts = text.split('-').map(|part| part.parse().unwrap_or(0));
+                [parts.next().filter(|year| *year > 0)?, parts.next()?, parts.next()?, 0]
+            }
+            Self::TimeOfDay => {
+                time::parse_time(text).map(|(s, n)| [s / 3600, s / 60 % 60, s % 60, n.into()])?
+            }
+            Self::Decimal => return encode_decimal(text),
+        };
+        let mut out = Output::default();
+        (1..)
+            .zip(fields)
+            .filter(|(_, field)| *field != 0)
+            .for_each(|(at, field)| out.int(at, field));
+        Some(out)
+    }
+}
+
+/// Protobuf's JSON has 0, 3, 6 or 9 digits after the point.
+fn digits(nanos: u32) -> u32 {
+    [0, 3, 6].into_iter().find(|digits| nanos.is_multiple_of(10_u32.pow(9 - digits))).unwrap_or(9)
+}
+
+fn decode_decimal(unscaled: &[u8], scale: i32) -> Option<String> {
+    let (mut text, unscaled) = (String::new(), if unscaled.is_empty() { &[0] } else { unscaled });
+    decimal::write(&mut text, unscaled, scale.into()).then_some(text)
+}
+
+fn encode_decimal(text: &str) -> Option<Output> {
+    let (number, mut out) = (Decimal::parse(text)?, Output::default());
+    out.bytes(1, number.to_bytes(number.precision(), number.scale, None).ok()?);
+    out.int(2, number.precision());
+    if number.scale != 0 {
+        out.int(3, number.scale);
+    }
+    Some(out)
+}
