@@ -13,6 +13,7 @@ mod decoder;
 mod encoder;
 mod error;
 mod http;
+pub mod import;
 mod references;
 pub mod text;
 
@@ -22,7 +23,7 @@ pub use self::{
     encoder::Encoder,
     error::{Error, Result},
     http::HttpOptions,
-    references::{Dependency, context_of, format_of, parse},
+    references::{Dependency, context_of, format_of, parse, referenced_subject},
 };
 
 /// The requests that one operation sends at the same time.

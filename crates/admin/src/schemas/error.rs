@@ -17,6 +17,8 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 pub struct Error {
     /// The kind of the error.
     pub cause: Cause,
+    /// The HTTP status of the response, if there is one.
+    pub status: Option<u16>,
     /// The `error_code`, if a registry has sent one.
     pub code: Option<u32>,
     /// What failed and why.
@@ -27,7 +29,7 @@ impl Error {
     /// An error that no registry has sent.
     #[must_use]
     pub fn new(cause: Cause, message: impl Into<String>) -> Self {
-        Self { cause, code: None, message: message.into() }
+        Self { cause, status: None, code: None, message: message.into() }
     }
 
     /// The error in a response of the registry `name`.
@@ -45,16 +47,16 @@ impl Error {
             }
             _ => Cause::Other,
         };
-        match sent {
-            Some(sent) => Self { cause, code: Some(sent.code), message: sent.message },
-            None => Self::new(cause, format!("{name} responds with {}", describe(status, body))),
-        }
+        let code = sent.as_ref().map(|sent| sent.code);
+        let message = sent.map(|sent| sent.message).filter(|message| !message.is_empty());
+        let other = || format!("{name} responds with {}", describe(status, body));
+        Self { cause, status: Some(status), code, message: message.unwrap_or_else(other) }
     }
 
     pub(super) fn not_a_registry(name: &str, status: u16, body: &[u8]) -> Self {
         let response = describe(status, body);
         let message = format!("{name} does not respond like a schema registry: {response}");
-        Self::new(Cause::Unreachable, message)
+        Self { status: Some(status), ..Self::new(Cause::Unreachable, message) }
     }
 
     /// Names the object of the request in front of the message.

@@ -32,7 +32,8 @@ pub fn context_of(subject: &str) -> &str {
 }
 
 /// The subject that a reference in a schema of `referrer` means.
-pub(super) fn referenced_subject(referrer: &str, reference: &Reference) -> String {
+#[must_use]
+pub fn referenced_subject(referrer: &str, reference: &Reference) -> String {
     match reference.subject.strip_prefix(":.") {
         Some(rest) => rest.strip_prefix(':').unwrap_or(&reference.subject).to_owned(),
         None => format!("{}{}", context_of(referrer), reference.subject),
