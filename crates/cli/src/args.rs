@@ -22,6 +22,7 @@ use crate::{
     produce::ProduceArgs,
     profile_command::ProfileArgs,
     quota::QuotaCommand,
+    schema::SchemaArgs,
     topic::TopicCommand,
     transaction::TransactionCommand,
     units::parse_duration,
@@ -188,6 +189,9 @@ pub enum Command {
     Produce(ProduceArgs),
     /// Read records: the newest 10, then new ones
     Consume(ConsumeArgs),
+    /// Show, check and register the schemas of records
+    #[command(alias = "schemas")]
+    Schema(SchemaArgs),
     /// Show consumer, share and streams groups with their lag, and move their offsets
     #[command(subcommand, alias = "groups")]
     Group(GroupCommand),

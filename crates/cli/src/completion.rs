@@ -1,4 +1,4 @@
-//! Shell completion, with the topics, groups and profiles that exist.
+//! Shell completion, with the topics, groups, subjects and profiles that exist.
 
 use std::time::Duration;
 
@@ -82,6 +82,13 @@ fn groups_of(types: &[GroupType]) -> Vec<CompletionCandidate> {
     })
 }
 
+pub(crate) fn subjects() -> Vec<CompletionCandidate> {
+    candidates(async |context| {
+        let subjects = context.registry()?.subjects(false).await?.into_iter();
+        Ok(subjects.filter(|subject| !subject.contains(char::is_control)).collect())
+    })
+}
+
 pub(crate) fn profiles() -> Vec<CompletionCandidate> {
     let profiles = Profiles::read(&Env::real()).unwrap_or_default();
     profiles.profiles.into_keys().map(CompletionCandidate::new).collect()
@@ -94,7 +101,11 @@ fn candidates(
     let names = || {
         let context = Context::new(&typed_options()).ok()?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
-        runtime.block_on(async { tokio::time::timeout(TIMEOUT, request(context)).await.ok()?.ok() })
+        let names =
+            runtime.block_on(async { tokio::time::timeout(TIMEOUT, request(context)).await });
+        // A thread can still wait for a response.
+        runtime.shutdown_background();
+        names.ok()?.ok()
     };
     names().unwrap_or_default().into_iter().map(CompletionCandidate::new).collect()
 }

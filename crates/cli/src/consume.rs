@@ -9,30 +9,36 @@ mod merge;
 mod newest;
 mod select;
 mod share;
+mod sink;
 
 use std::{
-    borrow::Cow,
     collections::BTreeMap,
     io::{self, IsTerminal},
+    path::PathBuf,
 };
 
 use chronik_admin::filter::Filter;
 use chronik_client::{
-    Client, ConsumedRecord, Error, Fetched, Isolation, PartitionName, Position, Range, ReadOptions,
-    Reader,
+    Client, Error, Fetched, Isolation, PartitionName, Position, Range, ReadOptions, Reader,
 };
 use clap::Args;
 use futures_util::FutureExt as _;
 
-use self::{decode::Encoding, merge::Merge, select::Selector};
+use self::{
+    decode::{Decoding, Encoding},
+    merge::Merge,
+    select::Selector,
+    sink::Sink,
+};
 use crate::{
     context::Context,
     exit::Exit,
     extent::{self, Extent, OutOfRange},
     failure::{Failure, Result},
-    output::{Format, Output, closed_pipe},
+    output::closed_pipe,
     position::Place,
     records::print::RecordPrinter,
+    schema::file::FileOptions,
     style,
     topic::{existing, require},
 };
@@ -42,6 +48,7 @@ const NEWEST: usize = 10;
 
 const AFTER_HELP: &str = "\
 Without flags, the newest 10 records are printed, and then new ones until Ctrl-C.
+Keys and values with a schema ID are shown and selected as JSON; `--json` prints the stored bytes.
 
 Positions: an offset, -100 (the last 100 of each partition), start, end, 15m (ago), 14:05,
 2026-01-31T08:00Z, @1769846400000 (Unix time). Times without zone are local.
@@ -88,6 +95,14 @@ pub struct ConsumeArgs {
     /// Convert each value from this format to one line of JSON
     #[arg(long, value_name = "FORMAT")]
     decode: Option<Encoding>,
+    /// Decode each value with the schema in this file, and not with that of the registry
+    #[arg(long, value_name = "FILE", conflicts_with = "decode")]
+    schema: Option<PathBuf>,
+    /// With `--schema`, the Protobuf message [default: the first of the file]
+    #[arg(long, value_name = "NAME", requires = "schema")]
+    message: Option<String>,
+    #[command(flatten)]
+    files: FileOptions,
     /// Read as a member of this consumer group, and commit the offsets
     #[arg(short, long, conflicts_with_all = ["all", "to", "partitions"])]
     group: Option<String>,
@@ -120,15 +135,14 @@ impl ConsumeArgs {
 }
 
 pub(crate) async fn run(context: &Context, args: &ConsumeArgs) -> Result<()> {
-    let mut output = context.output.clone();
-    if args.json {
-        output.format = Format::Json;
-    }
+    let output = context.output.clone();
     let filter = args.filter.as_deref().map(Filter::compile).transpose();
     let filter = filter.map_err(|reason| Failure::usage(format!("--filter: {reason}")))?;
+    let printer = RecordPrinter::new(&output, args.topics.len() > 1, context.now())?;
     let sink = Sink {
-        printer: RecordPrinter::new(&output, args.topics.len() > 1, context.now())?,
-        selector: Selector::new(args.key.clone(), args.grep.clone(), filter, args.decode),
+        decoding: Decoding::new(context, args, &printer).await?,
+        printer,
+        selector: Selector { key: args.key.clone(), grep: args.grep.clone(), filter },
         left: args.number.unwrap_or(usize::MAX),
         output,
     };
@@ -140,53 +154,13 @@ pub(crate) async fn run(context: &Context, args: &ConsumeArgs) -> Result<()> {
     if let Some(group) = &args.share {
         return share::run(&mut consumption, group).await;
     }
-    tokio::select! {
+    let result = tokio::select! {
         result = consumption.run() => result,
-        _ = tokio::signal::ctrl_c() => Ok(()),
-        () = closed_pipe() => Ok(()),
-    }
-}
-
-/// Selects and prints records, up to a limit.
-pub(crate) struct Sink {
-    printer: RecordPrinter,
-    selector: Selector,
-    left: usize,
-    output: Output,
-}
-
-impl Sink {
-    /// Prints a record if it is selected. Returns false when the limit is reached.
-    fn print(&mut self, record: &ConsumedRecord) -> Result<bool> {
-        if self.left > 0 && self.selector.selects(record) {
-            self.print_selected(record)?;
-            self.left -= 1;
-        }
-        Ok(self.left > 0)
-    }
-
-    fn print_selected(&mut self, record: &ConsumedRecord) -> Result<()> {
-        let decoded = self.decode(record, RecordPrinter::flush)?;
-        self.printer.print(&decoded)
-    }
-
-    /// The record as it is printed. `before_note` runs before the message about a value that cannot be decoded.
-    fn decode<'r>(
-        &mut self,
-        record: &'r ConsumedRecord,
-        before_note: fn(&mut RecordPrinter) -> Result<()>,
-    ) -> Result<Cow<'r, ConsumedRecord>> {
-        let Some(encoding) = self.selector.encoding else { return Ok(Cow::Borrowed(record)) };
-        let decoded = encoding.decode(record);
-        if decoded.is_none() {
-            let ConsumedRecord { partition, offset, .. } = record;
-            before_note(&mut self.printer)?;
-            self.output.note(&format!(
-                "{partition} offset {offset}: the value cannot be decoded and is printed unchanged"
-            ));
-        }
-        Ok(decoded.map_or(Cow::Borrowed(record), Cow::Owned))
-    }
+        _ = tokio::signal::ctrl_c() => return Ok(()),
+        () = closed_pipe() => return Ok(()),
+    };
+    // The records before a failure are valid.
+    result.inspect_err(|_| drop(consumption.sink.printer.flush()))
 }
 
 struct Consumption<'a> {
@@ -200,7 +174,7 @@ struct Consumption<'a> {
 type Offsets = BTreeMap<PartitionName, i64>;
 
 impl Consumption<'_> {
-    async fn run(mut self) -> Result<()> {
+    async fn run(&mut self) -> Result<()> {
         let partitions = self.partitions().await?;
         let extents = extent::read(&self.client, &partitions, self.args.isolation()).await?;
         let offset = |of: fn(&Extent) -> Option<i64>| -> Offsets {
@@ -327,9 +301,8 @@ impl Consumption<'_> {
     /// Prints the newest selected records.
     async fn print_newest(&mut self, ranges: Vec<Range>, wanted: usize) -> Result<()> {
         let options = self.args.read_options();
-        let selector = &mut self.sink.selector;
-        for record in newest::find(&self.client, ranges, wanted, options, selector).await? {
-            self.sink.print_selected(&record)?;
+        for record in newest::find(&self.client, ranges, wanted, options, &mut self.sink).await? {
+            self.sink.print(&record).await?;
         }
         self.sink.printer.flush()
     }
@@ -338,7 +311,7 @@ impl Consumption<'_> {
     async fn print_merged(&mut self, ranges: Vec<Range>) -> Result<bool> {
         let mut merge = Merge::new(&self.client, ranges, self.args.read_options());
         while let Some(record) = merge.next().await? {
-            if !self.sink.print(&record)? {
+            if !self.sink.print(&record).await? {
                 return Ok(false);
             }
         }
@@ -347,7 +320,7 @@ impl Consumption<'_> {
     }
 
     /// Prints new records as they arrive.
-    async fn follow(mut self, ranges: Vec<Range>) -> Result<()> {
+    async fn follow(&mut self, ranges: Vec<Range>) -> Result<()> {
         let mut reader = Reader::new(&self.client, ranges, self.args.read_options());
         loop {
             let fetched = match reader.next().now_or_never() {
@@ -360,7 +333,7 @@ impl Consumption<'_> {
             match fetched {
                 Ok(Some(Fetched::Records { records, .. })) => {
                     for record in &records {
-                        if !self.sink.print(record)? {
+                        if !self.sink.print(record).await? {
                             return self.sink.printer.flush();
                         }
                     }

@@ -3,6 +3,7 @@
 mod archive;
 mod bundle;
 mod network;
+mod registry;
 mod safety;
 mod write;
 
@@ -165,6 +166,7 @@ async fn check_cluster(
     {
         report.warning(format!("the {finding}"), help)?;
     }
+    registry::check(context, client, report).await?;
     if args.write {
         write::check(context, client, report).await?;
     }

@@ -17,7 +17,7 @@ pub enum Exit {
     Storage = 4,
     /// A second signal stopped the node immediately. Acknowledged records are on disk.
     Interrupted = 5,
-    /// No broker of the cluster is reachable.
+    /// No broker of the cluster is reachable, or not its schema registry.
     Unreachable = 6,
     /// The user is not authorized.
     NotAuthorized = 7,
@@ -32,7 +32,7 @@ pub enum Exit {
 /// The exit codes in the help text.
 pub(crate) const HELP: &str = "\
 Exit codes:
-   0  success                              6  no broker is reachable
+   0  success                              6  no broker or registry is reachable
    1  failure                              7  not authorized
    2  invalid command line                 8  not found
    3  invalid configuration or profile     9  partly completed

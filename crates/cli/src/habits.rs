@@ -39,6 +39,17 @@ const POINTERS: &[(&str, &str, &str)] = &[
         "--user --password --sasl-mechanism --tls-enabled",
         "use `-X security.protocol=…`, `-X sasl.mechanism=…`, `-X sasl.username=…` and `-X sasl.password=…`",
     ),
+    (
+        "",
+        "registry sr subject subjects",
+        "use `chronik schema list`, `show SUBJECT` or `register SUBJECT FILE`",
+    ),
+    (
+        "consume",
+        "-r -s --use-schema-registry",
+        "records are decoded with the registry of `--registry URL`",
+    ),
+    ("produce", "--schema-id --schema-key-id", "use `--schema ID` or `--key-schema ID`"),
     ("", "--zookeeper", "use `-b HOST:PORT` with the address of a broker"),
     ("", "--execute --no-confirm --force", "`--yes` confirms a change, and `--dry-run` shows it"),
     ("consume", "--from-beginning", "use `--from start`, or `--all` to exit at the end"),

@@ -50,6 +50,7 @@ mod quota;
 mod reassignment;
 mod records;
 mod registry;
+mod schema;
 mod security;
 mod settings;
 mod similarity;
@@ -115,13 +116,19 @@ impl Cli {
         let is_local = match &self.command {
             None | Some(Command::Start(_) | Command::Journal(_) | Command::Quorum(_)) => true,
             Some(Command::Config(args)) => args.local_node().is_some(),
-            Some(Command::Consume(args))
-                if args.json && is_typed("format") && self.global.format != Format::Json =>
-            {
-                return Err("--json and --format select different formats");
-            }
             Some(_) => false,
         };
+        let is_json = match &self.command {
+            Some(Command::Consume(args)) => args.json,
+            Some(Command::Schema(args)) => args.json,
+            _ => false,
+        };
+        if is_json {
+            if is_typed("format") && self.global.format != Format::Json {
+                return Err("--json and --format select different formats");
+            }
+            self.global.format = Format::Json;
+        }
         if is_local && ["bootstrap", "profile", "properties"].into_iter().any(&is_typed) {
             return Err(
                 "-b, -P and -X select a cluster, but this command is for a node on this machine; use --override \
@@ -263,6 +270,7 @@ async fn dispatch(context: &Context, command: &Command) -> Result<(), Failure> {
         Command::Topic(command) => topic::run(context, command).await,
         Command::Produce(args) => produce::run(context, args).await,
         Command::Consume(args) => consume::run(context, args).await,
+        Command::Schema(args) => schema::run(context, args).await,
         Command::Group(command) => group::run(context, command).await,
         Command::Config(args) => config::run(context, args).await,
         Command::Transaction(command) => transaction::run(context, command).await,

@@ -1,5 +1,6 @@
 //! `chronik produce`: writes records from the command line, lines or JSON.
 
+mod encoding;
 mod input;
 
 use std::{
@@ -18,7 +19,10 @@ use chronik_types::Acks;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 
-use self::input::Form;
+use self::{
+    encoding::{Encoding, EncodingArgs},
+    input::Form,
+};
 use crate::{
     context::Context,
     exit::Exit,
@@ -40,6 +44,7 @@ Examples:
   chronik produce greetings hello
   chronik produce orders -K : < orders.txt           key and value in each line, as in 17:text
   chronik produce orders --key-from .id < orders.jsonl
+  chronik produce orders --schema latest < orders.jsonl
   chronik consume a --all --json | chronik produce b --json
   chronik consume dead-letters --all --json | chronik produce --json --to-header x-original-topic";
 
@@ -104,6 +109,8 @@ pub struct ProduceArgs {
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
+    #[command(flatten)]
+    encoding: EncodingArgs,
 }
 
 fn parse_separator(text: &str) -> Result<String, &'static str> {
@@ -166,6 +173,15 @@ pub(crate) async fn run(context: &Context, args: &ProduceArgs) -> Result<()> {
         is_tombstone: args.tombstone,
         to_header: args.to_header.clone(),
     };
+    let has_keys = args.key.is_some() || args.separator.is_some() || args.key_from.is_some();
+    if args.encoding.has_keys() && !(has_keys || args.json || args.tombstone) {
+        return Err(Failure::usage(
+            "--key-schema needs keys, from --key, -K, --key-from or --json",
+        ));
+    }
+    // A wrong schema creates no topic.
+    let encoding =
+        Encoding::new(context, &args.encoding, args.topic.as_deref(), args.dry_run).await?;
     if !args.dry_run {
         context.confirm_change("Write records.", args.yes)?;
     }
@@ -179,6 +195,7 @@ pub(crate) async fn run(context: &Context, args: &ProduceArgs) -> Result<()> {
         producer: if args.dry_run { None } else { Some(Producer::new(&client, options).await?) },
         client,
         context,
+        encoding,
         partition: args.partition,
         keeps_partition: args.keep_partition,
         topics: HashMap::new(),
@@ -194,12 +211,12 @@ pub(crate) async fn run(context: &Context, args: &ProduceArgs) -> Result<()> {
     }
     let result = match &args.value {
         Some(value) => match form.parse(value.as_bytes(), context.now()) {
-            Ok(item) => writer.write(args.topic.as_deref(), item).await,
+            Ok(item) => writer.write(args.topic.as_deref(), item, None).await,
             Err(reason) => Err(Failure::other(reason)),
         },
         None if args.tombstone && args.key.is_some() => {
             let item = form.parse(&[], context.now()).map_err(Failure::other)?;
-            writer.write(args.topic.as_deref(), item).await
+            writer.write(args.topic.as_deref(), item, None).await
         }
         None => writer.write_lines(args, &form).await,
     };
@@ -212,6 +229,7 @@ struct Writer<'a> {
     producer: Option<Producer<()>>,
     client: Client,
     context: &'a Context,
+    encoding: Option<Encoding<'a>>,
     partition: Option<i32>,
     keeps_partition: bool,
     topics: HashMap<String, TopicWriter>,
@@ -231,7 +249,15 @@ struct TopicWriter {
 }
 
 impl Writer<'_> {
-    async fn write(&mut self, topic: Option<&str>, item: Item) -> Result<()> {
+    async fn write(
+        &mut self,
+        topic: Option<&str>,
+        mut item: Item,
+        line: Option<u64>,
+    ) -> Result<()> {
+        if let Some(encoding) = &mut self.encoding {
+            encoding.encode(&mut item.record, line).await?;
+        }
         let topic = item.topic.as_deref().filter(|_| topic.is_none()).or(topic);
         let topic = topic.ok_or_else(|| {
             Failure::usage("the record contains no topic")
@@ -311,7 +337,7 @@ impl Writer<'_> {
             let Some(chunk) = chunk else { return Ok(()) };
             for line in chunk? {
                 number += 1;
-                if args.json && line.trim_ascii().is_empty() {
+                if (args.json || args.encoding.has_values()) && line.trim_ascii().is_empty() {
                     continue;
                 }
                 if let Some(limit) = &mut limit {
@@ -326,7 +352,7 @@ impl Writer<'_> {
                         format!("line {number}: --key-from finds no key; such records have none");
                     self.context.output.note(&text);
                 }
-                self.write(args.topic.as_deref(), item).await?;
+                self.write(args.topic.as_deref(), item, Some(number)).await?;
                 if self.failure.is_some() {
                     return Ok(());
                 }

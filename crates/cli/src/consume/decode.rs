@@ -1,27 +1,259 @@
-//! Conversion of values to JSON text.
+//! Conversion of keys and values to JSON text.
 
+use std::{
+    borrow::Cow,
+    collections::BTreeSet,
+    io::{self, IsTerminal as _},
+};
+
+use bytes::Bytes;
+use chronik_admin::{
+    explanation::Cause,
+    schemas::{Decoder, Part, Undecoded},
+};
 use chronik_client::ConsumedRecord;
-use chronik_schema::{json, msgpack};
+use chronik_schema::{Format, Schema, framing::Payload, json, msgpack};
 use clap::ValueEnum;
 
+use super::ConsumeArgs;
+use crate::{
+    context::Context,
+    failure::{Failure, Result},
+    records::print::RecordPrinter,
+    registry::OptionalRegistry,
+    schema::{
+        file::{FileOptions, SchemaFile},
+        plain,
+    },
+};
+
+/// Limit of the messages about values that are not decoded automatically.
+const NOTES_MAX: usize = 5;
+
 /// The format of values.
-#[derive(Clone, Copy, Debug, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Encoding {
+    /// Keys and values with a schema ID, in every output format
+    Auto,
+    /// Like auto, with a message for each other value
+    Avro,
+    /// Like auto, with a message for each other value
+    Protobuf,
+    /// JSON, also with a schema ID
     Json,
+    /// MsgPack
     Msgpack,
+    /// Nothing: the stored bytes
+    None,
 }
 
-impl Encoding {
-    /// The record with its value as one line of JSON; `None` if the value has another format. Null remains null.
-    pub fn decode(self, consumed: &ConsumedRecord) -> Option<ConsumedRecord> {
-        let mut decoded = consumed.clone();
-        if let Some(value) = consumed.record.value.as_deref() {
-            let text = match self {
-                Self::Json => json::compact(value)?,
-                Self::Msgpack => msgpack::to_json(value)?,
-            };
-            decoded.record.value = Some(text.into());
+/// The JSON text of the parts of a record that have one.
+#[derive(Default)]
+pub(super) struct Converted {
+    pub key: Option<Bytes>,
+    pub value: Option<Bytes>,
+    /// The message to print with the record, if its value lacks the format that the user has named.
+    pub fault: Option<String>,
+}
+
+impl Converted {
+    /// The record with these parts.
+    pub fn apply<'r>(&self, stored: &'r ConsumedRecord) -> Cow<'r, ConsumedRecord> {
+        let mut consumed = Cow::Borrowed(stored);
+        for (part, text) in [(Part::Key, &self.key), (Part::Value, &self.value)] {
+            if text.is_some() {
+                part.of_mut(&mut consumed.to_mut().record).clone_from(text);
+            }
         }
-        Some(decoded)
+        consumed
     }
+}
+
+/// Converts the parts that the conditions and the output need.
+#[derive(Default)]
+pub(super) struct Decoding {
+    encoding: Option<Encoding>,
+    /// The schema of `--schema`, and its message.
+    file: Option<(Schema, Vec<usize>)>,
+    decoder: Option<Decoder>,
+    has_keys: bool,
+    has_values: bool,
+    /// Whether the output has the converted record. Otherwise only the conditions apply to it.
+    pub is_shown: bool,
+    on_outage: OnOutage,
+    /// The reasons that have been reported.
+    reported: BTreeSet<String>,
+    /// A message that the caller has yet to print.
+    pub note: Option<String>,
+}
+
+/// The reaction to a registry that does not respond.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum OnOutage {
+    /// Most clusters have no registry at a guessed address.
+    #[default]
+    Ignore,
+    Note,
+    /// A result without the records would be wrong.
+    Fail,
+}
+
+impl Decoding {
+    pub async fn new(
+        context: &Context,
+        args: &ConsumeArgs,
+        printer: &RecordPrinter,
+    ) -> Result<Self> {
+        let encoding = args.decode;
+        let is_requested = encoding.is_some() || args.schema.is_some();
+        let is_shown = is_requested || printer.is_text();
+        let is_selected = args.grep.is_some() || args.filter.is_some();
+        let needs_registry =
+            matches!(encoding, Some(Encoding::Auto | Encoding::Avro | Encoding::Protobuf));
+        let has_values = encoding != Some(Encoding::None) && (is_shown || is_selected);
+        let has_keys = (encoding.is_none() || needs_registry)
+            && (args.key.is_some() || args.filter.is_some() || is_shown && printer.has_keys());
+        let found = match encoding {
+            _ if needs_registry => {
+                Some(OptionalRegistry { registry: context.registry()?, is_guessed: false })
+            }
+            None | Some(Encoding::Json) if has_keys || has_values => context.optional_registry()?,
+            _ => None,
+        };
+        let is_configured = found.as_ref().is_some_and(|found| !found.is_guessed);
+        let is_watched = printer.has_lines() && io::stderr().is_terminal();
+        let on_outage = match encoding {
+            _ if needs_registry => OnOutage::Fail,
+            None if is_configured && is_selected => OnOutage::Fail,
+            _ if is_configured || is_selected || is_watched => OnOutage::Note,
+            _ => OnOutage::Ignore,
+        };
+        let registry = found.map(|found| found.registry);
+        let mut file = None;
+        if let Some(path) = &args.schema {
+            let registry = registry.as_ref().filter(|_| is_configured);
+            let read = SchemaFile::read(&context.env, registry, path, "", &args.files).await?;
+            let message = args.message.as_ref().map(|name| read.main.schema.message_indexes(name));
+            let message =
+                message.transpose().map_err(|error| Failure::usage(plain(&error.to_string())))?;
+            file = Some((read.main.schema, message.unwrap_or_default()));
+        } else if args.files != FileOptions::default() {
+            return Err(Failure::usage("--type, --include and --reference need --schema FILE"));
+        }
+        let decoder = registry.map(|registry| Decoder::new(registry, context.env.clock.clone()));
+        Ok(Self {
+            encoding,
+            file,
+            decoder,
+            has_keys,
+            has_values,
+            is_shown,
+            on_outage,
+            ..Self::default()
+        })
+    }
+
+    /// The JSON text of the key. A failure is not reported, because numbers look like schema IDs.
+    pub async fn key(&self, consumed: &ConsumedRecord) -> Option<Bytes> {
+        let decoder = self.decoder.as_ref().filter(|_| self.has_keys)?;
+        Some(decoder.decode(consumed, Part::Key).await?.ok()?.json.into())
+    }
+
+    /// Converts the value. Null remains null.
+    pub async fn value(&mut self, consumed: &ConsumedRecord) -> Result<Converted> {
+        let Some(bytes) = consumed.record.value.as_deref().filter(|_| self.has_values) else {
+            return Ok(Converted::default());
+        };
+        let text = match (&self.file, self.encoding) {
+            (Some((schema, message)), _) => {
+                with_file(schema, message, consumed, bytes).map_err(Some)
+            }
+            (_, Some(Encoding::Msgpack)) => msgpack::to_json(bytes).ok_or(None),
+            (_, Some(Encoding::Json)) => match json::compact(bytes) {
+                Some(text) => Ok(text),
+                None => self.with_registry(consumed, Some(Format::Json)).await?,
+            },
+            (_, Some(Encoding::Avro)) => self.with_registry(consumed, Some(Format::Avro)).await?,
+            (_, Some(Encoding::Protobuf)) => {
+                self.with_registry(consumed, Some(Format::Protobuf)).await?
+            }
+            _ => {
+                let text = self.with_registry(consumed, None).await?;
+                return Ok(Converted { value: text.ok().map(Bytes::from), ..Converted::default() });
+            }
+        };
+        Ok(match text {
+            Ok(text) => Converted { value: Some(text.into()), ..Converted::default() },
+            Err(reason) => {
+                let ConsumedRecord { partition, offset, .. } = consumed;
+                let reason =
+                    reason.map(|reason| format!(": {}", plain(&reason))).unwrap_or_default();
+                let fault = format!(
+                    "{partition} offset {offset}: the value cannot be decoded and is printed unchanged{reason}"
+                );
+                Converted { fault: Some(fault), ..Converted::default() }
+            }
+        })
+    }
+
+    /// The JSON text, or the reason if the value seems to have a schema ID.
+    async fn with_registry(
+        &mut self,
+        consumed: &ConsumedRecord,
+        expected: Option<Format>,
+    ) -> Result<Result<String, Option<String>>> {
+        let Some(decoder) = &self.decoder else { return Ok(Err(None)) };
+        Ok(match decoder.decode(consumed, Part::Value).await {
+            None => Err(None),
+            Some(Ok(decoded)) if expected.is_some_and(|format| format != decoded.format) => {
+                Err(Some(format!("schema {} has the format {}", decoded.id, decoded.format)))
+            }
+            Some(Ok(decoded)) => Ok(decoded.json),
+            Some(Err(undecoded))
+                if undecoded.error.is_outage() && self.on_outage == OnOutage::Fail =>
+            {
+                let ConsumedRecord { partition, offset, .. } = consumed;
+                let object = format!("{partition} offset {offset} needs schema {}", undecoded.id);
+                return Err(undecoded.error.about(object).into());
+            }
+            Some(Err(undecoded)) if expected.is_some() => Err(Some(undecoded.to_string())),
+            Some(Err(undecoded)) => {
+                self.report(consumed, &undecoded);
+                Err(None)
+            }
+        })
+    }
+
+    /// Reports each reason once, also for a record that is not printed: the conditions have not seen its fields.
+    fn report(&mut self, consumed: &ConsumedRecord, undecoded: &Undecoded) {
+        let is_ignored = undecoded.error.is_outage() && self.on_outage == OnOutage::Ignore;
+        if is_ignored || self.reported.len() >= NOTES_MAX {
+            return;
+        }
+        let reason = match undecoded.error.cause {
+            Cause::Other => undecoded.id.to_string(),
+            cause => format!("{cause:?}"),
+        };
+        if self.reported.insert(reason) {
+            let ConsumedRecord { partition, offset, .. } = consumed;
+            self.note = Some(plain(&format!(
+                "{partition} offset {offset}: this value and others like it are not decoded: {undecoded}"
+            )));
+        }
+    }
+}
+
+/// Decodes a value with the schema of a file. The value can have a schema ID, which is ignored.
+fn with_file(
+    schema: &Schema,
+    message: &[usize],
+    consumed: &ConsumedRecord,
+    bytes: &[u8],
+) -> Result<String, String> {
+    let whole = schema.decode(&Payload { message: message.to_vec(), bytes });
+    let decoded = whole.or_else(|error| match Part::Value.framed(&consumed.record) {
+        Some(framed) => schema.decode(&framed.payload(schema.format())?),
+        None => Err(error),
+    });
+    decoded.map_err(|error| error.to_string())
 }

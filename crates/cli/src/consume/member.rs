@@ -128,7 +128,7 @@ async fn read(
         match fetched {
             Some(Fetched::Records { partition, records, .. }) => {
                 for record in &records {
-                    let has_more = sink.print(record)?;
+                    let has_more = sink.print(record).await?;
                     next.insert(partition.clone(), record.offset + 1);
                     if !has_more {
                         return Ok(End::Done);

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use chronik_client::{Client, ConsumedRecord, Range, ReadOptions, partition_of_key};
 
-use super::{merge::Merge, select::Selector};
+use super::{merge::Merge, sink::Sink};
 use crate::failure::Result;
 
 /// Growth of the searched part of a partition from step to step.
@@ -16,11 +16,11 @@ pub(super) async fn find(
     ranges: Vec<Range>,
     wanted: usize,
     options: ReadOptions,
-    selector: &Selector,
+    sink: &mut Sink,
 ) -> Result<Vec<ConsumedRecord>> {
     let mut found = VecDeque::new();
-    for part in by_key(ranges, selector.key()) {
-        search(client, part, wanted, options, selector, &mut found).await?;
+    for part in by_key(ranges, sink.selector.key.as_deref()) {
+        search(client, part, wanted, options, sink, &mut found).await?;
         if found.len() >= wanted {
             break;
         }
@@ -43,7 +43,7 @@ async fn search(
     ranges: Vec<Range>,
     wanted: usize,
     options: ReadOptions,
-    selector: &Selector,
+    sink: &mut Sink,
     found: &mut VecDeque<ConsumedRecord>,
 ) -> Result<()> {
     let mut step = i64::try_from(wanted).unwrap_or(i64::MAX);
@@ -58,7 +58,7 @@ async fn search(
         let mut merge = Merge::new(client, part, options);
         let mut newest = VecDeque::new();
         while let Some(record) = merge.next().await? {
-            if selector.selects(&record) {
+            if sink.selects(&record).await? {
                 newest.push_back(record);
             }
             if newest.len() > wanted {

@@ -166,8 +166,10 @@ impl Member<'_> {
         while !rest.is_empty() && self.sink.left > 0 {
             let mut count = 0;
             for delivery in rest.iter().take(self.sink.left) {
-                let consumed = self.sink.decode(&delivery.consumed, |_| Ok(()))?;
-                self.sink.printer.add(&consumed, Some(delivery.delivery_count))?;
+                // A share consumer has no conditions.
+                if let Some(shown) = self.sink.prepare(&delivery.consumed, |_| Ok(())).await? {
+                    self.sink.printer.add(&shown, Some(delivery.delivery_count))?;
+                }
                 count += 1;
                 if self.sink.printer.buffered_bytes() >= WRITE_BYTES {
                     break;

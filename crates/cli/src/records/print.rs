@@ -23,6 +23,8 @@ const BUFFER_BYTES: usize = 64 << 10;
 /// Prints records in the format of the user.
 pub(crate) struct RecordPrinter {
     form: Form,
+    is_text: bool,
+    has_keys: bool,
     buffer: Vec<u8>,
 }
 
@@ -63,7 +65,27 @@ impl RecordPrinter {
             Format::Yaml => Form::Yaml,
             Format::Template(template) => Form::Template(resolve(&template.0)?),
         };
-        Ok(Self { form, buffer: Vec::new() })
+        let (is_text, has_keys) = match (&output.format, &form) {
+            (Format::Template(template), _) => {
+                let last = template.0.parts.last();
+                let is_line = matches!(last, Some(Part::Text(text)) if text.ends_with(b"\n"));
+                (is_line && !output.needs(&["key_size", "value_size"]), output.needs(&["key"]))
+            }
+            (_, Form::Value) => (true, false),
+            (_, form) => (matches!(form, Form::Line { .. }), true),
+        };
+        Ok(Self { form, is_text, has_keys, buffer: Vec::new() })
+    }
+
+    /// Whether the output consists of lines of text. Programs can restore the stored bytes from the other formats: JSON,
+    /// YAML, and templates with a size or without a final line break.
+    pub fn is_text(&self) -> bool {
+        self.is_text
+    }
+
+    /// Whether the output contains keys.
+    pub fn has_keys(&self) -> bool {
+        self.has_keys
     }
 
     /// Whether the output is for a person at a terminal.

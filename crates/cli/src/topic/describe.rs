@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, fmt::Write as _};
 use chronik_admin::{
     groups,
     retention::{self, Retention},
+    schemas::Part,
 };
 use chronik_client::{Client, GroupPositions, Isolation, PartitionName, Topic};
 use clap::Args;
@@ -17,6 +18,7 @@ use crate::{
     extent,
     failure::{Failure, Result},
     lag::{self, Total},
+    schema::{self, list},
     settings::{self, Setting, Target},
     sizes, style, units,
 };
@@ -44,6 +46,8 @@ struct Described {
     partitions: Vec<PartitionRow>,
     settings: Vec<Setting>,
     groups: Vec<GroupRow>,
+    /// `None` without a schema registry.
+    schemas: Option<Vec<list::Listed>>,
 }
 
 #[derive(Debug, Serialize)]
@@ -136,6 +140,10 @@ pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
         partitions,
         settings,
         groups: group_rows(context, &client, &topic).await?,
+        schemas: schema_rows(context, &client, &args.name).await.unwrap_or_else(|failure| {
+            context.output.note(&format!("The schemas are unknown: {}", failure.message));
+            None
+        }),
     };
     let records = count_records(&client, &args.name, described.records).await;
     context.output.object(&described, || text(context, &described, &records, args.partitions))
@@ -169,6 +177,23 @@ async fn partition_rows(client: &Client, topic: &Topic) -> Result<Vec<PartitionR
         }
     };
     Ok(topic.partitions.iter().map(row).collect())
+}
+
+/// The latest versions of the subjects for the keys and the values.
+async fn schema_rows(
+    context: &Context,
+    client: &Client,
+    topic: &str,
+) -> Result<Option<Vec<list::Listed>>> {
+    let Some(found) = schema::expected_registry(context, client).await? else { return Ok(None) };
+    let mut rows = Vec::new();
+    for part in [Part::Key, Part::Value] {
+        match list::latest(&found.registry, &part.subject(topic)).await {
+            Err(_) if found.is_guessed => return Ok(None),
+            row => rows.extend(row?),
+        }
+    }
+    Ok(Some(rows))
 }
 
 /// The groups with committed offsets of the topic.
@@ -206,6 +231,9 @@ fn text(context: &Context, described: &Described, records: &str, with_partitions
     }
     if !changed.is_empty() {
         let _ = write!(text, "\n{}", table(settings::COLUMNS, &changed, width));
+    }
+    if let Some(schemas) = described.schemas.as_ref().filter(|rows| !rows.is_empty()) {
+        let _ = write!(text, "\n{}", table(&list::COLUMNS, schemas, width));
     }
     if !described.groups.is_empty() {
         let _ = write!(text, "\n{}", table(&GROUP_COLUMNS, &described.groups, width));
