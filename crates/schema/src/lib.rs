@@ -6,7 +6,6 @@ mod avro;
 mod decimal;
 mod difference;
 mod error;
-mod field_names;
 pub mod framing;
 pub mod json;
 mod json_schema;

@@ -157,6 +157,11 @@ impl ProtobufSchema {
         })
     }
 
+    pub(crate) fn field_names(&self) -> Vec<String> {
+        let members = self.file.root.messages.iter().flat_map(syntax::Message::members);
+        members.map(|(field, _)| field.name.clone()).collect()
+    }
+
     pub(crate) fn record_name(&self, message: &[usize]) -> Option<String> {
         self.message(message).ok().map(|id| self.types.get(id).full_name.clone())
     }

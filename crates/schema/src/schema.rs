@@ -217,6 +217,24 @@ impl Schema {
         }
     }
 
+    /// The fields of an Avro record or of the outermost Protobuf messages, or the properties of a JSON Schema.
+    #[must_use]
+    pub fn field_names(&self) -> Vec<String> {
+        let names = || -> Option<Vec<String>> {
+            let tree = || json::parse(&self.canonical(), Comments::Rejected).ok();
+            Some(match &*self.0 {
+                Parsed::Avro(_) => (tree()?.get("fields")?.as_array()?.iter())
+                    .filter_map(|field| Some(field.get("name")?.as_str()?.to_owned()))
+                    .collect(),
+                Parsed::Json(_) => (tree()?.get("properties")?.as_object()?.iter())
+                    .map(|(name, _)| name.clone())
+                    .collect(),
+                Parsed::Protobuf(schema) => schema.field_names(),
+            })
+        };
+        names().unwrap_or_default()
+    }
+
     /// The indexes of the Protobuf message with this name, with or without its package.
     ///
     /// # Errors
