@@ -95,7 +95,8 @@ impl<'c> Comparison<'c> {
             if differences.len() >= DIFFERENCES_MAX {
                 break;
             }
-            if !failed.contains(&pair) || !seen.insert((pair, is_in_union)) {
+            let is_explained = seen.contains(&(pair, false)) || !seen.insert((pair, is_in_union));
+            if is_explained || !failed.contains(&pair) {
                 continue;
             }
             path.truncate(parent);
@@ -220,7 +221,9 @@ impl<'c> Comparison<'c> {
 
     /// Namespaces count only for aliases.
     fn names_match(&mut self, reader: &Type, writer: &Type) -> Result<bool, Error> {
-        let (Some(reader), Some(writer)) = (&reader.named, &writer.named) else { return Ok(true) };
+        let (Some(reader), Some(writer)) = (&reader.named, &writer.named) else {
+            return self.budget.spend(1).map(|()| true);
+        };
         let Named { name, aliases, .. } = &**reader;
         self.budget
             .spend(steps(name.full()).max(steps(writer.name.full())) * (1 + aliases.len()))?;
@@ -229,7 +232,9 @@ impl<'c> Comparison<'c> {
 
     fn mismatch(&self, (reader, writer): Pair) -> String {
         let (reader, writer) = (self.reader.describe(reader), self.writer.describe(writer));
-        format!("the reader has the type {reader}, which cannot read {writer} of the writer")
+        format!(
+            "the reader has the type {reader}, which cannot read the type {writer} of the writer"
+        )
     }
 }
 

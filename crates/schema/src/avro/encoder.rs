@@ -150,9 +150,11 @@ impl Encoder<'_> {
         let numbered = || branches.iter().copied().enumerate();
         let with = |wanted| numbered().filter(move |(_, of)| fit(types.get(*of), value) == wanted);
         let wrapped = match value.as_object() {
-            Some([(name, inner)]) => numbered()
-                .find(|(_, of)| types.get(*of).full_name() == name)
-                .map(|branch| (branch, inner)),
+            Some([(name, inner)]) => {
+                self.budget.spend(branches.len().saturating_mul(name.len() / 128))?;
+                let branch = numbered().find(|(_, of)| types.get(*of).full_name() == name);
+                branch.map(|branch| (branch, inner))
+            }
             _ => None,
         };
         let unwrapped = with(Fit::Exact).chain(with(Fit::Possible)).map(|branch| (branch, value));
