@@ -17,6 +17,7 @@ mod metadata;
 mod nodes;
 mod protocol;
 mod samples;
+mod schemas;
 mod security;
 mod storage;
 mod values;
@@ -27,6 +28,7 @@ pub use metadata::{coordinator_records, metadata};
 pub use nodes::peers;
 pub use protocol::{batches, decompression, requests};
 pub use samples::{samples, write_samples};
+pub use schemas::{avro_payloads, avro_schemas, framing, json_tree};
 pub use security::{key_stores, names};
 pub use storage::{journal, log};
 pub use values::values;
@@ -37,6 +39,10 @@ pub type Target = fn(&[u8]);
 /// All targets by name; `targets` contains a file with the same name for each.
 pub const TARGETS: &[(&str, Target)] = &[
     ("requests", requests),
+    ("avro_payloads", avro_payloads),
+    ("avro_schemas", avro_schemas),
+    ("framing", framing),
+    ("json_tree", json_tree),
     ("batches", batches),
     ("coordinator_records", coordinator_records),
     ("decompression", decompression),

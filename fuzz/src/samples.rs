@@ -26,6 +26,7 @@ const CHOICES: usize = 2;
 #[must_use]
 pub fn samples(name: &str) -> Vec<Vec<u8>> {
     match name {
+        "avro_payloads" | "avro_schemas" | "framing" | "json_tree" => crate::schemas::samples(name),
         "batches" => {
             CompressionType::ALL.into_iter().map(|codec| prefixed(0, 1, &batch(codec))).collect()
         }

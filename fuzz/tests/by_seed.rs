@@ -67,6 +67,10 @@ macro_rules! targets {
 
 targets! {
     requests: INPUTS,
+    avro_payloads: INPUTS / 2,
+    avro_schemas: INPUTS / 4,
+    framing: INPUTS,
+    json_tree: INPUTS,
     batches: INPUTS,
     coordinator_records: INPUTS,
     decompression: INPUTS,
