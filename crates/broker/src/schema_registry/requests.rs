@@ -31,8 +31,7 @@ pub(super) struct Client {
 
 impl Client {
     pub async fn serve(&self, request: Request) -> Result<Response, Error> {
-        if request.name() == "adopt" {
-            let is_dry_run = !request.is_write();
+        if let Some(is_dry_run) = request.adoption() {
             return Box::pin(adoption::serve(self, is_dry_run)).await;
         }
         let (request, replayed) = (Arc::new(request), self.broker.schemas.replayed());
