@@ -11,9 +11,9 @@ use crate::{Error, StoredSchema};
 /// The text, with that of the references, whose parsed form a generation keeps.
 const SCHEMA_BYTES: usize = 8 << 20;
 /// The size of the results of comparisons in a generation.
-const COMPARISON_BYTES: usize = 1 << 20;
-/// The size of an entry without its content.
-const ENTRY_BYTES: usize = 256;
+const COMPARISON_BYTES: usize = 8 << 20;
+/// The size that each entry counts beside its content. It limits their number.
+const ENTRY_BYTES: usize = 2 << 10;
 
 /// Parsed schemas and the results of their comparison. It is keyed by content, so one cache serves
 /// all threads and all images of a node.

@@ -6,7 +6,7 @@ use super::{Context, SchemaImage, Version};
 use crate::api::Config;
 use crate::record::{Key, Value};
 use crate::response::to_json;
-use crate::subject::{GLOBAL, Name};
+use crate::subject::GLOBAL;
 
 impl SchemaImage {
     /// Applies the next committed record. It never fails, and parses no schema.
@@ -110,8 +110,9 @@ impl SchemaImage {
         }
     }
 
-    fn change_context(&mut self, name: &Name, change: impl FnOnce(&mut Context)) {
-        let context = self.contexts.entry(name.clone()).or_default();
+    /// A context without a record and without IDs is removed, as compaction would.
+    pub(super) fn change_context(&mut self, name: &str, change: impl FnOnce(&mut Context)) {
+        let context = self.contexts.entry(name.into()).or_default();
         change(context);
         if !context.is_listed() && context.highest_id == 0 {
             self.contexts.remove(name);

@@ -138,6 +138,7 @@ impl SchemaImage {
             context.guids.remove(&(schema.guid(), id));
             self.counts.schemas -= 1;
             self.counts.bytes -= schema.bytes() as u64;
+            self.change_context(subject::context_of(name), |_| {});
         }
         Some(id)
     }

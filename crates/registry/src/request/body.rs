@@ -97,7 +97,7 @@ fn cause(error: &serde_json::Error) -> String {
 }
 
 fn take_name<T: std::str::FromStr>(fields: &mut Object, name: &str) -> Option<Result<T, T::Err>> {
-    fields.remove(name).map(|value| match value {
+    fields.remove(name).filter(|value| value != "").map(|value| match value {
         Value::String(text) => text.parse(),
         other => other.to_string().parse(),
     })

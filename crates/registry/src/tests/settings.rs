@@ -153,3 +153,13 @@ fn the_last_id_and_version_do_not_overflow() {
     assert!(r.rejects("POST /subjects/s/versions", avro(&[]), 42205).contains("last version"));
     assert!(r.rejects("POST /subjects/t/versions", avro(&[]), 42205).contains("last ID"));
 }
+
+#[test]
+fn the_id_zero_can_be_imported_and_removed() {
+    let mut r = Registry::new();
+    r.send("PUT /mode", json!({"mode": "IMPORT"}));
+    assert_eq!(r.register("s", with(avro(&[]), json!({"id": 0}))), (1, 0));
+    r.ok("GET /schemas/ids/0");
+    r.purge("s");
+    assert_eq!(replayed(&compacted(&r.log)), r.image);
+}
