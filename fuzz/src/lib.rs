@@ -16,6 +16,7 @@ mod logins;
 mod metadata;
 mod nodes;
 mod protocol;
+mod registry;
 mod samples;
 mod schemas;
 mod security;
@@ -27,6 +28,7 @@ pub use logins::logins;
 pub use metadata::{coordinator_records, metadata};
 pub use nodes::peers;
 pub use protocol::{batches, decompression, requests};
+pub use registry::{registry_records, registry_requests};
 pub use samples::{samples, write_samples};
 pub use schemas::{avro_payloads, avro_schemas, framing, json_tree};
 pub use security::{key_stores, names};
@@ -53,6 +55,8 @@ pub const TARGETS: &[(&str, Target)] = &[
     ("metadata", metadata),
     ("names", names),
     ("peers", peers),
+    ("registry_records", registry_records),
+    ("registry_requests", registry_requests),
     ("properties", properties),
     ("values", values),
 ];

@@ -41,6 +41,7 @@ pub fn samples(name: &str) -> Vec<Vec<u8>> {
         "key_stores" => KEY_STORES.iter().map(|sample| sample.to_vec()).collect(),
         "logins" => crate::logins::samples(),
         "names" => NAMES.iter().map(|sample| sample.to_vec()).chain([certificate()]).collect(),
+        "registry_records" | "registry_requests" => crate::registry::samples(name),
         "properties" => vec![NODE.to_vec()],
         "values" => vec![b"\x82\xa1a\x93\xc0\xca\x3f\0\0\0\xc4\x01b\x07\xd4\x01c".to_vec()],
         _ => Vec::new(),

@@ -81,6 +81,8 @@ targets! {
     metadata: INPUTS,
     names: INPUTS,
     peers: INPUTS,
+    registry_records: INPUTS / 4,
+    registry_requests: INPUTS / 4,
     properties: INPUTS / 8,
     values: INPUTS,
 }
