@@ -6,7 +6,7 @@ use chronik_types::ErrorCode;
 
 use super::member::Member;
 use super::{commits, requests};
-use crate::simulation::history::{Protocol, Resource};
+use crate::simulation::history::{NodeId, Protocol, Resource};
 use crate::simulation::trace;
 
 const LEAVE: i32 = -1;
@@ -22,6 +22,8 @@ struct Reconciliation {
     is_reported: bool,
     /// The last revoked resources, with the epoch in which the member had them.
     revoked: Vec<(Resource, i32)>,
+    /// The node whose response with a new epoch was lost without the member noticing it.
+    missed_epoch_from: Option<NodeId>,
 }
 
 /// Runs a process until it leaves or crashes.
@@ -35,6 +37,12 @@ pub async fn run(member: &mut Member) {
         if member.identity.protocol == Protocol::Consumer && member.misbehaves(0.02) {
             member.subscribe();
             state.is_reported = false;
+        }
+        if member.misbehaves(0.005) {
+            // As a client whose request to leave was lost.
+            member.note("joins again");
+            member.reset();
+            state = Reconciliation::default();
         }
         state.heartbeat(member).await;
         if member.rng.chance(0.3) {
@@ -65,7 +73,7 @@ impl Reconciliation {
 
     async fn heartbeat(&mut self, member: &mut Member) {
         let is_full = !std::mem::take(&mut self.is_reported);
-        let epoch = member.epoch;
+        let (epoch, missed_epoch_from) = (member.epoch, self.missed_epoch_from.take());
         let Some((reply, response)) = requests::heartbeat(member, epoch, is_full).await else {
             return;
         };
@@ -89,7 +97,20 @@ impl Reconciliation {
             }
             code => return member.fail("a heartbeat", code),
         }
+        // A share group needs no list of partitions, because its members do not revoke them.
+        let must_list = member.identity.protocol != Protocol::Share;
+        if must_list && !is_full && missed_epoch_from == Some(reply.node) {
+            return trace::violation(format_args!(
+                "{} was accepted in its previous epoch {epoch} without a list of what it owns",
+                member.identity.name
+            ));
+        }
         member.confirm(&reply);
+        if must_list && epoch > 0 && response.epoch > epoch && member.misbehaves(0.1) {
+            member.note(format_args!("misses epoch {}", response.epoch));
+            (self.is_reported, self.missed_epoch_from) = (true, Some(reply.node));
+            return;
+        }
         self.is_reported = response.assignment.is_none();
         member.accept(&reply, response.epoch, &response.assignment.clone().unwrap_or_default());
         let Some(assigned) = response.assignment else { return };
