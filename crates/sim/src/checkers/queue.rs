@@ -30,6 +30,12 @@ impl Exchange {
             && (self.node == earlier.node || self.epoch_before >= earlier.epoch_after)
     }
 
+    /// Whether the leader has handled this request with the knowledge of what `write` has stored. A
+    /// leader fences those of earlier epochs, so their writes came first, whenever they responded.
+    fn follows_write(&self, write: &Self) -> bool {
+        self.follows(write) || self.epoch_before > write.epoch_after
+    }
+
     /// Whether one leader has handled both requests in one leader epoch.
     fn shares_epoch_with(&self, other: &Self) -> bool {
         self.node == other.node
@@ -88,6 +94,8 @@ struct Delivery {
     locked_until: u64,
     /// The last acknowledgement that was sent and not refused.
     acknowledgement: Option<AcknowledgeType>,
+    /// The acknowledgement was sent before, with an unknown result.
+    is_repeated: bool,
     confirmation: Option<Exchange>,
 }
 
@@ -110,8 +118,14 @@ impl<P: Copy + Display + Ord> Queue<P> {
 
     pub fn deliver(&mut self, record: RecordId<P>, fetch: Exchange, count: i16) -> DeliveryId<P> {
         let deliveries = &mut self.records.entry(record).or_default().deliveries;
-        let (locked_until, acknowledgement, confirmation) = (0, None, None);
-        deliveries.push(Delivery { fetch, count, locked_until, acknowledgement, confirmation });
+        deliveries.push(Delivery {
+            fetch,
+            count,
+            locked_until: 0,
+            acknowledgement: None,
+            is_repeated: false,
+            confirmation: None,
+        });
         DeliveryId { record, index: deliveries.len() - 1 }
     }
 
@@ -127,6 +141,11 @@ impl<P: Copy + Display + Ord> Queue<P> {
         (delivery.acknowledgement, delivery.confirmation) = (Some(acknowledgement), None);
     }
 
+    /// Registers that the last acknowledgement has an unknown result, and will be sent again.
+    pub fn repeat(&mut self, id: DeliveryId<P>) {
+        self.delivery(id).is_repeated = true;
+    }
+
     /// Registers the successful response to the last acknowledgement.
     pub fn confirm(&mut self, id: DeliveryId<P>, exchange: Exchange) {
         self.delivery(id).confirmation = Some(exchange);
@@ -138,7 +157,7 @@ impl<P: Copy + Display + Ord> Queue<P> {
         let mut is_locked = true;
         for (id, expiry) in locks {
             let delivery = self.delivery(*id);
-            delivery.acknowledgement = None;
+            delivery.acknowledgement = delivery.acknowledgement.filter(|_| delivery.is_repeated);
             is_locked &= refusal.received < *expiry && delivery.fetch.shares_epoch_with(&refusal);
         }
         self.lost_locks
@@ -223,7 +242,8 @@ impl Delivery {
         {
             return Err(format!("had two owners at {at}"));
         }
-        let Some(confirmation) = other.confirmation.filter(|it| self.fetch.follows(it)) else {
+        let Some(confirmation) = other.confirmation.filter(|it| self.fetch.follows_write(it))
+        else {
             return Ok(());
         };
         let confirmed = confirmation.received;

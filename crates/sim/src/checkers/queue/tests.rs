@@ -70,8 +70,26 @@ fn a_completed_record_returns_only_from_a_former_leader() {
         assert_violation(check(at(30, 2)), "confirmed at 22");
         assert_violation(check(at(30, 3)), "confirmed at 22");
         check(at(30, 1)).unwrap();
-        check(at(21, 3)).unwrap();
+        check(at(19, 2)).unwrap();
+        // A leader cannot write after its successor has begun to deliver.
+        assert_violation(check(at(15, 3)), "confirmed at 22");
     }
+}
+
+#[test]
+fn the_refusal_of_a_repeated_acknowledgement_says_nothing_about_the_first() {
+    let check = |is_repeated| {
+        let mut queue = Queue::default();
+        let id = queue.deliver(RECORD, at(10, 1), 1);
+        queue.acknowledge(id, Accept);
+        if is_repeated {
+            queue.repeat(id);
+        }
+        queue.refuse(&[(id, 0)], at(20, 1));
+        queue.check(PLAIN, [RECORD])
+    };
+    check(true).unwrap();
+    assert_violation(check(false), "skipped after 1 attempts");
 }
 
 #[test]

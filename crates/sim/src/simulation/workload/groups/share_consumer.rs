@@ -1,6 +1,7 @@
 //! Share consumer: acquires the records of the assigned partitions and acknowledges them.
 //!
-//! Some records are always rejected, and some always released until they have no attempt left.
+//! Some records are always rejected, and some always released until they have no attempt left. An
+//! accept without a response is sent again in the next session.
 
 use std::cell::RefMut;
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,6 +39,8 @@ struct Held {
     /// The time at which its processing ends.
     ready_at: u64,
     renews: bool,
+    /// It was accepted in an earlier session, without a response.
+    is_repeated: bool,
 }
 
 struct Consumer<'a> {
@@ -46,13 +49,16 @@ struct Consumer<'a> {
     rng: Rng,
     cluster: Cluster,
     sessions: BTreeMap<NodeId, Session>,
+    /// The accepted records whose request to each node had no response.
+    unanswered: BTreeMap<NodeId, BTreeMap<RecordId<TopicPartition>, Held>>,
 }
 
 /// Runs until the process ends.
 pub async fn run(stage: &Stage, rng: &Rng, identity: &Identity) {
     let rng = rng.fork(&format!("consumer of {}", identity.id));
     let cluster = stage.client(&rng, "cluster");
-    let mut consumer = Consumer { stage, identity, rng, cluster, sessions: BTreeMap::new() };
+    let (sessions, unanswered) = Default::default();
+    let mut consumer = Consumer { stage, identity, rng, cluster, sessions, unanswered };
     loop {
         for node in 1..=stage.plan.nodes {
             consumer.poll(node).await;
@@ -91,7 +97,7 @@ impl Consumer<'_> {
     /// The earliest time at which a lock can expire. A suspension advances the clock of its node.
     fn expiry(&self, node: NodeId, held: &Held) -> u64 {
         let suspended = self.stage.history.suspended.borrow().get(&node).copied();
-        match suspended.is_some_and(|at| at >= held.locked_at) {
+        match held.is_repeated || suspended.is_some_and(|at| at >= held.locked_at) {
             true => 0,
             false => held.locked_at + self.stage.plan.groups.lock_duration,
         }
@@ -110,13 +116,22 @@ impl Consumer<'_> {
         if session.epoch > 0 && self.misbehaves(0.02) {
             return self.reconnect(node);
         }
+        // The request that opens a session can have no acknowledgements.
+        if session.epoch > 0 {
+            for (record, held) in self.unanswered.remove(&node).unwrap_or_default() {
+                if session.partitions.contains(&record.0) {
+                    session.held.entry(record).or_insert(held);
+                }
+            }
+        }
         let request = self.prepare(&mut session, assigned);
         let fetched = if request.fetch.is_some() { &session.partitions } else { &BTreeSet::new() };
         let fetched = fetched.clone();
         fetched.iter().for_each(|tp| self.queue().begin_fetch(*tp));
         let (sent, before) = (trace::now(), self.cluster.epochs_reported_by(node));
         let Some(response) = request.send(&mut self.cluster, node, &self.identity.id).await else {
-            return note(&self.identity.name, format_args!("has no response from {node}"));
+            note(&self.identity.name, format_args!("has no response from {node}"));
+            return self.keep_accepted(node, session, &request);
         };
         let received = trace::now();
         // On the same connection, and therefore from the same process.
@@ -147,6 +162,19 @@ impl Consumer<'_> {
         session.epoch += 1;
         if is_connected && request.epoch != FINAL_EPOCH {
             self.sessions.insert(node, session);
+        }
+    }
+
+    /// Keeps the records that a request without a response has accepted.
+    fn keep_accepted(&mut self, node: NodeId, mut session: Session, request: &ShareRequest) {
+        for (tp, acknowledgements) in &request.acknowledgements {
+            for (offset, _) in acknowledgements.iter().filter(|it| it.1 == AcknowledgeType::Accept)
+            {
+                let held = session.held.remove(&(*tp, *offset)).expect("the record is held");
+                self.queue().repeat(held.delivery);
+                let held = Held { is_repeated: true, ..held };
+                self.unanswered.entry(node).or_default().insert((*tp, *offset), held);
+            }
         }
     }
 
@@ -270,6 +298,7 @@ impl Consumer<'_> {
                 result: (!abandons).then_some(result),
                 ready_at: fetch.received + delay,
                 renews,
+                is_repeated: false,
             };
             session.held.insert((tp, *offset), held);
         }
