@@ -24,6 +24,7 @@ const USAGE: &str = "usage: cargo xtask sim [what] [options]
   --mutation NAME  switch on a mutation
   --calm           no faults
   --damage         also damaged files and full disks, with three nodes
+  --cut-links      also long interruptions of single links, with three or four nodes
   --minutes M      then run new seeds until M minutes after the start
   --jobs N         number of parallel runs (default: number of cores)";
 
@@ -68,7 +69,7 @@ fn options(words: &[String]) -> Result<Options, String> {
             "--detect" => options.detect = Some(value()?),
             "--minutes" => options.minutes = Some(number(value()?)?),
             "--jobs" => options.jobs = usize::try_from(number(value()?)?).ok(),
-            "--trace" | "--debug" | "--calm" | "--damage" => {
+            "--trace" | "--debug" | "--calm" | "--damage" | "--cut-links" => {
                 options.run_arguments.push(word.clone());
             }
             "--nodes" | "--groups" | "--mutation" => {

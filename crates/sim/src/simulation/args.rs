@@ -5,7 +5,7 @@ use super::plan::GroupKind;
 
 const USAGE: &str =
     "usage: chronik-sim --seed N [--trace] [--debug] [--quiet] [--calm] [--damage] [--nodes N] [--mutation NAME]
-                   [--groups consumer,converting,share,streams|none]
+                   [--groups consumer,converting,share,streams|none] [--cut-links]
        chronik-sim --list-mutations";
 
 pub enum Command {
@@ -27,6 +27,8 @@ pub struct Args {
     pub calm: bool,
     /// Also damage files and fill disks.
     pub damage: bool,
+    /// Also interrupt single links between nodes, for a long time.
+    pub cut_links: bool,
     /// Number of nodes, instead of the one that follows from the seed.
     pub nodes: Option<u64>,
     /// The groups with members, instead of those that follow from the seed.
@@ -51,6 +53,7 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
             "--debug" => args.debug = true,
             "--quiet" => args.quiet = true,
             "--damage" => args.damage = true,
+            "--cut-links" => args.cut_links = true,
             "--calm" => args.calm = true,
             "--groups" => args.groups = Some(groups(&words.next().unwrap_or_default())?),
             "--mutation" => {
@@ -66,6 +69,9 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
     args.seed = seed.ok_or(USAGE)?;
     if args.damage && args.nodes.is_some_and(|nodes| nodes != 3) {
         return Err("--damage needs three nodes".to_owned());
+    }
+    if args.cut_links && args.nodes.is_some_and(|nodes| nodes < 3) {
+        return Err("--cut-links needs at least three nodes".to_owned());
     }
     Ok(Command::Run(args))
 }

@@ -202,3 +202,21 @@ pub fn script(rng: &Rng, nodes: u64, clients: u64, chaos: Duration) -> Script {
     script.sort_by_key(|(at, _)| *at);
     script
 }
+
+/// Interrupts one link between two nodes after the other. If both still reach the controller, they
+/// keep their partitions while their requests to each other time out.
+pub fn cut_links(rng: &Rng, nodes: u64, chaos: Duration) -> Script {
+    let mut script = Script::new();
+    let mut at = Duration::from_millis(between(rng, 1_000, 3_000));
+    while at < chaos {
+        let one = 1 + rng.below(nodes);
+        let other = 1 + (one + rng.below(nodes - 1)) % nodes;
+        let (from, to) = (vec![Host::Node(one)], vec![Host::Node(other)]);
+        script
+            .push((at, Fault::NetworkPartition { from: from.clone(), to: to.clone(), both: true }));
+        at += Duration::from_millis(between(rng, 3_000, 9_000));
+        script.push((at, Fault::HealNetwork { from, to }));
+        at += Duration::from_millis(between(rng, 1, 1_500));
+    }
+    script
+}

@@ -156,7 +156,7 @@ impl Plan {
     fn drawn(args: &Args) -> Self {
         let rng = Rng::from_seed(args.seed).fork("plan");
         let nodes = args.nodes.unwrap_or_else(|| match rng.fork("nodes").below(8) {
-            0 | 1 => 1,
+            0 | 1 if !args.cut_links => 1,
             // One of them is an observer.
             2 => 4,
             _ => 3,
@@ -195,11 +195,15 @@ impl Plan {
         let chaos = Duration::from_secs(between(&rng, 8, 25));
         let fast_path = nodes > 1 && rng.chance(0.4);
         let client_hosts = 2;
-        let script = if args.calm {
+        let mut script = if args.calm {
             Script::new()
         } else {
             faults::script(&rng.fork("faults"), nodes, client_hosts, chaos)
         };
+        if args.cut_links {
+            script.extend(faults::cut_links(&rng.fork("cut links"), nodes, chaos));
+            script.sort_by_key(|(at, _)| *at);
+        }
         // With two voters left, a lost disk would cost the quorum.
         let wipes = script.iter().any(|(_, fault)| matches!(fault, Fault::Wipe { .. }));
         let voter_changes = nodes > 2 && !wipes && rng.fork("voters").chance(0.6);

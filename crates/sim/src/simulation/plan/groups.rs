@@ -106,11 +106,14 @@ impl GroupsPlan {
             ("initial.rebalance.delay.ms", rng.below(1_000)),
             ("num.standby.replicas", rng.below(2)),
         ];
+        // With Kafka's default, a load replays updates of several segments.
+        let has_few_snapshots = rng.fork("snapshots").chance(0.5);
+        let updates = if has_few_snapshots { 500 } else { between(rng, 2, 100) };
         let share_state = [
             ("state.topic.num.partitions", 2),
             ("state.topic.replication.factor", replication),
             ("state.topic.min.isr", replication.min(2)),
-            ("snapshot.update.records.per.snapshot", between(rng, 2, 100)),
+            ("snapshot.update.records.per.snapshot", updates),
         ];
         for (prefix, keys) in [
             ("group.consumer", &common[..]),
