@@ -80,6 +80,26 @@ const SOAK: Lane = &[
         60,
         "cargo xtask sim --damage --detect retention_trusts_index,ignore_segment_gaps",
     ),
+    Stage::new("sim-links", 60, "cargo xtask sim --seeds 1..201 --groups share --cut-links"),
+    Stage::new(
+        "group-mutations",
+        60,
+        "cargo xtask sim --groups consumer,streams --nodes 3 --detect free_partitions_during_revocation,\
+         show_epoch_before_replicated,reject_epoch_zero,accept_previous_epoch_without_partitions,\
+         accept_commit_for_moved_partition,take_type_from_first_key,skip_delayed_assignment",
+    ),
+    Stage::new(
+        "share-mutations",
+        60,
+        "cargo xtask sim --groups share --nodes 1 --detect complete_gaps,compact_share_state,\
+         close_session_of_new_connection",
+    ),
+    Stage::new(
+        "link-mutations",
+        60,
+        "cargo xtask sim --groups share --calm --cut-links --detect advance_start_before_write,\
+         lose_lock_after_failed_write,archive_before_dead_letter",
+    ),
     suite("cluster-clients", "tests/clients/run --target cluster --long", &["clients"]),
     Stage::new("upgrade", 60, "tests/upgrade/run").needs(&["clients"]),
     Stage::new("chaos-full", 180, "tests/chaos/run --full").needs(&["programs", "clients"]),
