@@ -58,7 +58,9 @@ fn start_cluster() -> (Cluster, [u16; 3]) {
     let ports = [(); 3].map(|()| free_port());
     let admin = ports.map(|port| format!("admin.listener=127.0.0.1:{port}"));
     let common = ["group.initial.rebalance.delay.ms=0", "default.replication.factor=3"];
-    let settings = admin.each_ref().map(|admin| [&[&**admin], &SETTINGS[..], &common].concat());
+    let mut settings = admin.each_ref().map(|admin| [&[&**admin], &SETTINGS[..], &common].concat());
+    let registry = format!("schema.registry.listener=127.0.0.1:{}", free_port());
+    settings[0].push(&registry);
     (Cluster::start_each("interfaces", settings.each_ref().map(Vec::as_slice)), ports)
 }
 

@@ -34,6 +34,7 @@ mod program;
 mod rebalance;
 mod records;
 mod repair;
+mod schema_tools;
 mod startup;
 mod support;
 mod terminal;

@@ -109,6 +109,17 @@ fn with_differences(document: &str) -> String {
 
 /// Compares a document with the behavior of the program, on a broker without topics.
 fn check(path: &str) {
+    check_with(path, Node::start);
+}
+
+/// The same with the schema registry of the node. Apache Kafka has none.
+fn check_with_registry(path: &str) {
+    if !is_kafka() {
+        check_with(path, Node::start_with_registry);
+    }
+}
+
+fn check_with(path: &str, start: fn(&Path) -> Node) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
     let mut document = std::fs::read_to_string(&path).unwrap();
     let name = path.file_stem().unwrap().to_string_lossy().into_owned();
@@ -120,7 +131,7 @@ fn check(path: &str) {
         document = with_differences(&document);
         Node::start_kafka(&data)
     } else {
-        Node::start(&data)
+        start(&data)
     };
     let current = run(&document, &node, &work);
     if std::env::var_os("UPDATE").is_some() {
@@ -152,4 +163,14 @@ fn the_example_of_a_queue_shows_the_current_output() {
 #[test]
 fn failures_have_exit_codes_and_suggestions() {
     check("tests/transcripts/failures.md");
+}
+
+#[test]
+fn the_page_about_schemas_shows_the_current_output() {
+    check_with_registry("../../docs/schemas.md");
+}
+
+#[test]
+fn mistakes_with_schemas_have_a_cause_and_a_remedy() {
+    check_with_registry("tests/transcripts/schemas.md");
 }

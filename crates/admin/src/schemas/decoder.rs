@@ -243,3 +243,6 @@ impl Cache {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -6,6 +6,7 @@ use chronik_admin::{
     groups::{Description, Queue, QueuePartition},
     history::{History, MinuteSummary},
     measurements::ApiLatency,
+    schemas::import::Summary,
     transactions::{Transaction, hanging::HangingTransaction},
 };
 use chronik_client::{Group, GroupMember, PartitionName, StreamsMember, Subtopology, Topology};
@@ -17,7 +18,10 @@ use crate::program::Cluster;
 /// Arguments of a command, and a text in its output when the cluster has the state that shows the fields.
 type Sample = (&'static str, &'static str);
 
-const FILES: [(&str, &str); 3] = [
+const FILES: [(&str, &str); 6] = [
+    ("line.avsc", r#"{"type": "fixed", "name": "Line", "size": 1}"#),
+    ("order.avsc", r#"["Line", "int"]"#),
+    ("other.avsc", r#"["string"]"#),
     ("password", "secret"),
     (
         "record.json",
@@ -29,7 +33,7 @@ const FILES: [(&str, &str); 3] = [
     ),
 ];
 
-const PREPARATION: [&str; 8] = [
+const PREPARATION: [&str; 9] = [
     "topic create orders -c retention.ms=86400000",
     "produce orders --json --file record.json",
     "consume orders -g reports -n 1 --from start",
@@ -38,6 +42,7 @@ const PREPARATION: [&str; 8] = [
     "acl grant ann read topic:orders",
     "quota set user/ann producer_byte_rate=1MB",
     "profile set other -b other.example",
+    "schema register orders-value order.avsc",
 ];
 
 const HEALTHY: &[Sample] = &[
@@ -68,6 +73,15 @@ const HEALTHY: &[Sample] = &[
     ("produce orders x", "first_offset"),
     ("profile list", "other"),
     ("quota list", "ann"),
+    ("schema adopt --dry-run", "managed"),
+    ("schema check orders-value order.avsc", "line.avsc"),
+    ("schema compatibility", "inherited"),
+    ("schema diff orders-value other.avsc", "reason"),
+    ("schema list", "orders-value"),
+    ("schema mode", "inherited"),
+    ("schema register orders-value order.avsc", "line.avsc"),
+    ("schema show orders-value", "Line"),
+    ("schema versions orders-value", "deleted"),
     ("topic apply topics.yaml --dry-run", ""),
     ("topic create payments --dry-run", ""),
     ("topic delete orders --dry-run", "message"),
@@ -94,7 +108,7 @@ const NOT_RUN: &str = "\
     dev, group delete, group forget, journal inspect, journal skip, manual, partition elect, \
     partition move-dir, quorum inspect, quorum recover, \
     partition move, profile delete, profile import, profile set, profile use, \
-    quota set, quota unset, start, top, topic alter, topic trim, user create, \
+    quota set, quota unset, schema delete, schema import, start, top, topic alter, topic trim, user create, \
     transaction abort, transaction describe, user delete, user password, version";
 
 /// Objects whose keys are data.
@@ -133,6 +147,7 @@ pub fn of_healthy_cluster(cluster: &Cluster) -> Entries {
     add_fields("json transaction list ", &transactions, &mut entries);
     add_fields("json transaction describe ", &transactions[0], &mut entries);
     add_fields("json group describe ", &streams_group(), &mut entries);
+    add_fields("json schema import ", &json!(Summary::default()), &mut entries);
     add_fields("json why ", &json!({"history": history()}), &mut entries);
     entries
 }

@@ -47,10 +47,23 @@ pub const SETTINGS: [&str; 2] = [
     "super.users=User:ANONYMOUS",
 ];
 
+/// Leaves the default port of the schema registry to other programs of this machine.
+const WITHOUT_REGISTRY: &str = "schema.registry.listener=";
+
+/// The URL of the schema registry of a node with these settings, or `none`: commands must not guess one.
+fn registry_url(settings: &[&str]) -> String {
+    match settings.iter().rev().find_map(|setting| setting.strip_prefix(WITHOUT_REGISTRY)) {
+        None | Some("") => "none".to_owned(),
+        Some(address) if address.contains("://") => address.to_owned(),
+        Some(address) => format!("http://{address}"),
+    }
+}
+
 /// A node on a free port.
 pub struct Node {
     process: Child,
     pub address: String,
+    pub registry: String,
 }
 
 /// The output and exit code of a command.
@@ -64,6 +77,11 @@ impl Node {
         let [authorizer, users] = SETTINGS;
         let listeners = "listeners=PLAINTEXT://127.0.0.1:0";
         Self::start_with(data, &[listeners, "admin.listener=", authorizer, users])
+    }
+
+    pub fn start_with_registry(data: &Path) -> Self {
+        let registry = format!("schema.registry.listener=127.0.0.1:{}", free_port());
+        Self::start_with(data, &["listeners=PLAINTEXT://127.0.0.1:0", "admin.listener=", &registry])
     }
 
     /// Starts Apache Kafka instead of the program.
@@ -83,11 +101,12 @@ impl Node {
         let mut log = BufReader::new(process.stderr.take().unwrap()).lines().map(Result::unwrap);
         assert!(log.any(|line| line.contains("Kafka Server started")), "Kafka did not start");
         std::thread::spawn(move || log.for_each(drop));
-        Self { process, address: format!("127.0.0.1:{port}") }
+        Self { process, address: format!("127.0.0.1:{port}"), registry: registry_url(&[]) }
     }
 
     pub fn start_with(data: &Path, settings: &[&str]) -> Self {
-        Self::start_program(Path::new(env!("CARGO_BIN_EXE_chronik")), data, settings)
+        let settings = [&[WITHOUT_REGISTRY], settings].concat();
+        Self::start_program(Path::new(env!("CARGO_BIN_EXE_chronik")), data, &settings)
     }
 
     pub fn start_program(program: &Path, data: &Path, settings: &[&str]) -> Self {
@@ -107,7 +126,7 @@ impl Node {
         let mut line = String::new();
         BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
         let address = line.trim_end().rsplit_once("://").unwrap().1.to_owned();
-        Self { process, address }
+        Self { process, address, registry: registry_url(settings) }
     }
 
     /// The ID of the process.
@@ -126,11 +145,16 @@ impl Node {
             .env("HOME", directory)
             .env("TZ", "UTC")
             .env("CHRONIK_BOOTSTRAP", &self.address)
+            .env("CHRONIK_REGISTRY", &self.registry)
             .stdin(Stdio::null())
             .output()
             .unwrap();
         // Documents show the default port.
         let text = String::from_utf8_lossy(&output.stdout).replace(&self.address, "127.0.0.1:9092");
+        let text = match self.registry.strip_prefix("http://") {
+            Some(address) => text.replace(address, "127.0.0.1:8081"),
+            None => text,
+        };
         Output { text, code: output.status.code().unwrap() }
     }
 }
@@ -148,6 +172,8 @@ pub struct Cluster {
     /// The ports for clients and for other nodes.
     pub ports: Vec<(u16, u16)>,
     pub nodes: Vec<Option<Child>>,
+    /// That of the first node.
+    registry: String,
 }
 
 impl Cluster {
@@ -158,8 +184,8 @@ impl Cluster {
     /// Starts each node with its own settings.
     pub fn start_each(name: &str, settings: [&[&str]; 3]) -> Self {
         let ports = (0..3).map(|_| (free_port(), free_port())).collect();
-        let mut cluster =
-            Self { directory: Directory::new(name), ports, nodes: vec![None, None, None] };
+        let (directory, registry) = (Directory::new(name), registry_url(settings[0]));
+        let mut cluster = Self { directory, ports, nodes: vec![None, None, None], registry };
         for (id, settings) in (1..).zip(settings) {
             cluster.start_node(id, settings);
         }
@@ -180,6 +206,7 @@ impl Cluster {
             format!("listeners=PLAINTEXT://127.0.0.1:{client},CONTROLLER://127.0.0.1:{controller}"),
             format!("log.dirs={}", self.directory.0.join(id.to_string()).display()),
             "admin.listener=".to_owned(),
+            WITHOUT_REGISTRY.to_owned(),
             "journal.file.bytes=16777216".to_owned(),
             "min.insync.replicas=2".to_owned(),
         ];
@@ -232,6 +259,7 @@ impl Cluster {
             .env_clear()
             .env("HOME", &self.directory.0)
             .env("CHRONIK_BOOTSTRAP", addresses.join(","))
+            .env("CHRONIK_REGISTRY", &self.registry)
             .args(arguments.split(' '));
         command
     }
