@@ -62,7 +62,7 @@ def test_console_consumer_with_the_consumer_protocol(tool, client, topic):
     assert tool(CONSUMER, *read, "--from-beginning").split() == ["0", "1"]
     # Assignor, state, group epoch, target epoch and members.
     (state,) = rows(tool(GROUPS, "--describe", *this, "--state", "--verbose"), name)
-    assert state[-5:] == ["uniform", "Empty", "3", "2", "0"]
+    assert state[-5:] == ["uniform", "Empty", "3", "3", "0"]
     tool(GROUPS, "--reset-offsets", *this, "--topic", name, "--to-offset", 8, "--execute")
     assert tool(CONSUMER, *read).split() == ["8", "9"]
     assert "was successful" in tool(GROUPS, "--delete", *this)
