@@ -11,7 +11,9 @@ fn split(text: &str) -> Option<(String, i64)> {
 
 /// The number as Java's `BigDecimal` prints it. The GUID of a schema depends on that.
 pub(super) fn canonical(text: &str) -> String {
-    let Some((digits, exponent)) = split(text) else { return text.to_owned() };
+    // The result can be a little longer, and must stay within the limit of the parser.
+    let parts = split(text).filter(|(digits, _)| digits.len() <= 900);
+    let Some((digits, exponent)) = parts else { return text.to_owned() };
     let sign = if text.starts_with('-') && !digits.is_empty() { "-" } else { "" };
     let digits = if digits.is_empty() { "0" } else { &digits };
     let magnitude = exponent + digits.len() as i64 - 1;
