@@ -435,6 +435,55 @@ test("long lists have few rows in the document", async () => {
   await page.context().close();
 });
 
+test("schemas are checked, compared and used for records, and stay text", async () => {
+  const { page, errors } = await openPage(browser, cluster.url);
+  const dialog = page.getByRole("dialog");
+  const shown = (/** @type {string | RegExp} */ text) => page.getByText(text).first().waitFor({ timeout: WAIT_MS });
+  const schema = (/** @type {string} */ type, doc = HOSTILE) =>
+    JSON.stringify({ type: "record", name: "Order", doc, fields: [{ name: "amount", type }] });
+  const register = async (/** @type {Record<string, string>} */ fields) => {
+    await complete(page, { fields, command: /^chronik schema check /, action: "Check" });
+    await dialog.getByRole("button", { name: "Register", exact: true }).click({ timeout: WAIT_MS });
+    await dialog.waitFor({ state: "detached", timeout: WAIT_MS });
+  };
+  await cluster.run(["topic", "create", "sales"]);
+  for (const subject of ["sales-value", HOSTILE]) {
+    await page.goto("/schemas");
+    await page.getByRole("button", { name: "Register schema" }).click();
+    await register({ Subject: subject, Schema: schema("int") });
+    await page.getByRole("heading", { name: subject }).waitFor();
+    await shown(`"doc": "${HOSTILE}"`);
+  }
+  await page.getByRole("button", { name: "New version" }).click();
+  await complete(page, { fields: { Schema: schema("string") }, command: /check '<b>eve<\/b>'/, action: "Check" });
+  await dialog.getByText(/^amount: /).waitFor({ timeout: WAIT_MS });
+  await checkForms(page, "schema-check");
+  await register({ Schema: schema("long", "<img src=x>") });
+  await page.getByLabel("Compare with").selectOption("1");
+  await shown("Version 1 cannot read the records of version 2.");
+  assert.match(await page.locator(".differences .new").first().innerText(), /"doc": "<img src=x>"/);
+  assert.equal(await page.locator("main b, main img").count(), 0);
+  await checkForms(page, "schema-differences");
+  await page.getByRole("link", { name: "Schemas" }).click();
+  await page.getByRole("link", { name: HOSTILE }).waitFor({ timeout: WAIT_MS });
+  await page.screenshot({ path: `${screenshots}schemas-light.png` });
+
+  await page.goto("/topics/sales/messages?follow=1");
+  await page.getByRole("button", { name: "Produce record" }).click({ timeout: WAIT_MS });
+  await dialog.getByLabel("Value encoding").waitFor({ timeout: WAIT_MS });
+  await dialog.locator("textarea").fill('{"amount": 950}');
+  await page.screenshot({ path: `${screenshots}schema-produce-light.png` });
+  await complete(page, { fields: {}, command: /produce sales --schema latest/, action: "Produce" });
+  await page.getByRole("cell", { name: '{"amount":950}' }).click({ timeout: WAIT_MS });
+  await shown(/The value is Avro with schema \d+/);
+  await page.screenshot({ path: `${screenshots}schema-record-light.png` });
+  await page.getByRole("link", { name: "sales-value" }).click();
+  await shown("GUID");
+  await page.screenshot({ path: `${screenshots}schema-light.png` });
+  assert.deepEqual(errors, []);
+  await page.context().close();
+});
+
 test("users log in, manage access, and log out", async () => {
   const provider = await startIdentityProvider(USER.name);
   const node = await startWithLogin(provider.issuer);

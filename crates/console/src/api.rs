@@ -15,6 +15,7 @@ mod quotas;
 mod rebalance;
 pub(crate) mod records;
 mod settings;
+pub(crate) mod subjects;
 pub(crate) mod topics;
 pub(crate) mod transactions;
 mod users;
@@ -64,6 +65,7 @@ pub(crate) fn router(sessions: Arc<Sessions>) -> Router {
         ("overview", overview::routes()),
         ("topics", topics::routes()),
         ("records", records::routes()),
+        ("subjects", subjects::routes()),
         ("groups", groups::routes()),
         ("transactions", transactions::routes()),
         ("nodes", nodes::routes()),
@@ -106,7 +108,8 @@ async fn check_mode(
     request: Request,
     next: Next,
 ) -> Response {
-    if is_change(&request) && sessions.options().is_read_only {
+    let is_check = subjects::changes::is_check(request.uri().path());
+    if is_change(&request) && !is_check && sessions.options().is_read_only {
         return ApiError::new(StatusCode::FORBIDDEN, "this console is read-only")
             .hint("Set console.mode=full in the configuration of the node.")
             .into_response();

@@ -5,7 +5,10 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
-use chronik_admin::explanation::{Cause, Explanation, explain};
+use chronik_admin::{
+    explanation::{Cause, Explanation, explain},
+    schemas,
+};
 use chronik_client::{Error, Rejection};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -69,6 +72,19 @@ impl From<Error> for ApiError {
             Some(help) => error.hint(help),
             None => error,
         }
+    }
+}
+
+impl From<schemas::Error> for ApiError {
+    fn from(error: schemas::Error) -> Self {
+        let status = match error.cause {
+            // The status 401 would end the session of the console.
+            Cause::Unreachable | Cause::WrongLogin => StatusCode::BAD_GATEWAY,
+            Cause::NotAuthorized => StatusCode::FORBIDDEN,
+            Cause::NotFound => StatusCode::NOT_FOUND,
+            Cause::Other => StatusCode::UNPROCESSABLE_ENTITY,
+        };
+        Self::new(status, error.message)
     }
 }
 

@@ -3,7 +3,8 @@
 //! ```text
 //!  browser ─► session ─► View of one user ─► Sampler ─► Snapshot ─► lists, filtered and paged
 //!                             │                            └► History
-//!                             └► chronik-client ─► records, details, changes
+//!                             ├► chronik-client ─► records, details, changes
+//!                             └► Schemas ─► subjects, decoded records
 //! ```
 //!
 //! The console is a Kafka client, so it serves the node on which it runs, the whole cluster and other clusters
@@ -29,6 +30,7 @@ mod problems;
 mod provider;
 mod provider_login;
 mod sampler;
+mod schemas;
 mod search;
 mod session;
 mod snapshot;
@@ -42,7 +44,10 @@ mod view;
 use std::sync::Arc;
 
 use axum::{Router, http::HeaderMap};
-use chronik_admin::settings::{self, Target};
+use chronik_admin::{
+    schemas::Registry,
+    settings::{self, Target},
+};
 use chronik_client::{Client, Error};
 use chronik_env::Env;
 use chronik_security::sasl::Mechanism;
@@ -68,6 +73,8 @@ pub struct Options {
     pub own_address: Option<(HostPort, HostPort)>,
     /// The mechanisms of the login, which can be none; `None` if the console needs no login.
     pub login: Option<Vec<Mechanism>>,
+    /// The claim that names the user, if the password can be a token.
+    pub subject_claim: Option<String>,
     /// The identity provider at which users can log in, too.
     pub provider: Option<IdentityProvider>,
     /// Whether changes are rejected.
@@ -76,6 +83,8 @@ pub struct Options {
     pub warnings: Vec<String>,
     /// The node that serves the console; `None` for the console of another cluster.
     pub own_node: Option<Arc<dyn OwnNode>>,
+    /// The schema registry of another cluster.
+    pub registry: Option<Registry>,
 }
 
 impl Options {

@@ -1,12 +1,14 @@
 //! The node that serves the console, as the source of data that Kafka's protocol does not contain.
 
-use std::{fmt, pin::Pin};
+use std::{fmt, net::IpAddr, pin::Pin};
 
 use chronik_admin::{
     groups::QueuePartition,
     measurements::{ClientUsage, Latency},
     quorum,
 };
+use chronik_registry::{Request, Response};
+use chronik_security::Principal;
 
 use crate::{
     api::metadata::MetadataEntry,
@@ -30,6 +32,13 @@ pub trait OwnNode: Send + Sync {
     fn queue(&self, group: String) -> NodeResponse<'_, (Vec<QueuePartition>, bool)>;
     /// The last entries of the metadata log below the offset `end`, the newest first.
     fn metadata_entries(&self, end: i64) -> NodeResponse<'_, Vec<MetadataEntry>>;
+    /// The response of its schema registry to a client with this principal and address.
+    fn call_registry(
+        &self,
+        principal: Principal,
+        address: IpAddr,
+        request: Request,
+    ) -> NodeResponse<'_, Response>;
 }
 
 impl fmt::Debug for dyn OwnNode {

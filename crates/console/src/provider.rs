@@ -290,6 +290,12 @@ fn parse<T: for<'de> Deserialize<'de>>(json: &[u8]) -> Result<T, String> {
     serde_json::from_slice(json).map_err(|error| error.to_string())
 }
 
+/// The user of a token that the cluster has verified.
+pub(crate) fn subject_of(token: &str, claim: &str) -> String {
+    let subject = claims(token).and_then(|claims| Some(claims.get(claim)?.as_str()?.to_owned()));
+    subject.unwrap_or_default()
+}
+
 /// The claims of a signed token, without a verification.
 fn claims(token: &str) -> Option<Map<String, Value>> {
     let payload = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;

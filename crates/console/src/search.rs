@@ -10,6 +10,7 @@ mod matches;
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use chronik_admin::schemas::{self, Decoder};
 use chronik_client::{
     Client, ConsumedRecord, Fetched, PartitionName, Range, ReadOptions, Reader, partition_of_key,
 };
@@ -45,9 +46,10 @@ const RECORD_BYTES: (i64, i64) = (1_000, 1 << 20);
 
 /// The records that a search returns.
 #[derive(Default)]
-pub(crate) struct Selector {
+pub(crate) struct Selector<'v> {
     pub key: Option<Bytes>,
     pub filter: Option<FilterProcess>,
+    pub decoder: Option<&'v Decoder>,
 }
 
 /// The result of a step.
@@ -63,7 +65,7 @@ pub(crate) async fn search(
     client: &Client,
     topic: &str,
     mut cursor: Cursor,
-    mut selector: Selector,
+    mut selector: Selector<'_>,
     limit: usize,
     topic_bytes: Option<i64>,
     partitions: usize,
@@ -125,7 +127,7 @@ async fn read(
     client: &Client,
     topic: &str,
     parts: &[Part],
-    selector: &mut Selector,
+    selector: &mut Selector<'_>,
     budget: &mut Budget<'_>,
     matches: &mut Matches,
 ) -> Result<Vec<i32>> {
@@ -188,19 +190,45 @@ async fn read(
 /// The selected records.
 async fn select(
     mut records: Vec<ConsumedRecord>,
-    selector: &mut Selector,
+    selector: &mut Selector<'_>,
     budget: &Budget<'_>,
 ) -> Result<Vec<Match>> {
+    let deadline = budget.deadline.after(STEP_TIMEOUT_MAX - STEP_TIMEOUT);
+    let left = || deadline.since(budget.clock.monotonic());
     if let Some(key) = &selector.key {
-        records.retain(|record| record.record.key.as_ref() == Some(key));
+        let retained = timeout(left(), retain_key(&mut records, key, selector.decoder));
+        retained.await.map_err(|_| exceeded("decoding the keys takes too long"))?;
     }
     if let Some(filter) = &mut selector.filter {
-        let deadline = budget.deadline.after(STEP_TIMEOUT_MAX - STEP_TIMEOUT);
-        let retained =
-            timeout(deadline.since(budget.clock.monotonic()), filter.retain(&mut records));
+        let retained = timeout(left(), filter.retain(&mut records, selector.decoder));
         retained.await.map_err(|_| exceeded("the filter takes too long"))??;
     }
     Ok(records.into_iter().map(Match::from).collect())
+}
+
+/// Keeps the records with this key. A key with a schema also matches its JSON; a string needs no quotation marks.
+async fn retain_key(records: &mut Vec<ConsumedRecord>, key: &Bytes, decoder: Option<&Decoder>) {
+    let mut quoted = String::new();
+    chronik_schema::json::write_string(&mut quoted, &String::from_utf8_lossy(key));
+    for consumed in std::mem::take(records) {
+        let json = decoded(decoder, &consumed, schemas::Part::Key).await;
+        let is_decoded_key = json.is_some_and(|json| json == quoted || key == json.as_bytes());
+        if is_decoded_key || consumed.record.key.as_ref() == Some(key) {
+            records.push(consumed);
+        }
+    }
+}
+
+/// The JSON of a key or value with a schema.
+async fn decoded(
+    decoder: Option<&Decoder>,
+    consumed: &ConsumedRecord,
+    part: schemas::Part,
+) -> Option<String> {
+    let decoded = decoder?.decode(consumed, part).await?;
+    // Lets the time limit of the search take effect.
+    tokio::task::consume_budget().await;
+    Some(decoded.ok()?.json)
 }
 
 fn exceeded(text: &str) -> ApiError {

@@ -33,7 +33,7 @@ use crate::{
     Options,
     api::{DONE, Done},
     failure::{ApiError, Result},
-    provider::{SharedTokens, Tokens},
+    provider::{SharedTokens, Tokens, subject_of},
     provider_login::{self, ProviderLogins},
     view::View,
 };
@@ -195,10 +195,15 @@ impl Sessions {
         let password = Secret::new(login.password);
         let mut options = self.options.clone();
         for mechanism in mechanisms {
-            let (user, password) = (login.user.clone(), password.clone());
+            let user = login.user.clone();
             options.client.connection.security.login =
-                Some(ClientCredentials { mechanism: *mechanism, user, password });
+                Some(ClientCredentials { mechanism: *mechanism, user, password: password.clone() });
             match options.connect(&self.env).await {
+                // The cluster ignores the name beside a token, so it must not decide about rights.
+                Ok(client) if *mechanism == Mechanism::OAuthBearer => {
+                    let claim = self.options.subject_claim.as_deref().unwrap_or_default();
+                    return self.begin(subject_of(password.expose(), claim), options, client, None);
+                }
                 Ok(client) => return self.begin(login.user, options, client, None),
                 Err(error) if is_wrong_login(&error) => {}
                 Err(error) => return Err(error.into()),
@@ -371,6 +376,8 @@ pub(crate) mod tests {
             is_read_only: false,
             warnings: Vec::new(),
             own_node: None,
+            subject_claim: None,
+            registry: None,
         };
         Sessions::new(Env::real(), options)
     }

@@ -7,6 +7,7 @@ use std::{
 };
 
 use axum::{Extension, http::StatusCode};
+use chronik_admin::schemas::Decoder;
 use chronik_client::{Client, Topics};
 use chronik_env::Env;
 use chronik_security::sasl::ClientCredentials;
@@ -23,6 +24,7 @@ use crate::{
     history::{History, Key},
     own_node::OwnNode,
     sampler::Sampler,
+    schemas::Schemas,
     snapshot::{Snapshot, sum},
     summaries::SummaryReader,
     table::Row,
@@ -52,6 +54,7 @@ pub(crate) struct View {
     client: OnceCell<Client>,
     /// The same client with other connections, for reading records.
     reading_client: OnceCell<Client>,
+    schemas: Option<Schemas>,
     usage: Mutex<Usage>,
     latest: watch::Sender<Latest>,
     pub history: Mutex<History>,
@@ -107,6 +110,7 @@ impl View {
         let (user, client) = login.unzip();
         Self {
             env: env.clone(),
+            schemas: Schemas::new(env, &options, user.as_deref()),
             options,
             user,
             client: OnceCell::new_with(client),
@@ -169,6 +173,20 @@ impl View {
     pub async fn reading_client(&self) -> Result<&Client> {
         let client = self.client().await?;
         Ok(self.reading_client.get_or_init(async || client.with_own_connections()).await)
+    }
+
+    /// The schema registry, as long as the cluster accepts the client of the user.
+    pub async fn schemas(&self) -> Result<&Schemas> {
+        self.client().await?.metadata(Topics::None).await?;
+        self.schemas.as_ref().ok_or_else(|| {
+            ApiError::invalid("this console has no schema registry")
+                .hint("Start it with `chronik console --registry URL`.")
+        })
+    }
+
+    /// The decoder for records that the user has read.
+    pub fn decoder(&self) -> Option<&Decoder> {
+        self.schemas.as_ref().map(|schemas| &schemas.decoder)
     }
 
     /// The ID of the cluster; empty if it does not respond.

@@ -284,7 +284,7 @@ export type Content = { text: string | null, base64: string | null,
 /**
  * JSON text, if the content is a whole map or array in MsgPack.
  */
-msgpack: string | null, 
+msgpack: string | null, schema: Decoding | null, 
 /**
  * The size of the whole content.
  */
@@ -294,6 +294,51 @@ size: number, shortened: boolean, };
  * The position of a new record.
  */
 export type Produced = { partition: number, offset: number | null, };
+
+/**
+ * A key or value that seems to have a schema ID: its JSON, or the reason why it is not decoded.
+ */
+export type Decoding = { id: string, format: string | null, json: string | null, shortened: boolean, error: string | null, };
+
+/**
+ * A subject with its latest version. The other fields are null if all versions are soft-deleted.
+ */
+export type SubjectRow = { subject: string, version: number | null, id: number | null, format: string | null, };
+
+/**
+ * A subject with one of its versions.
+ */
+export type SubjectDetail = { subject: string, versions: Array<number>, deleted_versions: Array<number>, level: string | null, has_own_level: boolean, mode: string | null, version: number, id: number | null, guid: string | null, format: string, text: string, references: Array<SchemaReference>, };
+
+/**
+ * A version of another subject that a schema imports under a name.
+ */
+export type SchemaReference = { name: string, subject: string, version: number, };
+
+/**
+ * Two versions. `backward` has the reasons why the new one cannot read the old one, `forward` the opposite.
+ */
+export type SchemaComparison = { lines: Array<SchemaLine>, backward: Array<Incompatibility>, forward: Array<Incompatibility>, incomplete: string | null, };
+
+/**
+ * A line of a comparison, with its numbers in the versions that have it.
+ */
+export type SchemaLine = { old: number | null, new: number | null, text: string, };
+
+/**
+ * A reason why one schema cannot read the records of another. The path is empty for the whole schema.
+ */
+export type Incompatibility = { path: string, reason: string, error_type: string, };
+
+/**
+ * The result of a check. `version` is the version of the subject that already has the schema.
+ */
+export type SchemaCheck = { is_compatible: boolean, version: number | null, reasons: Array<Incompatibility>, };
+
+/**
+ * The ID of a registered schema.
+ */
+export type RegisteredSchema = { id: number, };
 
 /**
  * A group in the list.

@@ -16,6 +16,8 @@ import { Login } from "./pages/login.js";
 import { Metadata } from "./pages/metadata.js";
 import { Nodes } from "./pages/nodes.js";
 import { Overview } from "./pages/overview.js";
+import { Subject } from "./pages/subject.js";
+import { Subjects } from "./pages/subjects.js";
 import { Topic } from "./pages/topic.js";
 import { Topics } from "./pages/topics.js";
 import { Transactions } from "./pages/transactions.js";
@@ -33,7 +35,7 @@ const SUMMARY = "/overview";
 /** Time between updates of the counts in the navigation, while another page is live. */
 const COUNTS_MS = 10_000;
 /** Pages whose data does not depend on all nodes. */
-const ALWAYS_COMPLETE = ["access", "configuration", "metadata", "missing"];
+const ALWAYS_COMPLETE = ["access", "configuration", "metadata", "missing", "schema", "schemas"];
 
 export function App() {
   const { value } = session;
@@ -48,7 +50,7 @@ function Frame() {
   const live = /** @type {Summary} */ (useLive(route.page === "overview" ? withRange(SUMMARY) : null));
   const once = /** @type {Summary} */ (useOnce(route.page === "overview" ? null : SUMMARY, COUNTS_MS));
   const overview = route.page === "overview" ? live : once;
-  const page = route.page + ("topic" in route ? route.topic : "group" in route ? route.group : "");
+  const page = route.page + ("topic" in route ? route.topic : "group" in route ? route.group : "subject" in route ? route.subject : "");
   const shown = useRef(page);
   useEffect(() => {
     if (shown.current !== page) main.current?.focus({ preventScroll: true });
@@ -83,6 +85,10 @@ function pageOf(route, overview) {
       return use(Topics, {});
     case "topic":
       return use(Topic, route);
+    case "schemas":
+      return use(Subjects, {});
+    case "schema":
+      return use(Subject, route);
     case "groups":
       return use(Groups, {});
     case "group":

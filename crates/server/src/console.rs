@@ -69,10 +69,13 @@ pub(crate) fn of_node(
         client: client_of(env, listener, bound),
         own_address: Some(own_address(bound)),
         login: needs_login.then(|| mechanisms(listener).collect()),
+        subject_claim: (listener.sasl.as_ref())
+            .and_then(|sasl| Some(sasl.identity_provider.as_ref()?.rules.subject_claim.clone())),
         provider,
         is_read_only: config.console == ConsoleMode::ReadOnly,
         warnings: warnings(config),
         own_node: Some(Arc::new(NodeData::new(node))),
+        registry: None,
     };
     let of_provider = options.provider.iter_mut().map(|provider| &mut provider.client);
     for client in of_provider.chain([&mut options.client]) {
@@ -172,6 +175,8 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<(), Failu
         is_read_only: cluster.is_read_only || args.read_only,
         warnings: Vec::new(),
         own_node: None,
+        subject_claim: None,
+        registry: cluster.registry,
     };
     let routes = Console::new(cluster.env, options).router();
     let url = format!("http://{}:{}/", address.host, listener.port);

@@ -1,6 +1,7 @@
 //! API of the web console, at a real node.
 
 mod limits;
+mod schemas;
 
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -228,7 +229,7 @@ fn contents_of_records_are_exact() {
     );
     let row = |index: usize| found["rows"][index].clone();
     assert_eq!(row(6)["value"], Value::Null);
-    let content = |text: &str| json!({"text": text, "base64": null, "msgpack": null, "size": text.len(), "shortened": false});
+    let content = |text: &str| json!({"text": text, "base64": null, "msgpack": null, "schema": null, "size": text.len(), "shortened": false});
     assert_eq!(row(0)["value"], content(r#"{"id": 9007199254740993, "n": 1}"#));
     assert_eq!(row(0)["key"], Value::Null);
     assert_eq!(row(1)["value"], content("<script>alert(1)</script>\r\n\0"));

@@ -145,3 +145,15 @@ test("assignments and tasks are short", () => {
   assert.deepEqual([assignmentText(topics), assignmentText([])], ["a:0-2,5,7-8 b:1", "none"]);
   assert.equal(tasksText({ active: ["0_0", "0_1"], standby: ["0_2"], warmup: [] }), "0_0,0_1 standby:0_2");
 });
+
+test("changed lines of a schema are side by side, and references have one form", async () => {
+  const { parseReferences, sideBySide } = await import(`${web}/lib/schemas.js`);
+  const same = Array.from({ length: 10 }, (_, index) => [index + 1, index + 1]);
+  const numbers = [...same, [11, null], [12, null], [null, 11], [13, 12], [null, 13]];
+  const rows = sideBySide(numbers.map(([old, recent]) => ({ old, new: recent, text: "" })));
+  assert.deepEqual(rows[0], { hidden: 2 });
+  const pairs = rows.slice(-4).map((row) => `${row.old?.old ?? "-"} ${row.new?.new ?? "-"}`);
+  assert.deepEqual(pairs, ["11 11", "12 -", "13 12", "- 13"]);
+  assert.deepEqual(parseReferences("\n a.proto=:.test:a:2\r\n"), [{ name: "a.proto", subject: ":.test:a", version: 2 }]);
+  assert.throws(() => parseReferences("a=b"), /NAME=SUBJECT:VERSION/);
+});

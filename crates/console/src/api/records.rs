@@ -1,5 +1,7 @@
 //! Records of a topic: search, whole records, and new ones.
 
+pub(crate) mod coding;
+
 use axum::{
     Extension, Json,
     extract::{Path, Query},
@@ -11,7 +13,7 @@ use axum::{
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use chronik_admin::extent;
+use chronik_admin::{extent, schemas};
 use chronik_client::{
     Client, ConsumedRecord, Fetched, Isolation, PartitionName, Partitioner, Position, Producer,
     ProducerOptions, Range, ReadOptions, Reader, Record, RecordHeader, Rejection, Topics,
@@ -23,6 +25,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
+use self::coding::Decoding;
 use super::Caller;
 use crate::{
     failure::{ApiError, Result},
@@ -86,6 +89,7 @@ pub(crate) struct Content {
     base64: Option<String>,
     /// JSON text, if the content is a whole map or array in MsgPack.
     msgpack: Option<String>,
+    schema: Option<Decoding>,
     /// The size of the whole content.
     size: usize,
     shortened: bool,
@@ -106,7 +110,8 @@ impl Content {
         let base64 = text.is_none().then(|| STANDARD.encode(part));
         let msgpack =
             if bytes.len() > max.min(WHOLE_BYTES_MAX) { None } else { msgpack::detect(bytes) };
-        Self { text: text.map(str::to_owned), base64, msgpack, size: bytes.len(), shortened }
+        let text = text.map(str::to_owned);
+        Self { text, base64, msgpack, schema: None, size: bytes.len(), shortened }
     }
 }
 
@@ -127,6 +132,20 @@ fn row(consumed: &ConsumedRecord, max: usize, headers_max: usize) -> RecordRow {
             })
             .collect(),
         size: search::size(consumed),
+    }
+}
+
+impl RecordRow {
+    /// Adds the JSON of a key and a value with a schema.
+    async fn decode(&mut self, view: &View, consumed: &ConsumedRecord, max: usize) {
+        let Some(decoder) = view.decoder() else { return };
+        let contents =
+            [(schemas::Part::Key, &mut self.key), (schemas::Part::Value, &mut self.value)];
+        for (part, content) in contents {
+            if let Some(content) = content {
+                content.schema = coding::decode(decoder, consumed, part, max).await;
+            }
+        }
     }
 }
 
@@ -199,15 +218,24 @@ async fn list(
         None => None,
     };
     let key = query.key.as_ref().filter(|key| !key.is_empty());
-    let selector = Selector { key: key.map(|key| key.clone().into()), filter };
+    let selector =
+        Selector { key: key.map(|key| key.clone().into()), filter, decoder: view.decoder() };
     let limit = query.limit.unwrap_or(ROWS).clamp(1, ROWS_MAX);
     let bytes = view.size_bytes(&topic);
     let partitions = known.partitions.len();
     let reader = view.reading_client().await?;
     let found = search::search(reader, &topic, cursor, selector, limit, bytes, partitions).await?;
     let left = found.rest.left();
+    let mut rows: Vec<_> = found.records.iter().map(listed_row).collect();
+    let decoding = async {
+        for (row, found) in rows.iter_mut().zip(&found.records) {
+            row.decode(&view, &found.consumed, CONTENT_BYTES_MAX).await;
+            tokio::task::yield_now().await;
+        }
+    };
+    let _ = tokio::time::timeout(coding::LIST_TIMEOUT, decoding).await;
     Ok(Json(Records {
-        rows: found.records.iter().map(listed_row).collect(),
+        rows,
         scanned: found.rest.total - left,
         total: found.rest.total,
         cursor: (left > 0).then(|| found.rest.to_string()),
@@ -312,7 +340,11 @@ async fn describe(
         None if query.whole == Some(true) => {
             return Ok(Json(row(&found, usize::MAX, usize::MAX)).into_response());
         }
-        None => return Ok(Json(row(&found, WHOLE_BYTES_MAX, HEADERS_MAX)).into_response()),
+        None => {
+            let mut row = row(&found, WHOLE_BYTES_MAX, HEADERS_MAX);
+            row.decode(&view, &found, WHOLE_BYTES_MAX).await;
+            return Ok(Json(row).into_response());
+        }
         Some(Field::Key) => ("key", found.record.key),
         Some(Field::Value) => ("value", found.record.value),
     };
@@ -370,6 +402,12 @@ struct NewRecord {
     #[serde(default)]
     headers: Vec<NewHeader>,
     copy_of: Option<Original>,
+    /// Encodes the JSON in `key` with a schema: `latest`, or an ID.
+    key_schema: Option<String>,
+    /// The same for `value`.
+    value_schema: Option<String>,
+    /// The Protobuf message of the value; by default the first one.
+    message: Option<String>,
 }
 
 /// A record of the same topic. Its headers replace those of the request.
@@ -423,6 +461,7 @@ async fn produce(
     };
     let mut options =
         ProducerOptions { delivery_timeout: client.timeout(), ..ProducerOptions::default() };
+    let copied = new.copy_of.as_ref().map_or([false; 2], |original| [original.key, original.value]);
     if let Some(original) = new.copy_of {
         let partition = PartitionName::new(topic.clone(), original.partition);
         let found = read_one(&view, &partition, original.offset).await?;
@@ -437,6 +476,15 @@ async fn produce(
         }
         if original.value {
             record.value = found.record.value;
+        }
+    }
+    let encoded = [
+        (schemas::Part::Key, new.key_schema, None),
+        (schemas::Part::Value, new.value_schema, new.message),
+    ];
+    for ((part, schema, message), is_copied) in encoded.into_iter().zip(copied) {
+        if let Some(schema) = schema.filter(|_| !is_copied) {
+            coding::encode(&view, &topic, (&mut record, part), &schema, message.as_deref()).await?;
         }
     }
     let random = view.env().rng.u64();
@@ -464,6 +512,7 @@ mod tests {
             text: Some(text.to_owned()),
             base64: None,
             msgpack: None,
+            schema: None,
             size,
             shortened,
         };
@@ -478,6 +527,7 @@ mod tests {
             text: None,
             base64: Some(base64.to_owned()),
             msgpack: None,
+            schema: None,
             size,
             shortened,
         };

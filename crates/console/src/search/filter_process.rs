@@ -3,7 +3,7 @@
 //! | the console sends | the process responds |
 //! |---|---|
 //! | the filter | the error of its compilation, or null |
-//! | a number of records, and the records | one byte for each: 1 if it matches |
+//! | a number of records, and the records; JSON replaces what has a schema | one byte for each: 1 if it matches |
 //!
 //! Numbers have 8 bytes. Other fields have their length first, or -1 for null. Both sides are the same program, so the
 //! encoding has no version.
@@ -15,7 +15,10 @@ use std::{
 
 use axum::http::StatusCode;
 use bytes::Bytes;
-use chronik_admin::filter::Filter;
+use chronik_admin::{
+    filter::Filter,
+    schemas::{Decoder, Part},
+};
 use chronik_client::{ConsumedRecord, PartitionName, Record, RecordHeader};
 use chronik_env::{Child, ChildKind};
 use chronik_types::Timestamp;
@@ -26,7 +29,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::{STEP_TIMEOUT_MAX, exceeded};
+use super::{STEP_TIMEOUT_MAX, decoded, exceeded};
 use crate::failure::{ApiError, Result};
 
 const KIND: ChildKind =
@@ -70,10 +73,14 @@ impl FilterProcess {
     }
 
     /// Removes the records that do not match, or that the filter does not fit.
-    pub async fn retain(&mut self, records: &mut Vec<ConsumedRecord>) -> Result<()> {
+    pub async fn retain(
+        &mut self,
+        records: &mut Vec<ConsumedRecord>,
+        decoder: Option<&Decoder>,
+    ) -> Result<()> {
         let mut matches = Vec::with_capacity(records.len());
         for part in records.chunks(RECORDS_PER_MESSAGE) {
-            matches.extend(self.evaluate(part).await.map_err(|_| ended_at(part))?);
+            matches.extend(self.evaluate(part, decoder).await.map_err(|_| ended_at(part))?);
         }
         let mut matches = matches.into_iter();
         records.retain(|_| matches.next() == Some(1));
@@ -89,16 +96,22 @@ impl FilterProcess {
         Ok(Some(reason))
     }
 
-    async fn evaluate(&mut self, records: &[ConsumedRecord]) -> io::Result<Vec<u8>> {
+    async fn evaluate(
+        &mut self,
+        records: &[ConsumedRecord],
+        decoder: Option<&Decoder>,
+    ) -> io::Result<Vec<u8>> {
         self.connection.write_i64(records.len() as i64).await?;
-        for ConsumedRecord { partition, offset, record } in records {
+        for consumed @ ConsumedRecord { partition, offset, record } in records {
             let headers = record.headers.len() as i64;
             for number in [partition.partition.into(), *offset, record.timestamp.0, headers] {
                 self.connection.write_i64(number).await?;
             }
             self.send(Some(partition.topic.as_bytes())).await?;
-            self.send(record.key.as_deref()).await?;
-            self.send(record.value.as_deref()).await?;
+            for part in [Part::Key, Part::Value] {
+                let json = decoded(decoder, consumed, part).await.map(Bytes::from);
+                self.send(json.as_ref().or(part.of(record)).map(Bytes::as_ref)).await?;
+            }
             for header in &record.headers {
                 self.send(Some(&header.key)).await?;
                 self.send(header.value.as_deref()).await?;

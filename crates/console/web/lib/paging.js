@@ -1,7 +1,7 @@
 // Long lists that the server filters, sorts and divides into parts.
 
 import { useState } from "preact/hooks";
-import { useLive } from "./data.js";
+import { useLive, useOnce } from "./data.js";
 import { place, setQuery } from "./location.js";
 import { withQuery } from "./route.js";
 
@@ -15,14 +15,16 @@ const STEP = 50;
  * @param {string} list
  * @param {Record<string, string | boolean | null>} filters
  * @param {{ by: string, descending: boolean }} initial
+ * @param {number} [everyMs] the time between requests, for a list that is too costly for the live stream
  */
-export function useList(list, filters, initial) {
+export function useList(list, filters, initial, everyMs) {
   const [skip, setSkip] = useState(0);
   const { query } = place.value;
   const by = query.get("sort");
   const order = by === null ? initial : { by, descending: !query.has("up") };
   const path = withQuery(list, { ...filters, sort: order.by, descending: order.descending, skip, limit: PART });
-  const data = /** @type {import("./data.js").Data<import("../api").Page<Row>>} */ (useLive(path));
+  const [live, once] = [useLive(everyMs ? null : path), useOnce(everyMs ? path : null, everyMs)];
+  const data = /** @type {import("./data.js").Data<import("../api").Page<Row>>} */ (everyMs ? once : live);
   return {
     data,
     /** The properties of the table that depend on the visible part. */

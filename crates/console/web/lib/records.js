@@ -13,7 +13,7 @@ const contentsOf = ({ key, value, headers }) => [key, value, ...headers.flatMap(
 
 /** Whether bytes or headers can be missing. @param {RecordRow} record */
 export function isShortened(record) {
-  return record.headers.length >= HEADERS_MAX || contentsOf(record).some((content) => content?.shortened);
+  return record.headers.length >= HEADERS_MAX || contentsOf(record).some((content) => content?.shortened || content?.schema?.shortened);
 }
 
 /** One line for each record. Throws a `Failure` unless all are exact. @param {string} topic @param {RecordRow[]} rows */

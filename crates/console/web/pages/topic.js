@@ -17,6 +17,7 @@ import { Partitions } from "./topic/partitions.js";
 import { TopicSettings } from "./topic/settings.js";
 
 /** @typedef {import("../api").TopicDetail} TopicDetail */
+/** @typedef {import("../api").SubjectRow} SubjectRow */
 
 /** Time between updates of the head while the live stream shows records. */
 const HEAD_MS = 5000;
@@ -28,10 +29,11 @@ export function Topic({ topic, tab, partition, offset }) {
   const live = /** @type {import("../lib/data.js").Data<TopicDetail>} */ (useLive(records ? null : withRange(source)));
   const once = /** @type {import("../lib/data.js").Data<TopicDetail>} */ (useOnce(records ? source : null, HEAD_MS));
   const data = records ? once : live;
+  const subjects = /** @type {import("../lib/data.js").Data<import("../api").Page<SubjectRow>>} */ (useOnce(`${source}/subjects`));
   return [
     use(Head, {
       title: topic,
-      state: data.value && stateOf(data.value),
+      state: data.value && [stateOf(data.value), subjectLinks(subjects.value?.rows ?? [])],
       children: data.value && writable.value && actions(data.value),
     }),
     tabs(
@@ -53,6 +55,12 @@ function stateOf({ records, size_bytes: size, partition_count: partitions, repli
   if (lacking > 0)
     return [content, " ", el("span", { class: "warn" }, `${plural(lacking, "partition")} without all in-sync replicas.`)];
   return `${content} All replicas are in sync.`;
+}
+
+/** @param {SubjectRow[]} rows */
+function subjectLinks(rows) {
+  const links = rows.map(({ subject }, index) => [index > 0 && ", ", el("a", { href: path("schemas", subject) }, subject)]);
+  return rows.length > 0 && [rows.length === 1 ? " Schema: " : " Schemas: ", links, "."];
 }
 
 /** @param {TopicDetail} detail */

@@ -19,6 +19,7 @@ export function Navigation({ page, overview }) {
   const links = [
     ["overview", "Overview", "/", problems || undefined],
     ["topics", "Topics", "/topics", overview?.topics],
+    ["schemas", "Schemas", "/schemas"],
     ["groups", "Groups", "/groups", overview?.groups],
     ["transactions", "Transactions", "/transactions"],
     ["events", "Events", "/events"],

@@ -13,6 +13,7 @@ import { Name } from "./text.js";
 const PAGES = [
   { name: "Overview", kind: "page", href: "/" },
   { name: "Topics", kind: "page", href: "/topics" },
+  { name: "Schemas", kind: "page", href: "/schemas" },
   { name: "Groups", kind: "page", href: "/groups" },
   { name: "Transactions", kind: "page", href: "/transactions" },
   { name: "Events", kind: "page", href: "/events" },

@@ -1,6 +1,6 @@
 //! Data of the own node in the types of the console.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use axum::http::StatusCode;
 use chronik_broker::{ClientReport, Node, QueueReport, TrafficReport};
@@ -8,6 +8,8 @@ use chronik_console::{
     ApiError, MetadataEntry, NodeResponse, NodeTraffic, OwnNode, QueueCounts, QueuePartition,
     measurements::{ApiLatency, ClientUsage, DiskTimes, Latency, SlowRequest},
 };
+use chronik_registry::{Request, Response};
+use chronik_security::Principal;
 use tokio::{runtime::Handle, sync::RwLock};
 
 pub(super) struct NodeData {
@@ -57,6 +59,18 @@ impl OwnNode for NodeData {
             let (reports, is_complete) = self.read(|node| node.queue(group)).await?;
             Ok((reports.into_iter().map(queue).collect(), is_complete))
         })
+    }
+
+    fn call_registry(
+        &self,
+        principal: Principal,
+        address: IpAddr,
+        request: Request,
+    ) -> NodeResponse<'_, Response> {
+        Box::pin(self.read(move |node| {
+            let registry = node.schema_registry();
+            async move { registry.call(&principal, address, request).await }
+        }))
     }
 
     fn metadata_entries(&self, end: i64) -> NodeResponse<'_, Vec<MetadataEntry>> {

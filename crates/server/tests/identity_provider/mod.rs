@@ -91,6 +91,18 @@ impl IdentityProvider {
         *self.issued.lock().unwrap()
     }
 
+    /// A token of the current user.
+    pub fn sign(&self, audience: &str, nonce: &str) -> String {
+        let behavior = self.behavior.lock().unwrap().clone();
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+        let claims = json!({
+            "iss": self.issuer, "aud": audience, "sub": behavior.user, "nonce": nonce,
+            "iat": now.as_secs_f64(), "exp": (now + behavior.lifetime).as_secs_f64(),
+        });
+        let header = Header { kid: Some("1".to_owned()), ..Header::new(Algorithm::ES256) };
+        encode(&header, &claims, &self.key).unwrap()
+    }
+
     fn grant(&self, login: HashMap<String, String>) -> String {
         let mut grants = self.grants.lock().unwrap();
         let name = format!("grant-{}-{}", grants.len(), self.issued());
@@ -165,16 +177,7 @@ impl IdentityProvider {
         }
         *self.issued.lock().unwrap() += 1;
         let behavior = self.behavior.lock().unwrap().clone();
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-        let sign = |audience: &str| {
-            let claims = json!({
-                "iss": self.issuer, "aud": audience, "sub": behavior.user,
-                "iat": now.as_secs_f64(), "exp": (now + behavior.lifetime).as_secs_f64(),
-                "nonce": behavior.nonce.unwrap_or(&login["nonce"]),
-            });
-            let header = Header { kid: Some("1".to_owned()), ..Header::new(Algorithm::ES256) };
-            encode(&header, &claims, &self.key).unwrap()
-        };
+        let sign = |audience| self.sign(audience, behavior.nonce.unwrap_or(&login["nonce"]));
         let refresh = behavior.issues_refresh_tokens.then(|| self.grant(login.clone()));
         Ok(json!({
             "access_token": sign(behavior.audience),

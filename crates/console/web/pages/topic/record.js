@@ -7,6 +7,7 @@ import { useOnce } from "../../lib/data.js";
 import { el, use } from "../../lib/element.js";
 import { isShortened } from "../../lib/records.js";
 import { path, withQuery } from "../../lib/route.js";
+import { formatTitle } from "../../lib/schemas.js";
 import { writable } from "../../lib/session.js";
 import { bytes, plural } from "../../lib/units.js";
 import { Produce } from "../../dialogs/produce.js";
@@ -48,8 +49,10 @@ export function Record({ topic, row }) {
         ]),
       ),
     key &&
-      key.size > 24 &&
+      (key.size > 24 || key.schema) &&
       el("dl", { class: "headers code" }, el("dt", null, "key"), el("dd", null, use(Preview, { content: key }))),
+    decoding("key", key),
+    decoding("value", value),
     value && form
       ? use(WholeContent, { content: value, form })
       : el("p", { class: "quiet" }, "The value is null: compaction deletes older records with this key."),
@@ -64,11 +67,20 @@ export function Record({ topic, row }) {
   );
 }
 
+/** The schema of a key or value, or the reason why its bytes are shown. @param {string} name @param {RecordRow["key"]} content */
+function decoding(name, content) {
+  if (!content?.schema) return null;
+  const { id, format, shortened, error } = content.schema;
+  const result = format === null ? `is not decoded: ${error}` : `is ${formatTitle(format)} with schema ${id}`;
+  return el("p", { class: "decoding quiet" }, `The ${name} ${result}${shortened ? "; only the start is shown" : ""}`);
+}
+
 /** @param {{ topic: string, record: RecordRow, address: string }} properties */
 function Actions({ topic, record, address }) {
   const { partition, offset, key, value } = record;
   const page = path("topics", topic, partition, offset);
-  const sameKey = key?.text && !key.shortened ? withQuery(path("topics", topic, "messages"), { at: `key:${key.text}` }) : null;
+  const keyText = key && !key.shortened && !key.schema?.shortened && (key.schema?.json ?? key.text);
+  const sameKey = keyText ? withQuery(path("topics", topic, "messages"), { at: `key:${keyText}` }) : null;
   return el(
     "div",
     { class: "links" },
