@@ -12,6 +12,7 @@
 )]
 
 mod config;
+mod json_schemas;
 mod logins;
 mod metadata;
 mod nodes;
@@ -24,6 +25,7 @@ mod storage;
 mod values;
 
 pub use config::properties;
+pub use json_schemas::{json_payloads, json_schemas};
 pub use logins::logins;
 pub use metadata::{coordinator_records, metadata};
 pub use nodes::peers;
@@ -49,6 +51,8 @@ pub const TARGETS: &[(&str, Target)] = &[
     ("coordinator_records", coordinator_records),
     ("decompression", decompression),
     ("journal", journal),
+    ("json_payloads", json_payloads),
+    ("json_schemas", json_schemas),
     ("key_stores", key_stores),
     ("log", log),
     ("logins", logins),

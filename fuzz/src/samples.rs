@@ -39,6 +39,7 @@ pub fn samples(name: &str) -> Vec<Vec<u8>> {
                 .collect()
         }
         "key_stores" => KEY_STORES.iter().map(|sample| sample.to_vec()).collect(),
+        "json_payloads" | "json_schemas" => crate::json_schemas::samples(name),
         "logins" => crate::logins::samples(),
         "names" => NAMES.iter().map(|sample| sample.to_vec()).chain([certificate()]).collect(),
         "registry_records" | "registry_requests" => crate::registry::samples(name),
