@@ -86,7 +86,12 @@ const SOAK: Lane = &[
         60,
         "cargo xtask sim --groups consumer,streams --nodes 3 --detect free_partitions_during_revocation,\
          show_epoch_before_replicated,reject_epoch_zero,accept_previous_epoch_without_partitions,\
-         accept_commit_for_moved_partition,take_type_from_first_key,skip_delayed_assignment",
+         accept_commit_for_moved_partition,skip_delayed_assignment",
+    ),
+    Stage::new(
+        "load-mutations",
+        60,
+        "cargo xtask sim --groups consumer --nodes 1 --detect take_type_from_first_key",
     ),
     Stage::new(
         "share-mutations",
