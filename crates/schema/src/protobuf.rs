@@ -43,9 +43,10 @@ use crate::{Checks, Difference, Error, Reference};
 pub(crate) struct ProtobufSchema {
     file: File,
     types: Types,
-    is_from_descriptor: bool,
     /// The text in [`Form::Compared`].
     compared: OnceLock<String>,
+    /// For a descriptor, the text in [`Form::ComparedWithoutCustomOptions`].
+    without_custom_options: Option<OnceLock<String>>,
 }
 
 impl ProtobufSchema {
@@ -89,8 +90,8 @@ impl ProtobufSchema {
         if checks == Checks::New {
             normalize(&file, &types, Form::Normalized)?;
         }
-        let is_from_descriptor = descriptor.is_some();
-        Ok(Self { file, types, is_from_descriptor, compared: OnceLock::new() })
+        let without_custom_options = descriptor.map(|_| OnceLock::new());
+        Ok(Self { file, types, compared: OnceLock::new(), without_custom_options })
     }
 
     pub(crate) fn canonical(&self) -> String {
@@ -113,8 +114,9 @@ impl ProtobufSchema {
     pub(crate) fn is_equivalent(&self, other: &Self) -> bool {
         // A producer must also find the version that Confluent's registry has stored for its descriptor.
         let is_stored_as = |sent: &Self, stored: &Self| {
-            sent.is_from_descriptor
-                && sent.text_in(Form::ComparedWithoutCustomOptions) == stored.compared()
+            let text = || sent.text_in(Form::ComparedWithoutCustomOptions);
+            let own = sent.without_custom_options.as_ref();
+            own.is_some_and(|own| own.get_or_init(text) == stored.compared())
         };
         self.compared() == other.compared()
             || is_stored_as(self, other)

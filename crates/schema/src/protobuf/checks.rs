@@ -79,17 +79,17 @@ fn unique(names: impl Iterator<Item = (usize, String)>) -> Result<(), Error> {
 }
 
 fn enumeration(file: &File, checked: &Enum) -> Result<(), Error> {
-    let fault = match checked.constants.first() {
-        None => "has no constants",
-        Some(first) if file.is_proto3() && first.number != 0 => {
-            "must begin with a constant for 0 in proto3"
-        }
-        Some(_) => {
-            let constants = checked.constants.iter();
-            unique(constants.clone().map(|one| (one.line, one.name.clone())))?;
-            let numbers = constants.map(|one| (one.number, (one.line, one.name.as_str())));
-            return unreserved(&checked.reserved, &numbers.collect());
-        }
+    let constants = checked.constants.iter();
+    unique(constants.clone().map(|one| (one.line, one.name.clone())))?;
+    let numbers: BTreeMap<_, _> =
+        constants.map(|one| (one.number, (one.line, one.name.as_str()))).collect();
+    let fault = if numbers.is_empty() {
+        "has no constants"
+    } else if file.is_proto3() && !numbers.contains_key(&0) {
+        // It need not be the first: normalization sorts negative numbers before it.
+        "needs a constant for 0 in proto3"
+    } else {
+        return unreserved(&checked.reserved, &numbers);
     };
     let cause = format!("the enum {} {fault}", excerpt(&checked.name));
     Err(Error::invalid(cause).at_line(checked.line))

@@ -88,8 +88,11 @@ impl<'a> Comparison<'a> {
     }
 
     fn nested(&mut self, readers: &[Id], writers: &[Id]) -> Result<(), Error> {
-        self.budget.spend(readers.len() + writers.len())?;
         let (reader, writer) = (self.reader, self.writer);
+        let steps = |types: &Types, ids: &[Id]| -> usize {
+            ids.iter().map(|id| 1 + types.get(*id).full_name.len() / BYTES_PER_STEP).sum()
+        };
+        self.budget.spend(steps(reader, readers) + steps(writer, writers))?;
         let by_name: BTreeMap<_, _> =
             readers.iter().map(|id| (reader.get(*id).simple_name(), *id)).collect();
         for (id, message) in writers.iter().map(|id| (*id, writer.get(*id))) {

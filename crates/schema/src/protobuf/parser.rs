@@ -18,9 +18,11 @@ use crate::limits::{Budget, descend};
 /// The steps for the memory of a declaration.
 pub(super) const DECLARATION_STEPS: usize = 8;
 
+/// The bytes of a name, so that a step that compares names takes little time.
+const IDENTIFIER_MAX: usize = 1_024;
+
 /// The cause for a file or descriptor with `edition`.
-pub(super) const EDITIONS: &str =
-    "editions are not supported; use syntax = \"proto3\" or \"proto2\"";
+const EDITIONS: &str = "editions are not supported; use syntax = \"proto3\" or \"proto2\"";
 
 /// Parses a file. With 0 as the first `line`, errors have no line.
 pub(super) fn parse(text: &str, line: usize, budget: &mut Budget) -> Result<File, Error> {
@@ -310,6 +312,9 @@ impl Parser<'_> {
 
     fn identifier(&mut self, expected: &str) -> Result<String, Error> {
         match self.lexer.token {
+            Token::Word(word) if word.len() > IDENTIFIER_MAX => {
+                Err(Error::limit(format!("a name has more than {IDENTIFIER_MAX} bytes")))
+            }
             Token::Word(word) if is_identifier(word) => self.lexer.word(expected).map(String::from),
             _ => Err(self.lexer.unexpected(expected)),
         }

@@ -242,7 +242,13 @@ impl Writer<'_> {
 
     fn enumeration(&mut self, scope: &str, declared: &Enum) -> Result<Output, Error> {
         let mut out = named(&declared.name);
-        for constant in &declared.constants {
+        let mut constants: Vec<_> = declared.constants.iter().collect();
+        // Clients require 0 to be the first in proto3, but normalization sorts negative numbers before it.
+        let zero = constants.iter().position(|one| one.number == 0 && self.file.is_proto3());
+        if let Some(up_to_zero) = zero.and_then(|index| constants.get_mut(..=index)) {
+            up_to_zero.rotate_right(1);
+        }
+        for constant in constants {
             let mut encoded = named(&constant.name);
             encoded.int(2, constant.number);
             self.options(&mut encoded, 3, scope, &constant.options, "EnumValue")?;

@@ -75,7 +75,8 @@ fn the_serialized_form_is_that_of_protoc() {
 fn a_library_loads_the_serialized_form() {
     let missing_and_unused = "import 'unused.proto'; import 'google/protobuf/any.proto';
         message A { optional google.protobuf.Duration d = 1; int32 e = 2 [unknown = 1, (other) = 2]; }";
-    for source in [schema(RULES), proto3(missing_and_unused)] {
+    let negative_first = proto3("message A {} enum E { X = 0; Y = -1; }").normalized();
+    for source in [schema(RULES), proto3(missing_and_unused), schema(&negative_first)] {
         let mut pool = DescriptorPool::global();
         let bytes = BASE64_STANDARD.decode(serialized(&source)).unwrap();
         pool.decode_file_descriptor_proto(bytes.as_slice()).unwrap();

@@ -62,6 +62,7 @@ fn a_short_text_cannot_expand_without_bounds() {
     let messages: String = (0..20_000).map(|n| format!("message M{n} {{}}")).collect();
     assert_limit(parse(&format!("package {long}; {messages}"), &[], Checks::None));
     assert_limit(parse(&format!("package {long}.{long};"), &[], Checks::None));
+    assert_limit(parse(&format!("message A {{ oneof {long} {{}} }}"), &[], Checks::None));
     let ranges = format!("message A {{ extensions 1{} [a = '{long}']; }}", ", 1".repeat(1_000));
     assert_limit(parse(&ranges, &[], Checks::None));
     let indented = format!("option a = {}[{}", "{a:".repeat(99), "1,".repeat(50_000));
@@ -85,8 +86,8 @@ fn a_payload_nests_up_to_the_limit() {
 #[test]
 fn defaults_cannot_expand_a_payload_without_bounds() {
     let schema =
-        proto3(&format!("message A {{ repeated A a = 1; bool {} = 2; }}", "b".repeat(10_000)));
-    let bytes = [10, 0].repeat(2_000);
+        proto3(&format!("message A {{ repeated A a = 1; bool {} = 2; }}", "b".repeat(1_000)));
+    let bytes = [10, 0].repeat(17_000);
     schema.validate(&first(&bytes)).unwrap();
     assert_limit(schema.decode(&first(&bytes)));
 }

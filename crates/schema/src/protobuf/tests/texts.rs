@@ -170,7 +170,7 @@ fn a_mistake_is_reported_with_line_and_cause() {
             "message E { option map_entry = true; }\nmessage A { E e = 1; }",
             "line 3: E is the entry",
         ),
-        ("enum E { X = 1; }", "line 2: the enum E must begin with a constant for 0 in proto3"),
+        ("enum E { X = 1; }", "line 2: the enum E needs a constant for 0 in proto3"),
     ] {
         for ending in ["\n", "\r\n", "\r"] {
             let text = format!("syntax = \"proto3\";\n{body}").replace('\n', ending);
