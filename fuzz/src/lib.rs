@@ -16,6 +16,7 @@ mod json_schemas;
 mod logins;
 mod metadata;
 mod nodes;
+mod protobuf;
 mod protocol;
 mod registry;
 mod samples;
@@ -29,6 +30,7 @@ pub use json_schemas::{json_payloads, json_schemas};
 pub use logins::logins;
 pub use metadata::{coordinator_records, metadata};
 pub use nodes::peers;
+pub use protobuf::{protobuf_descriptors, protobuf_payloads, protobuf_texts};
 pub use protocol::{batches, decompression, requests};
 pub use registry::{registry_records, registry_requests};
 pub use samples::{samples, write_samples};
@@ -62,6 +64,9 @@ pub const TARGETS: &[(&str, Target)] = &[
     ("registry_records", registry_records),
     ("registry_requests", registry_requests),
     ("properties", properties),
+    ("protobuf_descriptors", protobuf_descriptors),
+    ("protobuf_payloads", protobuf_payloads),
+    ("protobuf_texts", protobuf_texts),
     ("values", values),
 ];
 

@@ -27,6 +27,9 @@ const CHOICES: usize = 2;
 pub fn samples(name: &str) -> Vec<Vec<u8>> {
     match name {
         "avro_payloads" | "avro_schemas" | "framing" | "json_tree" => crate::schemas::samples(name),
+        "protobuf_descriptors" | "protobuf_payloads" | "protobuf_texts" => {
+            crate::protobuf::samples(name)
+        }
         "batches" => {
             CompressionType::ALL.into_iter().map(|codec| prefixed(0, 1, &batch(codec))).collect()
         }

@@ -84,6 +84,9 @@ targets! {
     registry_records: INPUTS / 4,
     registry_requests: INPUTS / 4,
     properties: INPUTS / 8,
+    protobuf_descriptors: INPUTS / 4,
+    protobuf_payloads: INPUTS,
+    protobuf_texts: INPUTS / 4,
     values: INPUTS,
 }
 

@@ -191,7 +191,8 @@ impl Decoder<'_> {
         let (bits, bytes) = last.or_else(default).unwrap_or_default();
         match field.kind {
             Kind::Message(id) | Kind::Group(id) => return self.message(id, items, depth),
-            Kind::Unknown => return Err(validate::undefined(field)),
+            // The absent value of a map entry; validation has rejected others.
+            Kind::Unknown => self.out.push_str("null"),
             Kind::Enum(id) => match (self.types.get(id), bits as i32) {
                 (of, _) if of.well_known == Some(WellKnown::Null) => self.out.push_str("null"),
                 (of, number) => match of.constant(number) {
