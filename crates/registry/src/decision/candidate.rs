@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use chronik_schema::Checks;
 use chronik_schema::limits::REFERENCES_MAX;
+use chronik_schema::{Checks, Format, Schema};
 
 use super::{Decider, Failure};
 use crate::api::{Config, Metadata, RuleSet, SchemaBody};
@@ -20,6 +20,8 @@ pub(super) const VERSION_PROPERTY: &str = "confluent:version";
 pub(super) struct Candidate {
     pub(super) stored: Arc<StoredSchema>,
     pub(super) parsed: Parsed,
+    /// The Protobuf descriptor that was sent. It also equals the text that Confluent stores for it.
+    descriptor: Option<Schema>,
     /// The error of the checks for new schemas. An existing version need not pass them.
     pub(super) rejection: Option<Error>,
 }
@@ -52,6 +54,12 @@ impl Candidate {
 
 pub(super) fn stored(subject: &str, body: SchemaBody) -> Arc<StoredSchema> {
     Arc::new(StoredSchema::new(subject::context_of(subject), body))
+}
+
+/// Whether the text is a Protobuf descriptor in base64.
+pub(super) fn is_descriptor(schema: &StoredSchema) -> bool {
+    let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
+    schema.schema_type() == Format::Protobuf.name() && schema.text().trim().bytes().all(is_base64)
 }
 
 impl<'a> Decider<'a> {
@@ -111,7 +119,8 @@ impl<'a> Decider<'a> {
         }
         // Comparisons use the text that is stored, as they will when it is an earlier version.
         let stored = stored(subject, body);
-        Ok(Candidate { parsed: self.parse(&stored)?, stored, rejection })
+        let descriptor = is_descriptor(sent).then_some(parsed.schema);
+        Ok(Candidate { parsed: self.parse(&stored)?, descriptor, stored, rejection })
     }
 
     pub(super) fn parse(&self, schema: &Arc<StoredSchema>) -> Result<Parsed, Error> {
@@ -136,6 +145,7 @@ impl<'a> Decider<'a> {
         candidate: &Candidate,
     ) -> Option<&'a Version> {
         let new = &candidate.stored;
+        let forms = || std::iter::once(&candidate.parsed.schema).chain(&candidate.descriptor);
         let is_equivalent = |version: &&Version| {
             let old = &version.schema;
             new.schema_type() == old.schema_type()
@@ -144,7 +154,7 @@ impl<'a> Decider<'a> {
                 && has_metadata_of(new, version)
                 && self
                     .parse(old)
-                    .is_ok_and(|old| candidate.parsed.schema.is_equivalent(&old.schema))
+                    .is_ok_and(|old| forms().any(|new| new.is_equivalent(&old.schema)))
         };
         versions.clone().find(|it| it.schema.is_same(new)).or_else(|| versions.find(is_equivalent))
     }

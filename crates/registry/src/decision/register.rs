@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use chronik_schema::Format;
-
 use super::batch::{Batch, title};
 use super::candidate::{self, Candidate, VERSION_PROPERTY};
 use super::{Change, Decider, Outcome};
@@ -143,8 +141,7 @@ impl Decider<'_> {
         let right = self.reader.require(Operation::AlterConfigs, "")?;
         let mut schema = self.sent(subject, body)?;
         let parsed = self.parse(&schema)?.schema;
-        let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
-        if parsed.format() == Format::Protobuf && schema.text().trim().bytes().all(is_base64) {
+        if candidate::is_descriptor(&schema) {
             // Clients expect text, not a descriptor.
             let body = SchemaBody { schema: parsed.canonical(), ..schema.to_body() };
             schema = candidate::stored(subject, body);

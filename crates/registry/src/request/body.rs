@@ -58,8 +58,8 @@ pub(super) fn config(bytes: &[u8]) -> Result<Box<Config>, Error> {
         let message = format!("The body has no known setting. An example is {EXAMPLE}.");
         return Err(Error::new(code::INVALID_LEVEL, message));
     }
-    let rule_sets = config.default_rule_set.iter_mut().chain(&mut config.override_rule_set);
-    rule_sets.into_iter().try_for_each(|rules| rules.complete())?;
+    let mut rule_sets = config.default_rule_set.iter_mut().chain(&mut config.override_rule_set);
+    rule_sets.try_for_each(|rules| rules.complete())?;
     Ok(Box::new(config))
 }
 

@@ -100,7 +100,7 @@ pub(super) fn decode(text: &str) -> Result<String, Error> {
         let mut rest = text.bytes();
         while let Some(byte) = rest.next() {
             let mut digit = || u8::try_from(char::from(rest.next()?).to_digit(16)?).ok();
-            bytes.push(if byte == b'%' { digit()? << 4 | digit()? } else { byte });
+            bytes.push(if byte == b'%' { (digit()? << 4) | digit()? } else { byte });
         }
         String::from_utf8(bytes).ok()
     };

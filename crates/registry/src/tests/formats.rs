@@ -28,6 +28,23 @@ fn protobuf_arrives_as_text_or_descriptor_and_is_stored_as_text() {
 }
 
 #[test]
+fn a_descriptor_finds_the_version_that_confluent_stored_without_its_options() {
+    let text = |option| {
+        format!(
+            "syntax = 'proto3'; import 'google/protobuf/descriptor.proto';
+             extend google.protobuf.FieldOptions {{ string tag = 50000; }}
+             message A {{ int32 a = 1{option}; }}"
+        )
+    };
+    let mut r = Registry::new();
+    r.register("source", protobuf(&text(" [(tag) = 'x']")));
+    let descriptor = r.ok("GET /schemas/ids/1?format=serialized")["schema"].take();
+    r.copy(&records::key("s", 1), &with(protobuf(&text("")), json!({"id": 2})).to_string());
+    assert_eq!(r.send("POST /subjects/s", protobuf(descriptor.as_str().unwrap()))["id"], 2);
+    r.rejects("POST /subjects/s", protobuf(&text(" [(tag) = 'x']")), 40403);
+}
+
+#[test]
 fn the_policy_applies_to_json_schemas() {
     let mut r = Registry::new();
     let object = |properties| json_schema(json!({"type": "object", "properties": properties}));
