@@ -91,7 +91,7 @@ def secured(provider):
     return {
         "listener.security.protocol.map": "PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT", "cluster.secret": secrets.token_hex(32),
         "ssl.keystore.location": STORES / "server.pem", "ssl.truststore.location": STORES / "ca.pem",
-        "listener.name.registry.ssl.client.auth": "requested", "ssl.principal.mapping.rules": "RULE:^CN=(.*?),.*$/$1/,DEFAULT",
+        "listener.name.registry.ssl.client.auth": "requested", "ssl.principal.mapping.rules": "RULE:^.*CN=([a-z]+).*$/$1/",
         "sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512,PLAIN,OAUTHBEARER",
         "listener.name.plaintext.plain.sasl.jaas.config": plain,
         "bootstrap.scram.credentials": f"SCRAM-SHA-512=[name={user},password={password}]",

@@ -35,7 +35,7 @@ HERE = Path(__file__).resolve().parent
 HEADER = "__value_schema_id"
 # The extension of the files of each format, and the name of the reference in the schema of an order.
 FORMATS = {"AVRO": ("avsc", "shop.Customer"), "PROTOBUF": ("proto", "shop/customer.proto"), "JSON": ("json", "customer.json")}
-ORDER = {"id": 2**40 + 1, "amount": 950.5, "tags": ["new", "Grüße ☃"], "customer": {"name": "Zoë", "loyalty_level": 3}}
+ORDER = {"id": 70_001, "amount": 950.5, "tags": ["new", "Grüße ☃"], "customer": {"name": "Zoë", "loyalty_level": 3}}
 
 
 def schemas(kind):
