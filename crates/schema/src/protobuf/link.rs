@@ -194,7 +194,13 @@ impl Linker<'_> {
             let (name, number) = (format!("[{full_name}]"), field.number);
             let field = Field { name, has_presence: true, ..field };
             self.types.extensions.insert((extended, number), field);
-            self.types.symbols.insert(full_name, Symbol::Extension(extended, number));
+            if !matches!(self.types.symbol(&full_name), Some(Symbol::Message(_) | Symbol::Enum(_)))
+            {
+                self.types.symbols.insert(full_name, Symbol::Extension(extended, number));
+            } else if body.source.checks == Checks::New {
+                let cause = format!("the name {} is defined twice", excerpt(&declared.name));
+                return Err(Error::invalid(cause).at_line(declared.line));
+            }
         }
         Ok(())
     }

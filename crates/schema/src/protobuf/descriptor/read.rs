@@ -19,7 +19,7 @@ use crate::protobuf::syntax::{
 use crate::protobuf::types::{BYTES_PER_STEP, Symbol, Types};
 use crate::protobuf::wire::{Item, Items, Wire, unpack};
 
-/// Words that the parser does not read as the name of a type.
+/// The keywords that the parser does not read as the name of a type.
 const KEYWORDS: &str = "enum extend extensions group map message oneof option optional repeated required reserved stream";
 
 /// The spelling of type names.

@@ -158,6 +158,7 @@ fn a_mistake_is_reported_with_line_and_cause() {
         ),
         ("message A { bool a = 1;\n bool a = 2; }", "line 3: the name a is defined twice"),
         ("message A {}\nenum A { X = 0; }", "line 3: the name A is defined twice"),
+        ("message A {}\nextend A { bool A = 1; }", "line 3: the name A is defined twice"),
         ("message A { bool a = 0; }", "line 2: the field a needs a number from 1 to 536870911"),
         ("message A { reserved 1 to 3;\n bool a = 2; }", "line 3: the number 2 of a is reserved"),
         ("message A { reserved 'a';\n bool a = 2; }", "line 3: the name a is reserved"),
