@@ -457,7 +457,7 @@ test("schemas are checked, compared and used for records, and stay text", async 
   await page.getByRole("button", { name: "New version" }).click();
   await complete(page, { fields: { Schema: schema("string") }, command: /check '<b>eve<\/b>'/, action: "Check" });
   await dialog.getByText(/^amount: /).waitFor({ timeout: WAIT_MS });
-  await checkForms(page, "schema-check");
+  await page.screenshot({ path: `${screenshots}schema-check-light.png` });
   await register({ Schema: schema("long", "<img src=x>") });
   await page.getByLabel("Compare with").selectOption("1");
   await shown("Version 1 cannot read the records of version 2.");

@@ -33,8 +33,8 @@ fn subjects_are_checked_changed_and_compared() {
         (&json!(false), &json!("id"))
     );
     assert_eq!(error(&browser, "POST", &at("/versions"), &second).0, 422);
-    let (status, text) = error(&browser, "POST", &at("/check"), &avro("\n{"));
-    assert!(status == 422 && text.contains("line 2"), "{text}");
+    let check = browser.change("POST", &at("/check"), &avro("\n{"));
+    assert!(check["reasons"][0]["reason"].as_str().unwrap().contains("line 2"), "{check}");
 
     browser.change("PATCH", &at("/level"), &json!({"level": "FORWARD"}));
     browser.change("POST", &at("/versions"), &second);
