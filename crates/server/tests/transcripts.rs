@@ -172,5 +172,5 @@ fn the_page_about_schemas_shows_the_current_output() {
 
 #[test]
 fn mistakes_with_schemas_have_a_cause_and_a_remedy() {
-    check_with_registry("tests/transcripts/schemas.md");
+    check_with_registry("tests/transcripts/schema-mistakes.md");
 }
