@@ -162,7 +162,7 @@ class Cluster(Broker):
         variables = {"HOME": self.dir, "CHRONIK_BOOTSTRAP": self.bootstrap, "CHRONIK_REGISTRY": self.nodes[node].url, **(variables or {})}
         done = subprocess.run(
             [chronik_command("", {})[0], *arguments, *options],
-            env=variables, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=TIMEOUT_S,
+            env=variables, check=False, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", timeout=TIMEOUT_S,
         )
         assert (done.returncode == 0) == succeeds, done.stdout + done.stderr
         return done.stdout if succeeds else done.stderr

@@ -61,7 +61,8 @@ def test_a_schema_causes_no_request_and_reads_no_file(single, tmp_path):
 def test_silent_connections_displace_each_other_and_are_closed(single):
     [node] = single.nodes
     # With this limit of open files, a listener holds 64 connections.
-    node.arguments = lambda command=node.arguments(): ["prlimit", "--nofile=1024", *command]
+    command = ["prlimit", "--nofile=1024", *node.arguments()]
+    node.arguments = lambda: command
     node.stop()
     node.start()
     registry = single.registry()

@@ -36,7 +36,7 @@ def test_a_copied_topic_keeps_its_ids_and_is_adopted(single):
     ])
     await_state("the copy", lambda: registry.ok("GET", "/subjects") == ["orders-value"], TIMEOUT_S)
     assert single.produce("orders", b"\0" + (100_041).to_bytes(4) + b"\x54") is None
-    assert single.chronik("consume", "orders", "--all", "-f", "%s") == "42"
+    assert single.chronik("consume", "orders", "--all", "-f", "%s\n") == "42\n"
     assert registry.code("POST", versions("new"), fixed("new")) == 42205
 
     single.chronik("schema", "adopt", "--yes")
