@@ -58,6 +58,7 @@ export function Produce({ topic, record }) {
       value.sentence ??
         use(TextArea, { label: "Value", value: value.text, change: value.setText, rows: 8, placeholder: '{"id": 1, "amount": 950}' }),
       value.select,
+      subjects.value?.incomplete && el("p", { class: "label" }, `The schemas of the topic are unknown: ${subjects.value.incomplete}`),
       value.format === "PROTOBUF" &&
         use(Field, { label: "Message", value: message, change: setMessage, hint: "By default the first message of the schema." }),
     ],
