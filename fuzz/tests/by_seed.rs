@@ -70,6 +70,8 @@ targets! {
     avro_payloads: INPUTS / 2,
     avro_schemas: INPUTS / 4,
     framing: INPUTS,
+    json_payloads: INPUTS / 2,
+    json_schemas: INPUTS / 4,
     json_tree: INPUTS,
     batches: INPUTS,
     coordinator_records: INPUTS,
