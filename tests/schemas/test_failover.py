@@ -35,7 +35,7 @@ def test_acknowledged_versions_keep_their_ids():
         def have_written():
             for writer in writers:
                 assert not writer.done(), writer.result()
-            return all(len(acknowledged[node]) >= before[node] + 10 for node in nodes)
+            return all(len(acknowledged[node]) >= before[node] + (20 if LONG else 4) for node in nodes)
         await_state(f"registrations at the nodes {nodes}", have_written, TIMEOUT_S)
 
     with Cluster(3, SETTINGS) as cluster, ThreadPoolExecutor(3) as pool:

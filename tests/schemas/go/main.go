@@ -129,7 +129,7 @@ func decode(client *sr.Client, job job) result {
 	}
 	switch schema.Type {
 	case sr.TypeAvro:
-		var record order
+		var record map[string]any
 		check(avro.Unmarshal(avroSchema(client, schema), payload, &record))
 		return result{"record": record}
 	case sr.TypeProtobuf:
