@@ -21,7 +21,7 @@ pub(super) fn encode(types: &Types, root: Id, value: &Json) -> Result<Vec<u8>, E
     let of = types.get(root);
     if matches!(of.kind, Kind::Bytes) {
         // Confluent's deserializers read such a payload without a length.
-        return encoder.to_bytes(root, value, None);
+        return encoder.bytes_of(root, value, None);
     }
     encoder.value(root, value, 0)?;
     check_output(encoder.out.len())?;
@@ -61,9 +61,9 @@ impl Encoder<'_> {
             (Kind::Double, _) => {
                 self.float::<f64>(id, value).map(|n| self.out.extend(n.to_le_bytes()))?
             }
-            (Kind::Bytes, _) => self.to_bytes(id, value, None).map(|bytes| self.bytes(&bytes))?,
+            (Kind::Bytes, _) => self.bytes_of(id, value, None).map(|bytes| self.bytes(&bytes))?,
             (Kind::Fixed(size), _) => {
-                self.to_bytes(id, value, Some(*size)).map(|bytes| self.out.extend(bytes))?;
+                self.bytes_of(id, value, Some(*size)).map(|bytes| self.out.extend(bytes))?;
             }
             (Kind::String, Value::String(text)) => {
                 self.logical(of).map(|uuid| uuid.to_bytes(value, None)).transpose()?;
@@ -220,7 +220,7 @@ impl Encoder<'_> {
         Ok(())
     }
 
-    fn to_bytes(&mut self, id: Id, value: &Json, size: Option<usize>) -> Result<Vec<u8>, Error> {
+    fn bytes_of(&mut self, id: Id, value: &Json, size: Option<usize>) -> Result<Vec<u8>, Error> {
         let bytes = match (base64_text(value), self.logical(self.types.get(id))) {
             (Some(text), _) => {
                 self.budget.spend(text.len() / 64)?;

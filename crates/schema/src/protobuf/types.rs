@@ -237,7 +237,7 @@ impl Types {
         scope: &str,
         name: &str,
         budget: &mut Budget,
-    ) -> Result<Option<(String, (Id, &Field))>, Error> {
+    ) -> Result<Option<(String, Extension<'_>)>, Error> {
         self.resolve(scope, name, budget, |symbol| match symbol {
             Symbol::Extension(of, number) => Some((of, self.extension(of, number)?)),
             _ => None,
