@@ -66,7 +66,7 @@ pub(crate) fn a_record_names_the_same_message_in_all_forms_of_its_schema() {
         ] {
             assert_eq!(stored.record_name(&message).unwrap(), name);
             assert_eq!(stored.message_indexes(name).unwrap(), message);
-            assert_eq!(stored.message_indexes(&name[2..]).unwrap(), message);
+            assert_eq!(stored.message_indexes(name.get(2..).unwrap()).unwrap(), message);
             assert_eq!(stored.decode(&Payload { message, bytes: &[8, 7] }).unwrap(), json);
         }
         let error = stored.message_indexes("p.E").unwrap_err();

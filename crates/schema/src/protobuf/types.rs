@@ -17,6 +17,9 @@ pub(super) const BYTES_PER_STEP: usize = 16;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Id(pub usize);
 
+/// An extended message, and the field that extends it.
+pub(super) type Extension<'t> = (Id, &'t Field);
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Symbol {
     Package,

@@ -47,7 +47,9 @@ fn invalid_framing_is_rejected() {
 #[test]
 fn guids_print_as_they_are_read() {
     assert_eq!(Guid::parse(&GUID.to_uppercase()).unwrap().to_string(), GUID);
-    for invalid in ["", "7", &GUID[1..], &GUID.replacen('0', "+", 1), &GUID.replace('b', "g")] {
+    for invalid in
+        ["", "7", GUID.get(1..).unwrap(), &GUID.replacen('0', "+", 1), &GUID.replace('b', "g")]
+    {
         assert_eq!(Guid::parse(invalid), None, "{invalid}");
     }
 }
