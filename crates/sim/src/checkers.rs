@@ -1,4 +1,4 @@
-//! Checkers of groups: pure models of what the members of a group may observe.
+//! Checkers of groups and of the schema registry: pure models of what clients may observe.
 //!
 //! **Invariants**
 //! - A checker reports only what no correct cluster can do. A coordinator or a leader that is cut
@@ -12,6 +12,7 @@ pub mod commits;
 pub mod epochs;
 pub mod ownership;
 pub mod queue;
+pub mod schemas;
 
 /// Result of a check. The error describes the violation.
 pub type Checked = Result<(), String>;
