@@ -105,6 +105,14 @@ const SOAK: Lane = &[
         "cargo xtask sim --groups share --calm --cut-links --detect advance_start_before_write,\
          lose_lock_after_failed_write,archive_before_dead_letter",
     ),
+    Stage::new("sim-schemas", 60, "cargo xtask sim --seeds 1..401 --schemas"),
+    Stage::new(
+        "schema-mutations",
+        60,
+        "cargo xtask sim --schemas --detect append_schemas_without_condition,skip_schema_catch_up,\
+         trust_local_schema_leader,apply_aborted_schemas,reuse_id_after_compaction,\
+         delete_one_key_spelling,check_last_version_only,sort_messages",
+    ),
     suite("cluster-clients", "tests/clients/run --target cluster --long", &["clients"]),
     Stage::new("upgrade", 60, "tests/upgrade/run").needs(&["clients"]),
     Stage::new("chaos-full", 180, "tests/chaos/run --full").needs(&["programs", "clients"]),

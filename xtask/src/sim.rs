@@ -25,6 +25,7 @@ const USAGE: &str = "usage: cargo xtask sim [what] [options]
   --calm           no faults
   --damage         also damaged files and full disks, with three nodes
   --cut-links      also long interruptions of single links, with three or four nodes
+  --schemas        clients of the schema registry, instead of most others
   --minutes M      then run new seeds until M minutes after the start
   --jobs N         number of parallel runs (default: number of cores)";
 
@@ -69,7 +70,7 @@ fn options(words: &[String]) -> Result<Options, String> {
             "--detect" => options.detect = Some(value()?),
             "--minutes" => options.minutes = Some(number(value()?)?),
             "--jobs" => options.jobs = usize::try_from(number(value()?)?).ok(),
-            "--trace" | "--debug" | "--calm" | "--damage" | "--cut-links" => {
+            "--trace" | "--debug" | "--calm" | "--damage" | "--cut-links" | "--schemas" => {
                 options.run_arguments.push(word.clone());
             }
             "--nodes" | "--groups" | "--mutation" => {

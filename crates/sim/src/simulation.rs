@@ -12,6 +12,7 @@ mod mutations;
 mod node;
 mod plan;
 mod replicas;
+mod samples;
 mod trace;
 mod workload;
 mod world;

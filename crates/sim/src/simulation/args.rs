@@ -5,7 +5,7 @@ use super::plan::GroupKind;
 
 const USAGE: &str =
     "usage: chronik-sim --seed N [--trace] [--debug] [--quiet] [--calm] [--damage] [--nodes N] [--mutation NAME]
-                   [--groups consumer,converting,share,streams|none] [--cut-links]
+                   [--groups consumer,converting,share,streams|none] [--cut-links] [--schemas]
        chronik-sim --list-mutations";
 
 pub enum Command {
@@ -29,6 +29,8 @@ pub struct Args {
     pub damage: bool,
     /// Also interrupt single links between nodes, for a long time.
     pub cut_links: bool,
+    /// Run the clients of the schema registry, and by default no group with members.
+    pub schemas: bool,
     /// Number of nodes, instead of the one that follows from the seed.
     pub nodes: Option<u64>,
     /// The groups with members, instead of those that follow from the seed.
@@ -54,6 +56,7 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
             "--quiet" => args.quiet = true,
             "--damage" => args.damage = true,
             "--cut-links" => args.cut_links = true,
+            "--schemas" => args.schemas = true,
             "--calm" => args.calm = true,
             "--groups" => args.groups = Some(groups(&words.next().unwrap_or_default())?),
             "--mutation" => {
@@ -69,6 +72,9 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
     args.seed = seed.ok_or(USAGE)?;
     if args.damage && args.nodes.is_some_and(|nodes| nodes != 3) {
         return Err("--damage needs three nodes".to_owned());
+    }
+    if args.damage && args.schemas {
+        return Err("--damage and --schemas exclude each other".to_owned());
     }
     if args.cut_links && args.nodes.is_some_and(|nodes| nodes < 3) {
         return Err("--cut-links needs at least three nodes".to_owned());

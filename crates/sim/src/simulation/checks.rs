@@ -2,12 +2,14 @@
 
 mod compaction;
 mod queue;
+mod schemas;
 mod transactions;
 
 use std::collections::BTreeMap;
 
 use chronik_types::{Acks, Offset, Uuid};
 
+pub use self::schemas::check_schema_logs;
 use super::history::{History, Outcome, Sent, Token};
 use super::plan::Plan;
 use super::trace;

@@ -12,12 +12,13 @@ use chronik_protocol::messages::{
     FindCoordinatorRequest, MetadataRequest, MetadataResponse, MetadataResponsePartition,
     MetadataResponseTopic,
 };
-use chronik_types::internal_topics::CONSUMER_OFFSETS;
+use chronik_types::internal_topics::{CONSUMER_OFFSETS, SCHEMAS};
 use chronik_types::{ErrorCode, TopicId, TopicPartition, Uuid};
 
 use super::client::{Connection, Lost};
 use super::history::{History, NodeId};
 use super::node::{CLIENT_PORT, host_name};
+use super::samples::VALIDATED_TOPIC;
 
 /// Time limit of metadata requests.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(2);
@@ -57,13 +58,37 @@ pub struct Cluster {
     offsets: Vec<TopicPartition>,
     /// The last known coordinator of each group.
     coordinators: BTreeMap<String, NodeId>,
+    /// Whether the client knows only the topics of the schema workload, or only the others.
+    is_for_schemas: bool,
 }
 
 impl Cluster {
     pub fn new(rng: Rng, history: Rc<History>, nodes: Vec<NodeId>) -> Self {
         let (connections, topics, latest) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let (reported, offsets, coordinators) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
-        Self { rng, history, nodes, connections, topics, latest, reported, offsets, coordinators }
+        Self {
+            rng,
+            history,
+            nodes,
+            connections,
+            topics,
+            latest,
+            reported,
+            offsets,
+            coordinators,
+            is_for_schemas: false,
+        }
+    }
+
+    /// Makes this a client of the topics of the schema workload, whose records have no tokens.
+    pub fn for_schemas(self) -> Self {
+        Self { is_for_schemas: true, ..self }
+    }
+
+    /// The first partition of a topic.
+    pub fn partition_of(&self, name: &str) -> Option<TopicPartition> {
+        let (id, _) = self.topics.iter().find(|(_, topic)| topic.name == name)?;
+        Some(TopicPartition { topic_id: TopicId(*id), partition: 0 })
     }
 
     /// A random broker, running or not.
@@ -143,7 +168,12 @@ impl Cluster {
             }
             match topic.name.as_deref() {
                 Some(CONSUMER_OFFSETS) => self.update_offsets_topic(topic),
-                _ if topic.is_internal => {}
+                Some(SCHEMAS | VALIDATED_TOPIC) => {
+                    if self.is_for_schemas {
+                        self.update_topic(node, topic);
+                    }
+                }
+                _ if topic.is_internal || self.is_for_schemas => {}
                 _ => self.update_topic(node, topic),
             }
         }

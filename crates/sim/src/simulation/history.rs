@@ -2,6 +2,7 @@
 //! (`checks`).
 
 mod groups;
+mod schemas;
 mod transactions;
 
 use std::cell::{Cell, RefCell};
@@ -10,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chronik_types::{Acks, Offset, TopicPartition, Uuid};
 
 pub use self::groups::{DeadLetter, GroupHistory, Protocol, Resource, Subscription, Task};
+pub use self::schemas::SchemaHistory;
 pub use self::transactions::{Ending, GroupPartition, Transaction, TransactionId};
 use super::plan::GroupKind;
 use super::trace;
@@ -106,6 +108,7 @@ pub struct History {
     pub topics: RefCell<BTreeMap<Uuid, Topic>>,
     pub groups: RefCell<BTreeMap<GroupPartition, Committed>>,
     groups_with_members: RefCell<BTreeMap<GroupKind, GroupHistory>>,
+    pub schemas: RefCell<SchemaHistory>,
     /// The time of the last suspension of each machine.
     pub suspended: RefCell<BTreeMap<NodeId, u64>>,
     /// The producer that received each producer ID and epoch.

@@ -105,4 +105,13 @@ table! {
     lose_lock_after_failed_write: "records have no lock deadline after a failed write";
     close_session_of_new_connection: "the end of an old connection closes the new share session";
     archive_before_dead_letter: "a record is archived before its dead letter is written";
+    append_schemas_without_condition: "a change of the registry is appended although the log has changed since its decision";
+    skip_schema_catch_up: "a node reports a schema as missing without catching up";
+    trust_local_schema_leader: "a node catches up with the leader in its own metadata, which can be outdated";
+    apply_aborted_schemas: "the records of aborted transactions in `_schemas` are replayed";
+    reuse_id_after_compaction: "the highest schema ID is not stored when its last version is removed";
+    delete_one_key_spelling: "only the usual spelling of a key in `_schemas` gets a tombstone";
+    check_last_version_only: "transitive compatibility levels compare only with the last version";
+    read_id_without_right: "every client can read every schema ID";
+    sort_messages: "the normalization of a Protobuf schema sorts its messages";
 }

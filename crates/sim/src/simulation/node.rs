@@ -1,6 +1,7 @@
 //! Simulated machine of a broker: disk and settings, which survive crashes, and its main function.
 
 use std::cell::{Cell, RefCell};
+use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
@@ -9,8 +10,11 @@ use std::time::Duration;
 use chronik_config::{ConfigFile, NodeConfig, Sources};
 use chronik_env::net::{ConnectionFault, set_connection_fault};
 use chronik_env::{Env, Rng, SimClock, SimDisk};
+use chronik_registry::{Request, Response};
+use chronik_security::Principal;
 use chronik_server::Running;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::task::JoinSet;
 
 use super::history::NodeId;
 use super::plan::{Plan, Sizes};
@@ -45,6 +49,9 @@ pub enum State {
     Ended,
 }
 
+/// A request to the schema registry, with the channel for its response.
+type RegistryCall = (Request, oneshot::Sender<Response>);
+
 /// See the module.
 pub struct Machine {
     pub id: NodeId,
@@ -60,6 +67,8 @@ pub struct Machine {
     /// Duration of the next suspension.
     paused: Cell<Duration>,
     pause: Notify,
+    /// The queue of the last process.
+    registry: RefCell<Option<mpsc::UnboundedSender<RegistryCall>>>,
 }
 
 impl Machine {
@@ -76,6 +85,7 @@ impl Machine {
             stop: Notify::new(),
             paused: Cell::default(),
             pause: Notify::new(),
+            registry: RefCell::default(),
             rng,
         }
     }
@@ -90,6 +100,13 @@ impl Machine {
     pub fn suspend(&self, duration: Duration) {
         self.paused.set(duration);
         self.pause.notify_one();
+    }
+
+    /// Executes a request in the process of this machine. `None` if the process ends or does not run.
+    pub async fn call_registry(&self, request: Request) -> Option<Response> {
+        let (sender, receiver) = oneshot::channel();
+        self.registry.borrow().as_ref()?.send((request, sender)).ok()?;
+        receiver.await.ok()
     }
 
     /// Replaces the disk with an empty one.
@@ -180,6 +197,7 @@ async fn serve(machine: &Rc<Machine>) {
         biased;
         reason = running.failed() => Some(reason),
         () = machine.stop.notified() => None,
+        () = serve_registry(machine, &running) => None,
     };
     match reason {
         Some(reason) => {
@@ -193,6 +211,22 @@ async fn serve(machine: &Rc<Machine>) {
             trace::count("stopped");
             trace::note(&host, "stopped in order");
         }
+    }
+}
+
+/// Executes the requests of [`Machine::call_registry`]. Never ends.
+async fn serve_registry(machine: &Machine, running: &Running) {
+    let (sender, mut calls) = mpsc::unbounded_channel::<RegistryCall>();
+    machine.registry.replace(Some(sender));
+    let registry = running.schema_registry().await.expect("the node has started");
+    let mut tasks = JoinSet::new();
+    while let Some((request, sender)) = calls.recv().await {
+        while tasks.try_join_next().is_some() {}
+        let registry = registry.clone();
+        tasks.spawn_local(async move {
+            let (principal, address) = (Principal::anonymous(), Ipv4Addr::LOCALHOST.into());
+            let _ = sender.send(registry.call(&principal, address, request).await);
+        });
     }
 }
 

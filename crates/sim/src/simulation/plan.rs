@@ -1,6 +1,7 @@
 //! Plan of a run, derived from its seed: cluster, workload and faults.
 
 mod groups;
+mod schemas;
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -9,6 +10,7 @@ use chronik_env::{CrashKind, DiskLatency, Rng};
 use chronik_types::{Acks, TransactionProtocol};
 
 pub use self::groups::{DEAD_LETTER_TOPIC, GroupKind, GroupsPlan};
+pub use self::schemas::SchemasPlan;
 use super::args::Args;
 use super::damage;
 use super::faults::{self, Fault, Script};
@@ -29,6 +31,7 @@ pub struct Plan {
     pub consumers: u64,
     pub committers: u64,
     pub groups: GroupsPlan,
+    pub schemas: Option<SchemasPlan>,
     /// Clients with a transactional ID.
     pub transactional: Vec<TransactionalPlan>,
     /// Clients that create and delete topics.
@@ -119,10 +122,24 @@ pub fn between(rng: &Rng, from: u64, to: u64) -> u64 {
 
 impl Plan {
     pub fn of(args: &Args) -> Self {
-        match args.damage {
-            true => Self::drawn(&Args { nodes: Some(3), ..args.clone() }).with_damage(args.seed),
-            false => Self::drawn(args),
+        if args.damage {
+            Self::drawn(&Args { nodes: Some(3), ..args.clone() }).with_damage(args.seed)
+        } else if args.schemas {
+            let groups = Some(args.groups.clone().unwrap_or_default());
+            Self::drawn(&Args { groups, ..args.clone() }).with_schemas(args.seed)
+        } else {
+            Self::drawn(args)
         }
+    }
+
+    /// Replaces most of the workload with the clients of the schema registry.
+    fn with_schemas(mut self, seed: u64) -> Self {
+        self.schemas = Some(SchemasPlan::drawn(&Rng::from_seed(seed).fork("plan of schemas")));
+        self.producers.truncate(2);
+        self.transactional.clear();
+        self.admins.retain(|admin| !admin.is_fast);
+        (self.consumers, self.committers) = (1, 0);
+        self
     }
 
     /// Adapts the plan, so that most records are in small segments, which are read and checked often.
@@ -235,6 +252,7 @@ impl Plan {
             settings: settings(&rng, nodes, fast_path)
                 + &groups.settings(&rng.fork("group settings"), replication),
             groups,
+            schemas: None,
         }
     }
 

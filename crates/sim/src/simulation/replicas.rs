@@ -12,6 +12,7 @@ use chronik_env::{Clock, CrashKind, Disk as _, Env, ManualClock, Rng};
 use chronik_journal::WriteClass;
 use chronik_log::{Log, LogConfig, LogListener, LogRead, ReadLimit, Storage};
 use chronik_protocol::batch::{BatchHeader, ControlRecordType, batches, records};
+use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{BrokerId, DirectoryId, Offset, Timestamp, TopicPartition, Uuid};
 
 use super::history::{History, NodeId};
@@ -117,7 +118,7 @@ fn read(
         let log = log.map_err(|error| format!("{tp}: {error}"))?;
         let end = history.ends.borrow().get(&tp).copied().unwrap_or_default();
         let mut content = match history.is_compacted(tp) {
-            true => Content::LastValues(LastValues::default()),
+            true => Content::Records(CommittedRecords::default()),
             false => Content::Batches(BTreeMap::new()),
         };
         read_log(&log, |header, batch| {
@@ -126,6 +127,11 @@ fn read(
             }
         })
         .map_err(|why| format!("{tp}: {why}"))?;
+        if let Content::Records(records) = &content
+            && name == SCHEMAS
+        {
+            history.schemas.borrow_mut().logs.push((machine.id, records.sorted()));
+        }
         logs.insert(tp, content.hashes());
     }
     Ok(logs)
@@ -135,7 +141,7 @@ fn read(
 enum Content {
     /// The hash of each batch, by base offset.
     Batches(BTreeMap<i64, u64>),
-    LastValues(LastValues),
+    Records(CommittedRecords),
 }
 
 impl Content {
@@ -144,34 +150,48 @@ impl Content {
             Self::Batches(hashes) => {
                 hashes.insert(header.base_offset.0, hash(batch));
             }
-            Self::LastValues(values) => values.add(header, batch),
+            Self::Records(records) => records.add(header, batch),
         }
     }
 
     fn hashes(self) -> BTreeMap<i64, u64> {
         match self {
             Self::Batches(hashes) => hashes,
-            // A replica without the tombstone has the same content.
-            Self::LastValues(values) => {
-                let values = values.committed.into_values();
-                values.filter_map(|(offset, value)| Some((offset, value?))).collect()
+            Self::Records(records) => {
+                let hashed = |record: LogRecord| Some((record.offset, hash(&record.value?)));
+                compact(records.sorted()).into_iter().filter_map(hashed).collect()
             }
         }
     }
 }
 
-/// A record: its offset and the hash of its value, or `None` for a tombstone.
-type Value = (i64, Option<u64>);
-
-/// The last committed record of each key.
-#[derive(Default)]
-struct LastValues {
-    committed: BTreeMap<Vec<u8>, Value>,
-    /// Records of open transactions, by producer ID.
-    open: BTreeMap<i64, Vec<(Vec<u8>, Value)>>,
+/// A record of a compacted topic.
+#[derive(Clone)]
+pub struct LogRecord {
+    offset: i64,
+    pub timestamp: i64,
+    pub key: Vec<u8>,
+    /// `None` for a tombstone.
+    pub value: Option<Vec<u8>>,
 }
 
-impl LastValues {
+/// What remains of a log after a complete compaction: the last record of each key, unless it is a tombstone.
+pub fn compact(mut log: Vec<LogRecord>) -> Vec<LogRecord> {
+    let last: BTreeMap<_, _> =
+        log.iter().map(|record| (record.key.clone(), record.offset)).collect();
+    log.retain(|record| record.value.is_some() && last[&record.key] == record.offset);
+    log
+}
+
+/// The records of a log without those of open and aborted transactions.
+#[derive(Default)]
+struct CommittedRecords {
+    committed: Vec<LogRecord>,
+    /// Records of open transactions, by producer ID.
+    open: BTreeMap<i64, Vec<LogRecord>>,
+}
+
+impl CommittedRecords {
     fn add(&mut self, header: &BatchHeader, batch: &[u8]) {
         if header.is_placeholder() || header.record_count <= header.last_offset_delta {
             trace::count("compacted");
@@ -183,22 +203,29 @@ impl LastValues {
             if header.attributes.is_control() {
                 let transaction = self.open.remove(&producer).unwrap_or_default();
                 if ControlRecordType::from_key(key) == Some(ControlRecordType::Commit) {
-                    transaction.into_iter().for_each(|(key, value)| self.commit(key, value));
+                    self.committed.extend(transaction);
                 }
                 continue;
             }
-            let value = (record.offset.0, record.value.map(hash));
+            let record = LogRecord {
+                offset: record.offset.0,
+                timestamp: record.timestamp.0,
+                key: key.to_vec(),
+                value: record.value.map(<[u8]>::to_vec),
+            };
             if header.attributes.is_transactional() {
-                self.open.entry(producer).or_default().push((key.to_vec(), value));
+                self.open.entry(producer).or_default().push(record);
             } else {
-                self.commit(key.to_vec(), value);
+                self.committed.push(record);
             }
         }
     }
 
-    fn commit(&mut self, key: Vec<u8>, value: Value) {
-        let last = self.committed.entry(key).or_insert(value);
-        *last = value.max(*last);
+    /// The records in the order of their offsets.
+    fn sorted(&self) -> Vec<LogRecord> {
+        let mut records = self.committed.clone();
+        records.sort_by_key(|record| record.offset);
+        records
     }
 }
 

@@ -7,6 +7,7 @@ mod consumer;
 mod groups;
 mod producer;
 mod record;
+mod schemas;
 mod settle;
 mod setup;
 mod transactions;
@@ -22,6 +23,7 @@ use chronik_types::{TopicPartition, Uuid};
 use self::consumer::Isolation;
 use super::cluster::Cluster;
 use super::history::History;
+use super::node::Machine;
 use super::plan::Plan;
 use super::trace;
 
@@ -49,6 +51,7 @@ pub struct Stage {
     pub unrepaired: RefCell<Option<String>>,
     pub plan: Plan,
     pub history: Rc<History>,
+    pub machines: Vec<Rc<Machine>>,
 }
 
 impl Stage {
@@ -117,6 +120,9 @@ pub async fn run(stage: Rc<Stage>, rng: Rng, host: u64) -> turmoil::Result {
     }
     if stage.plan.voter_changes && host == 0 {
         tokio::task::spawn_local(voters::run(Rc::clone(&stage), rng.fork("voters")));
+    }
+    if stage.plan.schemas.is_some() && host == hosts - 1 {
+        tokio::task::spawn_local(schemas::run(Rc::clone(&stage), rng.fork("schemas")));
     }
     if host == 0 {
         settle::run(&stage, &rng).await;

@@ -48,6 +48,7 @@ fn required_counts(plan: &Plan) -> Vec<(&'static str, u64)> {
         ("transactions", plan.transactional.len().min(1) as u64),
         ("assignments", plan.groups.kinds.len() as u64),
         ("acknowledged", 20 * u64::from(plan.groups.kinds.contains(&GroupKind::Share))),
+        ("schemas_registered", 10 * u64::from(plan.schemas.is_some())),
         ("crashed", crashes.min(3) / 2),
         ("started", plan.nodes + crashes.min(3) / 2),
     ]
@@ -73,6 +74,7 @@ pub fn run(args: &Args) -> Verdict {
                 &world.stage.history,
                 world.stage.plan.replication(),
             );
+            checks::check_schema_logs(&world.stage.history);
         }
     }
     for machine in &world.machines {
@@ -131,7 +133,8 @@ impl World<'_> {
         let history = Rc::new(History::default());
         let (phase, all_up) = (Cell::new(Phase::Setup), Cell::new(false));
         let unrepaired = RefCell::new(plan.has_damage.then(|| "files are damaged".to_owned()));
-        let stage = Rc::new(Stage { phase, all_up, unrepaired, plan, history });
+        let stage =
+            Rc::new(Stage { phase, all_up, unrepaired, plan, history, machines: machines.clone() });
         if stage.plan.has_damage {
             let (stage, machines, rng) = (Rc::clone(&stage), machines.clone(), rng.fork("damage"));
             sim.host("damage", move || {

@@ -1,4 +1,4 @@
-//! Client that creates and deletes topics.
+//! Client that creates and deletes topics, and the requests that change configurations.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -7,7 +7,8 @@ use chronik_env::Rng;
 use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, DeleteTopicState,
-    DeleteTopicsRequest,
+    DeleteTopicsRequest, IncrementalAlterConfigsAlterableConfig, IncrementalAlterConfigsRequest,
+    IncrementalAlterConfigsResource,
 };
 use chronik_types::{ErrorCode, Uuid};
 
@@ -19,6 +20,10 @@ use crate::simulation::trace;
 
 /// Time limit of a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Types of the resources with a configuration.
+pub const TOPIC_RESOURCE: i8 = 2;
+pub const GROUP_RESOURCE: i8 = 32;
 
 /// Outcome of a topic creation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,8 +45,26 @@ pub fn note_created(stage: &Stage, id: Uuid, plan: &TopicPlan) {
     };
 }
 
-/// Creates a topic through a random broker.
+/// Creates a topic through a random broker, and adds it to the history.
 pub async fn create(stage: &Stage, cluster: &mut Cluster, who: &str, plan: &TopicPlan) -> Created {
+    match send_creation(cluster, who, plan).await {
+        Some((ErrorCode::None, id)) => {
+            note_created(stage, id, plan);
+            Created::Yes
+        }
+        Some((ErrorCode::RequestTimedOut | ErrorCode::TopicAlreadyExists, _)) | None => {
+            Created::Unknown
+        }
+        Some(_) => Created::No,
+    }
+}
+
+/// Sends CreateTopics to a random broker. Returns the code and the topic ID of the response.
+pub async fn send_creation(
+    cluster: &mut Cluster,
+    who: &str,
+    plan: &TopicPlan,
+) -> Option<(ErrorCode, Uuid)> {
     const VERSION: i16 = 7;
     let config = |(name, value): &(&'static str, String)| CreatableTopicConfig {
         name: (*name).into(),
@@ -61,21 +84,47 @@ pub async fn create(stage: &Stage, cluster: &mut Cluster, who: &str, plan: &Topi
     let node = cluster.any_node();
     let Ok(frame) = cluster.call(node, VERSION, &request, REQUEST_TIMEOUT).await else {
         note(who, format_args!("creates {} at {node}: no response", plan.name));
-        return Created::Unknown;
+        return None;
     };
     let (_, response) = decode_response::<CreateTopicsRequest<'_>>(&frame, VERSION)
         .expect("the response to CreateTopics is valid");
     let result = response.topics.first().expect("the response has one topic");
     let code = ErrorCode::from_code(result.error_code).unwrap_or(ErrorCode::UnknownServerError);
     note(who, format_args!("creates {} at {node}: {code} {}", plan.name, result.topic_id));
-    match code {
-        ErrorCode::None => {
-            note_created(stage, result.topic_id, plan);
-            Created::Yes
-        }
-        ErrorCode::RequestTimedOut | ErrorCode::TopicAlreadyExists => Created::Unknown,
-        _ => Created::No,
-    }
+    Some((code, result.topic_id))
+}
+
+/// Sets keys of a resource with this type and name. Returns whether this has succeeded.
+pub async fn set_configs(
+    cluster: &mut Cluster,
+    who: &str,
+    (resource_type, name): (i8, &str),
+    configs: &[(&str, impl AsRef<str>)],
+) -> bool {
+    const VERSION: i16 = 1;
+    let configs = configs.iter().map(|(name, value)| IncrementalAlterConfigsAlterableConfig {
+        name: (*name).into(),
+        config_operation: 0,
+        value: Some(value.as_ref().into()),
+    });
+    let request = IncrementalAlterConfigsRequest {
+        resources: vec![IncrementalAlterConfigsResource {
+            resource_type,
+            resource_name: name.into(),
+            configs: configs.collect(),
+        }],
+        validate_only: false,
+    };
+    let node = cluster.any_node();
+    let Ok(frame) = cluster.call(node, VERSION, &request, REQUEST_TIMEOUT).await else {
+        return false;
+    };
+    let (_, response) = decode_response::<IncrementalAlterConfigsRequest<'_>>(&frame, VERSION)
+        .expect("the response to IncrementalAlterConfigs is valid");
+    let result = &response.responses[0];
+    let code = ErrorCode::from_code(result.error_code).unwrap_or(ErrorCode::UnknownServerError);
+    note(who, format_args!("configures {name}: {code} {:?}", result.error_message));
+    code == ErrorCode::None
 }
 
 async fn delete(stage: &Stage, cluster: &mut Cluster, who: &str, id: Uuid) {

@@ -16,15 +16,11 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chronik_env::Rng;
-use chronik_protocol::header::decode_response;
-use chronik_protocol::messages::{
-    IncrementalAlterConfigsAlterableConfig, IncrementalAlterConfigsRequest,
-    IncrementalAlterConfigsResource,
-};
 use chronik_types::ErrorCode;
 
 use self::member::Member;
-use super::{Phase, Stage, note, pause};
+use super::admin::{self, GROUP_RESOURCE};
+use super::{Phase, Stage, pause};
 use crate::simulation::cluster::Cluster;
 use crate::simulation::history::Protocol;
 use crate::simulation::plan::{DEAD_LETTER_TOPIC, GroupKind, between};
@@ -76,8 +72,6 @@ pub async fn run(stage: Rc<Stage>, rng: Rng, kind: GroupKind, number: u64) {
 
 /// Sets the configuration of the share group. Returns whether this has succeeded.
 pub async fn configure(stage: &Stage, cluster: &mut Cluster) -> bool {
-    const VERSION: i16 = 1;
-    const GROUP: i8 = 32;
     let (plan, rng) = (&stage.plan.groups, cluster.rng.clone());
     let isolation = if plan.reads_committed { "read_committed" } else { "read_uncommitted" };
     let mut configs =
@@ -91,30 +85,7 @@ pub async fn configure(stage: &Stage, cluster: &mut Cluster) -> bool {
     if rng.chance(0.3) {
         configs.extend([("share.retry.delay.ms", "50"), ("share.retry.delay.max.ms", "150")]);
     }
-    let set =
-        |(name, value): (&'static str, &'static str)| IncrementalAlterConfigsAlterableConfig {
-            name: name.into(),
-            config_operation: 0,
-            value: Some(value.into()),
-        };
-    let request = IncrementalAlterConfigsRequest {
-        resources: vec![IncrementalAlterConfigsResource {
-            resource_type: GROUP,
-            resource_name: GroupKind::Share.name().into(),
-            configs: configs.into_iter().map(set).collect(),
-        }],
-        validate_only: false,
-    };
-    let node = cluster.any_node();
-    let Ok(frame) = cluster.call(node, VERSION, &request, REQUEST_TIMEOUT).await else {
-        return false;
-    };
-    let (_, response) = decode_response::<IncrementalAlterConfigsRequest<'_>>(&frame, VERSION)
-        .expect("the response to IncrementalAlterConfigs is valid");
-    let result = &response.responses[0];
-    let code = error(result.error_code);
-    note("setup", format_args!("configures the share group: {code} {:?}", result.error_message));
-    code == ErrorCode::None
+    admin::set_configs(cluster, "setup", (GROUP_RESOURCE, GroupKind::Share.name()), &configs).await
 }
 
 fn error(code: i16) -> ErrorCode {

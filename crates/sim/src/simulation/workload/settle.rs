@@ -36,6 +36,11 @@ pub async fn run(stage: &Rc<Stage>, rng: &Rng) {
                 // Requests that are in flight when the workload ends must complete.
                 tokio::time::sleep(REQUEST_TIMEOUT * 2).await;
                 groups::settle::run(stage, &mut cluster).await;
+                while stage.plan.schemas.is_some()
+                    && stage.history.schemas.borrow().content.is_none()
+                {
+                    tokio::time::sleep(Duration::from_millis(100)).await;
+                }
                 read_everything(stage, rng).await;
                 return;
             }
@@ -177,7 +182,7 @@ async fn read_everything(stage: &Rc<Stage>, rng: &Rng) {
         }
     }
     let names = cluster.topics.iter().map(|(id, view)| (*id, view.name.clone()));
-    stage.history.final_names.replace(names.collect());
+    stage.history.final_names.borrow_mut().extend(names);
     stage.history.final_topics.replace(Some(cluster.topics.keys().copied().collect()));
     stage.phase.set(Phase::Done);
 }

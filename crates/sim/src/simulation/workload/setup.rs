@@ -6,7 +6,7 @@ use std::time::Duration;
 use chronik_env::Rng;
 
 use super::admin::{self, Created};
-use super::{Phase, Stage, groups};
+use super::{Phase, Stage, groups, schemas};
 use crate::simulation::plan::GroupKind;
 use crate::simulation::trace;
 
@@ -42,11 +42,14 @@ pub async fn run(stage: &Rc<Stage>, rng: &Rng) {
             wait("the metadata").await;
         }
     }
+    if let Some(plan) = &stage.plan.schemas {
+        schemas::create_topics(stage, rng, plan).await;
+    }
     stage.phase.set(Phase::Chaos);
 }
 
 /// Waits before the next attempt. A violation ends the run.
-async fn wait(what: &str) {
+pub async fn wait(what: &str) {
     if trace::now() > SETUP_TIMEOUT_MS {
         trace::violation(format_args!("{what} could not be set up although there were no faults"));
     }
