@@ -51,7 +51,7 @@ impl Replayed {
     }
 }
 
-/// Follows the topic until the node stops.
+/// Reads the topic until the node stops.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut committed = broker.committed.clone();
     loop {

@@ -1,4 +1,4 @@
-//! What ConsumerGroupDescribe, ShareGroupDescribe and StreamsGroupDescribe have in common.
+//! The common part of ConsumerGroupDescribe, ShareGroupDescribe and StreamsGroupDescribe.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
