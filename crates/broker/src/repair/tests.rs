@@ -51,6 +51,7 @@ impl Test {
             let log = storage.log(tp).unwrap();
             eventually("the high watermark", || log.high_watermark() == Offset(RECORDS)).await;
             storage.flush_all().unwrap();
+            eventually("the first election", || storage.vote().is_some()).await;
             // The journal then knows the segment.
             storage.save_vote(storage.vote().unwrap()).await.unwrap();
         }

@@ -34,6 +34,9 @@ async fn changes_of_partitions_are_summed_by_node_and_cause() {
         ["Info topic/a Topic a was created.", "Info topic/b Topic b was created."]
     );
 
+    // Otherwise a leader could add node 2 again.
+    controller.disconnect(3);
+    controller.disconnect(1);
     let partition = created.partition(TopicPartition { topic_id, partition: 1 }).unwrap();
     let member = |id| (BrokerId(id), BrokerEpoch::NONE);
     let change = AlterPartitionData {
