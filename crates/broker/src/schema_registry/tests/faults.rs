@@ -133,6 +133,7 @@ async fn a_damaged_record_is_not_skipped_but_read_after_its_repair() {
         let log = storage.log(tp).unwrap();
         eventually("the high watermark", || log.high_watermark() >= Offset(3)).await;
         storage.flush_all().unwrap();
+        eventually("the first election", || storage.vote().is_some()).await;
         // The journal then knows the segment.
         storage.save_vote(storage.vote().unwrap()).await.unwrap();
     }
