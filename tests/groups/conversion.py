@@ -10,8 +10,8 @@ leaves first, and returns when another leader has assigned the partitions.
 import time
 
 import clients
-from application import COMMANDS, Application
-from runner.common import Failure
+from application import COMMANDS, TIMEOUT_S, Application
+from runner.common import Failure, await_state
 
 CLASSIC = {"eager": "eager", "cooperative": "cooperative"}
 CONSUMER = dict.fromkeys(CLASSIC, "consumer")
@@ -38,6 +38,8 @@ def run(environment):
 
 def restart(application, name, kinds):
     """Restarts the members of one program with their new kinds."""
+    # When a group becomes classic again, a member that has not yet joined the last rebalance loses its partitions.
+    await_state("stable groups", lambda: all(clients.is_stable(application.bootstrap, group) for group in CLASSIC), TIMEOUT_S, every_s=0.1)
     application.announce("-", "fault")
     releases = {group: history.releases.copy() for group, history in application.histories.items()}
     application.stop(name)

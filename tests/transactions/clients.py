@@ -33,6 +33,11 @@ def group_type(bootstrap, group):
     return client.describe_consumer_groups([group])[group].result(TIMEOUT_S).type.name.lower()
 
 
+def is_stable(bootstrap, group):
+    client = admin(bootstrap)
+    return client.describe_consumer_groups([group])[group].result(TIMEOUT_S).state.name == "STABLE"
+
+
 def leader(bootstrap, topic, partition):
     """The node ID of the leader of a partition."""
     return admin(bootstrap).list_topics(topic, TIMEOUT_S).topics[topic].partitions[partition].leader
