@@ -11,6 +11,14 @@ KILLS = 12 if LONG else 1
 SETTINGS = {"min.insync.replicas": 2, "broker.session.timeout.ms": 3000, "broker.heartbeat.interval.ms": 500}
 
 
+def all_versions(registry):
+    """A response has at most 1,000."""
+    found = []
+    while page := registry.ok("GET", f"/schemas?offset={len(found)}"):
+        found += page
+    return found
+
+
 def test_acknowledged_versions_keep_their_ids():
     acknowledged, is_running = [[], [], []], True
 
@@ -54,6 +62,6 @@ def test_acknowledged_versions_keep_their_ids():
         for writer in writers:
             writer.result()
         for node in range(3):
-            stored = {(one["subject"], one["id"], one["schema"]) for one in cluster.registry(node).ok("GET", "/schemas?limit=-1")}
+            stored = {(one["subject"], one["id"], one["schema"]) for one in all_versions(cluster.registry(node))}
             assert stored >= set(itertools.chain(*acknowledged))
             assert len({one[1] for one in stored}) == len({one[2] for one in stored}) == len({one[1:] for one in stored})
