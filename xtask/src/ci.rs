@@ -19,8 +19,18 @@ const PROGRAMS: &[(&str, &str)] = &[
 const STEPS: &[&[Lane]] = &[
     &[&[TESTS]],
     &[
-        &[CLIENTS, GROUPS, SCHEMAS, RELEASES, FIXTURE],
-        &[DIFFERENTIAL, AUTHORIZATION, CLUSTER, SECURE, TRANSACTIONS, CONSOLE],
+        &[CLIENTS, FIXTURE],
+        &[
+            DIFFERENTIAL,
+            AUTHORIZATION,
+            CLUSTER,
+            SECURE,
+            TRANSACTIONS,
+            CONSOLE,
+            GROUPS,
+            SCHEMAS,
+            RELEASES,
+        ],
     ],
     &[&[CHAOS, OUTAGES]],
 ];
