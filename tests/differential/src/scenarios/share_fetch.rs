@@ -103,10 +103,21 @@ impl Reader {
         Ok(())
     }
 
-    /// Fetches until there are records. Kafka does not always end a waiting fetch when records are released.
     fn acquires(&mut self, s: &mut Session, label: &str) -> Result<(), Failure> {
+        self.acquires_with(s, label, |fetch| fetch)
+    }
+
+    /// Fetches until there are records. Kafka does not always end a waiting fetch when records are released, and it
+    /// unlocks a partition only after the response to the previous fetch.
+    fn acquires_with(
+        &mut self,
+        s: &mut Session,
+        label: &str,
+        change: impl Fn(Fetch) -> Fetch,
+    ) -> Result<(), Failure> {
         until(s, label, |s| {
-            s.send(self.connection, self.version, &Fetch { max_wait_ms: 100, ..self.fetch(&[]) })?;
+            let request = change(Fetch { max_wait_ms: 100, ..self.fetch(&[]) });
+            s.send(self.connection, self.version, &request)?;
             let reply = s.receive::<Fetch>(self.connection, label, self.version)?;
             self.epoch += 1;
             let topics = reply.read::<Fetch>()?.responses;
@@ -264,6 +275,9 @@ const ACKNOWLEDGEMENTS: &[(&str, Ranges<'static>)] = &[
     ("all numbers", &[(i64::MIN, i64::MAX, &[1, 1])]),
 ];
 
+/// The cases of [`ACKNOWLEDGEMENTS`] after which records are available again.
+const RELEASING: &[&str] = &["releases all", "each type", "two ranges"];
+
 /// Each case on a partition of its own, of which the member has acquired the offsets 0 to 5.
 pub fn acknowledgements(s: &mut Session) -> Result<(), Failure> {
     let first = queue(s, "acknowledged", (ACKNOWLEDGEMENTS.len() + 1, 2), &[])?;
@@ -272,7 +286,11 @@ pub fn acknowledgements(s: &mut Session) -> Result<(), Failure> {
         a.fetches(s, &format!("before: {label}"), Reader::wait)?;
         a.acknowledges(s, label, |a| a.acknowledge(ranges))?;
         a.lag(s, &format!("lag: {label}"))?;
-        a.fetches(s, &format!("after: {label}"), |a| a.fetch(&[]))?;
+        let after = format!("after: {label}");
+        match RELEASING.contains(label) {
+            true => a.acquires(s, &after)?,
+            false => a.fetches(s, &after, |a| a.fetch(&[]))?,
+        }
     }
     let (mut a, mut b) = (first.other(100, 0), first.other(101, 0));
     a.fetches(s, "a acquires", Reader::wait)?;
@@ -333,7 +351,12 @@ pub fn limits(s: &mut Session) -> Result<(), Failure> {
         let limited =
             |request| Fetch { share_acquire_mode, max_records, batch_size, max_bytes, ..request };
         a.fetches(s, &label, |a| limited(a.wait()))?;
-        a.fetches(s, &format!("{label} again"), |a| limited(a.fetch(&[])))?;
+        let again = format!("{label} again");
+        let leaves_records = share_acquire_mode <= 1 && (max_records < 9 || max_bytes == 1);
+        match leaves_records {
+            true => a.acquires_with(s, &again, limited)?,
+            false => a.fetches(s, &again, |a| limited(a.fetch(&[])))?,
+        }
     }
     let mut a = queue(s, "window", (1, 0), &[("share.partition.max.record.locks", "100")])?;
     for _ in 0..4 {
