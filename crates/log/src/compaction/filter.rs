@@ -100,6 +100,11 @@ impl BatchFilter {
         header: &BatchHeader,
         batch: &[u8],
     ) -> Result<Remainder, RebuildError> {
+        // Kafka's cleaner leaves the header of a removed marker for its producer epoch. It ends no transaction.
+        if header.record_count == 0 {
+            let is_needed = self.producers.ends_with(header);
+            return Ok(if is_needed { Remainder::All } else { Remainder::Nothing });
+        }
         let has_data = progress.unfinished.remove(&header.producer_id);
         if has_data && !mutations::remove_markers_before_data() {
             return Ok(Remainder::All);

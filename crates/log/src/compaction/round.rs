@@ -51,7 +51,10 @@ impl CompactionRound {
         decompressed_bytes_max: usize,
     ) -> Result<bool, BatchError> {
         if header.attributes.is_control() {
-            self.markers.insert(header.producer_id, header.base_offset);
+            // A control batch without a record has no coordinator epoch, so the marker before it is still needed.
+            if header.record_count > 0 {
+                self.markers.insert(header.producer_id, header.base_offset);
+            }
         } else if !aborted.contains(header) || mutations::map_aborted_keys() {
             let records = records(batch, decompressed_bytes_max)?;
             self.excess_bytes += excess_bytes(batch, &records);

@@ -8,6 +8,7 @@ mod crashes;
 mod decompression;
 pub(crate) mod disk_log;
 pub(crate) mod generated;
+mod kafka_cleaner;
 pub(crate) mod memory_log;
 
 use std::collections::BTreeMap;

@@ -30,7 +30,7 @@ pub(crate) struct RoundOptions {
 
 #[derive(Clone, Default)]
 pub(crate) struct MemoryLog {
-    batches: Vec<(BatchHeader, Bytes)>,
+    pub batches: Vec<(BatchHeader, Bytes)>,
     aborted: Vec<AbortedTransaction>,
     compacted_end: Offset,
     pub purged_end: Offset,
