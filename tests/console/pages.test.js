@@ -75,7 +75,7 @@ test("each page works in light, dark and narrow windows", async () => {
 test("a hanging transaction is aborted after a confirmation", async () => {
   const { page, errors } = await openPage(browser, cluster.url);
   // No command begins a transaction. The tests of the program cover the API.
-  const hanging = [{ topic: "orders", partition: 2, start_offset: 41_207, producer_id: 7, last_record_ms: 0 }];
+  const hanging = [{ topic: "orders", partition: 2, start_offset: 41_207, producer_id: 9_007_194_959_773_696, last_record_ms: 0 }];
   const open = [{ transactional_id: "payments-1", state: "Ongoing", start_ms: 3_596_000, timeout_ms: 60_000, partitions: ["orders-0"] }];
   const found = { open, open_count: 1, hanging, hanging_count: 1, idle_ms: 900_000, incomplete: null, time_ms: 3_600_000 };
   await page.route("**/api/v1/transactions", (route) => route.fulfill({ json: found }));

@@ -46,7 +46,7 @@ function hanging({ hanging: rows, hanging_count: total, idle_ms: idle, time_ms: 
         el("a", { href: path("topics", row.topic, row.partition, row.start_offset) }, use(Name, { name: `${row.topic}-${row.partition}` })),
     },
     { title: "START OFFSET", width: 128, number: true, from: 720, cell: (row) => count(row.start_offset) },
-    { title: "PRODUCER", width: 112, number: true, from: 720, cell: (row) => String(row.producer_id) },
+    { title: "PRODUCER", width: 176, number: true, from: 720, cell: (row) => String(row.producer_id) },
     { title: "IDLE FOR", width: 96, number: true, cell: (row) => age(now, row.last_record_ms) },
   ];
   const abort = (/** @type {import("../api").HangingTransaction} */ transaction) => {
