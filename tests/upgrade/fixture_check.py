@@ -4,10 +4,11 @@ import re
 from pathlib import Path
 
 import admin
+import groups
 import journal
 import schemas
 import versions
-from acknowledged import offset_of
+from acknowledged import Acknowledged, offset_of
 from compare import compare
 from fixture import Fixture
 from nodes import Cluster, Node
@@ -16,6 +17,7 @@ from writer import TransactionWriter, Writer
 
 # While the nodes start one after the other, the first ones report the problems of an incomplete cluster.
 DAMAGE = re.compile(r"^.*((?i:damaged|corrupt|unreadable)|lossy=true|-stray| ERROR (?!\S+::problems::)).*", re.MULTILINE)
+CLUSTER_RANGES_START = 1 << 44
 
 
 def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = True) -> None:
@@ -44,6 +46,8 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
         write_to_all_topics(writer)
         for transactions in resumed:
             transactions.commit("transactions", 2)
+            if finish:
+                check_new_producer_id(cluster, state, transactions.name)
         topic_names = admin.topic_names(node)
 
         cluster.kill()
@@ -55,6 +59,14 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
             if damage := DAMAGE.search(node.log_path.read_text()):
                 raise Failure(f"node {node.number} logged: {damage[0]}")
         cluster.stop()
+
+
+def check_new_producer_id(cluster: Cluster, state: Acknowledged, name: str) -> None:
+    """After the upgrade, the next producer of a transactional ID gets a producer ID of the cluster range."""
+    TransactionWriter(cluster, state, name).commit("transactions", 2)
+    producer_id = groups.chronik(cluster.nodes[0], "transaction", "describe", name)["producer_id"]
+    if producer_id < CLUSTER_RANGES_START:
+        raise Failure(f"the transactional ID {name} still has the producer ID {producer_id}")
 
 
 def write_to_all_topics(writer: Writer) -> None:

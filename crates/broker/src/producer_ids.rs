@@ -3,10 +3,12 @@
 //! **Invariants**
 //! - An ID is assigned only once: the controller commits the allocation of a block before the broker uses
 //!   it, and a restarted broker requests a new block.
+//! - Once the cluster counts in a range of its own, the rest of an earlier block is discarded.
 
 use std::ops::Range;
 use std::time::Duration;
 
+use chronik_controller::is_assignable;
 use chronik_types::{ErrorCode, ProducerId};
 use tokio::sync::Mutex;
 
@@ -24,7 +26,8 @@ pub(crate) struct ProducerIds {
 impl ProducerIds {
     pub async fn next(&self, broker: &Broker) -> Result<ProducerId, ErrorCode> {
         let mut block = self.block.lock().await;
-        if block.is_empty() {
+        let is_usable = is_assignable(&broker.committed.borrow().image, ProducerId(block.start));
+        if block.is_empty() || !is_usable {
             let deadline = broker.env.clock.monotonic().after(BLOCK_TIMEOUT);
             *block = broker.controller.allocate_producer_ids(&broker.options, deadline).await?;
         }

@@ -4,7 +4,7 @@
 //! [`MetadataUpdate`]. Each item of a request (a topic, a partition, a resource) succeeds or fails as a
 //! whole.
 
-mod allocate_producer_ids;
+pub(crate) mod allocate_producer_ids;
 mod alter_client_quotas;
 mod alter_configs;
 pub(crate) mod alter_partition;
@@ -22,7 +22,7 @@ mod transfer_leadership;
 mod unregister_broker;
 mod update_features;
 
-pub use allocate_producer_ids::AllocateProducerIds;
+pub use allocate_producer_ids::{AllocateProducerIds, is_assignable};
 pub use alter_client_quotas::{AlterClientQuotas, QuotaChanges};
 pub(crate) use alter_configs::record as config_record;
 pub use alter_configs::{
@@ -122,7 +122,7 @@ impl Handlers<'_> {
                 Response::UnregisterBroker(unregister_broker::handle(options, sessions, update, id))
             }
             Request::AllocateProducerIds(request) => {
-                Response::AllocateProducerIds(allocate_producer_ids::handle(update, request))
+                Response::AllocateProducerIds(allocate_producer_ids::handle(update, seed, request))
             }
             Request::AlterPartition(request) => {
                 Response::AlterPartition(alter_partition::handle(options, update, request))

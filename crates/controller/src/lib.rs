@@ -87,8 +87,8 @@ pub use controller::{Controller, NotActive, Outcome};
 pub use durability::{Durability, LeaderGate, MetadataAcks, Release};
 pub use error::ApiError;
 pub use features::{
-    ADDRESS_RANGES_LEVEL, FEATURES, JOURNAL_2_LEVEL, OPERATIONS_LEVEL, RECORD_VERSION,
-    SCHEMAS_LEVEL, SupportedFeature, initial_features, supported_features,
+    ADDRESS_RANGES_LEVEL, CLUSTER_RANGE_LEVEL, FEATURES, JOURNAL_2_LEVEL, OPERATIONS_LEVEL,
+    RECORD_VERSION, SCHEMAS_LEVEL, SupportedFeature, initial_features, supported_features,
 };
 pub use handlers::*;
 pub use internal_topics::{

@@ -13,18 +13,20 @@ chronik_types::define_mutations! {
     accept_stale_epochs;
     /// Topic changes are acknowledged on the leader's own sync although `metadata.acks=quorum`.
     acknowledge_before_quorum;
+    /// All clusters count producer IDs from 0.
+    count_producer_ids_from_zero;
 }
 
 #[cfg(test)]
 mod tests {
     use chronik_types::mutations::is_detected_by;
 
-    use crate::handlers::alter_partition;
+    use crate::handlers::{allocate_producer_ids, alter_partition};
     use crate::{broker_lifecycle, durability, sessions};
 
     #[test]
     fn every_mutation_is_detected_by_a_test() {
-        let detected_by: [(&str, fn()); 6] = [
+        let detected_by: [(&str, fn()); 7] = [
             (
                 "keep_epochs_after_restart",
                 broker_lifecycle::tests::a_new_incarnation_never_leads_in_an_old_leader_epoch,
@@ -48,6 +50,10 @@ mod tests {
             (
                 "acknowledge_before_quorum",
                 durability::tests::only_topic_changes_with_metadata_acks_leader_are_acknowledged_on_leader_sync,
+            ),
+            (
+                "count_producer_ids_from_zero",
+                allocate_producer_ids::tests::a_cluster_selects_its_range_once_after_the_upgrade,
             ),
         ];
         assert!(

@@ -22,7 +22,8 @@ use crate::handlers::{
 pub struct Context {
     /// The current time.
     pub now: Monotonic,
-    /// Random; determines the broker at which the placement of new partitions starts.
+    /// Random; determines the broker at which the placement of new partitions starts, and the cluster range
+    /// of producer IDs.
     pub seed: u64,
 }
 

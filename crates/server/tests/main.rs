@@ -30,6 +30,7 @@ mod membership;
 mod monitoring;
 mod node_authentication;
 mod overridden_settings;
+mod producer_ids;
 mod program;
 mod rebalance;
 mod records;

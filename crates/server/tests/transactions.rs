@@ -20,7 +20,7 @@ use crate::{
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Repeats a request while the broker prepares topics and coordinators.
-async fn until_accepted<T>(attempt: impl AsyncFn() -> (i16, T)) -> T {
+pub async fn until_accepted<T>(attempt: impl AsyncFn() -> (i16, T)) -> T {
     let started = Instant::now();
     loop {
         match attempt().await {

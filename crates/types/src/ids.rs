@@ -76,6 +76,14 @@ pub struct ProducerId(pub i64);
 impl ProducerId {
     /// -1, which the Kafka protocol uses for a producer without idempotence.
     pub const NONE: Self = Self(-1);
+    /// The lowest ID of all cluster ranges. Kafka and earlier releases count from 0, and stay below it.
+    pub const CLUSTER_RANGES_START: Self = Self(1 << 44);
+
+    /// Whether the ID is from the random range of one cluster. Any cluster can have assigned a lower one.
+    #[must_use]
+    pub fn is_in_cluster_range(self) -> bool {
+        self >= Self::CLUSTER_RANGES_START
+    }
 }
 
 impl fmt::Display for ProducerId {

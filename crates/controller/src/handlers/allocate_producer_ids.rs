@@ -1,13 +1,19 @@
 //! AllocateProducerIds: assigns a block of producer IDs to a broker. IDs that the broker does not
 //! use are lost.
+//!
+//! Each cluster counts in a random range of its own. A log that was copied from another cluster contains the
+//! state of that cluster's producers. If a new producer had the ID of one of them, its first batches would be
+//! acknowledged as duplicates, and not stored.
 
-use chronik_metadata::ProducerIdBlock;
 use chronik_metadata::record::{Change, ProducerIds};
-use chronik_types::{BrokerEpoch, BrokerId, ErrorCode};
+use chronik_metadata::{MetadataImage, ProducerIdBlock};
+use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, ProducerId};
 
 use crate::broker_lifecycle::check_epoch;
 use crate::error::ApiError;
+use crate::features::{CLUSTER_RANGE_LEVEL, RECORD_VERSION};
 use crate::metadata_update::MetadataUpdate;
+use crate::mutations;
 
 /// Request of a broker for a block of producer IDs.
 #[derive(Clone, Copy, Debug)]
@@ -20,13 +26,34 @@ pub struct AllocateProducerIds {
 
 /// The number of IDs in a block, as in Kafka.
 const BLOCK_LEN: i32 = 1000;
+/// The number of IDs in a cluster range.
+const RANGE_LEN: i64 = 1 << 32;
+/// The end of all cluster ranges. JavaScript and many JSON parsers round larger numbers.
+const RANGES_END: i64 = 1 << 53;
+
+/// Whether a producer can still get this unused ID.
+#[must_use]
+pub fn is_assignable(image: &MetadataImage, id: ProducerId) -> bool {
+    id.is_in_cluster_range()
+        || image.feature(RECORD_VERSION) < Some(CLUSTER_RANGE_LEVEL)
+        || mutations::count_producer_ids_from_zero()
+}
+
+/// The first ID of the cluster range that `seed` selects.
+fn range_start(seed: u64) -> ProducerId {
+    let lowest = ProducerId::CLUSTER_RANGES_START.0;
+    let ranges = (RANGES_END - lowest) / RANGE_LEN;
+    ProducerId(lowest + seed.cast_signed().rem_euclid(ranges) * RANGE_LEN)
+}
 
 pub(super) fn handle(
     update: &mut MetadataUpdate,
+    seed: u64,
     request: AllocateProducerIds,
 ) -> Result<ProducerIdBlock, ApiError> {
     check_epoch(update.image(), request.broker_id, request.broker_epoch)?;
-    let first = update.image().next_producer_id();
+    let next = update.image().next_producer_id();
+    let first = if is_assignable(update.image(), next) { next } else { range_start(seed) };
     let next_producer_id = first.0.checked_add(BLOCK_LEN.into()).ok_or_else(|| {
         let message = "Exhausted all producerIds as the next block's end producerId has exceeded \
                        the int64 type limit";
@@ -38,4 +65,57 @@ pub(super) fn handle(
         next_producer_id,
     }));
     Ok(ProducerIdBlock { first, len: BLOCK_LEN })
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::request::{Request, Response};
+    use crate::testing::Cluster;
+    use crate::{FeatureUpdate, UpdateFeatures};
+
+    fn allocate(cluster: &mut Cluster) -> i64 {
+        let request = AllocateProducerIds { broker_id: BrokerId(1), broker_epoch: BrokerEpoch(0) };
+        match cluster.commit_request(Request::AllocateProducerIds(request)) {
+            Response::AllocateProducerIds(Ok(block)) => block.first.0,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn set_level(cluster: &mut Cluster, level: i16, upgrade_type: i8) {
+        let updates = vec![FeatureUpdate { name: RECORD_VERSION.to_owned(), level, upgrade_type }];
+        let request = Request::UpdateFeatures(UpdateFeatures { updates, validate_only: false });
+        assert_eq!(cluster.commit_request(request), Response::UpdateFeatures(Ok(())));
+    }
+
+    #[test]
+    pub(crate) fn a_cluster_selects_its_range_once_after_the_upgrade() {
+        let mut cluster = Cluster::new_cluster(&[]);
+        set_level(&mut cluster, CLUSTER_RANGE_LEVEL - 1, 2);
+        assert_eq!([allocate(&mut cluster), allocate(&mut cluster)], [0, 1000]);
+        set_level(&mut cluster, CLUSTER_RANGE_LEVEL, 1);
+        let start = allocate(&mut cluster);
+        assert!(ProducerId(start).is_in_cluster_range(), "{start}");
+        assert_eq!(allocate(&mut cluster), start + 1000);
+        set_level(&mut cluster, CLUSTER_RANGE_LEVEL - 1, 2);
+        assert_eq!(allocate(&mut cluster), start + 2000);
+        set_level(&mut cluster, CLUSTER_RANGE_LEVEL, 1);
+        assert_eq!(allocate(&mut cluster), start + 3000);
+    }
+
+    #[test]
+    fn ranges_are_disjoint_and_exact_in_javascript() {
+        let last = (1 << 21) - (1 << 12) - 1;
+        assert_eq!(range_start(0), ProducerId::CLUSTER_RANGES_START);
+        assert_eq!(range_start(last).0 + RANGE_LEN, RANGES_END);
+        let random = (1..=100u64).map(|n| n.wrapping_mul(0x9E37_79B9_7F4A_7C15));
+        let starts: BTreeSet<_> = random.chain([u64::MAX, 1 << 63]).map(range_start).collect();
+        assert!(starts.len() >= 100, "{starts:?}");
+        for start in starts {
+            assert!(start.is_in_cluster_range() && start.0 + RANGE_LEN <= RANGES_END, "{start}");
+            assert_eq!(start.0 % RANGE_LEN, 0);
+        }
+    }
 }

@@ -22,7 +22,8 @@ pub struct InitProducerId {
     /// The identity of a client that continues after an error (KIP-360). The request is rejected if another
     /// client has used the transactional ID since.
     pub expected: Option<ProducerIdentity>,
-    /// An unused producer ID, for a new transactional ID or when the epochs of the current ID are exhausted.
+    /// An unused producer ID, for a new transactional ID, when the epochs of the current ID are exhausted, or
+    /// when only the new ID is in the cluster range.
     pub new_id: ProducerId,
 }
 
@@ -61,7 +62,14 @@ impl ProducerRequest for InitProducerId {
             // After a transaction, a retry gets another epoch too. The current one is valid for EndTxn requests
             // of the previous identity.
             State::Empty | State::Complete(_) => {
-                Some(Ok(self.assign(call, current.successor(self.new_id))))
+                // A producer of another cluster can have the current ID in a copied log.
+                let is_outdated =
+                    self.new_id.is_in_cluster_range() && !current.id.is_in_cluster_range();
+                let next = match is_outdated {
+                    true => ProducerIdentity::first(self.new_id),
+                    false => current.successor(self.new_id),
+                };
+                Some(Ok(self.assign(call, next)))
             }
         }
     }

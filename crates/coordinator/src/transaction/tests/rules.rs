@@ -83,6 +83,32 @@ fn end(
 }
 
 #[test]
+fn an_id_outside_the_cluster_range_is_replaced_once_and_its_producer_is_fenced() {
+    let start = ProducerId::CLUSTER_RANGES_START.0;
+    let init = |harness: &mut Harness, expected, new_id| -> Option<Ended> {
+        let (transactional_id, new_id) = (ID.into(), ProducerId(new_id));
+        let request = InitProducerId { transactional_id, timeout_ms: 60_000, expected, new_id };
+        response(&harness.send_on("init", 1, &request))
+    };
+    let (old, new) = (producer(8, 5), producer(start, 0));
+    let rejected = |code: ErrorCode| Some(Err(Rejection::Code(code)));
+
+    let mut restarted = harness(old, producer(8, 4));
+    assert_eq!(init(&mut restarted, None, start), Some(Ok(new)));
+    let ended = end(&mut restarted, old, TransactionProtocol::V2, Abort);
+    assert_eq!(ended, rejected(ErrorCode::InvalidProducerIdMapping));
+    assert_eq!(init(&mut restarted, Some(old), start + 1), rejected(ErrorCode::ProducerFenced));
+    assert_eq!(init(&mut restarted, None, start + 2), Some(Ok(producer(start, 1))));
+    // A coordinator whose image is behind still has IDs of an earlier block.
+    assert_eq!(init(&mut restarted, None, 9), Some(Ok(producer(start, 2))));
+
+    // A running producer continues after an error, and repeats the request.
+    let mut running = harness(old, producer(8, 4));
+    assert_eq!(init(&mut running, Some(old), start), Some(Ok(new)));
+    assert_eq!(init(&mut running, Some(old), start + 1), Some(Ok(new)));
+}
+
+#[test]
 fn transaction_without_partitions_is_completed() {
     let mut harness = Harness::new();
     let stored = StoredTransaction {
