@@ -1,0 +1,184 @@
+"""Clusters of Apache Kafka as sources. Applications use a listener without a login, and mirrors one with TLS and SCRAM."""
+
+import re
+from contextlib import contextmanager
+from functools import partial
+
+import clients
+import programs
+from confluent_kafka.admin import (
+    AclBinding,
+    AclOperation,
+    AclPermissionType,
+    ResourcePatternType,
+    ResourceType,
+    ScramCredentialInfo,
+    ScramMechanism,
+    UserScramCredentialUpsertion,
+)
+from kafka3 import KAFKA3, install_kafka3
+from runner.broker import Broker, KafkaNode, Node
+from runner.common import REPOSITORY, Failure, await_state
+from runner.process import free_ports
+from runner.suites import install_java
+from suite import SETTINGS as SUITE_SETTINGS
+
+STORES = REPOSITORY / "crates/net/src/tls/tests/stores"
+USER, PASSWORD = "mirror", "password-of-the-mirror"
+AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
+# librdkafka needs a longer heartbeat interval than the other suites have as their default.
+HEARTBEATS = {"group.consumer.heartbeat.interval.ms": 2000}
+TARGET_SETTINGS = AUTHORIZER | HEARTBEATS | {"cluster.secret": "the-secret-of-a-cluster-in-a-test-run", "log.retention.check.interval.ms": "1000"}
+SETTINGS = SUITE_SETTINGS | AUTHORIZER | HEARTBEATS | {
+    "broker.session.timeout.ms": "9000", "log.retention.ms": "-1", "auto.create.topics.enable": "false",
+    "log.cleaner.dedupe.buffer.size": 4 << 20, "offsets.topic.num.partitions": 2, "transaction.state.log.num.partitions": 2,
+    "inter.broker.listener.name": "PLAINTEXT", "group.consumer.session.timeout.ms": 6000,
+    "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,PROXIED:PLAINTEXT,CONTROLLER:PLAINTEXT,MIRROR:SASL_SSL",
+    "sasl.enabled.mechanisms": "SCRAM-SHA-512", "ssl.keystore.location": STORES / "server.jks", "ssl.keystore.password": "secret",
+    "listener.name.mirror.scram-sha-512.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
+    # Logins expire several times during a test.
+    "listener.name.mirror.scram-sha-512.connections.max.reauth.ms": 15_000,
+}
+
+
+def install(tests):
+    programs.install()
+    install_java()
+    if "old_kafka" in tests:
+        install_kafka3()
+
+
+def listeners(node):
+    """Kafka has no HTTP listener, so the listener for mirrors takes that port."""
+    return f"PLAINTEXT://{node.address},MIRROR://127.0.0.1:{node.admin_port}"
+
+
+class Kafka4Node(KafkaNode):
+    def __init__(self, *arguments, proxied):
+        super().__init__(*arguments)
+        self.proxied = proxied
+
+    def join(self, nodes):
+        self.env["KAFKA_HEAP_OPTS"] = "-Xmx384m -XX:TieredStopAtLevel=1"
+        self.settings |= {"listeners": f"{listeners(self)},CONTROLLER://127.0.0.1:{self.controller_port}", "advertised.listeners": listeners(self)}
+        for key, port in zip(("listeners", "advertised.listeners"), self.proxied or ()):
+            self.settings[key] += f",PROXIED://127.0.0.1:{port}"
+        super().join(nodes)
+
+
+class Kafka3Node(Node):
+    data_folder = "data"
+    ready_text = "[KafkaServer id=1] started"
+
+    def join(self, _nodes):
+        self.settings |= {
+            "broker.id": self.number, "listeners": listeners(self), "log.dirs": self.folder / self.data_folder,
+            "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "zookeeper.session.timeout.ms": 6000,
+            "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1,
+            # From 3.0 on, the protocol version disables the old message formats.
+            "inter.broker.protocol.version": "2.8",
+        }
+        (self.folder / "server.properties").write_text("".join(f"{key}={value}\n" for key, value in self.settings.items()))
+
+    def start(self):
+        """The session of a killed broker must expire before it can register again."""
+        self.zookeeper.await_no_broker()
+        return super().start()
+
+    def arguments(self):
+        return programs.java_command("384m", [KAFKA3 / "*"], "kafka.Kafka", [self.folder / "server.properties"])
+
+
+class ZooKeeper(programs.Program):
+    ready_text = "binding to port"
+
+    def __init__(self, folder):
+        self.port = free_ports(1)[0]
+        settings = folder / "zoo.cfg"
+        super().__init__(folder, programs.java_command("128m", [KAFKA3 / "*"], "org.apache.zookeeper.server.ZooKeeperServerMain", [settings]))
+        settings.write_text(f"dataDir={folder}\nclientPort={self.port}\nclientPortAddress=127.0.0.1\ntickTime=1000\nadmin.enableServer=false\n")
+        self.expired = 0
+
+    def await_no_broker(self):
+        await_state("the end of the broker's session", lambda: self.log().count("Expiring session") > self.expired, clients.TIMEOUT_S, 0.2)
+        self.expired = self.log().count("Expiring session")
+
+
+@contextmanager
+def running(broker, environment):
+    """The files of the source are kept or deleted with those of the test."""
+    broker.discard()
+    broker.dir = environment.dir / "source"
+    broker.dir.mkdir()
+    try:
+        broker.start()
+        yield broker
+    finally:
+        broker.kill()
+
+
+@contextmanager
+def kafka4(environment, nodes=1, proxied=None):
+    """`proxied` adds a listener: its port, and the port that it advertises."""
+    with running(Broker(partial(Kafka4Node, proxied=proxied), nodes, SETTINGS), environment) as source:
+        add_user(source, USER)
+        allow_reading(source, USER)
+        yield source
+        check_not_written(source)
+
+
+@contextmanager
+def kafka3(environment):
+    with ZooKeeper(environment.dir / "zookeeper") as zookeeper:
+        zookeeper.start()
+        with running(Broker(Kafka3Node, 1, SETTINGS | {"zookeeper.connect": f"127.0.0.1:{zookeeper.port}"}), environment) as source:
+            source.nodes[0].zookeeper = zookeeper
+            add_user(source, USER)
+            allow_reading(source, USER)
+            yield source
+            check_not_written(source)
+
+
+def add_user(source, user):
+    admin = clients.admin(source.bootstrap)
+    credential = UserScramCredentialUpsertion(user, ScramCredentialInfo(ScramMechanism.SCRAM_SHA_512, 4096), PASSWORD.encode())
+    admin.alter_user_scram_credentials([credential])[user].result(clients.TIMEOUT_S)
+
+
+def acl(user, operation, kind, name, permission="ALLOW"):
+    return AclBinding(
+        ResourceType[kind], name, ResourcePatternType.LITERAL, f"User:{user}", "*", AclOperation[operation], AclPermissionType[permission],
+    )
+
+
+def add_acls(cluster, *entries):
+    admin = clients.admin(cluster.bootstrap)
+    for created in admin.create_acls(list(entries)).values():
+        created.result(clients.TIMEOUT_S)
+
+
+def allow_reading(source, user):
+    """None of these rights can change anything."""
+    add_acls(
+        source, acl(user, "READ", "TOPIC", "*"), acl(user, "DESCRIBE_CONFIGS", "TOPIC", "*"), acl(user, "DESCRIBE", "GROUP", "*"),
+        acl(user, "DESCRIBE_CONFIGS", "GROUP", "*"), acl(user, "DESCRIBE", "TRANSACTIONAL_ID", "*"),
+        acl(user, "DESCRIBE", "BROKER", "kafka-cluster"), acl(user, "DESCRIBE_CONFIGS", "BROKER", "kafka-cluster"),
+    )
+
+
+def check_not_written(source):
+    """Kafka logs each request that it denies. Read on a group would be a commit or a join."""
+    denied = re.compile(rf"User:{USER} is Denied operation = (?!describe)(?!read .* resource = Topic).*", re.IGNORECASE)
+    for node in source.nodes:
+        if attempt := denied.search(node.log_path.read_text(errors="replace")):
+            raise Failure(f"the mirror tried to change the source: {attempt[0]}")
+
+
+def login(source, user=USER, password=PASSWORD):
+    """Arguments of `chronik profile set`."""
+    properties = {
+        "security.protocol": "SASL_SSL", "ssl.truststore.location": STORES / "ca.pem",
+        "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": user, "sasl.password": password,
+    }
+    addresses = ",".join(f"127.0.0.1:{node.admin_port}" for node in source.nodes)
+    return ["-b", addresses, *(f"--set={key}={value}" for key, value in properties.items())]
