@@ -225,6 +225,35 @@ groups:
           description: >-
             Delete unused subjects permanently, or increase schema.registry.max.bytes.
 
+  - name: chronik-mirrors
+    rules:
+      - alert: ChronikMirrorUnreachable
+        expr: max by (job) (chronik_problems{kind="mirror_unreachable"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a mirror does not reach its source"
+          description: >-
+            Check the source, the network and the login. If the source is lost, run `chronik mirror failover`.
+
+      - alert: ChronikMirrorStopped
+        expr: max by (job) (chronik_problems{kind="mirror_stopped"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a mirror does not copy everything"
+          description: >-
+            `chronik mirror status` has the cause and the remedy.
+
+      - alert: ChronikMirrorSourceWritten
+        expr: max by (job) (chronik_problems{kind="mirror_source_written"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: the source of a mirror has received records after the cutover"
+          description: >-
+            Stop their producers, and copy the records by hand.
+
   - name: chronik-consumers
     rules:
       - alert: ChronikDeadLettersFailing

@@ -25,11 +25,11 @@ export class Cluster {
     this.url = nodes[0]?.admin ?? "";
   }
 
-  /** @param {string[]} flags */
-  static async start(flags = ["--traffic"]) {
+  /** @param {string[]} flags @param {number} nodes */
+  static async start(flags = ["--traffic"], nodes = 3) {
     if (!existsSync(binary))
       throw new Error(`${binary} does not exist: cargo build --release --bin chronik-server, or set CHRONIK_BIN`);
-    const child = spawn(binary, ["dev", "--nodes", "3", ...flags, "-f", "json"]);
+    const child = spawn(binary, ["dev", "--nodes", String(nodes), ...flags, "-f", "json"]);
     let errors = "";
     child.stderr.on("data", (data) => (errors += data));
     const timer = setTimeout(() => child.kill(), START_MS);

@@ -25,6 +25,7 @@ const PAGES = [
   ["groups", "/groups", /billing/],
   ["group", "/groups/billing", /Stable/],
   ["transactions", "/transactions", /open transaction/],
+  ["mirrors-empty", "/mirrors", /chronik mirror check --from/],
   ["nodes", "/nodes", /Busiest clients/],
   ["latency", "/latency", /Produce requests take/],
   ["metadata", "/metadata", /Newest entries/],
@@ -90,6 +91,40 @@ test("a hanging transaction is aborted after a confirmation", async () => {
   assert.deepEqual((await sent).postDataJSON(), { topic: "orders", partition: 2, start_offset: 41_207 });
   assert.deepEqual(errors, []);
   await page.context().close();
+});
+
+test("a mirror shows its progress, what the cutover waits for, and what a failover lost", async (context) => {
+  const source = await Cluster.start(["--port", "0"], 1);
+  context.after(() => source.stop());
+  const { page, errors } = await openPage(browser, cluster.url);
+  const wait = (/** @type {import("playwright-core").Locator} */ element) => element.first().waitFor({ timeout: WAIT_MS });
+  await source.run(["topic", "create", "invoices", "-p", "2"]);
+  await source.run(["produce", "invoices"], "a\nb\nc\n");
+  const consumer = source.spawn(["consume", "invoices", "--group", HOSTILE]);
+  context.after(() => consumer.kill());
+  await cluster.run(["mirror", "create", "old", "--from", source.nodes[0]?.address ?? "", "--match", "invoices", "--no-check"]);
+
+  await page.goto("/mirrors");
+  await wait(page.getByRole("cell", { name: "100 %" }));
+  await page.keyboard.press("j");
+  await page.keyboard.press("Enter");
+  const waiting = page.getByRole("list", { name: "Conditions" }).getByRole("listitem").filter({ hasText: "Waiting" });
+  await wait(waiting.getByText(HOSTILE));
+  await wait(page.getByText(/^chronik mirror promote old/));
+  await checkForms(page, "mirror");
+  await page.getByRole("table", { name: "Topics" }).getByRole("link", { name: "invoices" }).click();
+  await wait(page.getByText(/Read-only until its promotion/));
+  assert.equal(await page.getByRole("button", { name: "Produce record" }).count(), 0);
+  await page.getByRole("link", { name: "old", exact: true }).click();
+
+  await cluster.run(["mirror", "failover", "old", "--yes"]);
+  await wait(page.getByText(/The cutover from .* is complete/));
+  await wait(page.getByRole("region", { name: "Lost in the failover" }));
+  await checkForms(page, "mirror-failover");
+  await page.context().close();
+  await cluster.run(["mirror", "delete", "old", "--yes"]);
+  await cluster.run(["topic", "delete", "invoices", "--yes"]);
+  assert.deepEqual(errors, []);
 });
 
 /** Checks and photographs a page in all forms. @param {import("playwright-core").Page} page @param {string} name */

@@ -47,7 +47,7 @@ def move(environment, source):
     if records.committed(target, "billing", "lz4") != 7:
         raise Failure("the offset of the group was not copied")
     check_new_producers(target)
-    # The new records are the difference.
+    records.write(records.producer(source), "none", [(b"late", b"only in the source")])
     commands.refused("verify", "none", "--from", "kafka", naming="none")
     if environment.long:
         continue_application(application, target)

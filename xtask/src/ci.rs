@@ -32,7 +32,7 @@ const STEPS: &[&[Lane]] = &[
             RELEASES,
         ],
     ],
-    &[&[CHAOS, OUTAGES]],
+    &[&[CHAOS, OUTAGES, MIRROR]],
 ];
 
 /// The stages beside all steps. `checks` locks the folder of the debug build, so it starts long after `tests`.
@@ -62,6 +62,7 @@ const TRANSACTIONS: Stage = suite(
     &["clients"],
 );
 const GROUPS: Stage = suite("groups", "tests/groups/run", &["clients"]);
+const MIRROR: Stage = suite("mirror", "tests/mirror/run", &["clients"]);
 const SCHEMAS: Stage = suite("schemas", "tests/schemas/run", &["programs", "schemas"]);
 const RELEASES: Stage = suite("releases", "tests/upgrade/run --fixtures", &["programs", "clients"]);
 const FIXTURE: Stage = suite("fixture", "tests/packages/run fixture", &["clients"]);
@@ -131,6 +132,7 @@ const SOAK: Lane = &[
     Stage::new("false-alarms", 90, "tests/chaos/false_alarms.py").needs(&["programs"]),
     Stage::new("transactions-long", 120, "tests/transactions/run --long").needs(&["clients"]),
     Stage::new("groups-long", 60, "tests/groups/run --long").needs(&["clients"]).isolated(),
+    suite("mirror-long", "tests/mirror/run --long", &["clients", "kafka3"]),
     suite("schemas-long", "tests/schemas/run --long", &["programs", "schemas"]),
     Stage::new("wheel", 60, "tests/packages/run wheel").needs(&["programs"]),
     Stage::new("cargo-install", 60, "tests/packages/run cargo").needs(&["programs"]),

@@ -14,9 +14,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("log", &["types", "protocol", "env", "journal"]),
     ("metadata", &["types", "security"]),
     ("planner", &[]),
-    ("controller", &["types", "metadata", "config-keys", "security", "planner"]),
+    ("controller", &["types", "metadata", "config-keys", "security", "planner", "mirror"]),
     ("coordinator", &["types", "protocol", "metadata", "config-keys"]),
     ("share", &["types", "coordinator"]),
+    ("mirror", &["types", "protocol", "config-keys", "security"]),
     ("schema", &["types"]),
     ("registry", &["types", "schema"]),
     ("replication", &["types", "protocol"]),
@@ -24,7 +25,13 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("net", &["types", "protocol", "env", "config", "security"]),
     ("peer", &["types", "protocol", "env"]),
     ("client", &["types", "protocol", "env", "security"]),
-    ("admin", &["types", "protocol", "security", "planner", "client", "env", "schema", "registry"]),
+    (
+        "admin",
+        &[
+            "types", "protocol", "security", "planner", "client", "env", "schema", "registry",
+            "mirror",
+        ],
+    ),
     (
         "cli",
         &[
@@ -48,6 +55,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "coordinator",
             "replication",
             "share",
+            "mirror",
+            "client",
             "schema",
             "registry",
             "security",
@@ -94,6 +103,7 @@ const PURE: &[&str] = &[
     "coordinator",
     "replication",
     "share",
+    "mirror",
     "schema",
     "registry",
 ];

@@ -131,6 +131,15 @@ fn advertised(via: &str, broker: i32, error: &ConnectError) -> Explanation {
 
 fn rejected(about: &str, rejection: &Rejection) -> Explanation {
     let (exit, reason, help) = match rejection.code {
+        ErrorCode::ResourceNotFound if about.starts_with("mirror ") => {
+            (Cause::NotFound, "does not exist", Some("`chronik mirror list` shows all mirrors."))
+        }
+        ErrorCode::DuplicateResource if about.starts_with("mirror ") => {
+            (Cause::Other, "exists already", Some("`chronik mirror alter` changes it."))
+        }
+        ErrorCode::UnknownTopicOrPartition if about.starts_with("mirror ") => {
+            return Explanation::new(Cause::NotFound, format!("{about}: {rejection}"));
+        }
         ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId => {
             (Cause::NotFound, "does not exist", Some("`chronik topic list` shows all topics."))
         }

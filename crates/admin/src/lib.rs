@@ -17,6 +17,7 @@ pub mod history;
 pub mod lag;
 pub mod measurements;
 pub mod membership;
+pub mod mirrors;
 pub mod placement;
 pub mod problems;
 pub mod quorum;

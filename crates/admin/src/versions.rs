@@ -14,6 +14,8 @@ use crate::{Result, status};
 const CHRONIK_FEATURE: &str = "chronik.metadata.version";
 /// The release that has [`CHRONIK_FEATURE`], but does not report versions.
 const SILENT_VERSION: &str = "0.1.0";
+/// The level of [`CHRONIK_FEATURE`] that has mirrors.
+pub(crate) const MIRRORS_LEVEL: i16 = 7;
 /// Kafka's number of the upgrade type.
 const UPGRADE: i8 = 1;
 
@@ -162,6 +164,13 @@ pub(crate) async fn is_chronik(broker: &Connection) -> Result<bool> {
     Ok(features_of(broker).await?.1.contains_key(CHRONIK_FEATURE))
 }
 
+/// The finalized level of Chronik's feature, and the highest that the broker supports; `None` for other brokers.
+pub(crate) async fn chronik_levels(broker: &Connection) -> Result<Option<(i16, i16)>> {
+    let (levels, supported) = features_of(broker).await?;
+    let level = levels.get(CHRONIK_FEATURE).copied().unwrap_or(0);
+    Ok(supported.get(CHRONIK_FEATURE).map(|supported| (level, *supported)))
+}
+
 /// Whether the cluster evaluates ranges of addresses in access control entries. Earlier ones store them without effect.
 pub(crate) async fn has_address_ranges(broker: &Connection) -> Result<bool> {
     /// The level of `metadata.version` that Kafka calls 4.4-IV1.
@@ -175,7 +184,7 @@ pub(crate) async fn has_address_ranges(broker: &Connection) -> Result<bool> {
 }
 
 /// The finalized levels of the cluster, and the highest levels that the broker supports.
-async fn features_of(
+pub(crate) async fn features_of(
     broker: &Connection,
 ) -> Result<(BTreeMap<String, i16>, BTreeMap<String, i16>)> {
     let request = ApiVersionsRequest {

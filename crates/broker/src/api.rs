@@ -5,6 +5,7 @@ pub(crate) mod authentication;
 pub(crate) mod cluster;
 pub(crate) mod configs;
 pub(crate) mod groups;
+pub(crate) mod mirrors;
 pub(crate) mod producers;
 pub(crate) mod quotas;
 pub(crate) mod records;

@@ -19,6 +19,7 @@ mod configs;
 mod consumer_groups;
 pub(crate) mod described_groups;
 mod groups;
+mod mirrors;
 mod quotas;
 mod share_groups;
 mod share_records;

@@ -23,6 +23,7 @@ use crate::coordinator::{
 };
 use crate::fetch_sessions::FetchSessions;
 use crate::librdkafka::LostBrokers;
+use crate::mirror::Mirrors;
 use crate::monitoring::Monitoring;
 use crate::monitoring::metrics::Metrics;
 use crate::mutations;
@@ -80,6 +81,7 @@ pub(crate) struct Broker {
     pub reader: LogReader,
     pub repairs: Repairs,
     pub schemas: Schemas,
+    pub mirrors: Mirrors,
 }
 
 /// The components that start before the [`Broker`] is created.
@@ -147,6 +149,7 @@ impl Broker {
             reader: LogReader::default(),
             repairs: Repairs::default(),
             schemas: Schemas::default(),
+            mirrors: Mirrors::default(),
             scram_sessions: ScramSessions::default(),
             quotas,
             replication_quotas,

@@ -27,6 +27,7 @@ mod fetch_sessions;
 #[doc(hidden)]
 pub mod fuzzing;
 mod librdkafka;
+mod mirror;
 mod monitoring;
 mod mutations;
 mod node;

@@ -41,6 +41,18 @@ chronik_types::define_mutations! {
     apply_aborted_schemas;
     /// The schema registry catches up with the leader in the metadata of its node, which can be outdated.
     trust_local_schema_leader;
+    /// The leader of a partition that a mirror copies begins its own epoch in the log.
+    begin_epoch_while_copying;
+    /// A follower whose last epoch is above the last one of its leader is reset.
+    reset_follower_with_later_epoch;
+    /// The local retention applies to a topic that a mirror copies.
+    retain_while_copying;
+    /// The cutover does not abort open transactions.
+    leave_transactions_open;
+    /// A mirror copies records until the promotion, also after their final offset is fixed.
+    fetch_after_stopping;
+    /// A failed listing of the entries in the source counts as an empty one.
+    remove_acls_after_error;
 }
 
 #[cfg(test)]

@@ -22,6 +22,7 @@ mod high_watermark;
 pub(crate) mod journal_reclaim;
 pub(crate) mod latch;
 pub(crate) mod log_events;
+pub(crate) mod mirrored;
 pub(crate) mod offset_waiters;
 pub(crate) mod orphaned_logs;
 pub(crate) mod role;
@@ -37,6 +38,7 @@ use chronik_log::{
     VerificationGuard,
 };
 use chronik_metadata::Partition as PartitionState;
+use chronik_metadata::record::MirrorState;
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, Purged, TopicPartition};
 use parking_lot::{Mutex, RwLock};
@@ -70,6 +72,8 @@ pub(crate) struct Partition {
     /// Whether the leader has followers. If not, appends need not lock `state`. Set before `state`
     /// contains a [`LeaderPartition`].
     is_replicated: AtomicBool,
+    /// The [`MirrorState`] of the topic, which is `Promoted` without a mirror.
+    mirror_state: AtomicI32,
     /// Whether the term has ended. Read-locked by each append.
     ended: RwLock<bool>,
     state: Mutex<State>,
@@ -117,6 +121,7 @@ impl Partition {
             role,
             epoch: AtomicI32::new(role.epoch().0),
             is_replicated: AtomicBool::new(false),
+            mirror_state: AtomicI32::new(MirrorState::Copying.into()),
             ended: RwLock::new(false),
             state: Mutex::new(state),
         }
@@ -182,7 +187,12 @@ impl Partition {
 
     /// Applies a state of the committed image whose role this term covers. The first call starts the
     /// term, which then receives the events of the log.
-    pub fn apply(self: &Arc<Self>, state: &PartitionState, runtime: &Arc<LeaderRuntime>) {
+    pub fn apply(
+        self: &Arc<Self>,
+        (state, mirror): &(PartitionState, MirrorState),
+        runtime: &Arc<LeaderRuntime>,
+    ) {
+        self.mirror_state.store((*mirror).into(), Ordering::Release);
         if self.is_leader() {
             self.lead(state, runtime);
         }
@@ -190,10 +200,12 @@ impl Partition {
         self.on_durable(self.log.durable_end());
     }
 
-    /// Applies `state` as the leader. A new leader epoch starts at the log end offset.
+    /// Applies `state` as the leader. A new leader epoch starts at the log end offset, unless the log has the
+    /// epochs of a mirror's source.
     fn lead(&self, state: &PartitionState, runtime: &Arc<LeaderRuntime>) {
         let epoch = state.leader_epoch;
         if epoch > self.log.leader_epoch()
+            && (!self.is_copying() || crate::mutations::begin_epoch_while_copying())
             && let Err(error) = self.log.begin_epoch(epoch)
         {
             // The log refuses appends until the image has an epoch that the log accepts.
@@ -300,6 +312,20 @@ impl Partition {
         batch: ValidBatch,
         origin: AppendOrigin,
     ) -> Result<AppendInfo, RequestError> {
+        self.check_writable()?;
+        self.append_own(permit, batch, origin)
+    }
+
+    /// The same, also before the promotion of a mirrored topic.
+    ///
+    /// # Errors
+    /// As [`Partition::append`].
+    pub fn append_own(
+        &self,
+        permit: &mut AppendPermit,
+        batch: ValidBatch,
+        origin: AppendOrigin,
+    ) -> Result<AppendInfo, RequestError> {
         let ended = self.ended.read();
         if *ended || !self.is_leader() {
             return Err(ErrorCode::NotLeaderOrFollower.into());
@@ -325,6 +351,7 @@ impl Partition {
         if !self.is_leader() || self.has_ended() {
             return Err(ErrorCode::NotLeaderOrFollower.into());
         }
+        self.check_writable()?;
         let begun = self.log.begin_verification(start, self.leader_epoch());
         begun.map_err(|error| append_error(&error))
     }

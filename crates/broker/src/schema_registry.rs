@@ -15,7 +15,7 @@
 //! **Not here:** records and decisions (`chronik-registry`), formats (`chronik-schema`), HTTP and logins
 //! (`chronik-server`), the protection of the topic's configuration (`chronik-controller`).
 
-mod adoption;
+pub(crate) mod adoption;
 mod catch_up;
 mod leader;
 pub(crate) mod messages;

@@ -17,6 +17,7 @@ use crate::{
     events::EventsArgs,
     exit,
     group::GroupCommand,
+    mirror::MirrorCommand,
     output::Format,
     partition::PartitionCommand,
     produce::ProduceArgs,
@@ -209,6 +210,9 @@ pub enum Command {
     /// List partitions, move replicas and elect leaders
     #[command(subcommand, alias = "partitions")]
     Partition(PartitionCommand),
+    /// Copy another cluster at the same offsets, for a migration or for disaster recovery
+    #[command(subcommand, alias = "mirrors")]
+    Mirror(MirrorCommand),
     /// Show and change the rights of users
     #[command(subcommand, alias = "acls")]
     Acl(AclCommand),

@@ -1,4 +1,4 @@
-//! Shell completion, with the topics, groups, subjects and profiles that exist.
+//! Shell completion, with the topics, groups, subjects, mirrors and profiles that exist.
 
 use std::time::Duration;
 
@@ -79,6 +79,13 @@ fn groups_of(types: &[GroupType]) -> Vec<CompletionCandidate> {
     candidates(async |context| {
         let groups = context.client().await?.list_groups_once().await?.into_iter();
         Ok(groups.filter(|group| types.contains(&group.kind)).map(|group| group.id).collect())
+    })
+}
+
+pub(crate) fn mirrors() -> Vec<CompletionCandidate> {
+    candidates(async |context| {
+        let mirrors = chronik_admin::mirrors::list(&context.client().await?).await?;
+        Ok(mirrors.into_iter().map(|mirror| mirror.mirror).collect())
     })
 }
 

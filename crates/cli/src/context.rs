@@ -69,6 +69,7 @@ impl Context {
         let timeout = properties::timeout(&properties);
         let connection = ConnectionOptions {
             decompression: None,
+            cluster_id: None,
             client_id: properties.get("client.id").map_or(CLIENT_ID, String::as_str).to_owned(),
             timeout: global.timeout.or(timeout).unwrap_or(DEFAULT_TIMEOUT),
             security: security::resolve(&env, &properties)?,
@@ -119,6 +120,16 @@ impl Context {
             is_read_only,
             output: self.output,
         })
+    }
+
+    /// The addresses, stores and login of the cluster.
+    pub(crate) fn options(&self) -> &Options {
+        &self.options
+    }
+
+    /// Whether commands use the node on this machine, as they do without an option or a profile.
+    pub(crate) fn is_default_cluster(&self) -> bool {
+        self.profile.is_none() && self.bootstrap() == HostPort::parse(DEFAULT_BOOTSTRAP).as_slice()
     }
 
     /// The addresses of the cluster.

@@ -37,6 +37,7 @@ mod habits;
 mod import;
 mod lines;
 mod manual;
+mod mirror;
 mod output;
 mod partition;
 mod position;
@@ -277,6 +278,7 @@ async fn dispatch(context: &Context, command: &Command) -> Result<(), Failure> {
         Command::Quota(command) => quota::run(context, command).await,
         Command::Cluster(command) => cluster::run(context, command).await,
         Command::Partition(command) => partition::run(context, command).await,
+        Command::Mirror(command) => mirror::run(context, command).await,
         Command::Acl(command) => acl::run(context, command).await,
         Command::User(command) => user::run(context, command).await,
         Command::Why(command) => why::run(context, command).await,

@@ -11,23 +11,37 @@ use crate::context::Context;
 const DELAY: Duration = Duration::from_millis(500);
 
 /// The part of an operation that is complete. The display disappears at the end.
-pub(crate) struct ByteProgress<'a> {
+pub(crate) struct ProgressLine<'a> {
     context: &'a Context,
     bar: ProgressBar,
     begin: Monotonic,
 }
 
-impl<'a> ByteProgress<'a> {
-    /// The display of an operation, with its name.
-    pub fn new(context: &'a Context, what: impl Into<Cow<'static, str>>) -> Self {
+impl<'a> ProgressLine<'a> {
+    /// The display of an operation on bytes, with its name.
+    pub fn of_bytes(context: &'a Context, what: impl Into<Cow<'static, str>>) -> Self {
+        Self::new(
+            context,
+            what,
+            "{decimal_bytes} of {decimal_total_bytes}, {decimal_bytes_per_sec}, {eta} left",
+        )
+    }
+
+    /// The same for an operation that counts `items`.
+    pub fn counting(context: &'a Context, what: &'static str, items: &str) -> Self {
+        Self::new(context, what, &format!("{{human_pos}} of {{human_len}} {items}"))
+    }
+
+    fn new(context: &'a Context, what: impl Into<Cow<'static, str>>, amounts: &str) -> Self {
         let is_shown = std::io::stderr().is_terminal() && !context.output.is_quiet;
         let target =
             if is_shown { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
         let bar = ProgressBar::with_draw_target(Some(0), target).with_message(what);
-        let template = "{msg}  {bar:24}  {decimal_bytes} of {decimal_total_bytes}, {decimal_bytes_per_sec}, {eta} left";
+        let template = format!("{{msg}}  {{bar:24}}  {amounts}");
         // The template is constant, and a wrong one is only displayed differently.
         bar.set_style(
-            ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar()),
+            ProgressStyle::with_template(&template)
+                .unwrap_or_else(|_| ProgressStyle::default_bar()),
         );
         Self { context, bar, begin: context.env.clock.monotonic() }
     }
@@ -41,7 +55,7 @@ impl<'a> ByteProgress<'a> {
     }
 }
 
-impl Drop for ByteProgress<'_> {
+impl Drop for ProgressLine<'_> {
     fn drop(&mut self) {
         self.bar.finish_and_clear();
     }

@@ -12,7 +12,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
-    progress::ByteProgress,
+    progress::ProgressLine,
     topic::ids,
     units::{bytes, plural},
 };
@@ -144,7 +144,7 @@ impl<'a> Moves<'a> {
 
     async fn wait(&self) -> Result<()> {
         let clock = &self.context.env.clock;
-        let progress = ByteProgress::new(self.context, "Copying");
+        let progress = ProgressLine::of_bytes(self.context, "Copying");
         let (mut least, mut advanced, mut responded) =
             (u64::MAX, Some(clock.monotonic()), clock.monotonic());
         loop {

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use crate::{
     connection::{Connection, ConnectionOptions, Reply},
     error::Error,
-    metadata::{Broker, Metadata, PartitionName},
+    metadata::{Broker, LeaderEpochs, Metadata, PartitionName},
     race::first_success,
 };
 
@@ -152,7 +152,7 @@ impl Client {
     pub async fn any(&self) -> Result<Connection, Error> {
         let contact = self.contact();
         let slot = self.slot(&contact);
-        let mut slot = slot.lock().await;
+        let slot = slot.lock().await;
         if let Some(connection) = slot.as_ref().filter(|connection| !connection.is_closed()) {
             return Ok(connection.clone());
         }
@@ -167,7 +167,10 @@ impl Client {
         }
         let options = self.cluster.connection.lock().clone();
         let connection = Self::connect_to_any(&distinct, &options).await?;
-        *slot = Some(connection.clone());
+        // Requests for the broker at an address use its slot, so the slot must not lead to another broker.
+        drop(slot);
+        *self.slot(connection.address()).lock().await = Some(connection.clone());
+        self.cluster.known.lock().contact = connection.address().clone();
         Ok(connection)
     }
 
@@ -250,6 +253,17 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn metadata(&self, topics: Topics<'_>) -> Result<Metadata, Error> {
+        Ok(self.metadata_with_epochs(topics).await?.0)
+    }
+
+    /// The same, with the leader epoch of each partition.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn metadata_with_epochs(
+        &self,
+        topics: Topics<'_>,
+    ) -> Result<(Metadata, LeaderEpochs), Error> {
         let named = |name: &&str| MetadataRequestTopic {
             name: Some((*name).to_owned().into()),
             ..Default::default()
@@ -265,7 +279,8 @@ impl Client {
             ..Default::default()
         };
         let reply = self.call(&request).await?;
-        let metadata = Metadata::new(&reply.decode()?);
+        let response = reply.decode()?;
+        let metadata = Metadata::new(&response);
         self.set_known(&metadata.brokers);
         let mut known = self.cluster.known.lock();
         known.controller = metadata.controller;
@@ -274,7 +289,7 @@ impl Client {
             known.leaders.insert(Arc::clone(&topic.name), leaders.collect());
         }
         drop(known);
-        Ok(metadata)
+        Ok((metadata, LeaderEpochs::new(&response)))
     }
 
     /// Uses another address than the advertised one, for a broker that advertises an address for other machines.

@@ -50,6 +50,8 @@ pub struct ConnectionOptions {
     pub security: Security,
     /// The budget for fetched batches, in a process that has other work than this client.
     pub decompression: Option<Arc<DecompressionBudget>>,
+    /// The ID of the cluster. A connection to a broker of another one fails.
+    pub cluster_id: Option<String>,
 }
 
 impl ConnectionOptions {
@@ -61,6 +63,7 @@ impl ConnectionOptions {
             timeout,
             security: Security::default(),
             decompression: None,
+            cluster_id: None,
         }
     }
 }
@@ -175,7 +178,8 @@ impl Connection {
     /// The highest version of a request that both sides support, at most `max`; `None` if there is none.
     #[must_use]
     pub fn version<'m, M: Request<'m> + Versioned>(&self, max: i16) -> Option<i16> {
-        let (broker_min, broker_max) = self.inner.supported.get(&M::KEY.code())?;
+        let private = M::KEY.is_private().then_some(&(0, 0));
+        let (broker_min, broker_max) = self.inner.supported.get(&M::KEY.code()).or(private)?;
         let version = M::MAX.min(*broker_max).min(max);
         (version >= M::MIN.max(*broker_min)).then_some(version)
     }
@@ -279,6 +283,9 @@ impl Inner {
             let renew = handshake.log_in(&credentials).await?;
             session = renew.map(|renew| Session { client_id, credentials, renew });
         }
+        if let Some(expected) = &options.cluster_id {
+            handshake.check_cluster(expected, &supported).await?;
+        }
         Ok(Self { supported, ..Self::start(socket.0, session, address, options) })
     }
 
@@ -362,6 +369,10 @@ impl Inner {
 
 /// Connects to the first address of the host that accepts the connection.
 async fn dial(address: &HostPort) -> Result<TcpStream, ConnectFailure> {
+    // Simulated hosts have names, and faults of their connections.
+    if cfg!(chronik_sim) {
+        return Ok(chronik_env::net::connect(&address.host, address.port).await?);
+    }
     let found = lookup_host(&address.host, address.port).await;
     let targets = found.map_err(|_| ConnectFailure::Unresolved)?;
     let attempts: Vec<_> = targets.into_iter().map(TcpStream::connect).collect();

@@ -39,6 +39,14 @@ pub enum ConnectFailure {
     /// The response is not that of a Kafka broker.
     #[error("the response is not that of a Kafka broker ({0})")]
     NotKafka(String),
+    /// See [`ConnectionOptions::cluster_id`](crate::ConnectionOptions::cluster_id).
+    #[error("the broker belongs to cluster {found}, not to {expected}")]
+    OtherCluster {
+        /// The ID in the options.
+        expected: String,
+        /// The ID in the response of the broker.
+        found: String,
+    },
 }
 
 impl From<io::Error> for ConnectFailure {
@@ -188,7 +196,8 @@ fn describe(code: ErrorCode, message: Option<&str>) -> String {
 
 impl Error {
     /// The error after failed attempts at these addresses.
-    pub(crate) fn of_attempts(mut errors: Vec<ConnectError>) -> Self {
+    #[must_use]
+    pub fn of_attempts(mut errors: Vec<ConnectError>) -> Self {
         match errors.iter().position(|error| matches!(error.reason, ConnectFailure::Login(_))) {
             Some(position) => Self::Login(errors.swap_remove(position)),
             None => Self::Unreachable(errors),

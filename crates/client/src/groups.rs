@@ -13,6 +13,7 @@ use chronik_protocol::{
     },
     records::ConsumerProtocolAssignment,
 };
+use chronik_types::ErrorCode;
 use futures_util::future::join_all;
 
 use crate::{
@@ -92,6 +93,9 @@ pub struct Committed {
 /// The committed offsets of a group, ordered by partition.
 pub type GroupOffsets = BTreeMap<PartitionName, Committed>;
 
+/// The same, with `None` while an open transaction commits the offset.
+pub type StableOffsets = BTreeMap<PartitionName, Option<Committed>>;
+
 impl Client {
     /// Lists the groups of all brokers, ordered by ID.
     ///
@@ -149,6 +153,18 @@ impl Client {
         self.call_coordinators(with_unit(groups), fetch_offsets).await
     }
 
+    /// The same, for offsets that no open transaction commits. Those that one does are `None`.
+    ///
+    /// # Errors
+    /// See [`Error`]. The results can contain further errors.
+    pub async fn stable_offsets(
+        &self,
+        groups: &[String],
+    ) -> Result<Results<String, StableOffsets>, Error> {
+        let fetch = |coordinator, groups| fetch_offsets_as(coordinator, groups, true);
+        self.call_coordinators(with_unit(groups), fetch).await
+    }
+
     /// Commits offsets of a group without members.
     ///
     /// # Errors
@@ -176,10 +192,22 @@ async fn fetch_offsets(
     coordinator: Connection,
     groups: Vec<(String, ())>,
 ) -> Result<Results<String, GroupOffsets>, Error> {
+    let committed = |offsets: StableOffsets| {
+        offsets.into_iter().filter_map(|(name, offset)| Some((name, offset?))).collect()
+    };
+    let results = fetch_offsets_as(coordinator, groups, false).await?;
+    Ok(results.into_iter().map(|(group, offsets)| (group, offsets.map(committed))).collect())
+}
+
+async fn fetch_offsets_as(
+    coordinator: Connection,
+    groups: Vec<(String, ())>,
+    require_stable: bool,
+) -> Result<Results<String, StableOffsets>, Error> {
     if coordinator.version::<OffsetFetchRequest<'_>>(i16::MAX) < Some(MANY_GROUPS) {
         let mut results = Vec::new();
         for (group, ()) in groups {
-            let offsets = fetch_offsets_of_one(&coordinator, &group).await?;
+            let offsets = fetch_offsets_of_one(&coordinator, &group, require_stable).await?;
             results.push((group, offsets));
         }
         return Ok(results);
@@ -189,14 +217,17 @@ async fn fetch_offsets(
         topics: None,
         ..Default::default()
     };
-    let request =
-        OffsetFetchRequest { groups: groups.iter().map(group).collect(), ..Default::default() };
+    let request = OffsetFetchRequest {
+        groups: groups.iter().map(group).collect(),
+        require_stable,
+        ..Default::default()
+    };
     let reply = coordinator.call_up_to(BY_NAME, &request, Duration::ZERO).await?;
     let groups = reply.decode()?.groups;
     let results = groups.iter().map(|group| {
         let offsets = group.topics.iter().flat_map(|topic| {
             topic.partitions.iter().map(|one| {
-                let position = (one.committed_offset, one.committed_leader_epoch);
+                let position = (one.committed_offset, one.committed_leader_epoch, one.error_code);
                 ((&*topic.name, one.partition_index), position, one.metadata.as_deref())
             })
         });
@@ -210,13 +241,19 @@ async fn fetch_offsets(
 async fn fetch_offsets_of_one(
     coordinator: &Connection,
     group: &str,
-) -> Result<Result<GroupOffsets, Rejection>, Error> {
-    let request = OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() };
+    require_stable: bool,
+) -> Result<Result<StableOffsets, Rejection>, Error> {
+    let request = OffsetFetchRequest {
+        group_id: group.into(),
+        topics: None,
+        require_stable,
+        ..Default::default()
+    };
     let reply = coordinator.call_up_to(BY_NAME, &request, Duration::ZERO).await?;
     let response = reply.decode()?;
     let offsets = response.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|one| {
-            let position = (one.committed_offset, one.committed_leader_epoch);
+            let position = (one.committed_offset, one.committed_leader_epoch, one.error_code);
             ((&*topic.name, one.partition_index), position, one.metadata.as_deref())
         })
     });
@@ -224,15 +261,17 @@ async fn fetch_offsets_of_one(
     Ok(Rejection::check(response.error_code, None).map(|()| offsets))
 }
 
-/// Converts partition, offset with leader epoch, and metadata. Partitions without an offset are left out.
+/// Converts partition, offset with leader epoch and error code, and metadata. Partitions without an offset are left out.
 fn group_offsets<'r>(
-    offsets: impl Iterator<Item = ((&'r str, i32), (i64, i32), Option<&'r str>)>,
-) -> GroupOffsets {
-    let committed = offsets.filter(|(_, (offset, _), _)| *offset >= 0);
+    offsets: impl Iterator<Item = ((&'r str, i32), (i64, i32, i16), Option<&'r str>)>,
+) -> StableOffsets {
+    let unstable = ErrorCode::UnstableOffsetCommit.code();
+    let committed = offsets.filter(|(_, (offset, _, code), _)| *offset >= 0 || *code == unstable);
     committed
-        .map(|((topic, partition), (offset, leader_epoch), metadata)| {
+        .map(|((topic, partition), (offset, leader_epoch, code), metadata)| {
             let metadata = metadata.unwrap_or_default().to_owned();
-            (PartitionName::new(topic, partition), Committed { offset, leader_epoch, metadata })
+            let committed = Committed { offset, leader_epoch, metadata };
+            (PartitionName::new(topic, partition), (code != unstable).then_some(committed))
         })
         .collect()
 }

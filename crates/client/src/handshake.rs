@@ -6,9 +6,11 @@ use std::{collections::BTreeMap, io, time::Duration};
 
 use bytes::Bytes;
 use chronik_protocol::{
-    codec::{DecodeError, Request},
+    codec::{DecodeError, Request, Versioned},
     header,
-    messages::{ApiVersionsRequest, SaslAuthenticateRequest, SaslHandshakeRequest},
+    messages::{
+        ApiVersionsRequest, MetadataRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
+    },
 };
 use chronik_security::sasl::{ClientCredentials, ClientExchange, NONCE_BYTES};
 use chronik_types::ErrorCode;
@@ -102,6 +104,27 @@ impl<T: Transport> Handshake<'_, T> {
                 Some(next) => message = next,
                 None => return Ok(renewal_time(response.session_lifetime_ms)),
             }
+        }
+    }
+
+    /// Checks that the broker belongs to the cluster with this ID.
+    pub async fn check_cluster(
+        &mut self,
+        expected: &str,
+        supported: &SupportedVersions,
+    ) -> Result<(), ConnectFailure> {
+        let versions = supported.get(&MetadataRequest::KEY.code());
+        let version = versions.map_or(0, |(_, max)| MetadataRequest::MAX.min(*max));
+        let request = MetadataRequest { topics: Some(Vec::new()), ..Default::default() };
+        let frame = self.exchange(version, &request).await?;
+        let (_, response) = header::decode_response::<MetadataRequest<'_>>(&frame, version)
+            .map_err(|error| ConnectFailure::NotKafka(error.to_string()))?;
+        match response.cluster_id.unwrap_or_default() {
+            found if found == expected => Ok(()),
+            found => Err(ConnectFailure::OtherCluster {
+                expected: expected.to_owned(),
+                found: found.into_owned(),
+            }),
         }
     }
 

@@ -54,6 +54,7 @@ mod retry;
 mod routing;
 mod share;
 mod socket;
+mod source;
 mod tasks;
 mod tls;
 
@@ -63,13 +64,13 @@ pub use connection::{
 };
 pub use error::{ConnectError, ConnectFailure, Error, Rejection};
 pub use groups::{
-    Committed, GroupListing, GroupOffsets, GroupType,
+    Committed, GroupListing, GroupOffsets, GroupType, StableOffsets,
     description::{Group, GroupMember},
     positions::{GroupPosition, GroupPositions},
     streams::{StreamsMember, Subtopology, Task, Tasks, Topology},
 };
 pub use member::Member;
-pub use metadata::{Broker, Metadata, Partition, PartitionName, Topic};
+pub use metadata::{Broker, LeaderEpochs, Metadata, Partition, PartitionName, Topic};
 pub use offsets::{FoundOffset, Isolation, Position};
 pub use partitioner::{Partitioner, partition_of_key};
 pub use producer::{Acknowledgement, Producer, ProducerOptions};
@@ -77,4 +78,5 @@ pub use reader::{Fetched, Range, ReadOptions, Reader};
 pub use record::{ConsumedRecord, Record, RecordHeader};
 pub use routing::Results;
 pub use share::{Confirmations, Delivery, Outcome, ShareConsumer, ShareOptions};
+pub use source::InvalidSource;
 pub use tls::{ClientTls, InvalidTls, TlsSettings};

@@ -1,11 +1,11 @@
 //! Brokers, topics and partitions of a cluster.
 
-use std::{fmt, sync::Arc};
+use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use chronik_protocol::messages::{
     MetadataResponse, MetadataResponsePartition, MetadataResponseTopic,
 };
-use chronik_types::{ErrorCode, HostPort, Uuid};
+use chronik_types::{ErrorCode, HostPort, LeaderEpoch, Uuid};
 
 /// A partition, identified by the name of its topic.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -123,6 +123,28 @@ impl Metadata {
     #[must_use]
     pub fn broker(&self, id: i32) -> Option<&Broker> {
         self.brokers.iter().find(|broker| broker.id == id)
+    }
+}
+
+/// The leader epochs in a metadata response.
+#[derive(Clone, Debug, Default)]
+pub struct LeaderEpochs(BTreeMap<String, BTreeMap<i32, LeaderEpoch>>);
+
+impl LeaderEpochs {
+    pub(crate) fn new(response: &MetadataResponse<'_>) -> Self {
+        let topics = response.topics.iter().map(|topic| {
+            let partitions = topic.partitions.iter();
+            let epochs = partitions.map(|one| (one.partition_index, LeaderEpoch(one.leader_epoch)));
+            (topic.name.as_deref().unwrap_or_default().to_owned(), epochs.collect())
+        });
+        Self(topics.collect())
+    }
+
+    /// The epoch of a partition; [`LeaderEpoch::NONE`] if the response has none.
+    #[must_use]
+    pub fn of(&self, topic: &str, partition: i32) -> LeaderEpoch {
+        let found = self.0.get(topic).and_then(|epochs| epochs.get(&partition));
+        found.copied().unwrap_or(LeaderEpoch::NONE)
     }
 }
 

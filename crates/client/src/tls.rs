@@ -1,6 +1,6 @@
 //! TLS of connections: trusted certificates, certificate of the client, verification of the broker.
 
-use std::{io, sync::Arc};
+use std::{fmt, io, sync::Arc};
 
 use chronik_env::net::TcpStream;
 use chronik_security::{
@@ -30,6 +30,21 @@ pub struct TlsSettings {
 #[derive(Clone, Debug)]
 pub struct ClientTls {
     config: Arc<ClientConfig>,
+    pub(crate) stores: Arc<Stores>,
+}
+
+/// The content of [`TlsSettings`] as DER, which a mirror passes on to brokers.
+pub(crate) struct Stores {
+    pub trusted: Option<Vec<Vec<u8>>>,
+    /// Each key with its certificates.
+    pub keys: Vec<(Vec<u8>, Vec<Vec<u8>>)>,
+    pub any_host_name: bool,
+}
+
+impl fmt::Debug for Stores {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Stores")
+    }
 }
 
 /// The settings cannot be used.
@@ -53,8 +68,16 @@ impl ClientTls {
     /// See [`InvalidTls`].
     pub fn new(settings: TlsSettings) -> Result<Self, InvalidTls> {
         let provider = Arc::new(aws_lc_rs::default_provider());
-        let trust = match settings.trusted {
-            Some(store) => Trust::new(store.into_trusted())?,
+        let trusted = settings.trusted.map(|store| store.into_trusted().collect::<Vec<_>>());
+        let der = |chain: &[CertificateDer<'_>]| chain.iter().map(|one| one.to_vec()).collect();
+        let keys = settings.key.iter().flat_map(|store| &store.keys);
+        let stores = Arc::new(Stores {
+            trusted: trusted.as_deref().map(der),
+            keys: keys.map(|entry| (entry.key.secret_der().to_vec(), der(&entry.chain))).collect(),
+            any_host_name: settings.any_host_name,
+        });
+        let trust = match trusted {
+            Some(certificates) => Trust::new(certificates)?,
             None => Trust::new(rustls_native_certs::load_native_certs().certs)?,
         };
         let verifier = Arc::new(BrokerVerifier { trust, any_host_name: settings.any_host_name });
@@ -65,7 +88,7 @@ impl ClientTls {
             Some(store) => builder.with_client_cert_resolver(Arc::new(OwnKeys::new(store.keys)?)),
             None => builder.with_no_client_auth(),
         };
-        Ok(Self { config: Arc::new(config) })
+        Ok(Self { config: Arc::new(config), stores })
     }
 
     /// The settings for connections with other protocols than Kafka's.

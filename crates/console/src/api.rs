@@ -8,6 +8,7 @@ pub(crate) mod latency;
 pub(crate) mod list;
 mod live;
 pub(crate) mod metadata;
+pub(crate) mod mirrors;
 pub(crate) mod nodes;
 mod openapi;
 pub(crate) mod overview;
@@ -68,6 +69,7 @@ pub(crate) fn router(sessions: Arc<Sessions>) -> Router {
         ("subjects", subjects::routes()),
         ("groups", groups::routes()),
         ("transactions", transactions::routes()),
+        ("mirrors", mirrors::routes()),
         ("nodes", nodes::routes()),
         ("rebalance", rebalance::routes()),
         ("settings", settings::routes()),

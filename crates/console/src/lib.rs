@@ -12,7 +12,7 @@
 //!
 //! **Invariants**
 //! - A console that no browser uses sends no requests.
-//! - Lists come from the last snapshot. No request visits all partitions.
+//! - Lists come from the last snapshot. No request visits all partitions, except those of mirrors.
 //! - Contents of records are strings or Base64, never numbers or HTML.
 //!
 //! **Not here:** the HTTP listener with its checks of `Host` and `Origin` (`server`).
@@ -25,6 +25,7 @@ mod event_log;
 mod events;
 mod failure;
 mod history;
+mod mirrors;
 mod own_node;
 mod problems;
 mod provider;

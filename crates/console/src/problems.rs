@@ -85,9 +85,11 @@ impl Problem {
 
     fn listed(problem: list::Problem) -> Self {
         let topics: Vec<_> = problem.topics().take(TOPICS_MAX).map(str::to_owned).collect();
-        let page = match topics.as_slice() {
-            [] => "/nodes".to_owned(),
-            [name] => format!("/topics/{}", encode(name)),
+        let mirror = problem.objects.iter().find_map(|object| object.strip_prefix("mirror/"));
+        let page = match (mirror, topics.as_slice()) {
+            (Some(name), _) => format!("/mirrors/{}", encode(name)),
+            (_, []) => "/nodes".to_owned(),
+            (_, [name]) => format!("/topics/{}", encode(name)),
             _ => "/topics".to_owned(),
         };
         Self {

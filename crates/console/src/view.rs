@@ -22,6 +22,7 @@ use crate::{
     events::Events,
     failure::{ApiError, Result},
     history::{History, Key},
+    mirrors::RecentMirrors,
     own_node::OwnNode,
     sampler::Sampler,
     schemas::Schemas,
@@ -63,6 +64,7 @@ pub(crate) struct View {
     pub events: Mutex<Events>,
     pub event_log: tokio::sync::Mutex<EventLog>,
     pub catch_up: tokio::sync::Mutex<CatchUp>,
+    pub mirrors: RecentMirrors,
     pub searches: Semaphore,
     samples: watch::Sender<Samples>,
     /// Requests the next snapshot early.
@@ -122,6 +124,7 @@ impl View {
             events: Mutex::default(),
             event_log: tokio::sync::Mutex::default(),
             catch_up: tokio::sync::Mutex::default(),
+            mirrors: RecentMirrors::default(),
             searches: Semaphore::new(SEARCHES_MAX),
             samples: watch::Sender::default(),
             change: Notify::new(),

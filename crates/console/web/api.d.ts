@@ -902,6 +902,70 @@ coordinator_epoch: number,
 last_record_ms: number, };
 
 /**
+ * The mirrors of the cluster, ordered by name.
+ */
+export type Mirrors = { rows: Array<MirrorRow>, 
+/**
+ * The reason why the cluster cannot have any.
+ */
+unavailable: string | null, };
+
+/**
+ * A mirror. Its state is `copying`, `paused`, `stopping` or `promoted`; `fault` is the first cause that needs an operator.
+ */
+export type MirrorRow = { mirror: string, bootstrap: Array<string>, state: string, fault: string | null, topics: number, promoted_topics: number, lag: number | null, lag_ms: number | null, copied_percent: number | null, bytes_per_second: number, remaining_ms: number | null, };
+
+/**
+ * A mirror with its causes and settings, without its credentials.
+ */
+export type MirrorDetail = { summary: MirrorRow, causes: Array<MirrorCause>, failover: MirrorFailover | null, source_cluster_id: string, uses_tls: boolean, mechanism: string | null, include: Array<string>, exclude: Array<string>, max_bytes_per_second: number | null, copies_acls: boolean, copied_acls: number, copied_quotas: number, };
+
+/**
+ * The losses of the topics that failed over. `lost_records` is the last known lag, which `unknown_partitions` lack.
+ */
+export type MirrorFailover = { topics: number, lost_records: number | null, unknown_partitions: number, aborted_transactions: number, lowered_offsets: number, };
+
+/**
+ * The current obstacles to a promotion. Only the promotion itself watches for writes and compares records.
+ */
+export type MirrorCutover = { obstacles: Array<MirrorCause>, };
+
+/**
+ * A topic whose state is `copying`, `stopping` or `promoted`. After a failover, its lag is what it has lost.
+ */
+export type MirrorTopicRow = { topic: string, state: string, fault: string | null, partitions: number, lag: number | null, lag_ms: number | null, copied_percent: number | null, is_failover: boolean, aborted_transactions: number, lowered_offsets: number, };
+
+/**
+ * The mirror that makes a topic read-only. It is null after the promotion, and if the user cannot list mirrors.
+ */
+export type TopicMirror = { mirror: string | null, };
+
+/**
+ * The reason why a copy has stopped or a promotion waits. Its texts can come from the source.
+ */
+export type MirrorCause = { 
+/**
+ * Such as `source_unreachable` or `lag`.
+ */
+kind: string, 
+/**
+ * The topic, unless the cause concerns the whole mirror.
+ */
+topic: string | null, 
+/**
+ * The partition, unless the cause concerns the whole topic.
+ */
+partition: number | null, 
+/**
+ * A sentence with the details.
+ */
+text: string, 
+/**
+ * What to do.
+ */
+remedy: string, };
+
+/**
  * A node.
  */
 export type NodeRow = { node: number, 

@@ -14,6 +14,8 @@ import { Groups } from "./pages/groups.js";
 import { Latency } from "./pages/latency.js";
 import { Login } from "./pages/login.js";
 import { Metadata } from "./pages/metadata.js";
+import { Mirror } from "./pages/mirror.js";
+import { Mirrors } from "./pages/mirrors.js";
 import { Nodes } from "./pages/nodes.js";
 import { Overview } from "./pages/overview.js";
 import { Subject } from "./pages/subject.js";
@@ -50,7 +52,7 @@ function Frame() {
   const live = /** @type {Summary} */ (useLive(route.page === "overview" ? withRange(SUMMARY) : null));
   const once = /** @type {Summary} */ (useOnce(route.page === "overview" ? null : SUMMARY, COUNTS_MS));
   const overview = route.page === "overview" ? live : once;
-  const page = route.page + ("topic" in route ? route.topic : "group" in route ? route.group : "subject" in route ? route.subject : "");
+  const page = route.page + objectOf(route);
   const shown = useRef(page);
   useEffect(() => {
     if (shown.current !== page) main.current?.focus({ preventScroll: true });
@@ -76,6 +78,14 @@ function Frame() {
   ];
 }
 
+/** The name of the object that a page shows. @param {import("./lib/route.js").Route} route */
+function objectOf(route) {
+  if ("topic" in route) return route.topic;
+  if ("group" in route) return route.group;
+  if ("subject" in route) return route.subject;
+  return "mirror" in route ? route.mirror : "";
+}
+
 /** @param {import("./lib/route.js").Route} route @param {Summary} overview */
 function pageOf(route, overview) {
   switch (route.page) {
@@ -95,6 +105,10 @@ function pageOf(route, overview) {
       return use(Group, route);
     case "transactions":
       return use(Transactions, {});
+    case "mirrors":
+      return use(Mirrors, {});
+    case "mirror":
+      return use(Mirror, route);
     case "nodes":
       return use(Nodes, {});
     case "configuration":

@@ -59,6 +59,7 @@ pub(crate) fn required(acks: MetadataAcks, request: &Request) -> Durability {
         | Request::AlterScramCredentials(_)
         | Request::CreateAcls(_)
         | Request::DeleteAcls(_)
+        | Request::AlterMirror(_)
         | Request::AlterClientQuotas(_) => false,
     };
     match acks {

@@ -26,6 +26,8 @@ pub const ADDRESS_RANGES_LEVEL: i16 = 4;
 pub const SCHEMAS_LEVEL: i16 = 5;
 /// The level of [`RECORD_VERSION`] from which all brokers assign producer IDs of the cluster range only.
 pub const CLUSTER_RANGE_LEVEL: i16 = 6;
+/// The level of [`RECORD_VERSION`] from which all nodes know mirrors.
+pub const MIRRORS_LEVEL: i16 = 7;
 
 /// A feature that this version supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,12 +48,7 @@ pub const FEATURES: &[SupportedFeature] = &[
     SupportedFeature { name: ELR_FEATURE, min: 0, max: 1, initial: 1 },
     // From level 2 on, producers let partition leaders add partitions to transactions (KIP-890).
     SupportedFeature { name: "transaction.version", min: 0, max: 2, initial: 2 },
-    SupportedFeature {
-        name: RECORD_VERSION,
-        min: 0,
-        max: CLUSTER_RANGE_LEVEL,
-        initial: CLUSTER_RANGE_LEVEL,
-    },
+    SupportedFeature { name: RECORD_VERSION, min: 0, max: MIRRORS_LEVEL, initial: MIRRORS_LEVEL },
     up_to(GroupFeature::ConsumerGroups),
     up_to(GroupFeature::DeadLetters),
     up_to(GroupFeature::StreamsGroups),

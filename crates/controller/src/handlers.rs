@@ -7,6 +7,7 @@
 pub(crate) mod allocate_producer_ids;
 mod alter_client_quotas;
 mod alter_configs;
+pub(crate) mod alter_mirror;
 pub(crate) mod alter_partition;
 mod alter_partition_reassignments;
 pub(crate) mod alter_scram_credentials;
@@ -22,11 +23,15 @@ mod transfer_leadership;
 mod unregister_broker;
 mod update_features;
 
-pub use allocate_producer_ids::{AllocateProducerIds, is_assignable};
+pub use allocate_producer_ids::{AllocateProducerIds, is_assignable, unassigned_producer_ids};
 pub use alter_client_quotas::{AlterClientQuotas, QuotaChanges};
 pub(crate) use alter_configs::record as config_record;
 pub use alter_configs::{
     AlterConfigs, AlterConfigsResult, ConfigChange, IncrementalAlterConfigs, ResourceName,
+};
+pub use alter_mirror::{
+    AlterMirror, CopiedQuota, CopiedTopic, LEADER_EPOCH_STEP, MirrorChange, PartitionFact,
+    PartitionReport, Refusals,
 };
 pub use alter_partition::{
     AlterPartition, AlterPartitionData, AlterPartitionResult, PartitionState,
@@ -144,6 +149,12 @@ impl Handlers<'_> {
             }
             Request::AlterClientQuotas(request) => {
                 Response::AlterClientQuotas(alter_client_quotas::handle(update, &request))
+            }
+            Request::AlterMirror(request) => {
+                let mut quota = mutation_quotas.of(update.image(), None, now);
+                let topics =
+                    alter_mirror::TopicCreation { options, topic_configs, quota: &mut quota, seed };
+                Response::AlterMirror(alter_mirror::handle(topics, update, request))
             }
             Request::CreateAcls(request) => {
                 Response::CreateAcls(change_acls::create(update, &request))

@@ -64,6 +64,7 @@ mod full_disk;
 mod handlers;
 mod internal_topics;
 mod metadata_update;
+mod mirrors;
 mod mutation_quota;
 mod mutations;
 mod new_partitions;
@@ -87,14 +88,16 @@ pub use controller::{Controller, NotActive, Outcome};
 pub use durability::{Durability, LeaderGate, MetadataAcks, Release};
 pub use error::ApiError;
 pub use features::{
-    ADDRESS_RANGES_LEVEL, CLUSTER_RANGE_LEVEL, FEATURES, JOURNAL_2_LEVEL, OPERATIONS_LEVEL,
-    RECORD_VERSION, SCHEMAS_LEVEL, SupportedFeature, initial_features, supported_features,
+    ADDRESS_RANGES_LEVEL, CLUSTER_RANGE_LEVEL, FEATURES, JOURNAL_2_LEVEL, MIRRORS_LEVEL,
+    OPERATIONS_LEVEL, RECORD_VERSION, SCHEMAS_LEVEL, SupportedFeature, initial_features,
+    supported_features,
 };
 pub use handlers::*;
 pub use internal_topics::{
     audit_log, consumer_offsets, event_log, is_internal, schemas, share_group_state,
     transaction_state,
 };
+pub use mirrors::{check_mirror_name, check_mirrors_level, read_only_message};
 pub use mutation_quota::MutatingClient;
 pub use options::Options;
 pub use overridden_settings::{OverriddenSetting, StoredIn, overridden_settings};

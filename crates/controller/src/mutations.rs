@@ -15,18 +15,24 @@ chronik_types::define_mutations! {
     acknowledge_before_quorum;
     /// All clusters count producer IDs from 0.
     count_producer_ids_from_zero;
+    /// The leader epoch of a mirrored partition does not follow that of the source.
+    keep_epoch_of_copy;
+    /// A mirrored topic accepts writes before the groups have their final offsets.
+    promote_before_groups;
 }
 
 #[cfg(test)]
 mod tests {
     use chronik_types::mutations::is_detected_by;
 
-    use crate::handlers::{allocate_producer_ids, alter_partition};
+    use crate::handlers::{allocate_producer_ids, alter_mirror, alter_partition};
     use crate::{broker_lifecycle, durability, sessions};
 
     #[test]
     fn every_mutation_is_detected_by_a_test() {
-        let detected_by: [(&str, fn()); 7] = [
+        let detected_by: [(&str, fn()); 9] = [
+("keep_epoch_of_copy", alter_mirror::tests::the_leader_epoch_stays_above_that_of_the_source),
+("promote_before_groups", alter_mirror::tests::a_topic_is_promoted_after_its_final_offsets_and_all_group_shards),
             (
                 "keep_epochs_after_restart",
                 broker_lifecycle::tests::a_new_incarnation_never_leads_in_an_old_leader_epoch,

@@ -34,13 +34,19 @@ impl NewPartitions {
     }
 
     /// The record that creates the partitions, numbered from `first_partition`.
-    pub(crate) fn into_change(self, topic_id: WireUuid, first_partition: i32) -> Change {
+    pub(crate) fn into_change(
+        self,
+        topic_id: WireUuid,
+        first_partition: i32,
+        leader_epoch: i32,
+    ) -> Change {
         Change::AddPartitions(AddPartitions {
             topic_id,
             first_partition,
             replication_factor: self.replication_factor,
             replicas: self.replicas,
             out_of_sync: self.out_of_sync,
+            leader_epoch,
         })
     }
 }

@@ -10,11 +10,12 @@ use chronik_types::{BrokerEpoch, BrokerId, Monotonic};
 
 use crate::error::ApiError;
 use crate::handlers::{
-    AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterConfigsResult, AlterPartition,
-    AlterPartitionReassignments, AlterPartitionResult, AlterScramCredentials, Bootstrap,
-    BrokerHeartbeat, BrokerHeartbeatReply, CreateAcls, CreatePartitions, CreateTopicResult,
-    CreateTopics, DeleteAcls, DeleteTopicResult, DeleteTopics, ElectLeaderResult, ElectLeaders,
-    IncrementalAlterConfigs, ReassignResult, RegisterBroker, TransferLeadership, UpdateFeatures,
+    AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterConfigsResult, AlterMirror,
+    AlterPartition, AlterPartitionReassignments, AlterPartitionResult, AlterScramCredentials,
+    Bootstrap, BrokerHeartbeat, BrokerHeartbeatReply, CreateAcls, CreatePartitions,
+    CreateTopicResult, CreateTopics, DeleteAcls, DeleteTopicResult, DeleteTopics,
+    ElectLeaderResult, ElectLeaders, IncrementalAlterConfigs, ReassignResult, Refusals,
+    RegisterBroker, TransferLeadership, UpdateFeatures,
 };
 
 /// The time and a random number, which the driver provides for each request.
@@ -50,6 +51,7 @@ pub enum Request {
     CreateAcls(CreateAcls),
     DeleteAcls(DeleteAcls),
     AlterClientQuotas(AlterClientQuotas),
+    AlterMirror(AlterMirror),
 }
 
 /// The response to the request of the same name. An `Err` of the whole response means that the whole
@@ -76,6 +78,7 @@ pub enum Response {
     CreateAcls(Vec<Result<(), ApiError>>),
     DeleteAcls(Vec<Vec<Acl>>),
     AlterClientQuotas(Vec<Result<(), ApiError>>),
+    AlterMirror(Result<Refusals, ApiError>),
     /// A response to a client that has exceeded its mutation quota.
     Throttled {
         response: Box<Self>,
@@ -120,6 +123,7 @@ impl Request {
             | Self::CreateTopics(_)
             | Self::RegisterBroker(_)
             | Self::BrokerHeartbeat(_)
+            | Self::AlterMirror(_)
             // An entry exists once.
             | Self::CreateAcls(_)
             // A lost block of producer IDs has no effect.

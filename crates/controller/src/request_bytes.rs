@@ -53,6 +53,8 @@ impl Request {
             Self::AlterClientQuotas(request) => sum(&request.entities, quotas),
             // The number of selected entries is not known here.
             Self::DeleteAcls(_)
+            // Brokers split their changes, and limit definitions.
+            | Self::AlterMirror(_)
             | Self::Bootstrap(_)
             | Self::RegisterBroker(_)
             | Self::BrokerHeartbeat(_)

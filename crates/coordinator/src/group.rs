@@ -19,6 +19,7 @@ mod deadline;
 mod error;
 mod group_type;
 mod load;
+mod mirrored_offsets;
 mod modern;
 mod offset_commit;
 mod offset_expiry;
@@ -49,6 +50,7 @@ pub use consumer::{
 };
 pub use error::GroupError;
 pub use group_type::GroupType;
+pub use mirrored_offsets::{CopiedOffset, CopyOffsets, LowerOffsets, OffsetsChanged};
 pub use offset_commit::TransactionalOffsetCommit;
 pub use offset_fetch::OffsetFetch;
 pub use pattern::{PatternError, TopicPattern};

@@ -23,6 +23,10 @@ chronik_types::define_mutations! {
     take_type_from_first_key;
     /// After the first target assignment, no other one becomes due.
     skip_delayed_assignment;
+    /// A mirror replaces offsets that consumers have committed in this cluster.
+    overwrite_local_commits;
+    /// Offsets above the final offset of a mirrored partition remain.
+    keep_offsets_above_final;
 }
 
 #[cfg(test)]
@@ -34,7 +38,9 @@ mod tests {
 
     #[test]
     fn every_mutation_is_detected_by_a_test() {
-        let detected_by: [(&str, fn()); 11] = [
+        let detected_by: [(&str, fn()); 13] = [
+("overwrite_local_commits", group::tests::mirrors::a_copy_replaces_only_copies),
+("keep_offsets_above_final", group::tests::mirrors::the_cutover_lowers_offsets_above_the_final_one),
 ("free_partitions_during_revocation", consumer::scenario::scenarios),
 ("reject_epoch_zero", consumer::scenario::scenarios),
 ("accept_previous_epoch_without_partitions", consumer::scenario::scenarios),

@@ -31,8 +31,8 @@ pub use batch::{DecodeBatchError, decode_batch, encode_batch};
 pub use delta::{MetadataDelta, TopicDelta};
 pub use image::{
     BatchId, BrokerList, BrokerRegistration, ConfigMap, ConfigResource, FeatureRange, GroupFeature,
-    InternalEndpoint, Listener, MetadataImage, Partition, PartitionExtra, Partitions,
-    ProducerIdBlock, ScramUser, StorageHealth, Topic,
+    InternalEndpoint, Listener, MetadataImage, Mirror, Partition, PartitionExtra, Partitions,
+    ProducerIdBlock, ScramUser, StorageHealth, Topic, TopicMirror,
 };
 pub use record::{MetadataBatch, MetadataRecord};
 pub use replay::{BatchOutcome, ReplayError};

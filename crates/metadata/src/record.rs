@@ -6,11 +6,18 @@
 //!
 //! Fields that can be -1 for "none" use zigzag encoding (`sint32`), so that -1 takes one byte.
 
+mod mirror;
+
 use std::fmt;
 
 use chronik_security::acl::Acl;
 use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_types::{DirectoryId, TopicId, Uuid};
+
+pub use mirror::{
+    FinalOffset, Halt, Marked, Mirror, MirrorMark, MirrorState, MirroredPartition, MirroredTopic,
+    RemoveMirror,
+};
 
 /// An entry of the metadata log: the records of one or several requests, applied atomically.
 ///
@@ -69,7 +76,7 @@ pub struct MetadataRecord {
     /// The change; `None` if this version does not know the record type.
     #[prost(
         oneof = "Change",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29"
     )]
     pub change: Option<Change>,
 }
@@ -155,6 +162,21 @@ pub enum Change {
     /// Records a recovery from the loss of the quorum; written in snapshots only.
     #[prost(message, tag = "24")]
     QuorumRecovery(QuorumRecovery),
+    /// Creates a mirror, or replaces its definition.
+    #[prost(message, boxed, tag = "25")]
+    Mirror(Box<Mirror>),
+    /// Deletes a mirror. Its topics become ordinary ones.
+    #[prost(message, tag = "26")]
+    RemoveMirror(RemoveMirror),
+    /// Sets the mirror and the state of a topic.
+    #[prost(message, tag = "27")]
+    MirroredTopic(MirroredTopic),
+    /// Sets what the leader of a mirrored partition has reported.
+    #[prost(message, boxed, tag = "28")]
+    MirroredPartition(Box<MirroredPartition>),
+    /// Sets or removes a mark of a mirror.
+    #[prost(message, boxed, tag = "29")]
+    MirrorMark(Box<MirrorMark>),
 }
 
 /// A UUID.
@@ -420,7 +442,7 @@ pub struct Partition {
     pub directories: Vec<WireUuid>,
 }
 
-/// New partitions of one topic. The leader of each is its first in-sync replica, in leader epoch 0.
+/// New partitions of one topic. The leader of each is its first in-sync replica.
 #[derive(Clone, PartialEq, Eq, ::prost::Message)]
 pub struct AddPartitions {
     /// An existing topic.
@@ -438,6 +460,9 @@ pub struct AddPartitions {
     /// Fenced brokers, which are not in the in-sync replicas of the new partitions.
     #[prost(int32, repeated, tag = "5")]
     pub out_of_sync: Vec<i32>,
+    /// The first leader epoch; 0 except in mirrored topics.
+    #[prost(int32, tag = "6")]
+    pub leader_epoch: i32,
 }
 
 /// A change of a partition. Fields that are `None` do not change. Each change increments the partition
@@ -477,6 +502,9 @@ pub struct PartitionChange {
     /// See [`Partition::directories`].
     #[prost(message, optional, tag = "11")]
     pub directories: Option<DirectoryIds>,
+    /// A higher leader epoch, for a mirrored partition.
+    #[prost(int32, optional, tag = "12")]
+    pub leader_epoch: Option<i32>,
 }
 
 /// A list of brokers, which can be empty.

@@ -1,11 +1,13 @@
 //! Replay of metadata records.
 
+mod mirrors;
+
 use std::sync::Arc;
 
 use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_security::sasl::{ScramCredential, ScramMechanism};
-use chronik_types::{BrokerEpoch, BrokerId, TopicId, newer_content};
+use chronik_types::{BrokerEpoch, BrokerId, LeaderEpoch, TopicId, newer_content};
 
 use crate::image::{
     BatchId, BrokerList, BrokerRegistration, ConfigResource, MetadataImage, Partition, Partitions,
@@ -36,6 +38,10 @@ pub enum ReplayError {
     NoSuchBroker { id: BrokerId, epoch: BrokerEpoch },
     #[error("metadata record refers to unknown configuration resource {0}")]
     NoSuchResource(String),
+    #[error("metadata record refers to unknown mirror {0}")]
+    NoSuchMirror(String),
+    #[error("metadata record refers to topic {0} of another mirror, or of none")]
+    NotMirrored(TopicId),
     #[error("{}", newer_content(NAME, .0))]
     UnknownValue(String),
     #[error("metadata record has a number out of range")]
@@ -146,16 +152,18 @@ impl MetadataImage {
                 Arc::make_mut(&mut self.acls).remove(&acl(record)?);
             }
             Change::ClientQuota(record) => self.replay_quota(record)?,
+            Change::Mirror(record) => self.replay_mirror(record),
+            Change::RemoveMirror(record) => self.replay_remove_mirror(&record.name)?,
+            Change::MirroredTopic(record) => self.replay_mirrored_topic(record)?,
+            Change::MirroredPartition(record) => self.replay_mirrored_partition(record)?,
+            Change::MirrorMark(record) => self.replay_mirror_mark(record)?,
             Change::UnknownUserKey(record) => self.unknown_user_key = record.key.as_slice().into(),
         }
         Ok(())
     }
 
     fn replay_quota(&mut self, record: &record::ClientQuota) -> Result<(), ReplayError> {
-        let parts = record.entity.iter().map(|part| (&*part.entity_type, part.name.as_deref()));
-        let unknown = |what: &str| ReplayError::UnknownValue(format!("quota {what}"));
-        let entity = QuotaEntity::from_parts(parts).map_err(|error| unknown(&error.to_string()))?;
-        let quota = Quota::from_key(&record.key).ok_or_else(|| unknown(&record.key))?;
+        let (entity, quota) = quota(record)?;
         Arc::make_mut(&mut self.quotas).set(&entity, quota, record.value);
         Ok(())
     }
@@ -209,7 +217,13 @@ impl MetadataImage {
             self.by_metric_name.insert(metric_name.into(), id);
         }
         self.by_name.insert(name.clone(), id);
-        let topic = Topic { id, name, partitions: Partitions::default(), configs: empty_configs() };
+        let topic = Topic {
+            id,
+            name,
+            partitions: Partitions::default(),
+            configs: empty_configs(),
+            mirror: None,
+        };
         self.topics.insert(id, Arc::new(topic));
         Ok(())
     }
@@ -247,7 +261,9 @@ impl MetadataImage {
         partitions.extend(record.replicas.chunks_exact(factor).map(|replicas| {
             let in_sync = |broker: &&i32| !record.out_of_sync.contains(broker);
             let isr: BrokerList = replicas.iter().filter(in_sync).copied().map(BrokerId).collect();
-            Partition::new(replicas.into(), isr)
+            let mut partition = Partition::new(replicas.into(), isr);
+            partition.leader_epoch = LeaderEpoch(record.leader_epoch);
+            partition
         }));
         self.partition_count += record.replicas.len() / factor;
         Ok(())
@@ -271,6 +287,11 @@ impl MetadataImage {
     fn replay_remove_topic(&mut self, id: TopicId) -> Result<(), ReplayError> {
         let topic = self.topics.remove(&id).ok_or(ReplayError::NoSuchTopic(id))?;
         self.by_name.remove(&topic.name);
+        if let Some(mirror) =
+            topic.mirror.as_ref().and_then(|of| self.mirrors.get_mut(&of.record.mirror))
+        {
+            mirror.topics.remove(&id);
+        }
         self.partition_count -= topic.partitions.len();
         if let Some(metric_name) = metric_name(&topic.name)
             && self.by_metric_name.get(metric_name.as_str()) == Some(&id)
@@ -304,6 +325,13 @@ impl MetadataImage {
         }
         Ok(())
     }
+}
+
+fn quota(record: &record::ClientQuota) -> Result<(QuotaEntity, Quota), ReplayError> {
+    let parts = record.entity.iter().map(|part| (&*part.entity_type, part.name.as_deref()));
+    let unknown = |what: &str| ReplayError::UnknownValue(format!("quota {what}"));
+    let entity = QuotaEntity::from_parts(parts).map_err(|error| unknown(&error.to_string()))?;
+    Ok((entity, Quota::from_key(&record.key).ok_or_else(|| unknown(&record.key))?))
 }
 
 fn acl(record: &record::AccessControlEntry) -> Result<Acl, ReplayError> {

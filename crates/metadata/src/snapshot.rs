@@ -16,7 +16,7 @@ use chronik_types::{NewerFormat, newer_content};
 use prost::Message as _;
 
 use crate::image::{BatchId, MetadataImage, scram_record};
-use crate::record::{self, Change, MetadataRecord};
+use crate::record::{self, Change, Marked, MetadataRecord};
 use crate::replay::ReplayError;
 
 const MAGIC: [u8; 8] = *b"CHRIMAGE";
@@ -248,6 +248,7 @@ fn records(image: &MetadataImage) -> impl Iterator<Item = MetadataRecord> {
         .chain(image.quotas().iter().map(|(entity, quota, value)| {
             Change::ClientQuota(record::ClientQuota::new(&entity, quota, Some(value)))
         }))
+        .chain(image.mirrors().flat_map(mirror_changes))
         .chain(image.topics().flat_map(|topic| topic_changes(topic)))
         .map(MetadataRecord::from)
 }
@@ -260,7 +261,27 @@ fn topic_changes(topic: &crate::Topic) -> impl Iterator<Item = Change> {
         .partitions
         .iter()
         .map(move |(number, partition)| Change::Partition(partition.to_record(topic_id, number)));
-    std::iter::once(Change::Topic(created)).chain(configs).chain(partitions)
+    let mirrored = topic.mirror.iter().flat_map(|mirror| {
+        let partitions = mirror.partitions.values().cloned().map(Box::new);
+        std::iter::once(Change::MirroredTopic(mirror.record.clone()))
+            .chain(partitions.map(Change::MirroredPartition))
+    });
+    std::iter::once(Change::Topic(created)).chain(configs).chain(partitions).chain(mirrored)
+}
+
+fn mirror_changes(mirror: &crate::Mirror) -> impl Iterator<Item = Change> {
+    let acls = mirror.acls.iter().map(|acl| Marked::Acl(acl.into()));
+    let quota = |(entity, quota): &_| Marked::Quota(record::ClientQuota::new(entity, *quota, None));
+    let topics = mirror.deleted_topics.iter().cloned().map(Marked::DeletedTopic);
+    let marks = acls.chain(mirror.quotas.iter().map(quota)).chain(topics).map(|marked| {
+        let mirror = mirror.definition.name.clone();
+        Change::MirrorMark(Box::new(record::MirrorMark {
+            mirror,
+            is_set: true,
+            marked: Some(marked),
+        }))
+    });
+    std::iter::once(Change::Mirror(Box::new((*mirror.definition).clone()))).chain(marks)
 }
 
 fn config(resource_type: i8, resource_name: String, entry: (&String, &String)) -> Change {

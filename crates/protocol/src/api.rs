@@ -34,6 +34,23 @@ impl Api {
 }
 
 macro_rules! apis {
+    (
+        { $($kafka:ident = $kafka_key:literal: $kafka_api:expr;)+ }
+        private { $($private:ident = $private_key:literal: $private_api:expr;)+ }
+    ) => {
+        apis! { $($kafka = $kafka_key: $kafka_api;)+ $($private = $private_key: $private_api;)+ }
+
+        /// The supported APIs of Kafka, ordered by key, as listed in ApiVersions responses.
+        pub const SUPPORTED_APIS: &[(ApiKey, Api)] = &[$((ApiKey::$kafka, $kafka_api),)+];
+
+        impl ApiKey {
+            /// Whether only Chronik has this API. ApiVersions responses do not list it.
+            #[must_use]
+            pub const fn is_private(self) -> bool {
+                matches!(self, $(Self::$private)|+)
+            }
+        }
+    };
     ($($name:ident = $key:literal: $api:expr;)+) => {
         /// A supported API. Variants have the names of Kafka's `ApiKeys`.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -44,6 +61,20 @@ macro_rules! apis {
         }
 
         impl ApiKey {
+            /// All APIs, ordered by key.
+            pub const ALL: &[Self] = &[$(Self::$name,)+];
+
+            /// The position in [`Self::ALL`].
+            #[must_use]
+            pub const fn index(self) -> usize {
+                enum Index {
+                    $($name,)+
+                }
+                match self {
+                    $(Self::$name => Index::$name as usize,)+
+                }
+            }
+
             /// The API with this key; `None` if it is not supported.
             #[must_use]
             pub const fn from_i16(key: i16) -> Option<Self> {
@@ -69,14 +100,11 @@ macro_rules! apis {
                 }
             }
         }
-
-        /// All supported APIs, ordered by key, as listed in ApiVersions responses.
-        pub const SUPPORTED_APIS: &[(ApiKey, Api)] = &[$((ApiKey::$name, $api),)+];
     };
 }
 
 // The stable versions of Kafka 4.4.
-apis! {
+apis! {{
     Produce = 0: Api::new(3, 13, Some(9)).advertised_from(0);
     Fetch = 1: Api::new(4, 18, Some(12));
     ListOffsets = 2: Api::new(1, 11, Some(6));
@@ -144,7 +172,10 @@ apis! {
     AlterShareGroupOffsets = 91: Api::new(0, 0, Some(0));
     DeleteShareGroupOffsets = 92: Api::new(0, 0, Some(0));
     StreamsGroupTopologyDescriptionUpdate = 93: Api::new(0, 0, Some(0));
-}
+} private {
+    AlterMirror = 0x4349: Api::new(0, 0, Some(0));
+    DescribeMirrors = 0x434A: Api::new(0, 0, Some(0));
+}}
 
 /// The API key in the first frame of a connection between nodes. Not used by Kafka and its extensions,
 /// and not listed in ApiVersions responses.

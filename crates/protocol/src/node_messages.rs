@@ -130,6 +130,10 @@ kinds! {
         /// A batch for the schema registry, if its log ends at the position in the head, from protocol version 6 on.
         /// The response is [`APPENDED`].
         APPEND_SCHEMAS = 0x0282,
+        /// A request for the state of a mirror on a broker, from protocol version 8 on.
+        DESCRIBE_MIRROR = 0x0290,
+        /// The response. The payload is a `MirrorReport`.
+        MIRROR = 0x0291,
     }
 
     /// Messages between the leader and the followers of a partition: `0x03xx`.

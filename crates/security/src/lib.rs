@@ -5,6 +5,7 @@
 pub mod acl;
 pub mod certificate_name;
 mod der;
+pub mod envelope;
 pub mod jaas;
 mod java_regex;
 pub mod key_store;

@@ -1,6 +1,7 @@
 //! API of the web console, at a real node.
 
 mod limits;
+mod mirrors;
 mod schemas;
 
 use std::{

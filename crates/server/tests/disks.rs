@@ -121,6 +121,8 @@ fn a_running_survivor_keeps_the_logs_that_the_recovered_image_lacks() {
     cluster.run("produce orders first");
     cluster.wait_for_output("cluster voters remove 1", "Node 1 is an observer.");
     cluster.kill(1);
+    // Until it is fenced, the node would get replicas of the new topic.
+    cluster.run_until("partition list --under-replicated", "orders");
     cluster.run("topic create later -p 2 -r 2 --if-missing");
     cluster.run("produce later -p 0 unknown");
     cluster.kill(2);

@@ -27,6 +27,7 @@ mod journal;
 mod large_records;
 mod logins;
 mod membership;
+mod mirror;
 mod monitoring;
 mod node_authentication;
 mod overridden_settings;

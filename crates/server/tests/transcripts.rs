@@ -13,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::program::{Directory, Node};
+use crate::program::{Directory, Node, Output};
 use regex::Regex;
 
 /// Parts of the output that differ from run to run, and what replaces them.
@@ -25,6 +25,7 @@ const VARIABLE: &[(&str, &str)] = &[
     (r"metadata log end \d+", "metadata log end 9"),
     (r"epoch \d+", "epoch 1"),
     (r"\d+ records/s", "1 records/s"),
+    (r"[\d.]+ [kMGT]B are free", "1 GB are free"),
     (r" +", " "),
 ];
 
@@ -63,12 +64,14 @@ fn rewrite(document: &str, mut output: impl FnMut(&str, &str) -> String) -> Stri
 
 /// Commands without effects. Apache Kafka shows changes some time after it has confirmed them.
 const READS: &str = r"^chronik (\w+ (describe|diff|get|list|status|health)|why) ";
+/// Commands whose output follows another cluster.
+const FOLLOWS: &str = "chronik mirror status ";
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The output of commands that are not run.
 const NOT_RUN: &str = "not run\n";
 
 /// Runs the commands of a document. Returns the document with their current output.
-fn run(document: &str, node: &Node, directory: &Path) -> String {
+fn run(document: &str, mut shell: impl FnMut(&str) -> Output) -> String {
     let reads = Regex::new(READS).unwrap();
     rewrite(document, |command, expected| {
         if expected == NOT_RUN {
@@ -76,12 +79,13 @@ fn run(document: &str, node: &Node, directory: &Path) -> String {
         }
         let started = Instant::now();
         loop {
-            let output = node.shell(command, directory);
+            let output = shell(command);
             let text = match output.code {
                 0 => output.text,
                 code => format!("{}? {code}\n", output.text),
             };
-            let is_final = !is_kafka() || !reads.is_match(command) || started.elapsed() > TIMEOUT;
+            let is_late = (is_kafka() && reads.is_match(command)) || command.starts_with(FOLLOWS);
+            let is_final = !is_late || started.elapsed() > TIMEOUT;
             if is_final || normalized(&text) == normalized(expected) {
                 return text;
             }
@@ -133,12 +137,17 @@ fn check_with(path: &str, start: fn(&Path) -> Node) {
     } else {
         start(&data)
     };
-    let current = run(&document, &node, &work);
+    compare(&path, &document, |command| node.shell(command, &work));
+}
+
+/// Compares the document at `path` with the output of its commands, or updates it.
+pub fn compare(path: &Path, document: &str, shell: impl FnMut(&str) -> Output) {
+    let current = run(document, shell);
     if std::env::var_os("UPDATE").is_some() {
-        std::fs::write(&path, current).unwrap();
+        std::fs::write(path, current).unwrap();
         return;
     }
-    let (expected, found) = (normalized(&document), normalized(&current));
+    let (expected, found) = (normalized(document), normalized(&current));
     let lines = || expected.lines().zip(found.lines()).enumerate();
     if let Some((number, (expected, found))) = lines().find(|(_, (a, b))| a != b) {
         panic!(

@@ -69,6 +69,15 @@ impl Question {
 /// # Errors
 /// See [`chronik_client::Error`].
 pub async fn explain(client: &Client, question: &Question) -> Result<Decision> {
+    explain_with(client, question, &[]).await
+}
+
+/// The decision after the addition of entries.
+pub(crate) async fn explain_with(
+    client: &Client,
+    question: &Question,
+    added: &[Acl],
+) -> Result<Decision> {
     let settings = broker_settings(client).await?;
     let setting = |key| value(&settings, key).unwrap_or_default();
     if setting("super.users").split(';').any(|user| user.trim() == question.principal.as_str()) {
@@ -76,7 +85,7 @@ pub async fn explain(client: &Client, question: &Question) -> Result<Decision> {
         return Ok(Decision { allowed: true, reason, entry: None });
     }
     let is_open = setting("allow.everyone.if.no.acl.found") == "true";
-    Ok(decide(&read(client).await?, question, is_open))
+    Ok(decide(&[&read(client).await?, added].concat(), question, is_open))
 }
 
 /// `is_open` is the decision for resources without entries.
@@ -128,7 +137,7 @@ fn decide(acls: &[Acl], question: &Question, is_open: bool) -> Decision {
 }
 
 /// The settings of a broker that concern decisions; empty if the user may not read them.
-async fn broker_settings(client: &Client) -> Result<Vec<Setting>> {
+pub(crate) async fn broker_settings(client: &Client) -> Result<Vec<Setting>> {
     let metadata = client.metadata(Topics::None).await?;
     let Some(broker) = metadata.brokers.first() else { return Ok(Vec::new()) };
     Ok(settings::describe_one(client, &Target::Broker(broker.id)).await.unwrap_or_default())

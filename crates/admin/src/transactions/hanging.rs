@@ -183,7 +183,7 @@ async fn open(
     Ok(open)
 }
 
-async fn request_producers(
+pub(crate) async fn request_producers(
     leader: Connection,
     partitions: Vec<(PartitionName, ())>,
 ) -> Result<Results<PartitionName, Vec<ProducerState>>> {

@@ -9,6 +9,7 @@ use chronik_coordinator::share_state::{
     SharePartitionKey, StateChange, StateEpoch, StateRequest, StateSummary, StoredDelivery,
     StoredRange, StoredState, Write,
 };
+use chronik_metadata::record::{FinalOffset, Halt, Mirror};
 use chronik_metadata::{FeatureRange, InternalEndpoint, Listener, ProducerIdBlock, StorageHealth};
 use chronik_security::acl::{
     Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType,
@@ -62,6 +63,7 @@ messages! {
         16 = CreateAcls(request),
         17 = DeleteAcls(request),
         18 = AlterClientQuotas(request),
+        27 = AlterMirror(request),
     }
     enum Response {
         1 = Bootstrap,
@@ -83,11 +85,33 @@ messages! {
         16 = CreateAcls(results),
         17 = DeleteAcls(results),
         18 = AlterClientQuotas(results),
+        27 = AlterMirror(result),
         19 = Throttled { response, throttle_time_ms },
     }
     struct AllocateProducerIds { 1 = broker_id, 2 = broker_epoch }
     struct AlterClientQuotas { 1 = entities, 2 = validate_only }
     struct QuotaChanges { 1 = entity, 2 = quotas }
+    struct AlterMirror { 1 = name, 2 = id, 3 = change }
+    enum MirrorChange {
+        1 = Define(definition),
+        2 = Delete,
+        3 = CopyTopics(topics),
+        4 = DeleteTopics(topics),
+        5 = CopyAcls(acls),
+        6 = CopyQuotas(quotas),
+        7 = Report(reports),
+        8 = Stop { topics, is_failover },
+        9 = Settle { topics, shards },
+    }
+    struct CopiedTopic {
+        1 = name, 2 = topic_id, 3 = source_id, 4 = partitions, 5 = replication_factor,
+        6 = leader_epoch, 7 = configs, 8 = time_ms,
+    }
+    struct CopiedQuota { 1 = entity, 2 = key, 3 = value }
+    struct PartitionReport { 1 = tp, 2 = leader_epoch, 3 = fact }
+    enum PartitionFact { 1 = SourceEpoch(epoch), 2 = CaughtUp(time), 3 = Halted(halt), 4 = Final(end) }
+    struct Halt { 1 = kind, 2 = text }
+    struct FinalOffset { 1 = offset, 2 = aborted, 3 = source_end }
     struct ResourceName { 1 = resource_type, 2 = name }
     struct AlterConfigs { 1 = resources, 2 = validate_only }
     struct IncrementalAlterConfigs { 1 = resources, 2 = validate_only }
@@ -214,6 +238,7 @@ messages! {
 }
 
 converted! {
+    Box<Mirror> as Vec<u8>: |mirror| prost::Message::encode_to_vec(mirror), |bytes| prost::Message::decode(&*bytes).ok();
     BrokerEpoch as i64: |epoch| epoch.0, |epoch| Some(Self(epoch));
     BrokerId as i32: |id| id.0, |id| Some(Self(id));
     DirectoryId as Uuid: |id| id.0, |id| Some(Self(id));

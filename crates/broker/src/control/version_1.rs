@@ -159,6 +159,7 @@ layouts! {
         16 = CreateAcls(request),
         17 = DeleteAcls(request),
         18 = AlterClientQuotas(request),
+        27 = AlterMirror(request),
     }
     enum Response {
         1 = Bootstrap,
@@ -180,6 +181,7 @@ layouts! {
         16 = CreateAcls(results),
         17 = DeleteAcls(results),
         18 = AlterClientQuotas(results),
+        27 = AlterMirror(result),
         19 = Throttled { response, throttle_time_ms },
     }
     struct AllocateProducerIds { broker_id, broker_epoch }
@@ -280,7 +282,7 @@ macro_rules! later_versions {
 }
 
 later_versions!(crate::QueueReport, StateRequest, StateOutcome);
-later_versions!(LogPrefix, ReadSchemas, SchemaBatches);
+later_versions!(LogPrefix, ReadSchemas, SchemaBatches, AlterMirror);
 
 /// The number of fields of [`CreatedTopic`].
 const CREATED_TOPIC_FIELDS: u8 = 4;

@@ -16,7 +16,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{Request, TopicReference};
+use chronik_controller::{AlterMirror, MirrorChange, Request, TopicReference};
 use chronik_security::acl::Acl;
 use chronik_types::internal_topics::AUDIT;
 use chronik_types::{ErrorCode, Timestamp};
@@ -239,6 +239,16 @@ pub(crate) fn describe(change: &Request) -> Option<String> {
         Request::DeleteAcls(change) => {
             format!("delete acl {}", names(change.filters.iter().map(|of| format!("{of:?}"))))
         }
+        Request::AlterMirror(AlterMirror { name, change, .. }) => match change {
+            MirrorChange::Define(new) if new.version == 0 => format!("create mirror {name}"),
+            MirrorChange::Delete => format!("delete mirror {name}"),
+            MirrorChange::DeleteTopics(topics) => {
+                format!("delete topic {} of mirror {name}", names(topics))
+            }
+            MirrorChange::Stop { is_failover: true, .. } => format!("fail over mirror {name}"),
+            MirrorChange::Stop { .. } => format!("promote mirror {name}"),
+            _ => format!("alter mirror {name}"),
+        },
         _ => return None,
     })
 }

@@ -9,6 +9,7 @@ pub(crate) mod groups;
 pub(crate) mod image;
 pub(crate) mod limits;
 mod measured;
+mod mirrors;
 pub(crate) mod phases;
 mod problems;
 mod queues;
@@ -27,7 +28,7 @@ pub(crate) mod transactions;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use chronik_protocol::api::{ApiKey, SUPPORTED_APIS};
+use chronik_protocol::api::ApiKey;
 use chronik_security::quota::Quota;
 use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
@@ -110,12 +111,11 @@ impl Metrics {
     pub fn new() -> (Self, Arc<Mutex<Registry>>) {
         let buckets = || Histogram::new(exponential_buckets(0.000_05, 2.0, 18));
         let mut root = Registry::default();
-        let key_max = SUPPORTED_APIS.last().map_or(0, |(key, _)| *key as usize);
         let metrics = Self {
             requests: Family::default(),
             request_seconds: Family::new_with_constructor(buckets),
-            by_api: (0..=key_max).map(|_| OnceLock::new()).collect(),
-            responses: Responses::new(key_max),
+            by_api: ApiKey::ALL.iter().map(|_| OnceLock::new()).collect(),
+            responses: Responses::new(),
             topics: Measured::default(),
             groups: Measured::default(),
             group_counts: Measured::default(),
@@ -168,7 +168,7 @@ impl Metrics {
 
     /// Counts a request and its duration.
     pub fn request_completed(&self, api: ApiKey, duration: Duration) {
-        let Some(members) = self.by_api.get(api as usize) else { return };
+        let Some(members) = self.by_api.get(api.index()) else { return };
         let (requests, seconds) = members.get_or_init(|| {
             let label = ApiLabel { api: api.name() };
             let requests = self.requests.get_or_create(&label).clone();
@@ -210,6 +210,7 @@ pub(crate) fn register_collectors(root: &mut Registry, broker: &Arc<Broker>) {
     register(root, Box::new(TransactionMetrics(Arc::downgrade(broker))));
     register(root, Box::new(queues::QueueMetrics(Arc::downgrade(broker))));
     register(root, Box::new(SchemaImageMetrics(Arc::downgrade(broker))));
+    register(root, Box::new(mirrors::MirrorMetrics(Arc::downgrade(broker))));
     register(root, Box::new(problems::ProblemMetrics(Arc::downgrade(broker))));
     root.register_collector(Box::new(QuorumMetrics(broker.metadata.clone())));
 }

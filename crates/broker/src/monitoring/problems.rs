@@ -19,6 +19,7 @@ mod damaged_logs;
 mod diagnosis;
 pub(crate) mod kinds;
 mod local;
+mod mirrors;
 mod partitions;
 mod queues;
 mod report;

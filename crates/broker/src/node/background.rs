@@ -47,6 +47,7 @@ pub(crate) fn spawn(
     tokio::spawn(until(stop.clone(), full_disk::leave_quorum_leadership(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), metrics::measure(Arc::clone(broker))));
     if broker.options.cluster.roles.broker {
+        tokio::spawn(until(stop.clone(), crate::mirror::run(Arc::clone(broker))));
         tokio::spawn(until(stop.clone(), Arc::clone(lifecycle).maintain_registration()));
     }
 }
@@ -216,7 +217,11 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
             }
             Replication::image_changed(broker, tp, old_leader);
         }
-        if topic.configs {
+        let has_new_state = topic.old.mirror_state() != topic.new.mirror_state();
+        for (partition, _) in topic.new.partitions.iter().take_while(|_| has_new_state) {
+            broker.partitions.apply_image(TopicPartition { topic_id: topic.new.id, partition });
+        }
+        if topic.configs || has_new_state {
             broker.partitions.reconfigure(image, topic.new.id);
         }
     }

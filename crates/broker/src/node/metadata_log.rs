@@ -118,6 +118,15 @@ fn describe(change: &Change, image: &MetadataImage) -> String {
         Change::CreateAcl(one) => format!("Created {}", right(one)),
         Change::DeleteAcl(one) => format!("Deleted {}", right(one)),
         Change::ClientQuota(one) => format!("{} a quota {}", verb(one.value.is_some()), one.key),
+        Change::Mirror(one) => format!("Set version {} of mirror {}", one.version, one.name),
+        Change::RemoveMirror(one) => format!("Deleted mirror {}", one.name),
+        Change::MirroredTopic(one) => {
+            format!("Set {} of mirror {} to {:?}", topic(one.topic_id), one.mirror, one.state())
+        }
+        Change::MirroredPartition(one) => {
+            format!("Stored a report on the copy of {}-{}", topic(one.topic_id), one.partition)
+        }
+        Change::MirrorMark(one) => format!("{} a mark of mirror {}", verb(one.is_set), one.mirror),
     }
 }
 
@@ -135,7 +144,8 @@ fn changed_fields(change: &PartitionChange) -> String {
     let lists = lists
         .into_iter()
         .filter_map(|(name, brokers)| Some(format!("{name} {}", list(&brokers.as_ref()?.ids))));
-    leader.into_iter().chain(lists).collect::<Vec<_>>().join("; ")
+    let epoch = change.leader_epoch.map(|epoch| format!("leader epoch {epoch}"));
+    leader.into_iter().chain(epoch).chain(lists).collect::<Vec<_>>().join("; ")
 }
 
 fn list(brokers: &[impl ToString]) -> String {

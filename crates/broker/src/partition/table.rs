@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use chronik_journal::WriteClass;
 use chronik_log::{LogError, LogListener, Storage};
+use chronik_metadata::record::MirrorState;
 use chronik_metadata::{MetadataImage, Partition as PartitionState};
 use chronik_types::internal_topics::is_internal_log;
 use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, TopicId, TopicPartition};
@@ -43,6 +44,8 @@ pub(crate) struct Partitions {
 }
 
 type OpenPartitions = HashMap<TopicPartition, Arc<Partition>>;
+/// A partition and the state of its topic, from one image.
+type CommittedState = (PartitionState, MirrorState);
 
 /// The wait before a partition with an empty log is checked again, if it could not be closed.
 const IDLE_RETRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -102,10 +105,11 @@ impl Partitions {
     pub fn epoch_without_log(&self, name: &str, index: i32) -> Option<LeaderEpoch> {
         // While the image is borrowed, no newer one can remove the replica and its log.
         let committed = self.committed.borrow();
-        let topic_id = committed.image.topic_named(name)?.id;
-        let tp = TopicPartition { topic_id, partition: index };
+        let topic = committed.image.topic_named(name)?;
+        let tp = TopicPartition { topic_id: topic.id, partition: index };
         let state = committed.image.partition(tp)?;
-        (state.leader == self.node_id && !self.storage.has_log(tp)).then_some(state.leader_epoch)
+        let is_own = state.leader == self.node_id && topic.written_by().is_none();
+        (is_own && !self.storage.has_log(tp)).then_some(state.leader_epoch)
     }
 
     fn get(&self, tp: TopicPartition, unknown: ErrorCode) -> Result<Arc<Partition>, RequestError> {
@@ -160,14 +164,14 @@ impl Partitions {
         &self,
         open: &mut OpenPartitions,
         partition: Partition,
-        state: &PartitionState,
+        state: &CommittedState,
     ) -> Arc<Partition> {
         let partition = Arc::new(partition);
         partition.apply(state, &self.leader_runtime);
         open.insert(partition.tp, Arc::clone(&partition));
         if partition.is_leader() {
             // Followers may have subscribed while there was no log.
-            let idle = self.leader_runtime.take_idle(partition.tp, state.leader_epoch);
+            let idle = self.leader_runtime.take_idle(partition.tp, state.0.leader_epoch);
             for (session, request) in idle {
                 partition.update_leader(|leader| {
                     leader.on_subscribe(&session, &request, &partition.log)
@@ -240,7 +244,7 @@ impl Partitions {
         let Some(current) = open.get(&tp).cloned() else { return true };
         if current.covers(role) && !current.has_ended() {
             current.apply(&state, &self.leader_runtime);
-            self.close_idle(&mut open, &current, &state);
+            self.close_idle(&mut open, &current, &state.0);
         } else {
             current.end();
             self.start_term(&mut open, current.next_term(role), &state);
@@ -283,17 +287,19 @@ impl Partitions {
         }
         let mut open = self.open.write();
         if let Some(partition) = open.get(&tp).cloned()
-            && let Some((state, _)) = self.state(tp)
+            && let Some(((state, _), _)) = self.state(tp)
         {
             self.close_idle(&mut open, &partition, &state);
         }
     }
 
     /// The partition in the committed image, and this broker's role in it.
-    fn state(&self, tp: TopicPartition) -> Option<(PartitionState, Role)> {
+    fn state(&self, tp: TopicPartition) -> Option<(CommittedState, Role)> {
         let committed = self.committed.borrow();
-        let state = committed.image.partition(tp)?;
-        Some((state.clone(), Role::of(state, self.node_id)?))
+        let topic = committed.image.topic(tp.topic_id)?;
+        let state = topic.partitions.get(tp.partition)?;
+        let mirror = topic.mirror_state().unwrap_or(MirrorState::Promoted);
+        Some(((state.clone(), mirror), Role::of(state, self.node_id)?))
     }
 }
 

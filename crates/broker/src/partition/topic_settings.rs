@@ -26,6 +26,8 @@ pub(crate) struct TopicSettings {
     pub config: TopicConfig,
     /// Whether only brokers write to the topic.
     pub internal: bool,
+    /// The name of the mirror that writes the topic.
+    pub mirror: Option<String>,
     /// The validation of produced records against the schema registry.
     pub schemas: Option<SchemaRules>,
     /// The replicas on this broker whose replication is throttled.
@@ -38,6 +40,7 @@ impl TopicSettings {
     fn new(
         config: TopicConfig,
         internal: bool,
+        mirror: Option<String>,
         throttled: ThrottledReplicas,
         producer_id_expiration_ms: i64,
         decompressed_batch_max_bytes: usize,
@@ -56,7 +59,9 @@ impl TopicSettings {
             segment_index_bytes: bytes(config.segment_index_bytes),
             retention_ms: config.retention_ms,
             retention_bytes: config.retention_bytes,
-            cleanup_delete: config.cleanup_policy.delete,
+            // A copy follows the log start offset of its source.
+            cleanup_delete: config.cleanup_policy.delete
+                && (mirror.is_none() || mutations::retain_while_copying()),
             cleanup_compact: compacts,
             min_cleanable_ratio: config.min_cleanable_dirty_ratio,
             min_compaction_lag_ms: config.min_compaction_lag_ms,
@@ -74,6 +79,7 @@ impl TopicSettings {
             log: Arc::new(log),
             config,
             internal,
+            mirror,
             schemas,
             throttled,
             decompressed_batch_max_bytes,
@@ -153,7 +159,9 @@ impl SettingsSource {
 
     /// The settings of `topic`.
     pub fn of(&self, image: &MetadataImage, topic: &Topic) -> Arc<TopicSettings> {
-        if let Some(settings) = self.cache.read().get(&topic.id) {
+        if let Some(settings) = self.cache.read().get(&topic.id)
+            && settings.mirror.as_deref() == topic.written_by()
+        {
             return Arc::clone(settings);
         }
         self.renew(image, topic)
@@ -181,6 +189,7 @@ impl SettingsSource {
         let settings = TopicSettings::new(
             config,
             internal,
+            topic.written_by().map(str::to_owned),
             ThrottledReplicas::new(topic, self.node_id),
             expiration.unwrap_or(self.producer_id_expiration_ms),
             self.decompressed_batch_max_bytes,

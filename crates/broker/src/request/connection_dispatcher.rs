@@ -152,6 +152,7 @@ impl Inner {
             kind::DESCRIBE_TRAFFIC => Some(measurements::describe_traffic(&broker, version)),
             kind::DESCRIBE_HEALTH => Some(problems::watch::describe_health(&broker, version)),
             kind::DESCRIBE_QUEUES => crate::monitoring::queues::handle(&broker, &request),
+            kind::DESCRIBE_MIRROR => crate::mirror::report::handle(&broker, &request).await,
             kind::DESCRIBE_UNREAD => unread::handle(&broker, &request).await,
             kind::ADD_PARTITIONS => {
                 let request = control::decode_request(kind::ADD_PARTITIONS, &request).ok()?;

@@ -123,6 +123,8 @@ handlers! {
     StreamsGroupHeartbeat => groups::streams_groups::heartbeat;
     StreamsGroupDescribe => groups::streams_groups::describe;
     StreamsGroupTopologyDescriptionUpdate => groups::streams_groups::update_description;
+    AlterMirror => mirrors::alter;
+    DescribeMirrors => mirrors::describe;
 }
 
 /// Processes one request.

@@ -36,7 +36,8 @@ impl TransactionMarker {
         AppendOrigin::Marker(MarkerChecks { prepare_offset, protocol })
     }
 
-    fn batch(&self, now: Timestamp) -> Result<ValidBatch, ErrorCode> {
+    /// The batch of the marker.
+    pub fn batch(&self, now: Timestamp) -> Result<ValidBatch, ErrorCode> {
         let result =
             if self.is_commit { TransactionResult::Commit } else { TransactionResult::Abort };
         let marker = EndTransactionMarker { result, coordinator_epoch: self.coordinator_epoch };
@@ -65,6 +66,10 @@ async fn write_one(
     let tp = TopicPartition { topic_id: marker.topic_id, partition: marker.partition };
     let partition = broker.partitions.by_id(tp).map_err(|error| error.code)?;
     partition.check_epoch(marker.leader_epoch)?;
+    if partition.check_writable().is_err() {
+        // No transaction of this cluster has a record here, and those of the source must not be aborted by hand.
+        return marker.prepare_offset.map(|_| ()).ok_or(ErrorCode::PolicyViolation);
+    }
     let batch = marker.batch(broker.env.clock.wall())?;
     let end = if *partition.topic == *CONSUMER_OFFSETS {
         // The loaded groups must receive the marker in the order of the log.

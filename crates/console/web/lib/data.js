@@ -61,9 +61,15 @@ export function useLive(path) {
 export function useOnce(path, everyMs) {
   return useData(path, (receive, fail) => {
     const controller = new AbortController();
-    const request = () => get(path ?? "", controller.signal).then(receive, (error) => controller.signal.aborted || fail(error));
+    // Slow requests must not accumulate, because browsers limit the connections to one host.
+    let isOpen = false;
+    const request = async () => {
+      isOpen = true;
+      await get(path ?? "", controller.signal).then(receive, (error) => controller.signal.aborted || fail(error));
+      isOpen = false;
+    };
     request();
-    const timer = everyMs && setInterval(() => document.hidden || request(), everyMs);
+    const timer = everyMs && setInterval(() => document.hidden || isOpen || request(), everyMs);
     return () => {
       controller.abort();
       if (timer) clearInterval(timer);

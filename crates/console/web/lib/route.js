@@ -7,6 +7,7 @@
  *   | { page: "group", group: string, tab: GroupTab } | { page: "transactions" }
  *   | { page: "access", tab: AccessTab }
  *   | { page: "schemas" } | { page: "schema", subject: string }
+ *   | { page: "mirrors" } | { page: "mirror", mirror: string }
  *   | { page: "missing" }
  * )} Route
  */
@@ -21,7 +22,7 @@ export const ACCESS_TABS = ["rights", "users", "quotas"];
 export const TOPIC_TABS = ["overview", "messages", "partitions", "settings"];
 /** @type {readonly GroupTab[]} */
 export const GROUP_TABS = ["overview", "settings"];
-const LISTS = /** @type {const} */ (["topics", "schemas", "groups", "transactions", "nodes", "configuration", "events", "latency", "metadata"]);
+const LISTS = /** @type {const} */ (["topics", "schemas", "groups", "transactions", "mirrors", "nodes", "configuration", "events", "latency", "metadata"]);
 
 /** @param {string} path @returns {Route} */
 export function parseRoute(path) {
@@ -38,6 +39,7 @@ export function parseRoute(path) {
   const list = LISTS.find((page) => page === first);
   if (list && name === undefined) return { page: list };
   if (first === "schemas" && name !== undefined && rest.length === 0) return { page: "schema", subject: name };
+  if (first === "mirrors" && name !== undefined && rest.length === 0) return { page: "mirror", mirror: name };
   const groupTab = GROUP_TABS.find((tab) => tab === (rest[0] ?? "overview"));
   if (first === "groups" && name !== undefined && groupTab && rest.length <= 1) return { page: "group", group: name, tab: groupTab };
   const accessTab = ACCESS_TABS.find((tab) => tab === (name ?? "rights"));

@@ -13,7 +13,7 @@ import { table } from "../parts/table.js";
 /** @typedef {import("../api").Event} Event */
 
 /** The pages of the objects that events are about. @type {Record<string, string>} */
-const PAGES = { topic: "/topics/", group: "/groups/" };
+const PAGES = { topic: "/topics/", group: "/groups/", mirror: "/mirrors/" };
 const MINUTE = 60_000;
 
 export function Events() {

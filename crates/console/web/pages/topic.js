@@ -21,6 +21,8 @@ import { TopicSettings } from "./topic/settings.js";
 
 /** Time between updates of the head while the live stream shows records. */
 const HEAD_MS = 5000;
+/** Each update describes all mirrored partitions. */
+const MIRROR_MS = 30_000;
 
 /** @param {{ topic: string, tab: import("../lib/route.js").TopicTab, partition: number | null, offset: number | null }} properties */
 export function Topic({ topic, tab, partition, offset }) {
@@ -30,11 +32,13 @@ export function Topic({ topic, tab, partition, offset }) {
   const once = /** @type {import("../lib/data.js").Data<TopicDetail>} */ (useOnce(records ? source : null, HEAD_MS));
   const data = records ? once : live;
   const subjects = /** @type {import("../lib/data.js").Data<import("../api").Page<SubjectRow>>} */ (useOnce(`${source}/subjects`));
+  const mirrored = /** @type {import("../lib/data.js").Data<import("../api").TopicMirror>} */ (useOnce(`${source}/mirror`, MIRROR_MS));
+  const mirror = mirrored.value?.mirror ?? null;
   return [
     use(Head, {
       title: topic,
-      state: data.value && [stateOf(data.value), subjectLinks(subjects.value?.rows ?? [])],
-      children: data.value && writable.value && actions(data.value),
+      state: data.value && [stateOf(data.value), subjectLinks(subjects.value?.rows ?? []), mirror !== null && mirrorLink(mirror)],
+      children: data.value && writable.value && actions(data.value, mirror !== null),
     }),
     tabs(
       "Parts of the topic",
@@ -43,7 +47,7 @@ export function Topic({ topic, tab, partition, offset }) {
     whenLoaded(data, (detail) => {
       if (tab === "messages") return use(Messages, { detail, partition, offset });
       if (tab === "partitions") return use(Partitions, { detail });
-      return tab === "settings" ? use(TopicSettings, { detail }) : use(TopicOverview, { detail });
+      return tab === "settings" ? use(TopicSettings, { detail }) : use(TopicOverview, { detail, isReadOnly: mirror !== null });
     }),
   ];
 }
@@ -63,10 +67,17 @@ function subjectLinks(rows) {
   return rows.length > 0 && [rows.length === 1 ? " Schema: " : " Schemas: ", links, "."];
 }
 
-/** @param {TopicDetail} detail */
-function actions(detail) {
+/** @param {string} mirror */
+function mirrorLink(mirror) {
+  return [" Read-only until its promotion, because the mirror ", el("a", { href: path("mirrors", mirror) }, mirror), " copies it."];
+}
+
+/** @param {TopicDetail} detail @param {boolean} isReadOnly */
+function actions(detail, isReadOnly) {
+  const remove = el("button", { onClick: () => openDialog(DeleteTopic, { detail }) }, "Delete");
+  if (isReadOnly) return [remove];
   return [
-    el("button", { onClick: () => openDialog(DeleteTopic, { detail }) }, "Delete"),
+    remove,
     el("button", { onClick: () => openDialog(TrimTopic, { detail }) }, "Trim"),
     el("button", { onClick: () => openDialog(AddPartitions, { detail }) }, "Add partitions"),
     el("button", { class: "main", onClick: () => openDialog(Produce, { topic: detail.topic, record: null }) }, "Produce record"),

@@ -22,6 +22,7 @@ export function Navigation({ page, overview }) {
     ["schemas", "Schemas", "/schemas"],
     ["groups", "Groups", "/groups", overview?.groups],
     ["transactions", "Transactions", "/transactions"],
+    ["mirrors", "Mirrors", "/mirrors"],
     ["events", "Events", "/events"],
     ["latency", "Latency", "/latency"],
     ["nodes", "Nodes", "/nodes", overview?.nodes],

@@ -16,6 +16,7 @@ const PAGES = [
   { name: "Schemas", kind: "page", href: "/schemas" },
   { name: "Groups", kind: "page", href: "/groups" },
   { name: "Transactions", kind: "page", href: "/transactions" },
+  { name: "Mirrors", kind: "page", href: "/mirrors" },
   { name: "Events", kind: "page", href: "/events" },
   { name: "Latency", kind: "page", href: "/latency" },
   { name: "Nodes", kind: "page", href: "/nodes" },

@@ -19,6 +19,11 @@ export function Readable({ text }) {
   return readable(text).map((part) => (part.escaped ? el("span", { class: "escaped" }, part.text) : part.text));
 }
 
+/** A readable text with commands in backticks. @param {{ text: string }} properties */
+export function Sentence({ text }) {
+  return text.split(/`([^`]+)`/).map((part, index) => el(index % 2 === 1 ? "code" : "span", null, use(Readable, { text: part })));
+}
+
 /** The link in the first column of a table; the keys j and k select it. @param {{ href: string, name: string }} properties */
 export function RowLink({ href, name }) {
   return el("a", { class: "row-link", href, "aria-label": name }, use(Name, { name }));

@@ -5,6 +5,8 @@
 //! state of that cluster's producers. If a new producer had the ID of one of them, its first batches would be
 //! acknowledged as duplicates, and not stored.
 
+use std::ops::Range;
+
 use chronik_metadata::record::{Change, ProducerIds};
 use chronik_metadata::{MetadataImage, ProducerIdBlock};
 use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, ProducerId};
@@ -37,6 +39,14 @@ pub fn is_assignable(image: &MetadataImage, id: ProducerId) -> bool {
     id.is_in_cluster_range()
         || image.feature(RECORD_VERSION) < Some(CLUSTER_RANGE_LEVEL)
         || mutations::count_producer_ids_from_zero()
+}
+
+/// The IDs of the cluster range that no broker has yet. Empty until the cluster has selected its range.
+#[must_use]
+pub fn unassigned_producer_ids(image: &MetadataImage) -> Range<i64> {
+    let next = image.next_producer_id();
+    let end = (next.0 - next.0 % RANGE_LEN).saturating_add(RANGE_LEN);
+    if next.is_in_cluster_range() { next.0..end } else { 0..0 }
 }
 
 /// The first ID of the cluster range that `seed` selects.

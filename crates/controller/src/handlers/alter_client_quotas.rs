@@ -8,6 +8,7 @@ use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
+use crate::mirrors;
 
 /// Sets and removes quotas.
 #[derive(Clone, Debug, Default)]
@@ -36,8 +37,12 @@ pub(super) fn handle(
     let mut results = Vec::with_capacity(request.entities.len());
     for changes in &request.entities {
         results.push(if seen.insert(&changes.entity) {
-            let records = check(update, changes);
-            records.map(|records| update.push_all(records.into_iter().map(Change::ClientQuota)))
+            check(changes).map(|(entity, quotas)| {
+                for (quota, value) in quotas {
+                    mirrors::release_quota(update, &entity, quota);
+                    set(update, &entity, quota, value);
+                }
+            })
         } else {
             let message = "The request contains this entity twice; only the first is used.";
             Err(ApiError::new(ErrorCode::InvalidRequest, message))
@@ -46,12 +51,27 @@ pub(super) fn handle(
     results
 }
 
-/// The records of valid changes. A value that is set already needs no record.
-fn check(update: &MetadataUpdate, changes: &QuotaChanges) -> Result<Vec<ClientQuota>, ApiError> {
+/// Sets or removes a quota. A value that is set already needs no record.
+pub(super) fn set(
+    update: &mut MetadataUpdate,
+    entity: &QuotaEntity,
+    quota: Quota,
+    value: Option<f64>,
+) {
+    if update.image().quotas().get(entity, quota) != value {
+        update.push(Change::ClientQuota(ClientQuota::new(entity, quota, value)));
+    }
+}
+
+/// New values; `None` removes the quota.
+type Values = Vec<(Quota, Option<f64>)>;
+
+/// The entity and the values of valid changes.
+pub(super) fn check(changes: &QuotaChanges) -> Result<(QuotaEntity, Values), ApiError> {
     let parts = changes.entity.iter().map(|(part, name)| (part.as_str(), name.as_deref()));
     let entity = QuotaEntity::from_parts(parts)?;
     let mut keys = BTreeSet::new();
-    let mut records = Vec::new();
+    let mut values = Vec::new();
     for (key, value) in &changes.quotas {
         if !keys.insert(key) {
             let message = format!("Duplicate quota key {key}");
@@ -66,11 +86,9 @@ fn check(update: &MetadataUpdate, changes: &QuotaChanges) -> Result<Vec<ClientQu
         if let Some(value) = value {
             quota.check(*value)?;
         }
-        if update.image().quotas().get(&entity, quota) != *value {
-            records.push(ClientQuota::new(&entity, quota, *value));
-        }
+        values.push((quota, *value));
     }
-    Ok(records)
+    Ok((entity, values))
 }
 
 impl From<InvalidEntity> for ApiError {

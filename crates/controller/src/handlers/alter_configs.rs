@@ -16,6 +16,7 @@ use crate::config_rules::{MIN_INSYNC_REPLICAS, check_configs, check_min_isr};
 use crate::error::ApiError;
 use crate::handlers::NamedValues;
 use crate::metadata_update::MetadataUpdate;
+use crate::mirrors;
 use crate::options::Options;
 
 /// A resource with configuration, as named in the Kafka protocol.
@@ -218,6 +219,7 @@ fn replace_configs(
 ) -> Result<(), ApiError> {
     let target = config_resource(resource)?;
     check_configs(options, update.image(), &target, configs)?;
+    mirrors::check_configs(update.image(), &target, configs)?;
     let current = update.image().configs(&target);
     check_min_isr(update.image(), &target, &current, configs)?;
     let mut changed = BTreeSet::new();

@@ -10,6 +10,7 @@ use chronik_types::ErrorCode;
 use crate::error::ApiError;
 use crate::features::{ADDRESS_RANGES_LEVEL, RECORD_VERSION};
 use crate::metadata_update::MetadataUpdate;
+use crate::mirrors;
 
 /// Creates entries. An entry that exists already is not an error.
 #[derive(Clone, Debug, Default)]
@@ -36,6 +37,7 @@ pub(super) fn create(
         .iter()
         .map(|acl| {
             CreateAcls::check(update.image(), acl)?;
+            mirrors::release_acl(update, acl);
             if !update.image().acls().contains(acl) && created.insert(acl) {
                 update.push(Change::CreateAcl(AccessControlEntry::from(acl)));
             }

@@ -10,7 +10,7 @@ use crate::metadata_update::MetadataUpdate;
 use crate::mutation_quota::{MutatingClient, MutationQuota};
 use crate::new_partitions::{assign_partitions, invalid_assignment, place_partitions};
 use crate::options::Options;
-use crate::schema_topic;
+use crate::{mirrors, schema_topic};
 
 /// Increases the number of partitions of topics.
 #[derive(Clone, Debug, Default)]
@@ -80,6 +80,7 @@ fn add_partitions(
         return Err(ApiError::new(ErrorCode::InvalidTopicException, message));
     }
     schema_topic::check_unmanaged(&existing, "have more partitions")?;
+    mirrors::check_writable(&existing, "its number of partitions")?;
     let current_count = existing.partitions.len();
     let current_count_i32 = i32::try_from(current_count).unwrap_or(i32::MAX);
     let reject = |message: String| Err(ApiError::new(ErrorCode::InvalidPartitions, message));
@@ -125,7 +126,7 @@ fn add_partitions(
             place_partitions(update.image(), seed, current_count, additional, factor)?
         }
     };
-    update.push(new.into_change(existing.id.into(), current_count_i32));
+    update.push(new.into_change(existing.id.into(), current_count_i32, 0));
     Ok(())
 }
 

@@ -113,7 +113,7 @@ pub(super) fn handle(
         let result = match times_named.get(topic.name.as_str()) {
             Some(1) => {
                 let seed = seed.wrapping_add(at as u64);
-                create_topic(options, topic_configs, quota, update, seed, topic)
+                create_topic(options, topic_configs, quota, update, seed, topic, 0)
             }
             // One result for all topics with the same name.
             Some(times) if *times > 1 => {
@@ -142,13 +142,14 @@ fn check_total(options: &Options, request: &CreateTopics) -> Result<(), ApiError
     Ok(())
 }
 
-fn create_topic(
+pub(super) fn create_topic(
     options: &Options,
     topic_configs: &mut TopicConfigs,
     quota: &mut MutationQuota<'_>,
     update: &mut MetadataUpdate,
     seed: u64,
     topic: &CreatableTopic,
+    leader_epoch: i32,
 ) -> Result<CreatedTopic, ApiError> {
     if let Some(existing) = already_created(update.image(), topic) {
         let resolved = topic_configs.resolve(options, update.image(), &existing.configs);
@@ -176,7 +177,7 @@ fn create_topic(
             value: Some(value),
         }));
     }
-    update.push(new.into_change(topic_id, 0));
+    update.push(new.into_change(topic_id, 0, leader_epoch));
     match update.image().topic(topic.topic_id) {
         Some(created) => Ok(describe(created, resolved.described)),
         None => Err(ApiError::bare(ErrorCode::UnknownServerError)),

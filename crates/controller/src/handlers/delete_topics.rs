@@ -10,7 +10,7 @@ use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutation_quota::{MutatingClient, MutationQuota};
 use crate::options::Options;
-use crate::schema_topic;
+use crate::{mirrors, schema_topic};
 
 /// Deletes topics.
 #[derive(Clone, Debug, Default)]
@@ -140,6 +140,7 @@ fn delete_topic(
             result: Err(error),
         };
     }
+    mirrors::remember_deletion(update, &found);
     update.push(Change::RemoveTopic(RemoveTopic { topic_id: found.id.into() }));
     DeleteTopicResult { name: Some(found.name.to_string()), topic_id: found.id, result: Ok(()) }
 }

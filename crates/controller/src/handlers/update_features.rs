@@ -4,7 +4,7 @@ use chronik_metadata::MetadataImage;
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
-use crate::features::{FEATURES, METADATA_VERSION, set_level};
+use crate::features::{FEATURES, METADATA_VERSION, MIRRORS_LEVEL, RECORD_VERSION, set_level};
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::partition_change::ELR_FEATURE;
@@ -92,6 +92,9 @@ fn check_change(
              it might delete metadata information."
         );
         return Err(ApiError::new(ErrorCode::InvalidUpdateVersion, message));
+    }
+    if name == RECORD_VERSION && *level < MIRRORS_LEVEL && image.mirrors().next().is_some() {
+        return reject("Mirrors require a higher level. Delete them first.".to_owned());
     }
     if name == ELR_FEATURE && *level > 0 && metadata_version < ELR_NEEDS_METADATA_VERSION {
         return reject(format!(

@@ -47,6 +47,7 @@ fn run(
         name: "t".into(),
         partitions: Default::default(),
         configs: Default::default(),
+        mirror: None,
     };
     let rules = TopicRules {
         min_insync_replicas: 2,

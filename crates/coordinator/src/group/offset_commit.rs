@@ -173,6 +173,7 @@ fn committed_offset(
         metadata: metadata.into(),
         committed_at: call.now.wall,
         expires_at,
+        is_copied: false,
     })
 }
 

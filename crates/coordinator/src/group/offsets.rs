@@ -30,6 +30,8 @@ pub(super) struct CommittedOffset {
     /// The expiry time from an old client (OffsetCommit up to version 4). It overrides the retention time of
     /// the broker.
     pub(super) expires_at: Option<Timestamp>,
+    /// Whether a mirror has copied the offset from another cluster, and may replace it.
+    pub(super) is_copied: bool,
 }
 
 impl CommittedOffset {

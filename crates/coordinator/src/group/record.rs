@@ -65,6 +65,7 @@ fn decode_offset(record: Offset, value: &[u8]) -> Result<CommittedOffset, Replay
         metadata: value.metadata.as_ref().into(),
         committed_at: Timestamp(value.commit_timestamp),
         expires_at: (value.expire_timestamp != -1).then_some(Timestamp(value.expire_timestamp)),
+        is_copied: value.is_copied,
     })
 }
 
@@ -87,6 +88,7 @@ pub(super) fn encode_offset(
             None => {
                 value.leader_epoch = offset.leader_epoch;
                 value.topic_id = offset.topic_id.0;
+                value.is_copied = offset.is_copied;
                 encode(&value, OFFSET_COMMIT_VALUE)
             }
             Some(expires_at) => {

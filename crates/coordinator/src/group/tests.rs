@@ -3,6 +3,7 @@
 pub(crate) mod consumer;
 mod golden;
 mod harness;
+pub(crate) mod mirrors;
 mod property;
 mod rules;
 mod scenario;

@@ -72,6 +72,7 @@ pub(crate) fn all_record_types() -> Vec<Change> {
             replication_factor: 3,
             replicas: vec![1, 2, 3, 3, 2, 1],
             out_of_sync: vec![2],
+            leader_epoch: 0,
         }),
         Change::PartitionChange(PartitionChange {
             topic_id: id(4),
@@ -85,6 +86,7 @@ pub(crate) fn all_record_types() -> Vec<Change> {
             adding_replicas: Some(BrokerIds { ids: vec![4] }),
             removing_replicas: Some(BrokerIds { ids: vec![5] }),
             directories: Some(DirectoryIds { ids: vec![id(6)] }),
+            leader_epoch: None,
         }),
         Change::RemoveTopic(RemoveTopic { topic_id: id(4) }),
         Change::Config(Config {
@@ -226,5 +228,77 @@ proptest::proptest! {
             let mut image = crate::MetadataImage::default();
             let _ = image.apply_batch(&decoded);
         }
+    }
+}
+
+#[test]
+fn level_7_matches_its_golden_file() {
+    use crate::record::{
+        FinalOffset, Halt, Marked, Mirror, MirrorMark, MirroredPartition, MirroredTopic,
+        RemoveMirror,
+    };
+    let text = str::to_owned;
+    let mirror = Mirror {
+        name: text("m"),
+        id: id(1),
+        version: 2,
+        created_ms: 3,
+        source_cluster_id: text("c"),
+        sealed_source: vec![4],
+        bootstrap: vec![text("b")],
+        uses_tls: true,
+        mechanism: text("PLAIN"),
+        include: vec![text("i")],
+        exclude: vec![text("e")],
+        max_bytes_per_second: 5,
+        copies_acls: true,
+        is_paused: true,
+        has_ended: true,
+    };
+    let topic = MirroredTopic {
+        topic_id: id(1),
+        mirror: text("m"),
+        source_topic_id: id(2),
+        state: 1,
+        created_ms: 3,
+        is_failover: true,
+        settled_shards: vec![4],
+        lowered_offsets: 5,
+    };
+    let partition = MirroredPartition {
+        topic_id: id(1),
+        partition: 2,
+        caught_up_ms: 3,
+        halt: Some(Halt { kind: text("stale"), text: text("t") }),
+        final_offset: Some(FinalOffset { offset: 4, aborted: 5, source_end: 6 }),
+    };
+    let mark = |marked| {
+        Change::MirrorMark(Box::new(MirrorMark {
+            mirror: text("m"),
+            is_set: true,
+            marked: Some(marked),
+        }))
+    };
+    for (sample, change) in [
+        ("record 25", Change::Mirror(Box::new(mirror))),
+        ("record 26", Change::RemoveMirror(RemoveMirror { name: text("m") })),
+        ("record 27", Change::MirroredTopic(topic)),
+        ("record 28", Change::MirroredPartition(Box::new(partition))),
+        ("mark of an entry", mark(Marked::Acl(Default::default()))),
+        ("mark of a quota", mark(Marked::Quota(Default::default()))),
+        ("mark of a topic", mark(Marked::DeletedTopic(text("t")))),
+        (
+            "first leader epoch",
+            Change::AddPartitions(AddPartitions { leader_epoch: 7, ..Default::default() }),
+        ),
+        (
+            "raised leader epoch",
+            Change::PartitionChange(PartitionChange {
+                leader_epoch: Some(7),
+                ..Default::default()
+            }),
+        ),
+    ] {
+        check_batch(7, sample, change, vec![]);
     }
 }

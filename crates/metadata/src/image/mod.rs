@@ -9,6 +9,7 @@
 mod brokers;
 mod configs;
 mod group_features;
+mod mirrors;
 mod partition;
 mod scram;
 mod topics;
@@ -27,6 +28,7 @@ pub use brokers::{BrokerRegistration, FeatureRange, InternalEndpoint, Listener, 
 pub(crate) use configs::empty_configs;
 pub use configs::{ConfigMap, ConfigResource};
 pub use group_features::GroupFeature;
+pub use mirrors::{Mirror, TopicMirror};
 pub use partition::{BrokerList, Partition, PartitionExtra};
 pub use scram::ScramUser;
 pub(crate) use scram::to_record as scram_record;
@@ -70,6 +72,7 @@ pub struct MetadataImage {
     /// See [`Self::unknown_user_key`].
     pub(crate) unknown_user_key: Arc<[u8]>,
     pub(crate) recovery: Option<Arc<QuorumRecovery>>,
+    pub(crate) mirrors: OrdMap<String, Mirror>,
     pub(crate) next_producer_id: i64,
     pub(crate) next_broker_epoch: i64,
     pub(crate) partition_count: usize,

@@ -191,6 +191,9 @@ impl Partition {
             next.leader = BrokerId(leader);
             next.leader_epoch = LeaderEpoch(self.leader_epoch.0.saturating_add(1));
         }
+        if let Some(epoch) = change.leader_epoch {
+            next.leader_epoch = next.leader_epoch.max(LeaderEpoch(epoch));
+        }
         set(&mut next.isr, change.isr.as_ref());
         set(&mut next.replicas, change.replicas.as_ref());
         next.recovering = change.recovering.unwrap_or(self.recovering);

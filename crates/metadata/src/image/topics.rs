@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chronik_types::{PartitionId, TopicId};
 
-use super::{ConfigMap, Partition};
+use super::{ConfigMap, Partition, TopicMirror};
 
 /// The number of partitions in one allocation; a change of one partition copies at most this many.
 const CHUNK: usize = 32;
@@ -130,6 +130,8 @@ pub struct Topic {
     pub partitions: Partitions,
     /// The dynamic configuration of the topic.
     pub configs: Arc<ConfigMap>,
+    /// `None` unless a mirror has created the topic, and still exists.
+    pub mirror: Option<Arc<TopicMirror>>,
 }
 
 #[cfg(test)]

@@ -78,6 +78,7 @@ fn isr_of_new_partitions_excludes_fenced_brokers() {
         replication_factor: 2,
         replicas: vec![1, 2, 2, 3],
         out_of_sync: vec![1],
+        leader_epoch: 0,
     };
     image.replay(&Change::AddPartitions(fresh).into()).unwrap();
     let found: Vec<_> = image
@@ -115,6 +116,7 @@ fn change() -> impl Strategy<Value = Change> {
                     replication_factor,
                     replicas: replicas.repeat(20),
                     out_of_sync,
+                    leader_epoch: 0,
                 })
             }
         ),

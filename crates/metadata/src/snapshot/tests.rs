@@ -14,6 +14,7 @@ fn image(topics: u64, partitions: usize) -> MetadataImage {
             replication_factor: 3,
             replicas: (1..=3).cycle().take(3 * partitions).collect(),
             out_of_sync: vec![],
+            leader_epoch: 0,
         };
         image.replay(&Change::Topic(topic).into()).unwrap();
         image.replay(&Change::AddPartitions(fresh).into()).unwrap();

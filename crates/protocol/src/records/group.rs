@@ -20,7 +20,7 @@ messages! {
 messages! {
     record OffsetCommitValue<'a>, 0-4, Some(4);
 
-    /// A committed offset.
+    /// A committed offset. Only Chronik has `is_copied`, the mark of a mirror.
     struct OffsetCommitValue<'a> {
         offset: i64;
         leader_epoch: i32, 3+ ignorable, default -1;
@@ -28,6 +28,7 @@ messages! {
         commit_timestamp: i64;
         expire_timestamp: i64, 1-1 ignorable, default -1;
         topic_id: Uuid, 4+ ignorable, tag 0;
+        is_copied: bool, 4+ ignorable, tag 0x4348;
     }
 }
 

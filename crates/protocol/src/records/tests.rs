@@ -85,6 +85,7 @@ fn committed_offsets_have_kafkas_encoding() {
             commit_timestamp: 1_700_000_000_000,
             expire_timestamp: if version == 1 { 1_700_000_001_000 } else { -1 },
             topic_id: if version >= 4 { topic_id } else { Uuid::ZERO },
+            is_copied: false,
         };
         let bytes = encode_versioned(&value, version).unwrap();
         assert_eq!(hex(&bytes), golden, "version {version}");

@@ -13,7 +13,7 @@ use chronik_client::{Group, GroupMember, PartitionName, StreamsMember, Subtopolo
 use serde_json::{Value, json};
 
 use super::{Entries, commands};
-use crate::program::Cluster;
+use crate::program::{Cluster, Node};
 
 /// Arguments of a command, and a text in its output when the cluster has the state that shows the fields.
 type Sample = (&'static str, &'static str);
@@ -90,6 +90,20 @@ const HEALTHY: &[Sample] = &[
     ("user list", "ann"),
 ];
 
+/// The topic `orders` of the source is a conflict, and thus a cause.
+const WITH_MIRROR: &[Sample] = &[
+    ("mirror check --from source --exclude orders", "finding"),
+    ("mirror create old --from source --no-check", "message"),
+    ("mirror status old", "conflict"),
+    ("mirror status old", "\"copied_percent\": 100"),
+    ("mirror list", "conflict"),
+    ("mirror alter old --exclude orders", "message"),
+    ("mirror promote old copied --dry-run", "obstacles"),
+    ("mirror verify old copied", "difference"),
+    ("mirror failover old lost --yes", "final_offset"),
+    ("mirror pause old", "message"),
+];
+
 const AFTER_FAILURE: &[Sample] = &[
     ("cluster status", "\"isr\""),
     ("events", "severity"),
@@ -105,7 +119,8 @@ const WITH_COMMON_FIELDS: [&str; 2] = ["bench", "why"];
 const NOT_RUN: &str = "\
     acl grant, acl revoke, cluster drain, cluster finish-upgrade, cluster remove, \
     cluster voters add, cluster voters remove, completion, config set, config unset, console, \
-    dev, group delete, group forget, journal inspect, journal skip, manual, partition elect, \
+    dev, group delete, group forget, journal inspect, journal skip, manual, \
+    mirror delete, mirror resume, mirror resync, partition elect, \
     partition move-dir, quorum inspect, quorum recover, \
     partition move, profile delete, profile import, profile set, profile use, \
     quota set, quota unset, schema delete, schema import, start, top, topic alter, topic trim, user create, \
@@ -140,6 +155,7 @@ pub fn of_healthy_cluster(cluster: &Cluster) -> Entries {
         });
         add_output(&command, &output, &mut entries);
     }
+    entries.extend(of_mirror(cluster));
     // `dev` would take the default ports, and the first summary of a cluster exists only after minutes.
     add_fields("json dev ", &json!([chronik_cli::DevNode::default()]), &mut entries);
     // No command begins a transaction.
@@ -149,6 +165,16 @@ pub fn of_healthy_cluster(cluster: &Cluster) -> Entries {
     add_fields("json group describe ", &streams_group(), &mut entries);
     add_fields("json schema import ", &json!(Summary::default()), &mut entries);
     add_fields("json why ", &json!({"history": history()}), &mut entries);
+    entries
+}
+
+fn of_mirror(cluster: &Cluster) -> Entries {
+    let source = Node::start(&cluster.directory.0.join("source"));
+    cluster.run(&format!("profile set source -b {}", source.address));
+    cluster.run("topic create orders copied lost -P source");
+    let mut entries = run(cluster, WITH_MIRROR);
+    // A promotion would take 10 s, and prints the same fields as a failover.
+    add_output("mirror promote", &cluster.run("mirror promote old lost -f json"), &mut entries);
     entries
 }
 
@@ -178,7 +204,8 @@ fn command_of(arguments: &str) -> String {
 
 /// The commands that are in no list of this module.
 fn without_sample() -> Vec<String> {
-    let samples = HEALTHY.iter().chain(AFTER_FAILURE).map(|(arguments, _)| *arguments);
+    let samples =
+        HEALTHY.iter().chain(WITH_MIRROR).chain(AFTER_FAILURE).map(|(arguments, _)| *arguments);
     let known: Vec<_> = samples.chain(NOT_RUN.split(", ")).map(command_of).collect();
     let leaves = commands::all().into_iter().filter(|(_, command)| !command.has_subcommands());
     let names = leaves.map(|(words, _)| command_of(words.trim_start_matches("chronik ")));

@@ -67,7 +67,7 @@ fn delete(
     if settings.internal {
         return Err(ErrorCode::InvalidTopicException);
     }
-    if !settings.config.cleanup_policy.delete {
+    if !settings.config.cleanup_policy.delete || partition.check_writable().is_err() {
         return Err(ErrorCode::PolicyViolation);
     }
     let high_watermark = partition.log.high_watermark();

@@ -384,7 +384,8 @@ async fn read_into(
         result.diverging = Some(diverging);
         return Ok(());
     }
-    if from > offsets.end {
+    // A consumer that is ahead of a mirror waits for records. After an error, it would ask again without a pause.
+    if from > offsets.end && !(partition.is_leader() && partition.is_copying()) {
         return Err(beyond_end(&partition));
     }
     if from < offsets.start {
@@ -439,7 +440,9 @@ fn divergence(
     partition: &Partition,
     requested: &FetchPartition,
 ) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
-    if requested.last_fetched_epoch == LeaderEpoch::NONE {
+    let is_open =
+        || partition.is_copying() && requested.last_fetched_epoch >= partition.log.leader_epoch();
+    if requested.last_fetched_epoch == LeaderEpoch::NONE || is_open() {
         return Ok(None);
     }
     let (epoch, end) = partition.log.end_offset_for_epoch(requested.last_fetched_epoch);

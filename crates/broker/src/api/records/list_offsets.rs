@@ -101,10 +101,10 @@ async fn find(
     if part.timestamp == LATEST {
         current?;
         let (end, _) = isolation.readable_end(broker, &partition.log).await?;
-        Ok((end, Timestamp::NONE, partition.leader_epoch()))
+        Ok((end, Timestamp::NONE, partition.epoch_for_clients(end)))
     } else if part.timestamp == EARLIEST || is_special(EARLIEST_LOCAL) {
         let start = partition.log.start();
-        Ok((start, Timestamp::NONE, partition.leader_epoch()))
+        Ok((start, Timestamp::NONE, partition.epoch_for_clients(start)))
     } else if is_special(MAX_TIMESTAMP) {
         let (end, _) = isolation.readable_end(broker, &partition.log).await?;
         lookup(broker, partition.tp, partition.log.offset_of_max_timestamp(end), current).await

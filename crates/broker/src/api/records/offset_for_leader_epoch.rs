@@ -1,5 +1,7 @@
 //! OffsetForLeaderEpoch: the end offset of a leader epoch. Consumers use it to detect truncation.
 
+use std::cmp::Ordering;
+
 use chronik_protocol::messages::{
     OffsetForLeaderEpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse,
     OffsetForLeaderPartition, OffsetForLeaderTopicResult,
@@ -52,5 +54,13 @@ fn epoch_end(
     let partition = found.map_err(|error| error.code)?;
     partition.check_epoch(LeaderEpoch(part.current_leader_epoch))?;
     partition.check_leader()?;
-    Ok(partition.log.end_offset_for_epoch(LeaderEpoch(part.leader_epoch)))
+    let epoch = LeaderEpoch(part.leader_epoch);
+    // A consumer that has come from the source of a mirror can be ahead of the copy, and must not be set back.
+    match epoch.cmp(&partition.log.leader_epoch()) {
+        Ordering::Greater if partition.is_copying() => Err(ErrorCode::OffsetNotAvailable),
+        Ordering::Equal if partition.is_copying() && epoch >= LeaderEpoch::ZERO => {
+            Ok((epoch, Offset(i64::MAX)))
+        }
+        _ => Ok(partition.log.end_offset_for_epoch(epoch)),
+    }
 }

@@ -180,6 +180,7 @@ fn find(
         let message = format!("Only the schema registry writes this topic. {GIVE_BACK}");
         return Err(RequestError::with_message(ErrorCode::InvalidTopicException, message));
     }
+    partition.check_writable()?;
     if settings.internal && !is_admin() {
         ctx.audit(Kind::Denied, &format!("Write Topic:{}", partition.topic));
         return Err(ErrorCode::InvalidTopicException.into());

@@ -17,6 +17,7 @@ fn image(leaders: &[i32]) -> MetadataImage {
         replication_factor: 1,
         replicas: vec![1; leaders.len()],
         out_of_sync: vec![],
+        leader_epoch: 0,
     };
     image.replay(&Change::AddPartitions(partitions).into()).unwrap();
     for (partition, leader) in (0..).zip(leaders) {

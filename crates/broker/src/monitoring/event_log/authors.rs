@@ -21,6 +21,8 @@ pub(super) enum Subject {
     Deleted(TopicId),
     Configured(ConfigResource),
     Removed(BrokerId),
+    Mirror(String),
+    Stopped(TopicId),
 }
 
 impl Subject {
@@ -33,6 +35,9 @@ impl Subject {
             Change::Config(one) => ConfigResource::from_wire(one.resource_type, &one.resource_name)
                 .map(Self::Configured),
             Change::UnregisterBroker(one) => Some(Self::Removed(BrokerId(one.broker_id))),
+            Change::Mirror(one) => Some(Self::Mirror(one.name.clone())),
+            Change::RemoveMirror(one) => Some(Self::Mirror(one.name.clone())),
+            Change::MirroredTopic(one) => Some(Self::Stopped(one.topic_id.into())),
             _ => None,
         }
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use chronik_config_keys::{ConfigKey, broker_key, group_key, topic_key};
 use chronik_controller::{REBALANCE_STATE, RebalanceState};
+use chronik_metadata::record::MirrorState;
 use chronik_metadata::{
     BrokerRegistration, ConfigMap, ConfigResource, MetadataDelta, MetadataImage, Partition,
     StorageHealth, Topic,
@@ -60,6 +61,7 @@ pub(super) fn events(
             (event(&[format!("topic/{}", topic.name)], Severity::Info, text), vec![subject])
         }));
     }
+    events.extend(mirror_changes(old, new));
     for resource in &delta.configs {
         if let ConfigResource::Broker(id) = resource {
             let states = (RebalanceState::of(old, *id), RebalanceState::of(new, *id));
@@ -82,6 +84,30 @@ pub(super) fn events(
         events.push((event(&[about], Severity::Info, text), subjects));
     }
     events
+}
+
+fn mirror_changes(old: &MetadataImage, new: &MetadataImage) -> Vec<(Event, Vec<Subject>)> {
+    let deleted = old.mirrors().filter(|mirror| new.mirror(&mirror.definition.name).is_none());
+    let changes = new.mirrors().chain(deleted).filter_map(|mirror| {
+        let name = &mirror.definition.name;
+        let [before, now] = [old, new].map(|image| image.mirror(name).map(|one| &one.definition));
+        let what = match (before, now) {
+            (_, None) => "deleted",
+            (None, _) => "created",
+            (Some(before), Some(now)) if before == now => return None,
+            (Some(before), Some(now)) if now.has_ended && !before.has_ended => "cut over",
+            (Some(before), Some(now)) if now.is_paused && !before.is_paused => "paused",
+            (Some(before), Some(now)) if before.is_paused && !now.is_paused => "resumed",
+            _ => "changed",
+        };
+        let event = event(
+            &[format!("mirror/{name}")],
+            Severity::Info,
+            format!("Mirror {name} was {what}."),
+        );
+        Some((event, vec![Subject::Mirror(name.clone())]))
+    });
+    changes.collect()
 }
 
 struct TopicChange<'d> {
@@ -110,6 +136,13 @@ fn topic_changes(delta: &MetadataDelta) -> BTreeMap<&str, Vec<TopicChange<'_>>> 
         if old.partitions.len() != new.partitions.len() {
             let detail = format!("{} partitions", new.partitions.len());
             add("extended", new, Subject::Extended(new.id), Some(detail));
+        }
+        match new.mirror_state().filter(|state| Some(*state) != old.mirror_state()) {
+            Some(MirrorState::Stopping) => {
+                add("stopped for the cutover", new, Subject::Stopped(new.id), None)
+            }
+            Some(MirrorState::Promoted) => add("promoted", new, Subject::Stopped(new.id), None),
+            _ => {}
         }
         if topic.configs {
             let detail = changed_configs(&old.configs, &new.configs, true, topic_key);

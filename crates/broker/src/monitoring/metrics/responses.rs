@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use chronik_protocol::api::{ApiKey, SUPPORTED_APIS};
+use chronik_protocol::api::ApiKey;
 use chronik_types::ErrorCode;
 use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
@@ -23,14 +23,14 @@ pub(crate) struct Responses {
 }
 
 impl Responses {
-    pub fn new(key_max: usize) -> Self {
-        let successful = (0..=key_max).map(|_| AtomicU64::new(0)).collect();
+    pub fn new() -> Self {
+        let successful = ApiKey::ALL.iter().map(|_| AtomicU64::new(0)).collect();
         Self { successful, failed: Arc::default() }
     }
 
     /// Counts a response once for each of its different error codes.
     pub fn add(&self, api: ApiKey, error_codes: &[i16]) {
-        if let Some(count) = self.successful.get(api as usize).filter(|_| error_codes.is_empty()) {
+        if let Some(count) = self.successful.get(api.index()).filter(|_| error_codes.is_empty()) {
             count.fetch_add(1, Relaxed);
         }
         for code in error_codes {
@@ -42,8 +42,8 @@ impl Responses {
 
 impl Collector for Responses {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let successful = SUPPORTED_APIS.iter().filter_map(|(api, _)| {
-            let count = self.successful.get(*api as usize)?.load(Relaxed);
+        let successful = ApiKey::ALL.iter().filter_map(|api| {
+            let count = self.successful.get(api.index())?.load(Relaxed);
             (count > 0).then(|| ([api.name(), ErrorCode::None.name()], count))
         });
         let failed = self.failed.lock().clone();

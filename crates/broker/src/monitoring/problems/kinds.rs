@@ -88,6 +88,13 @@ kinds! {
     SCHEMAS_NEARLY_FULL: "schemas_nearly_full", Notice,
         "Delete unused subjects permanently, or increase schema.registry.max.bytes for the cluster. Each node keeps \
          all schemas in memory.";
+    MIRROR_UNREACHABLE: "mirror_unreachable", Warn,
+        "Check the source, the network and the login of the mirror. If the source is lost, fail over \
+         (docs/migrating.md).";
+    MIRROR_STOPPED: "mirror_stopped", Warn,
+        "The status of the mirror has the cause and the remedy for each partition.";
+    MIRROR_SOURCE_WRITTEN: "mirror_source_written", Bad,
+        "Stop the producers that still use the source, and copy their records by hand. Then delete the mirror.";
     CERTIFICATE_EXPIRING: "certificate_expiring", Notice,
         "Replace the key store. The node loads it within 10 seconds, without a restart.";
     CERTIFICATE_EXPIRED: "certificate_expired", Bad,

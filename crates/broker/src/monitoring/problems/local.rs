@@ -44,6 +44,7 @@ pub(super) fn measured(broker: &Broker) -> Vec<Problem> {
     faults.extend(hanging_transactions(broker));
     faults.extend(super::queues::of(broker));
     faults.extend(super::schemas::of(broker));
+    faults.extend(super::mirrors::of(broker));
     let image = broker.committed.borrow().image.clone();
     faults.extend(overridden_settings(&broker.options.controller(), &image).iter().map(overridden));
     faults

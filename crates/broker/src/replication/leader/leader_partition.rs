@@ -131,7 +131,12 @@ impl LeaderPartition {
         let now = self.now();
         // The log may contain appends that were not reported yet.
         let advanced = self.on_append(log.end());
-        let epochs = |epoch| log.end_offset_for_epoch(epoch);
+        // A log that a mirror copies lacks the epoch of its leader, so that of a follower can have a later one.
+        let last = match crate::mutations::reset_follower_with_later_epoch() {
+            true => request.leader_epoch,
+            false => log.leader_epoch(),
+        };
+        let epochs = |epoch: LeaderEpoch| log.end_offset_for_epoch(epoch.min(last));
         let (from, broker_epoch) = (session.follower, session.broker_epoch);
         let (response, effects) =
             self.leader.on_subscribe(now, from, broker_epoch, request, &epochs);

@@ -11,10 +11,10 @@ import { section } from "../../parts/page.js";
 import { table } from "../../parts/table.js";
 import { RowLink } from "../../parts/text.js";
 
-/** @param {{ detail: import("../../api").TopicDetail }} properties */
-export function TopicOverview({ detail }) {
+/** @param {{ detail: import("../../api").TopicDetail, isReadOnly: boolean }} properties */
+export function TopicOverview({ detail, isReadOnly }) {
   const { topic, records, records_in: traffic, groups, settings } = detail;
-  if (records === 0 && !traffic.now) return [use(Diagnosis, detail), use(FirstRecord, { topic })];
+  if (records === 0 && !traffic.now && !isReadOnly) return [use(Diagnosis, detail), use(FirstRecord, { topic })];
   const changed = settings.filter((setting) => setting.source === "topic");
   const sentence =
     traffic.now === null

@@ -37,6 +37,7 @@ fn offset_commits() {
         metadata: "text".into(),
         committed_at: Timestamp(8),
         expires_at: None,
+        is_copied: false,
     };
     let version_3 = CommittedOffset { topic_id: TopicId(Uuid([0; 16])), ..version_4.clone() };
     let version_1 =

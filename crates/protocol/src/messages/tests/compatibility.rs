@@ -105,6 +105,8 @@ macro_rules! defaults_agree {
 
 /// Omits the checks of APIs that the `kafka-protocol` crate does not have.
 macro_rules! if_theirs {
+    (AlterMirror $checks:block) => {};
+    (DescribeMirrors $checks:block) => {};
     (StreamsGroupHeartbeat $checks:block) => {};
     (StreamsGroupDescribe $checks:block) => {};
     (StreamsGroupTopologyDescriptionUpdate $checks:block) => {};

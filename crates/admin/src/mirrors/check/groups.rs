@@ -1,0 +1,78 @@
+//! Checks of groups: rights, types and settings.
+
+use chronik_client::GroupType;
+use chronik_protocol::messages::ListConfigResourcesRequest;
+use chronik_types::ErrorCode;
+
+use super::{Check, Level};
+use crate::{Result, units::plural, versions};
+
+const GROUPS_PER_REQUEST: usize = 500;
+/// Kafka's resource type for groups.
+const GROUP: i8 = 32;
+/// The types of groups that a cluster must enable.
+const FEATURES: [(GroupType, &str); 3] = [
+    (GroupType::Consumer, "group.version"),
+    (GroupType::Share, "share.version"),
+    (GroupType::Streams, "streams.version"),
+];
+
+pub(super) async fn check(check: &mut Check<'_>) -> Result<()> {
+    let groups = check.source.list_groups().await?;
+    let (shared, others): (Vec<_>, Vec<_>) =
+        groups.iter().partition(|group| group.kind == GroupType::Share);
+    let ids: Vec<_> = others.iter().map(|group| group.id.clone()).collect();
+    let (mut denied, mut copied) = (Vec::new(), 0);
+    for part in ids.chunks(GROUPS_PER_REQUEST) {
+        for (id, offsets) in check.source.committed_offsets(part).await? {
+            match offsets {
+                Ok(offsets) => {
+                    copied += usize::from(
+                        offsets.keys().any(|name| check.plan.selection.contains(&name.topic)),
+                    )
+                }
+                Err(rejection) if rejection.code == ErrorCode::GroupIdNotFound => {}
+                Err(rejection) if rejection.code == ErrorCode::GroupAuthorizationFailed => {
+                    denied.push(id)
+                }
+                Err(rejection) => return Err(rejection.about(format!("group {id}"))),
+            }
+        }
+    }
+    let help = "Give the user of the mirror Describe on all groups (`group:*`).";
+    if !check.each(Level::Error, "the login may not read the offsets of groups", denied, help) {
+        check.ok(format!("the offsets of {} can be read", plural(copied, "group")));
+    }
+    let help = "Let them finish their records in the source, and set their start with `chronik group seek --share`.";
+    check.each(
+        Level::Warning,
+        "the offsets of share groups are not copied",
+        shared.iter().map(|group| &group.id),
+        help,
+    );
+
+    let broker = check.source.any().await?;
+    // Version 0 lists other resources.
+    if broker.version::<ListConfigResourcesRequest>(i16::MAX) >= Some(1) {
+        let reply =
+            broker.call(&ListConfigResourcesRequest { resource_types: vec![GROUP] }).await?;
+        let configured =
+            reply.decode()?.config_resources.into_iter().map(|group| group.resource_name);
+        let help = "Compare them with `chronik config show group/NAME`, and set them with `chronik config set`.";
+        check.each(Level::Warning, "the settings of groups are not copied", configured, help);
+    }
+    let Some(local) = check.local else { return Ok(()) };
+    let (levels, _) = versions::features_of(&local.client.any().await?).await?;
+    let disabled = FEATURES.iter().filter(|(kind, feature)| {
+        levels.get(*feature).is_none_or(|level| *level == 0)
+            && groups.iter().any(|group| group.kind == *kind)
+    });
+    let what = "the source has types of groups that this cluster has not enabled";
+    check.each(
+        Level::Warning,
+        what,
+        disabled.map(|(kind, _)| kind.name()),
+        "Run `chronik cluster finish-upgrade`.",
+    );
+    Ok(())
+}

@@ -1,0 +1,121 @@
+//! Checks of producers: hanging transactions, and producer IDs that both clusters use.
+//!
+//! A copied partition has the state of the source's producers. The first batches of another producer with one of
+//! their IDs would be acknowledged as duplicates, and not stored.
+
+use chronik_client::{Client, PartitionName, Topic};
+use chronik_types::ProducerId;
+
+use super::{Check, Level};
+use crate::{
+    Result, extent,
+    transactions::hanging::{self, request_producers},
+    versions,
+};
+
+const PARTITIONS_AT_ONCE: usize = 5_000;
+/// The time after its last record for which a producer counts as running.
+const ACTIVE_MS: i64 = 5 * 60_000;
+/// The bits of a producer ID that count within the range of a cluster.
+const RANGE_BITS: u32 = 32;
+
+struct Producer {
+    id: ProducerId,
+    last_record_ms: i64,
+    partition: PartitionName,
+}
+
+pub(super) async fn hanging(check: &mut Check<'_>) -> Result<()> {
+    let idle = hanging::timeout_max(check.source).await;
+    let mut found = hanging::find(check.source, None, idle).await?.hanging;
+    found.retain(|one| check.plan.selection.contains(&one.topic));
+    let partitions = found.iter().map(|one| format!("{}-{}", one.topic, one.partition));
+    let help = "They prevent the promotion. `chronik transaction list --hanging` for the source shows how to abort them.";
+    check.each(Level::Warning, "transactions hang in partitions", partitions, help);
+    Ok(())
+}
+
+pub(super) async fn ranges(check: &mut Check<'_>) -> Result<()> {
+    let Some(local) = check.local else { return Ok(()) };
+    // Copies have the producers of their source, and the topics with selected names will be copies.
+    let is_own = |topic: &&Topic| {
+        !(topic.is_internal
+            || local.mirrors.iter().any(|mirror| mirror.topic(&topic.name).is_some())
+            || (check.plan.replaces && check.topics.iter().any(|copied| copied.name == topic.name)))
+    };
+    let own = producers(local.client, local.metadata.topics.iter().filter(is_own)).await?;
+    if own.is_empty() {
+        return Ok(());
+    }
+    let theirs = producers(check.source, check.topics.iter().copied()).await?;
+    if share_a_range(&own, &theirs) {
+        check.error(
+            "both clusters assign producer IDs from the same range",
+            "Copy into a new cluster. If the source has these IDs from an earlier mirror of this cluster, use --no-check.",
+        );
+    }
+    let counts_from_zero = !versions::is_chronik(&check.source.any().await?).await?;
+    if counts_from_zero || theirs.iter().any(|one| !one.id.is_in_cluster_range()) {
+        let since = local.client.env().clock.wall().0 - ACTIVE_MS;
+        let older =
+            own.iter().filter(|one| !one.id.is_in_cluster_range() && one.last_record_ms > since);
+        let what = "producers with an ID that the source can also assign write to local topics";
+        let help = "Restart them, so that they get an ID of this cluster, and repeat the check after 5 minutes.";
+        check.each(Level::Error, what, older.map(|one| &one.partition.topic), help);
+    }
+    Ok(())
+}
+
+/// No request returns the range of a cluster, so its most recent producer stands for it. A source that was copied
+/// from this cluster has its IDs too, but no higher ones.
+fn share_a_range(own: &[Producer], theirs: &[Producer]) -> bool {
+    let latest = |all: &[Producer]| {
+        let in_range = all.iter().filter(|one| one.id.is_in_cluster_range());
+        in_range.max_by_key(|one| one.last_record_ms).map(|one| one.id.0)
+    };
+    let (Some(local), Some(source)) = (latest(own), latest(theirs)) else { return false };
+    let is_in_range = |id: i64| id >> RANGE_BITS == source >> RANGE_BITS;
+    is_in_range(local) && !own.iter().any(|one| is_in_range(one.id.0) && one.id.0 >= source)
+}
+
+/// The producers of the partitions that the login may read.
+async fn producers(client: &Client, topics: impl Iterator<Item = &Topic>) -> Result<Vec<Producer>> {
+    let partitions: Vec<_> = topics.flat_map(extent::partitions).map(|name| (name, ())).collect();
+    let mut producers = Vec::new();
+    for part in partitions.chunks(PARTITIONS_AT_ONCE) {
+        for (partition, states) in client.call_leaders(part.to_vec(), request_producers).await? {
+            producers.extend(states.unwrap_or_default().iter().map(|state| Producer {
+                id: ProducerId(state.producer_id),
+                last_record_ms: state.last_timestamp,
+                partition: partition.clone(),
+            }));
+        }
+    }
+    Ok(producers)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_is_shared_if_the_source_is_ahead_in_it() {
+        let in_order = |ids: &[i64]| -> Vec<Producer> {
+            let partition = PartitionName::new("orders", 0);
+            let producer = |(last_record_ms, id): (i64, &i64)| Producer {
+                id: ProducerId(*id),
+                last_record_ms,
+                partition: partition.clone(),
+            };
+            (0..).zip(ids).map(producer).collect()
+        };
+        let shared = |own: &[i64], theirs: &[i64]| share_a_range(&in_order(own), &in_order(theirs));
+        let (first, second) = (1 << 44, 1 << 45);
+        assert!(shared(&[first], &[first + 1]));
+        assert!(!shared(&[first], &[second]) && !shared(&[0], &[1]));
+        // The way back after a failover.
+        assert!(
+            !shared(&[first, first + 1], &[first + 1]) && !shared(&[first], &[first + 1, second])
+        );
+    }
+}

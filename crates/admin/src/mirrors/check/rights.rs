@@ -1,0 +1,226 @@
+//! Checks of ACLs, quotas and logins: those that the mirror copies, and those that it cannot copy.
+
+use chronik_mirror::is_write_fence;
+use chronik_security::{
+    Principal,
+    acl::{Acl, CLUSTER, Operation, PatternType, ResourceType},
+};
+use chronik_types::ErrorCode;
+
+use super::{Check, Connected, Level};
+use crate::{
+    Result,
+    acls::{self, Entry, Question, Resource},
+    quotas,
+    settings::{Setting, value},
+    units::plural,
+    users,
+};
+
+const SUPPORTED_MECHANISMS: [&str; 4] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
+/// Keys of brokers that grant rights or name users outside ACLs, each with the values that do not.
+const OUTSIDE_ACLS: [(&str, &[&str]); 6] = [
+    ("allow.everyone.if.no.acl.found", &["false"]),
+    (
+        "authorizer.class.name",
+        &[
+            "",
+            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "kafka.security.authorizer.AclAuthorizer",
+        ],
+    ),
+    (
+        "principal.builder.class",
+        &["org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"],
+    ),
+    ("sasl.kerberos.principal.to.local.rules", &["DEFAULT"]),
+    ("ssl.principal.mapping.rules", &["DEFAULT"]),
+    ("super.users", &[""]),
+];
+
+pub(super) async fn acls(check: &mut Check<'_>) -> Result<()> {
+    let listed = match acls::read(check.source).await {
+        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return Ok(()),
+        Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
+            let finding = "the login may not describe the cluster, so the source does not list its ACLs and all its groups";
+            check.error(finding, "Give the user of the mirror Describe on the cluster.");
+            return Ok(());
+        }
+        listed => listed?,
+    };
+    if !check.plan.copies_acls || listed.is_empty() {
+        return Ok(());
+    }
+    let (fences, copied): (Vec<_>, Vec<_>) = listed.into_iter().partition(is_write_fence);
+    check.ok(format!("{} can be read", plural(copied.len(), "ACL")));
+    let help = "They stop the producers of the source for the cutover. Add them after it if they are permanent.";
+    let fences = fences.iter().map(|acl| Entry::from(acl).text());
+    check.each(Level::Warning, "ACLs that deny all writes are not copied", fences, help);
+    let Some(local) = check.plan.local else { return Ok(()) };
+    match lockout(local, &copied).await {
+        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => check.warning(
+            "the source has ACLs, but this cluster has no authorizer and allows everything",
+            "Set authorizer.class.name on all nodes, or pass --no-acls.",
+        ),
+        Err(error) => return Err(error),
+        Ok(Some(finding)) => check.warning(
+            finding,
+            "Add the administrator to super.users of this cluster first, or pass --no-acls.",
+        ),
+        Ok(None) => {}
+    }
+    Ok(())
+}
+
+/// The finding if the user of the local login cannot alter the cluster with the copied entries.
+async fn lockout(local: Connected<'_>, copied: &[Acl]) -> Result<Option<String>> {
+    acls::read(local.client).await?;
+    let login = local.options.to_source();
+    let user = match &*login.mechanism {
+        "" if login.keys.is_empty() => Principal::anonymous().name().to_owned(),
+        // The brokers derive the name from a certificate or a token.
+        "" | "OAUTHBEARER" => {
+            let has_entry = copied.iter().any(|acl| acl.resource_type == ResourceType::Cluster);
+            let finding =
+                "the copied ACLs for the cluster can take the right to alter it from your login";
+            return Ok(has_entry.then(|| finding.to_owned()));
+        }
+        _ => login.user.to_string(),
+    };
+    let cluster = Resource {
+        resource_type: ResourceType::Cluster,
+        pattern: PatternType::Literal,
+        name: CLUSTER.to_owned(),
+    };
+    let Ok(question) = Question::new(&user, Operation::Alter, cluster, None) else {
+        return Ok(None);
+    };
+    let decision = acls::explain_with(local.client, &question, copied).await?;
+    let finding = format!(
+        "with the copied ACLs, User:{user} may not alter this cluster or the mirror: {}",
+        decision.reason
+    );
+    Ok((!decision.allowed).then_some(finding))
+}
+
+pub(super) async fn quotas(check: &mut Check<'_>) -> Result<()> {
+    if !check.plan.copies_acls {
+        return Ok(());
+    }
+    match quotas::read(check.source).await {
+        Ok(quotas) if quotas.is_empty() => {}
+        Ok(quotas) => check.ok(format!("{} can be read", plural(quotas.len(), "quota"))),
+        Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => check.error(
+            "the login may not list the quotas",
+            "Give the user of the mirror DescribeConfigs on the cluster, or pass --no-acls.",
+        ),
+        Err(error) => return Err(error),
+    }
+    Ok(())
+}
+
+pub(super) async fn logins(check: &mut Check<'_>) -> Result<()> {
+    if check.plan.source.options.to_source().mechanism == "OAUTHBEARER" {
+        let help = "Use SCRAM or a certificate, or pass each new token with `chronik mirror alter --from`.";
+        check.warning("the mirror cannot renew the token of its login", help);
+    }
+    let (mut own_users, mut own_settings) = (users::Users::new(), Vec::new());
+    if let Some(local) = check.local {
+        own_users = users::read(local.client).await.unwrap_or_default();
+        own_settings = acls::broker_settings(local.client).await?;
+    }
+    // Hosted clusters manage their users elsewhere.
+    let users = users::read(check.source).await.unwrap_or_default();
+    let missing = users.keys().filter(|user| !own_users.contains_key(*user));
+    let help = "Create them with `chronik user create` before their clients move.";
+    check.each(Level::Warning, "the passwords of SCRAM users cannot be copied", missing, help);
+
+    let settings = acls::broker_settings(check.source).await?;
+    if settings.is_empty() {
+        check.warning(
+            "the settings of the brokers cannot be read, so logins and rights outside ACLs are not checked",
+            "Give the user of the mirror DescribeConfigs on the cluster. Roles of MSK IAM or Confluent must become ACLs.",
+        );
+    }
+    let help = "Move these clients to SCRAM, OAUTHBEARER or certificates first.";
+    check.each(
+        Level::Warning,
+        "the source accepts logins that Chronik does not support",
+        unsupported_logins(&settings),
+        help,
+    );
+    let help = "They are not copied. Configure the same on the nodes, or replace them by ACLs.";
+    check.each(
+        Level::Warning,
+        "broker settings of the source decide on rights",
+        outside_acls(&settings, &own_settings),
+        help,
+    );
+    Ok(())
+}
+
+/// The settings with this key that an operator has set, also those of single listeners. Secrets have no value.
+fn configured<'s>(settings: &'s [Setting], key: &'s str) -> impl Iterator<Item = &'s Setting> {
+    settings.iter().filter(move |one| one.source != "default" && one.key.ends_with(key))
+}
+
+fn unsupported_logins(settings: &[Setting]) -> Vec<&str> {
+    let lists =
+        configured(settings, "sasl.enabled.mechanisms").filter_map(|one| one.value.as_deref());
+    let mechanisms = lists.flat_map(|list| list.split(',')).map(str::trim);
+    let unsupported =
+        mechanisms.filter(|name| !name.is_empty() && !SUPPORTED_MECHANISMS.contains(name));
+    let keys = ["delegation.token.secret.key", "delegation.token.master.key"];
+    let tokens = keys.iter().flat_map(|key| configured(settings, key)).map(|_| "delegation tokens");
+    unsupported.chain(tokens).collect()
+}
+
+fn outside_acls<'s>(source: &'s [Setting], local: &[Setting]) -> Vec<&'s str> {
+    let deciding = OUTSIDE_ACLS.iter().flat_map(|(key, usual)| {
+        configured(source, key).filter(|one| {
+            one.value
+                .as_deref()
+                .is_none_or(|text| !usual.contains(&text) && value(local, &one.key) != Some(text))
+        })
+    });
+    deciding.map(|one| one.key.as_str()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn setting(key: &str, value: Option<&str>, source: &'static str) -> Setting {
+        let (key, value) = (key.to_owned(), value.map(str::to_owned));
+        Setting { key, value, default: None, source, read_only: true, documentation: None }
+    }
+
+    #[test]
+    fn only_configured_logins_count() {
+        let settings = [
+            setting("sasl.enabled.mechanisms", Some("GSSAPI"), "default"),
+            setting(
+                "listener.name.iam.sasl.enabled.mechanisms",
+                Some("PLAIN, AWS_MSK_IAM"),
+                "broker",
+            ),
+            setting("delegation.token.secret.key", None, "server.properties"),
+        ];
+        assert_eq!(unsupported_logins(&settings), ["AWS_MSK_IAM", "delegation tokens"]);
+    }
+
+    #[test]
+    fn rights_outside_acls_count_unless_this_cluster_has_the_same() {
+        let source = [
+            setting("allow.everyone.if.no.acl.found", Some("true"), "server.properties"),
+            setting(
+                "authorizer.class.name",
+                Some("kafka.security.authorizer.AclAuthorizer"),
+                "server.properties",
+            ),
+            setting("super.users", None, "server.properties"),
+        ];
+        assert_eq!(outside_acls(&source, &[]), ["allow.everyone.if.no.acl.found", "super.users"]);
+        assert_eq!(outside_acls(&source, &source), ["super.users"]);
+    }
+}

@@ -1,0 +1,313 @@
+//! The state of a mirror, with the totals of its topics.
+
+use chronik_mirror::CauseKind;
+use chronik_protocol::messages::{
+    DescribedMirror, DescribedMirrorPartition, DescribedMirrorTopic, MirrorCause,
+};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+/// The state of a mirror or of one of its topics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum State {
+    /// Receives the records of the source, and rejects writes.
+    Copying,
+    /// Sends no requests to the source. Only a whole mirror has this state.
+    Paused,
+    /// The cutover has begun.
+    Stopping,
+    /// Accepts writes.
+    Promoted,
+}
+
+impl State {
+    /// The name in JSON.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Copying => "copying",
+            Self::Paused => "paused",
+            Self::Stopping => "stopping",
+            Self::Promoted => "promoted",
+        }
+    }
+}
+
+/// The reason why a copy has stopped or a promotion waits. Its texts can come from the source.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "MirrorCause"))]
+#[schema(as = MirrorCause)]
+pub struct Cause {
+    /// Such as `source_unreachable` or `lag`.
+    pub kind: String,
+    /// The topic, unless the cause concerns the whole mirror.
+    pub topic: Option<String>,
+    /// The partition, unless the cause concerns the whole topic.
+    pub partition: Option<i32>,
+    /// A sentence with the details.
+    pub text: String,
+    /// What to do.
+    pub remedy: String,
+}
+
+impl Cause {
+    pub(super) fn new(cause: &MirrorCause<'_>) -> Self {
+        Self {
+            kind: cause.kind.to_string(),
+            topic: Some(cause.topic.to_string()).filter(|topic| !topic.is_empty()),
+            partition: Some(cause.partition).filter(|partition| *partition >= 0),
+            text: cause.text.to_string(),
+            remedy: cause.remedy.to_string(),
+        }
+    }
+
+    /// Whether it needs an operator. The copy continues after skipped records.
+    #[must_use]
+    pub fn is_fault(&self) -> bool {
+        self.kind != CauseKind::Skipped.name()
+    }
+}
+
+/// A mirror, without its credentials.
+#[derive(Clone, Debug, Serialize)]
+pub struct Mirror {
+    /// The name.
+    pub mirror: String,
+    /// The state of the topic that is least advanced.
+    pub state: State,
+    /// The addresses of the source.
+    pub bootstrap: Vec<String>,
+    /// The cluster ID of the source.
+    pub source_cluster_id: String,
+    /// Whether the connections are encrypted.
+    pub uses_tls: bool,
+    /// The SASL mechanism of the login.
+    pub mechanism: Option<String>,
+    /// Regular expressions for the topics to copy; all topics if there is none.
+    pub include: Vec<String>,
+    /// Regular expressions for the topics to leave out.
+    pub exclude: Vec<String>,
+    /// The limit of the copy.
+    pub max_bytes_per_second: Option<i64>,
+    /// Whether ACLs and quotas are copied.
+    pub copies_acls: bool,
+    /// Whether the whole mirror was cut over. It then copies no new topics, ACLs or quotas.
+    pub has_ended: bool,
+    /// The time of the creation.
+    pub created_ms: i64,
+    /// The current rate of the copy.
+    pub bytes_per_second: i64,
+    /// The time until there is no lag; `None` while the lag does not decrease.
+    pub remaining_ms: Option<i64>,
+    /// The number of ACLs that follow the source.
+    pub copied_acls: i32,
+    /// The same for quotas.
+    pub copied_quotas: i32,
+    /// Of the topics that are not promoted; of all topics after the cutover.
+    #[serde(flatten)]
+    pub totals: Totals,
+    /// Why parts of the copy have stopped.
+    pub causes: Vec<Cause>,
+    /// The topics, ordered by name.
+    pub topics: Vec<MirroredTopic>,
+}
+
+/// A topic of a mirror.
+#[derive(Clone, Debug, Serialize)]
+pub struct MirroredTopic {
+    /// The name.
+    pub topic: String,
+    /// The state.
+    pub state: State,
+    /// Whether the cutover was made without the source.
+    pub is_failover: bool,
+    /// The committed offsets that were beyond the end of the copy at the cutover.
+    pub lowered_offsets: i32,
+    /// The sums of its partitions.
+    #[serde(flatten)]
+    pub totals: Totals,
+    /// The partitions, ordered by index.
+    pub partitions: Vec<MirroredPartition>,
+}
+
+/// A partition of a mirror. Unknown values are `None`.
+#[derive(Clone, Copy, Debug, Default, Serialize)]
+pub struct MirroredPartition {
+    /// The index.
+    pub partition: i32,
+    /// The local log start offset.
+    pub start: Option<i64>,
+    /// The end of the copied records.
+    pub end: Option<i64>,
+    /// The last known end of the source.
+    pub source_end: Option<i64>,
+    /// The time since the copy was last complete.
+    pub lag_ms: Option<i64>,
+    /// The offset of the first record that is written after the cutover.
+    pub final_offset: Option<i64>,
+    /// The transactions that were open at the cutover.
+    pub aborted_transactions: i32,
+}
+
+impl MirroredPartition {
+    /// The offsets that only the source has.
+    #[must_use]
+    pub fn lag(&self) -> Option<i64> {
+        Some(self.source_end?.saturating_sub(self.end?).max(0))
+    }
+}
+
+/// The sums of partitions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
+pub struct Totals {
+    /// The offsets that only the source has; `None` if no partition reports them.
+    pub lag: Option<i64>,
+    /// The longest time since the copy of a partition was last complete.
+    pub lag_ms: Option<i64>,
+    /// The partitions whose lag is unknown.
+    pub unknown_partitions: usize,
+    /// The share of the offsets that are copied; `None` while a lag is unknown.
+    pub copied_percent: Option<f64>,
+    /// The transactions that were open at the cutover.
+    pub aborted_transactions: i64,
+}
+
+impl Totals {
+    /// The sums of these partitions.
+    pub fn of<'p>(partitions: impl IntoIterator<Item = &'p MirroredPartition>) -> Self {
+        let (mut totals, mut copied) = (Self::default(), 0.0);
+        for partition in partitions {
+            match partition.lag() {
+                Some(lag) => totals.lag = Some(lag.saturating_add(totals.lag.unwrap_or(0))),
+                None => totals.unknown_partitions += 1,
+            }
+            totals.lag_ms = totals.lag_ms.max(partition.lag_ms);
+            totals.aborted_transactions += i64::from(partition.aborted_transactions);
+            copied += (partition.end.unwrap_or(0) - partition.start.unwrap_or(0)).max(0) as f64;
+        }
+        let percent = |lag| if lag == 0 { 100.0 } else { 100.0 * copied / (copied + lag as f64) };
+        totals.copied_percent = totals.lag.filter(|_| totals.unknown_partitions == 0).map(percent);
+        totals
+    }
+}
+
+fn known(number: i64) -> Option<i64> {
+    (number >= 0).then_some(number)
+}
+
+impl Mirror {
+    pub(super) fn new(mirror: &DescribedMirror<'_>) -> Self {
+        let texts = |texts: &[_]| texts.iter().map(ToString::to_string).collect();
+        let mut topics: Vec<_> = mirror.topics.iter().map(MirroredTopic::new).collect();
+        topics.sort_by(|a, b| a.topic.cmp(&b.topic));
+        // Until it has ended, a mirror waits for new topics.
+        let least = topics.iter().map(|topic| topic.state).min().filter(|_| mirror.has_ended);
+        let state = match least {
+            None if mirror.has_ended => State::Promoted,
+            None | Some(State::Copying) if mirror.is_paused => State::Paused,
+            least => least.unwrap_or(State::Copying),
+        };
+        let is_open = |topic: &&MirroredTopic| topic.state != State::Promoted;
+        let has_open = topics.iter().any(|topic| is_open(&topic));
+        let counted = topics.iter().filter(|topic| !has_open || is_open(topic));
+        Self {
+            mirror: mirror.name.to_string(),
+            state,
+            bootstrap: texts(&mirror.bootstrap),
+            source_cluster_id: mirror.source_cluster_id.to_string(),
+            uses_tls: mirror.uses_tls,
+            mechanism: Some(mirror.mechanism.to_string()).filter(|name| !name.is_empty()),
+            include: texts(&mirror.include),
+            exclude: texts(&mirror.exclude),
+            max_bytes_per_second: Some(mirror.max_bytes_per_second).filter(|rate| *rate > 0),
+            copies_acls: mirror.copies_acls,
+            has_ended: mirror.has_ended,
+            created_ms: mirror.created_ms,
+            bytes_per_second: mirror.bytes_per_second,
+            remaining_ms: known(mirror.remaining_ms),
+            copied_acls: mirror.copied_acls,
+            copied_quotas: mirror.copied_quotas,
+            totals: Totals::of(counted.flat_map(|topic| &topic.partitions)),
+            causes: mirror.causes.iter().map(Cause::new).collect(),
+            topics,
+        }
+    }
+
+    /// Whether the mirror has this topic, and has not promoted it.
+    #[must_use]
+    pub fn writes(&self, topic: &str) -> bool {
+        self.topic(topic).is_some_and(|topic| topic.state != State::Promoted)
+    }
+
+    /// The topic with this name.
+    #[must_use]
+    pub fn topic(&self, name: &str) -> Option<&MirroredTopic> {
+        self.topics.get(self.topics.binary_search_by(|one| one.topic.as_str().cmp(name)).ok()?)
+    }
+}
+
+impl MirroredTopic {
+    fn new(topic: &DescribedMirrorTopic<'_>) -> Self {
+        let partition = |one: &DescribedMirrorPartition| MirroredPartition {
+            partition: one.index,
+            start: known(one.start),
+            end: known(one.end),
+            source_end: known(one.source_end),
+            lag_ms: known(one.lag_ms),
+            final_offset: known(one.final_offset),
+            aborted_transactions: one.aborted_transactions,
+        };
+        let partitions: Vec<_> = topic.partitions.iter().map(partition).collect();
+        Self {
+            topic: topic.name.to_string(),
+            state: match &*topic.state {
+                "promoted" => State::Promoted,
+                "stopping" => State::Stopping,
+                _ => State::Copying,
+            },
+            is_failover: topic.is_failover,
+            lowered_offsets: topic.lowered_offsets,
+            totals: Totals::of(&partitions),
+            partitions,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn mirror(has_ended: bool, topics: &[(&'static str, i64, i64)]) -> Mirror {
+        let topic = |&(state, end, source_end): &(&'static str, i64, i64)| DescribedMirrorTopic {
+            state: state.into(),
+            partitions: vec![DescribedMirrorPartition {
+                start: 10,
+                end,
+                source_end,
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let topics = topics.iter().map(topic).collect();
+        Mirror::new(&DescribedMirror { has_ended, topics, ..Default::default() })
+    }
+
+    #[test]
+    fn an_unknown_lag_is_not_zero() {
+        let half = mirror(false, &[("copying", 20, 30), ("promoted", 50, 90)]).totals;
+        assert_eq!((half.lag, half.copied_percent), (Some(10), Some(50.0)));
+        let partly = mirror(false, &[("copying", 20, 20), ("copying", 20, -1)]).totals;
+        assert_eq!((partly.unknown_partitions, partly.copied_percent), (1, None));
+        assert_eq!(mirror(false, &[("copying", 20, -1)]).totals.lag, None);
+    }
+
+    #[test]
+    fn a_mirror_is_promoted_when_it_has_ended_with_all_topics() {
+        let (promoted, stopping) = (("promoted", 10, 10), ("stopping", 10, 10));
+        assert_eq!(mirror(false, &[promoted]).state, State::Copying);
+        assert_eq!(mirror(true, &[promoted, stopping]).state, State::Stopping);
+        assert_eq!(mirror(true, &[promoted]).state, State::Promoted);
+        assert_eq!(mirror(true, &[]).state, State::Promoted);
+    }
+}

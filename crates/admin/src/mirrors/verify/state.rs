@@ -1,0 +1,234 @@
+//! Comparison of the state that a mirror copies periodically: topics, settings, group offsets, ACLs and quotas.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    time::Duration,
+};
+
+use chronik_client::{Client, GroupType, PartitionName, Topics};
+use chronik_mirror::{COPIED_KEYS, is_valid_setting, is_write_fence};
+use chronik_security::quota::Quota;
+use chronik_types::ErrorCode;
+
+use super::{Side, Verification};
+use crate::{
+    Result,
+    acls::{self, Entry},
+    mirrors::{Mirror, Selection, State},
+    quotas,
+    settings::{self, Target},
+};
+
+/// Two intervals of the copy, and time for its requests.
+const COPY_TIME: Duration = Duration::from_secs(25);
+const INTERVAL: Duration = Duration::from_secs(1);
+const NAMES_PER_REQUEST: usize = 200;
+
+/// What is compared.
+pub(super) struct Scope<'s> {
+    pub mirror: &'s Mirror,
+    /// The topics that still follow the source.
+    pub topics: BTreeSet<&'s str>,
+    /// Whether also new topics, ACLs and quotas follow.
+    pub is_whole: bool,
+}
+
+/// Something that has a value in a cluster, in the order of the comparison.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Item {
+    Partitions { topic: String },
+    Setting { topic: String, key: String },
+    Offset { group: String, partition: PartitionName },
+    Acl(String),
+    Quota { entity: String, key: String },
+}
+
+impl fmt::Display for Item {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Partitions { topic } => write!(f, "the number of partitions of topic {topic}"),
+            Self::Setting { topic, key } => write!(f, "{key} of topic {topic}"),
+            Self::Offset { group, partition } => {
+                write!(f, "the offset of group {group} in {partition}")
+            }
+            Self::Acl(text) => write!(f, "the ACL `{text}`"),
+            Self::Quota { entity, key } => write!(f, "the quota {key} of {entity}"),
+        }
+    }
+}
+
+type Values = BTreeMap<Item, String>;
+
+/// Items that only this cluster has are its own, and no difference.
+pub(super) async fn compare(
+    source: Side<'_>,
+    local: Side<'_>,
+    scope: &Scope<'_>,
+    result: &mut Verification,
+) -> Result<()> {
+    let read =
+        async |side: Side<'_>| values(side.client, scope).await.map_err(|error| side.locate(error));
+    let (mut different, first) = (read(source).await?, read(local).await?);
+    let count = |is_kind: fn(&Item) -> bool| different.keys().filter(|item| is_kind(item)).count();
+    result.settings = count(|item| matches!(item, Item::Setting { .. }));
+    result.group_offsets = count(|item| matches!(item, Item::Offset { .. }));
+    result.acls = count(|item| matches!(item, Item::Acl(_)));
+    result.quotas = count(|item| matches!(item, Item::Quota { .. }));
+    different.retain(|item, theirs| first.get(item) != Some(theirs));
+
+    let mut moved = BTreeSet::new();
+    different.retain(|item, theirs| {
+        let number = |text: &String| text.parse::<i64>().ok();
+        let Item::Offset { group, .. } = item else { return true };
+        let is_ahead = first.get(item).and_then(number) > number(theirs);
+        moved.extend(is_ahead.then(|| group.clone()));
+        !is_ahead
+    });
+    result.moved_groups = moved.into_iter().collect();
+
+    let clock = &local.client.env().clock;
+    let (begin, is_paused) = (clock.monotonic(), scope.mirror.state == State::Paused);
+    while !different.is_empty() && !is_paused && clock.monotonic().since(begin) < COPY_TIME {
+        tokio::time::sleep(INTERVAL).await;
+        keep_lasting(&mut different, &first, &read(source).await?, &read(local).await?);
+    }
+    result.difference = different.first_key_value().map(|(item, theirs)| {
+        format!(
+            "{item} is {theirs} in the source, and {} here",
+            first.get(item).map_or("missing", String::as_str)
+        )
+    });
+    Ok(())
+}
+
+/// A value that changes all the time is never equal in both clusters. It follows if the local one has changed.
+fn keep_lasting(different: &mut Values, first: &Values, theirs: &Values, own: &Values) {
+    different.retain(|item, _| {
+        theirs.contains_key(item)
+            && own.get(item) != theirs.get(item)
+            && own.get(item) == first.get(item)
+    });
+}
+
+async fn values(client: &Client, scope: &Scope<'_>) -> Result<Values> {
+    let (mirror, mut values) = (scope.mirror, Values::new());
+    let selection =
+        Selection::new(&mirror.include, &mirror.exclude).ok().filter(|_| scope.is_whole);
+    let mut existing = Vec::new();
+    for topic in client.metadata(Topics::All).await?.topics {
+        let is_selected =
+            selection.as_ref().is_some_and(|selection| selection.contains(&topic.name));
+        let is_copied = scope.topics.contains(&*topic.name);
+        if is_copied || (is_selected && !topic.is_internal && mirror.topic(&topic.name).is_none()) {
+            values.insert(
+                Item::Partitions { topic: topic.name.to_string() },
+                topic.partitions.len().to_string(),
+            );
+        }
+        existing.extend(is_copied.then(|| topic.name.to_string()));
+    }
+    add_settings(client, &existing, &mut values).await?;
+    if !existing.is_empty() {
+        add_offsets(client, &scope.topics, &mut values).await?;
+    }
+    if scope.is_whole && mirror.copies_acls {
+        add_rights(client, &mut values).await?;
+    }
+    Ok(values)
+}
+
+async fn add_settings(client: &Client, topics: &[String], values: &mut Values) -> Result<()> {
+    for part in topics.chunks(NAMES_PER_REQUEST) {
+        let targets: Vec<_> = part.iter().cloned().map(Target::Topic).collect();
+        for (topic, settings) in
+            part.iter().zip(settings::describe(client, &targets, Some(COPIED_KEYS)).await?)
+        {
+            for setting in settings
+                .map_err(|rejection| rejection.about(format!("settings of topic {topic}")))?
+            {
+                if let Some(value) =
+                    setting.value.filter(|value| is_valid_setting(&setting.key, value))
+                {
+                    values.insert(
+                        Item::Setting { topic: topic.clone(), key: setting.key },
+                        normalized(&value),
+                    );
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+/// One spelling of a number or a list.
+fn normalized(value: &str) -> String {
+    if let (true, Ok(ratio)) = (value.contains('.'), value.trim().parse::<f64>()) {
+        return ratio.to_string();
+    }
+    Vec::from_iter(value.split(',').map(str::trim).collect::<BTreeSet<_>>()).join(",")
+}
+
+async fn add_offsets(client: &Client, topics: &BTreeSet<&str>, values: &mut Values) -> Result<()> {
+    let groups =
+        client.list_groups().await?.into_iter().filter(|group| group.kind != GroupType::Share);
+    for part in groups.map(|group| group.id).collect::<Vec<_>>().chunks(NAMES_PER_REQUEST) {
+        for (group, offsets) in client.stable_offsets(part).await? {
+            let offsets = match offsets {
+                Err(rejection) if rejection.code == ErrorCode::GroupIdNotFound => continue,
+                other => other.map_err(|rejection| rejection.about(format!("group {group}")))?,
+            };
+            for (partition, committed) in offsets {
+                if let Some(committed) = committed.filter(|_| topics.contains(&*partition.topic)) {
+                    values.insert(
+                        Item::Offset { group: group.clone(), partition },
+                        committed.offset.to_string(),
+                    );
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn add_rights(client: &Client, values: &mut Values) -> Result<()> {
+    let acls = match acls::read(client).await {
+        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Vec::new(),
+        other => other?,
+    };
+    let copied = acls.iter().filter(|acl| !is_write_fence(acl));
+    values.extend(copied.map(|acl| (Item::Acl(Entry::from(acl).text()), "present".to_owned())));
+    let known =
+        quotas::read(client).await?.into_iter().filter(|one| Quota::from_key(&one.key).is_some());
+    values.extend(
+        known.map(|one| (Item::Quota { entity: one.entity, key: one.key }, one.value.to_string())),
+    );
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_value_that_does_not_follow_is_a_difference() {
+        let lasts = |theirs: Option<&str>, own: &str| {
+            let with = |value: Option<&str>| {
+                Values::from_iter(value.map(|value| (Item::Acl(String::new()), value.to_owned())))
+            };
+            let mut different = with(Some("5"));
+            keep_lasting(&mut different, &with(Some("1")), &with(theirs), &with(Some(own)));
+            !different.is_empty()
+        };
+        assert!(lasts(Some("5"), "1") && lasts(Some("9"), "1"));
+        assert!(!lasts(Some("9"), "6") && !lasts(Some("1"), "1") && !lasts(None, "1"));
+    }
+
+    #[test]
+    fn spellings_of_a_setting_are_equal() {
+        assert_eq!(
+            ["0.50", "delete, compact", "-1"].map(normalized),
+            ["0.5", "compact,delete", "-1"]
+        );
+    }
+}

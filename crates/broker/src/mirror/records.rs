@@ -1,0 +1,261 @@
+//! Copy of records: finds the partitions that this broker leads and their leaders in the source, distributes them to
+//! fetchers, and reports to the controller.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_client::{LeaderEpochs, Metadata, Topics};
+use chronik_controller::{MirrorChange, PartitionFact, PartitionReport};
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::Halt;
+use chronik_mirror::{Cause, CauseKind};
+use chronik_types::{HostPort, Monotonic, TopicPartition};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::Context;
+use super::fetcher::{Assigned, Fetcher, Shared};
+use super::led_copy::{LedCopy, local_error};
+use super::source::{cause, original};
+use super::state::Task;
+use crate::partition::mirrored::is_copying;
+
+/// The connections to one broker of the source. Its send buffer (`socket.send.buffer.bytes`, 100 KB by default) limits
+/// the bytes of a connection for each round trip.
+const CONNECTIONS_MAX: usize = 8;
+/// The minimum time between two rounds.
+const PAUSE: Duration = Duration::from_millis(50);
+/// The maximum time between two rounds.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The minimum age of the metadata of the source at which an error renews it.
+const METADATA_AGE_MIN: Duration = Duration::from_millis(200);
+const METADATA_AGE_MAX: Duration = Duration::from_secs(5);
+/// The maximum interval of the reports from which the next leader knows for how long it has been behind.
+const CAUGHT_UP_INTERVAL: Duration = Duration::from_secs(600);
+
+/// The partitions of a running fetcher, and its task.
+type Fetchers = BTreeMap<(HostPort, usize), (watch::Sender<Arc<[Assigned]>>, JoinSet<()>)>;
+type SourceMetadata = Option<Arc<(Metadata, LeaderEpochs)>>;
+
+pub(super) async fn run(ctx: Arc<Context>) {
+    let shared = Arc::new(Shared::default());
+    let (metadata, receiver) = watch::channel(None);
+    let follow = async {
+        if !ctx.definition.is_paused {
+            follow_source(&ctx, &shared, metadata).await;
+        }
+    };
+    let report = async {
+        loop {
+            let _ = tokio::time::timeout(INTERVAL, shared.has_report.notified()).await;
+            report(&ctx).await;
+            tokio::time::sleep(PAUSE).await;
+        }
+    };
+    futures_util::future::join3(follow, distribute(&ctx, &shared, receiver), report).await;
+}
+
+/// Keeps the metadata of the source current.
+async fn follow_source(ctx: &Context, shared: &Shared, metadata: watch::Sender<SourceMetadata>) {
+    loop {
+        let topics: BTreeSet<_> =
+            ctx.state.copies().iter().map(|copy| Arc::clone(&copy.partition.topic)).collect();
+        let names: Vec<&str> = topics.iter().map(|name| &**name).collect();
+        let request = async {
+            ctx.source
+                .client()
+                .await?
+                .metadata_with_epochs(Topics::Named(&names))
+                .await
+                .map_err(cause)
+        };
+        let found = if names.is_empty() { Ok(Default::default()) } else { request.await };
+        let pause = if found.is_ok() { METADATA_AGE_MIN } else { INTERVAL };
+        ctx.state.set_causes(Task::Records, Vec::from_iter(found.as_ref().err().cloned()));
+        if let Ok(found) = found {
+            metadata.send_replace(Some(Arc::new(found)));
+        }
+        tokio::time::sleep(pause).await;
+        let _ = tokio::time::timeout(METADATA_AGE_MAX, shared.needs_metadata.notified()).await;
+    }
+}
+
+async fn distribute(
+    ctx: &Arc<Context>,
+    shared: &Arc<Shared>,
+    mut metadata: watch::Receiver<SourceMetadata>,
+) {
+    let (mut fetchers, mut committed) = (Fetchers::new(), ctx.broker.committed.clone());
+    let mut sampled = Monotonic::default();
+    loop {
+        let image = committed.borrow_and_update().image.clone();
+        if open_partitions(ctx, &image).await {
+            shared.needs_metadata.notify_one();
+        }
+        let source = metadata.borrow_and_update().clone();
+        if let Some(source) = source {
+            assign(ctx, shared, &image, &source, &mut fetchers);
+        }
+        let now = ctx.broker.env.clock.monotonic();
+        if now.since(sampled) >= INTERVAL / 2 {
+            let totals = ctx.state.totals(now);
+            ctx.state.catch_up.lock().sample(now, totals.lag_records, totals.copied_bytes);
+            sampled = now;
+        }
+        tokio::time::sleep(PAUSE).await;
+        tokio::select! {
+            biased;
+            Ok(()) = committed.changed() => {}
+            Ok(()) = metadata.changed() => {}
+            () = tokio::time::sleep(INTERVAL) => {}
+        }
+    }
+}
+
+/// Makes the copies of this broker those of the image. Returns whether one is new.
+async fn open_partitions(ctx: &Arc<Context>, image: &MetadataImage) -> bool {
+    let (ctx, image) = (Arc::clone(ctx), image.clone());
+    chronik_env::blocking(move || {
+        let (broker, state) = (&ctx.broker, &ctx.state);
+        let mut old = state.copies.lock().clone();
+        let (mut copies, mut has_new, mut causes) = (BTreeMap::new(), false, Vec::new());
+        let topics = image.mirrored_topics(ctx.name()).filter(|_| broker.is_registered(&image));
+        for (topic, mirror) in topics.filter(|(_, mirror)| is_copying(mirror.record.state())) {
+            let led =
+                topic.partitions.iter().filter(|(_, one)| one.leader == broker.options.node_id);
+            for tp in led.map(|(partition, _)| TopicPartition { topic_id: topic.id, partition }) {
+                if let Some(copy) = old.remove(&tp).filter(|copy| !copy.partition.has_ended()) {
+                    copies.insert(tp, copy);
+                    continue;
+                }
+                match broker.partitions.by_id(tp) {
+                    Ok(partition) => {
+                        copies.insert(tp, Arc::new(LedCopy::new(broker, partition, mirror)));
+                        has_new = true;
+                    }
+                    // Without a message, the partition has not processed the image yet.
+                    Err(error) => causes.extend(
+                        error
+                            .message
+                            .map(|text| local_error(text).of_partition(&topic.name, tp.partition)),
+                    ),
+                }
+            }
+        }
+        let ends = old.iter().filter_map(|(tp, copy)| Some((*tp, copy.state.lock().source_end()?)));
+        let ends: Vec<_> = ends.collect();
+        let mut last_ends = state.last_source_ends.lock();
+        last_ends.extend(ends);
+        last_ends.retain(|tp, _| {
+            image.topic(tp.topic_id).is_some_and(|topic| topic.written_by().is_some())
+        });
+        drop(last_ends);
+        *state.copies.lock() = copies;
+        state.set_causes(Task::Logs, causes);
+        has_new
+    })
+    .await
+}
+
+/// Passes each partition to a fetcher of its leader in the source.
+fn assign(
+    ctx: &Arc<Context>,
+    shared: &Arc<Shared>,
+    image: &MetadataImage,
+    (metadata, epochs): &(Metadata, LeaderEpochs),
+    fetchers: &mut Fetchers,
+) {
+    let now = ctx.broker.env.clock.monotonic();
+    let mut by_leader: BTreeMap<&HostPort, Vec<Assigned>> = BTreeMap::new();
+    for copy in ctx.state.copies() {
+        // The last request did not name a new topic.
+        let topic =
+            image.topic(copy.tp().topic_id).filter(|topic| metadata.topic(&topic.name).is_some());
+        let Some(topic) = topic else { continue };
+        let leader = original(metadata, topic).and_then(|found| {
+            let partition = usize::try_from(copy.tp().partition)
+                .ok()
+                .and_then(|index| found.partitions.get(index));
+            let leader = partition.and_then(|partition| metadata.broker(partition.leader?));
+            leader.ok_or_else(|| -> Cause {
+                CauseKind::SourcePartition.because("The partition has no leader in the source.")
+            })
+        });
+        match leader {
+            Ok(leader) => {
+                let epoch = epochs.of(&topic.name, copy.tp().partition);
+                copy.state.lock().follow(epoch);
+                by_leader.entry(&leader.address).or_default().push(Assigned { copy, epoch });
+            }
+            Err(cause) => {
+                if cause.kind.is_transient() {
+                    shared.needs_metadata.notify_one();
+                }
+                copy.stop(now, cause);
+            }
+        }
+    }
+    let mut old = std::mem::take(fetchers);
+    for (address, assigned) in by_leader {
+        for lane in 0..CONNECTIONS_MAX.min(assigned.len()) {
+            let own: Arc<[Assigned]> =
+                assigned.iter().skip(lane).step_by(CONNECTIONS_MAX).cloned().collect();
+            let key = (address.clone(), lane);
+            let (sender, task) = old.remove(&key).unwrap_or_else(|| {
+                let ((sender, receiver), mut task) =
+                    (watch::channel(Arc::clone(&own)), JoinSet::new());
+                task.spawn(
+                    Fetcher::new(Arc::clone(ctx), Arc::clone(shared), address.clone())
+                        .run(receiver),
+                );
+                (sender, task)
+            });
+            sender.send_replace(own);
+            fetchers.insert(key, (sender, task));
+        }
+    }
+}
+
+/// Sends what the image does not have yet. After a failure, the next round repeats it.
+async fn report(ctx: &Context) {
+    let (image, clock) = (ctx.image(), &ctx.broker.env.clock);
+    let mut reports = Vec::new();
+    for copy in ctx.state.copies() {
+        let (tp, local) = (copy.tp(), copy.observe(clock.monotonic()));
+        let Some(mirror) = image.topic(tp.topic_id).and_then(|topic| topic.mirror.as_ref()) else {
+            continue;
+        };
+        let mut add =
+            |fact| reports.push(PartitionReport { tp, leader_epoch: local.leader_epoch, fact });
+        if let Some(epoch) = copy.raise_above.lock().filter(|epoch| *epoch >= local.leader_epoch) {
+            add(PartitionFact::SourceEpoch(epoch));
+        }
+        let state = copy.state.lock();
+        if let Some(Cause { kind, text, .. }) = state.final_cause() {
+            if mirror.halt(tp.partition).is_none() {
+                tracing::error!(
+                    mirror = ctx.name(),
+                    topic = &*copy.partition.topic,
+                    partition = tp.partition,
+                    "{text}"
+                );
+                add(PartitionFact::Halted(Halt {
+                    kind: kind.name().to_owned(),
+                    text: text.clone(),
+                }));
+            }
+        } else if let Some(retention) = local.delete_retention {
+            let millis = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
+            let caught_up_ms =
+                clock.wall().0.saturating_sub(millis(state.behind_for(clock.monotonic())));
+            let known = mirror.partitions.get(&tp.partition).map_or(0, |known| known.caught_up_ms);
+            let interval = (retention / 4).clamp(INTERVAL, CAUGHT_UP_INTERVAL);
+            if caught_up_ms.saturating_sub(known.max(mirror.record.created_ms)) >= millis(interval)
+            {
+                add(PartitionFact::CaughtUp(caught_up_ms));
+            }
+        }
+    }
+    let _ = ctx.send_all(&reports, MirrorChange::Report).await;
+}

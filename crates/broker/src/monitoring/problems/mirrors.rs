@@ -1,0 +1,47 @@
+//! Faults of mirrors. They do not name the node, so that all nodes report the same one.
+
+use std::collections::BTreeMap;
+
+use chronik_mirror::CauseKind;
+
+use super::Problem;
+use super::kinds::{MIRROR_SOURCE_WRITTEN, MIRROR_STOPPED, MIRROR_UNREACHABLE};
+use crate::Broker;
+
+pub(super) fn of(broker: &Broker) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for mirror in broker.mirrors.all() {
+        let (name, causes) = (&mirror.name, mirror.causes(broker.env.clock.monotonic()));
+        let mut topics: BTreeMap<_, Vec<&str>> = BTreeMap::new();
+        for cause in &causes {
+            let topic = Some(cause.topic.as_str()).filter(|topic| !topic.is_empty());
+            topics.entry(cause.kind).or_default().extend(topic);
+        }
+        for (cause, topics) in topics {
+            let (kind, text) = match cause {
+                CauseKind::Skipped => continue,
+                CauseKind::SourceUnreachable => {
+                    (&MIRROR_UNREACHABLE, format!("The mirror {name} does not reach its source."))
+                }
+                CauseKind::Credentials => {
+                    (&MIRROR_UNREACHABLE, format!("The mirror {name} cannot log in to its source."))
+                }
+                CauseKind::SourceWritten => (
+                    &MIRROR_SOURCE_WRITTEN,
+                    format!(
+                        "The source of the mirror {name} has received records after the cutover."
+                    ),
+                ),
+                _ => (
+                    &MIRROR_STOPPED,
+                    format!("The mirror {name} does not copy everything ({}).", cause.name()),
+                ),
+            };
+            let mut problem = Problem::new(kind, text).subject(name).subject(cause.name());
+            problem.objects.push(format!("mirror/{name}"));
+            problem.command = Some(format!("chronik mirror status {name}"));
+            problems.push(problem.topics(topics));
+        }
+    }
+    problems
+}

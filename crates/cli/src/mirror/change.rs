@@ -1,0 +1,154 @@
+//! `chronik mirror alter`, `pause`, `resume`, `resync` and `delete`.
+
+use chronik_admin::mirrors::{self, Action, Definition, State, check::listed};
+use clap::{ArgGroup, Args};
+use clap_complete::ArgValueCandidates;
+
+use super::{Target, create::validate_everywhere, require_topics, source, warn};
+use crate::{
+    completion,
+    context::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+    units::plural,
+};
+
+/// Arguments of `mirror alter`.
+#[derive(Args, Debug)]
+#[command(group(ArgGroup::new("change").required(true).multiple(true)))]
+pub struct AlterArgs {
+    #[command(flatten)]
+    target: Target,
+    /// New addresses or a profile of the same source; replaces the certificates and the login too
+    #[arg(long, group = "change", value_name = "HOST:PORT,…|PROFILE", add = ArgValueCandidates::new(completion::profiles))]
+    from: Option<String>,
+    /// Replace the regular expressions for new topics to copy; '' selects all. Copied topics continue
+    #[arg(long = "match", group = "change", value_name = "REGEX")]
+    include: Option<Vec<String>>,
+    /// Replace the regular expressions for new topics to leave out; '' leaves none out
+    #[arg(long, group = "change", value_name = "REGEX")]
+    exclude: Option<Vec<String>>,
+    /// Limit of the copy in bytes per second; 0 removes it
+    #[arg(long, group = "change", value_name = "SIZE", value_parser = source::parse_rate)]
+    max_rate: Option<i64>,
+    /// Copy ACLs and quotas
+    #[arg(long, group = "change", conflicts_with = "no_acls")]
+    acls: bool,
+    /// Stop copying ACLs and quotas
+    #[arg(long, group = "change")]
+    no_acls: bool,
+}
+
+/// Arguments of `mirror resync`.
+#[derive(Args, Debug)]
+pub struct ResyncArgs {
+    #[command(flatten)]
+    target: Target,
+    /// The topics
+    #[arg(required = true, value_name = "TOPIC", add = ArgValueCandidates::new(completion::topics))]
+    topics: Vec<String>,
+}
+
+/// Arguments of `mirror delete`.
+#[derive(Args, Debug)]
+pub struct DeleteArgs {
+    #[command(flatten)]
+    target: Target,
+    /// Also delete its topics that are not promoted, with all their records
+    #[arg(long)]
+    delete_topics: bool,
+}
+
+pub(super) async fn alter(context: &Context, args: &AlterArgs) -> Result<()> {
+    let Target { name, yes } = &args.target;
+    let [include, exclude] = [&args.include, &args.exclude].map(|patterns| {
+        patterns
+            .as_ref()
+            .map(|all| all.iter().filter(|one| !one.is_empty()).cloned().collect::<Vec<_>>())
+    });
+    let (include, exclude) = (include.as_deref(), exclude.as_deref());
+    source::selection(include.unwrap_or_default(), exclude.unwrap_or_default())?;
+    let options = args.from.as_ref().map(|from| source::options(context, from)).transpose()?;
+    let action = Action::Alter(Definition {
+        source: options.as_ref(),
+        include,
+        exclude,
+        max_bytes_per_second: args.max_rate,
+        copies_acls: (args.acls || args.no_acls).then_some(args.acls),
+    });
+    context.confirm_change(&format!("Change mirror {name}."), *yes)?;
+    let client = context.client().await?;
+    if options.is_some() {
+        validate_everywhere(&client, name, action).await?;
+    }
+    warn(context, &mirrors::alter(&client, name, action).await?.warnings);
+    context.output.message(&format!("Changed mirror {name}.\n"))
+}
+
+pub(super) async fn pause(context: &Context, Target { name, yes }: &Target) -> Result<()> {
+    context.confirm_change(&format!("Pause mirror {name}."), *yes)?;
+    mirrors::alter(&context.client().await?, name, Action::Pause).await?;
+    context
+        .output
+        .note("The retention and the compaction of the source continue during the pause.");
+    context.output.message(&format!("Paused mirror {name}.\n"))
+}
+
+pub(super) async fn resume(context: &Context, Target { name, yes }: &Target) -> Result<()> {
+    context.confirm_change(&format!("Resume mirror {name}."), *yes)?;
+    mirrors::alter(&context.client().await?, name, Action::Resume).await?;
+    context.output.message(&format!("Resumed mirror {name}.\n"))
+}
+
+pub(super) async fn resync(context: &Context, args: &ResyncArgs) -> Result<()> {
+    let (Target { name, yes }, action) = (&args.target, Action::Resync(&args.topics));
+    let client = context.client().await?;
+    require_topics(&mirrors::describe(&client, name).await?, &args.topics)?;
+    mirrors::validate(&client.any().await?, name, action).await?;
+    let topics = listed(&args.topics);
+    let effect = format!(
+        "Delete the local records of {topics}. Those that the source no longer has are lost."
+    );
+    context.confirm_loss(&effect, name, *yes)?;
+    mirrors::alter(&client, name, action).await?;
+    context.output.message(&format!("Deleted {topics}. The copy starts again.\n"))
+}
+
+pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {
+    let Target { name, yes } = &args.target;
+    let client = context.client().await?;
+    let mirror = mirrors::describe(&client, name).await?;
+    let open = mirror.topics.iter().filter(|topic| topic.state != State::Promoted);
+    let open: Vec<_> = open.map(|topic| &topic.topic).collect();
+    let (count, names) = (plural(open.len(), "topic"), listed(&open));
+    match (open.is_empty(), args.delete_topics) {
+        (true, false) => {
+            context.confirm_change(&format!("Delete mirror {name}. Its topics stay."), *yes)?
+        }
+        (true, true) => context.confirm_loss(
+            &format!("Delete mirror {name}. Its promoted topics stay."),
+            name,
+            *yes,
+        )?,
+        (false, true) => {
+            context.confirm_loss(
+                &format!("Delete mirror {name}, and {count} with all records: {names}."),
+                name,
+                *yes,
+            )?;
+        }
+        (false, false) => {
+            return Err(Failure::new(Exit::ConditionNotMet, format!("mirror {name} has not promoted {count}: {names}"))
+                .help("Keep them with `mirror promote` or `mirror failover`, or delete them with --delete-topics."));
+        }
+    }
+    let deleted = mirrors::alter(&client, name, Action::Delete { with_topics: args.delete_topics })
+        .await?
+        .topics;
+    let topics = if deleted.is_empty() {
+        String::new()
+    } else {
+        format!(" and {}", plural(deleted.len(), "topic"))
+    };
+    context.output.message(&format!("Deleted mirror {name}{topics}.\n"))
+}

@@ -1,0 +1,144 @@
+//! `chronik mirror create`.
+
+use chronik_admin::mirrors::{
+    self, Action, Mirror, Selection,
+    check::{Connected, Level, Plan, listed, run as run_check, selected},
+};
+use chronik_client::{Client, Rejection, Topics};
+use chronik_types::ErrorCode;
+use clap::Args;
+use futures_util::future::try_join_all;
+
+use super::{
+    check,
+    source::{self, CopyArgs},
+    warn,
+};
+use crate::{
+    context::Context,
+    failure::{Failure, Result},
+    output::write_error,
+    topic::delete_topics,
+    units::plural,
+};
+
+/// Arguments of `mirror create`.
+#[derive(Args, Debug)]
+pub struct CreateArgs {
+    /// A name for the mirror: letters, digits, '.', '_' and '-'
+    name: String,
+    #[command(flatten)]
+    copy: CopyArgs,
+    /// Delete the local topics that have the names of copied ones
+    #[arg(long)]
+    replace: bool,
+    /// Create the mirror without `mirror check`; topics with an error are then not copied
+    #[arg(long)]
+    no_check: bool,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+}
+
+pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
+    let CreateArgs { name, copy, .. } = args;
+    let (selection, options) = (copy.selection()?, source::options(context, &copy.from)?);
+    let client = context.client().await?;
+    let existing = mirrors::list(&client).await?;
+    if existing.iter().any(|mirror| mirror.mirror == *name) {
+        return Err(Rejection::from(ErrorCode::DuplicateResource)
+            .about(format!("mirror {name}"))
+            .into());
+    }
+    let mut conflicts = Vec::new();
+    if !args.no_check || args.replace {
+        let source = source::connect(context, &options).await?;
+        if !args.no_check {
+            let plan = Plan {
+                source: Connected { client: &source, options: &options },
+                local: Some(Connected { client: &client, options: context.options() }),
+                selection: &selection,
+                copies_acls: !copy.no_acls,
+                max_bytes_per_second: copy.max_rate,
+                replaces: args.replace,
+            };
+            check_first(context, plan).await?;
+        }
+        if args.replace {
+            conflicts = find_conflicts(&source, &client, &selection, &existing).await?;
+        }
+    }
+    let action = Action::Create(copy.definition(&options));
+    validate_everywhere(&client, name, action).await?;
+    if conflicts.is_empty() {
+        context.confirm_change(
+            &format!("Create mirror {name}, which copies {}.", copy.from),
+            args.yes,
+        )?;
+    } else {
+        let (count, names) = (plural(conflicts.len(), "local topic"), listed(&conflicts));
+        let effect =
+            format!("Delete {count} with all records, also those that the source lacks: {names}.");
+        context.confirm_loss(&effect, name, args.yes)?;
+    }
+    // First, so that nothing is deleted if the cluster refuses the mirror.
+    warn(context, &mirrors::alter(&client, name, action).await?.warnings);
+    if !conflicts.is_empty() {
+        replace(&client, name, &conflicts).await.map_err(|failure| {
+            let help = "The mirror exists, and copies these topics when they are deleted.";
+            failure.after_changes(true).help(help)
+        })?;
+    }
+    context.output.message(&format!(
+        "Created mirror {name}. `chronik mirror status {name}` shows its progress.\n"
+    ))
+}
+
+async fn replace(client: &Client, name: &str, conflicts: &[String]) -> Result<()> {
+    let results = delete_topics(client, conflicts).await?.into_iter();
+    let failures = results.filter_map(|(_, result)| result.err().map(Failure::from));
+    Failure::summary(failures.collect(), conflicts.len())?;
+    // After any change, the mirror looks for new topics at once.
+    mirrors::alter(client, name, Action::Alter(mirrors::Definition::default())).await?;
+    Ok(())
+}
+
+async fn check_first(context: &Context, plan: Plan<'_>) -> Result<()> {
+    let findings = run_check(plan).await?;
+    let least =
+        |level| level == Level::Error || (level == Level::Warning && !context.output.is_quiet);
+    write_error(
+        &findings.iter().filter(|one| least(one.result)).map(check::text).collect::<String>(),
+    );
+    check::verdict(&findings).map_err(|failure| {
+        failure.help("Nothing was changed. With --no-check, the mirror copies what it can.")
+    })
+}
+
+/// The local topics with selected names. Another mirror would create its topics again, so they stay.
+async fn find_conflicts(
+    source: &Client,
+    local: &Client,
+    selection: &Selection,
+    mirrors: &[Mirror],
+) -> Result<Vec<String>> {
+    let (theirs, own) = (source.metadata(Topics::All).await?, local.metadata(Topics::All).await?);
+    let names = selected(&theirs, selection).map(|topic| topic.name.to_string());
+    Ok(names
+        .filter(|name| {
+            own.topic(name).is_some() && !mirrors.iter().any(|mirror| mirror.writes(name))
+        })
+        .collect())
+}
+
+/// Each broker copies its own partitions, so each must reach the source.
+pub(super) async fn validate_everywhere(
+    client: &Client,
+    name: &str,
+    action: Action<'_>,
+) -> Result<()> {
+    let brokers = client.metadata(Topics::None).await?.brokers;
+    let validate = async |id| mirrors::validate(&client.broker(id).await?, name, action).await;
+    try_join_all(brokers.iter().map(|broker| validate(broker.id))).await?;
+    Ok(())
+}

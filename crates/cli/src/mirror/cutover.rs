@@ -1,0 +1,278 @@
+//! `chronik mirror promote` and `chronik mirror failover`.
+
+use std::time::Duration;
+
+use chronik_admin::mirrors::{self, Action, Cause, Mirror, MirroredTopic, State, Totals};
+use chronik_client::Client;
+use clap::Args;
+use clap_complete::ArgValueCandidates;
+
+use super::{
+    Target, line, require_topics,
+    status::{CAUSES_MAX, causes},
+    warn,
+};
+use crate::{
+    columns::{Align, Cell, Column, table},
+    completion,
+    context::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+    units::{count, parse_duration, plural},
+};
+
+/// The pause before the next attempt, each of which reads the source.
+const RETRY: Duration = Duration::from_secs(1);
+const POLL: Duration = Duration::from_millis(200);
+/// The time for a cutover that has begun, even if `--wait` has passed.
+const STOPPING_TIME: Duration = Duration::from_secs(60);
+
+/// Arguments of `mirror promote`.
+#[derive(Args, Debug)]
+pub struct PromoteArgs {
+    #[command(flatten)]
+    cutover: FailoverArgs,
+    /// Only show what the promotion would wait for
+    #[arg(long, conflicts_with = "wait")]
+    dry_run: bool,
+    /// The time to wait for the conditions
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "2m")]
+    wait: Duration,
+}
+
+/// Arguments of `mirror failover`.
+#[derive(Args, Debug)]
+pub struct FailoverArgs {
+    #[command(flatten)]
+    target: Target,
+    /// Only these topics; the mirror continues with the others
+    #[arg(value_name = "TOPIC", add = ArgValueCandidates::new(completion::topics))]
+    topics: Vec<String>,
+}
+
+const LOSSES: [Column<MirroredTopic>; 4] = [
+    Column { title: "TOPIC", align: Align::Left, cell: |one| line(&one.topic).into() },
+    Column {
+        title: "LOST RECORDS",
+        align: Align::Right,
+        cell: |one| {
+            Cell::known(one.totals.lag.filter(|_| one.totals.unknown_partitions == 0).map(count))
+        },
+    },
+    Column {
+        title: "ABORTED TRANSACTIONS",
+        align: Align::Right,
+        cell: |one| count(one.totals.aborted_transactions).into(),
+    },
+    Column {
+        title: "LOWERED OFFSETS",
+        align: Align::Right,
+        cell: |one| count(one.lowered_offsets.into()).into(),
+    },
+];
+
+impl FailoverArgs {
+    fn topics<'m>(&self, mirror: &'m Mirror) -> impl Iterator<Item = &'m MirroredTopic> {
+        mirror
+            .topics
+            .iter()
+            .filter(|topic| self.topics.is_empty() || self.topics.contains(&topic.topic))
+    }
+
+    fn open<'m>(&self, mirror: &'m Mirror) -> impl Iterator<Item = &'m MirroredTopic> {
+        self.topics(mirror).filter(|topic| topic.state != State::Promoted)
+    }
+
+    /// The state of the topic that is least advanced. The whole mirror must also have ended.
+    fn state(&self, mirror: &Mirror) -> State {
+        match self.topics.is_empty() && !mirror.has_ended {
+            true => State::Copying,
+            false => self.topics(mirror).map(|topic| topic.state).min().unwrap_or(State::Promoted),
+        }
+    }
+
+    async fn describe(&self, client: &Client) -> Result<Mirror> {
+        let mirror = mirrors::describe(client, &self.target.name).await?;
+        require_topics(&mirror, &self.topics)?;
+        Ok(mirror)
+    }
+}
+
+pub(super) async fn promote(context: &Context, args: &PromoteArgs) -> Result<()> {
+    let (cutover, Target { name, yes }) = (&args.cutover, &args.cutover.target);
+    let client = context.client().await?;
+    let mut mirror = cutover.describe(&client).await?;
+    if args.dry_run {
+        let obstacles = mirrors::obstacles(&client, name, &cutover.topics).await?;
+        context.output.object(&serde_json::json!({ "obstacles": obstacles }), || match obstacles.is_empty() {
+            true => "No obstacle now. The promotion also requires 10 s without writes to the source.\n".to_owned(),
+            false => causes(&obstacles, CAUSES_MAX),
+        })?;
+        let failure = Failure::new(Exit::ConditionNotMet, "the promotion would wait");
+        return if obstacles.is_empty() { Ok(()) } else { Err(failure) };
+    }
+    if cutover.state(&mirror) != State::Promoted {
+        let topics = plural(cutover.open(&mirror).count(), "topic");
+        let effect =
+            format!("End the copy of {topics}, and accept writes here. This cannot be undone.");
+        context.confirm_loss(&effect, name, *yes)?;
+        context.output.note(
+            "Checking that the copy is complete, and that the source gets no record for 10 s.",
+        );
+        mirror = complete(context, &client, cutover, Action::Promote(&cutover.topics), args.wait)
+            .await?;
+    }
+    let topics = plural(cutover.topics(&mirror).count(), "topic");
+    context.output.object(&mirror, || {
+        format!("Promoted {topics}. Start the clients with the address of this cluster.\n")
+    })
+}
+
+pub(super) async fn failover(context: &Context, args: &FailoverArgs) -> Result<()> {
+    let Target { name, yes } = &args.target;
+    let client = context.client().await?;
+    let mut mirror = args.describe(&client).await?;
+    if args.state(&mirror) != State::Promoted {
+        let topics = plural(args.open(&mirror).count(), "topic");
+        let lag = last_lag(Totals::of(args.open(&mirror).flat_map(|topic| &topic.partitions)));
+        let effect = format!(
+            "End the copy of {topics} without the source, and abort open transactions. This cannot be undone.\n\
+             Records that are not copied are lost; {lag}. If the source runs, `mirror promote` loses nothing."
+        );
+        context.confirm_loss(&effect, name, *yes)?;
+        mirror =
+            complete(context, &client, args, Action::Failover(&args.topics), STOPPING_TIME).await?;
+    }
+    let topics: Vec<_> = args.topics(&mirror).filter(|topic| topic.is_failover).cloned().collect();
+    context.output.object(&mirror, || losses(topics, context.output.width()))
+}
+
+fn last_lag(totals: Totals) -> String {
+    let records = |lag| plural(usize::try_from(lag).unwrap_or(usize::MAX), "record");
+    match (totals.lag, totals.unknown_partitions) {
+        (lag, 0) => format!("the last known lag is {}", records(lag.unwrap_or(0))),
+        (Some(lag), unknown) => format!(
+            "the last known lag is {}, and unknown in {}",
+            records(lag),
+            plural(unknown, "partition")
+        ),
+        (None, _) => "the lag is unknown".to_owned(),
+    }
+}
+
+fn losses(mut topics: Vec<MirroredTopic>, width: Option<usize>) -> String {
+    let totals = Totals::of(topics.iter().flat_map(|topic| &topic.partitions));
+    let mut text =
+        format!("Failed over {}; {}.\n", plural(topics.len(), "topic"), last_lag(totals));
+    topics.retain(|MirroredTopic { totals, lowered_offsets, .. }| {
+        totals.lag > Some(0)
+            || totals.unknown_partitions > 0
+            || totals.aborted_transactions > 0
+            || *lowered_offsets > 0
+    });
+    if !topics.is_empty() {
+        text += &format!("\n{}\n", table(&LOSSES, &topics, width));
+    }
+    text + "Records that the source received after its last response are lost too. A transaction can be committed\n\
+            in only some of its partitions, and a compacted topic that was behind can lack keys.\n"
+}
+
+/// Repeats a cutover until its topics are promoted, for at most `wait` or until Ctrl-C.
+async fn complete(
+    context: &Context,
+    client: &Client,
+    args: &FailoverArgs,
+    action: Action<'_>,
+    wait: Duration,
+) -> Result<Mirror> {
+    let name = &args.target.name;
+    let help = format!(
+        "The cutover can have begun. `chronik mirror status {name}` shows this; the same command continues."
+    );
+    tokio::select! {
+        result = attempts(context, client, args, action, wait) => result,
+        _ = tokio::signal::ctrl_c() => Err(Failure::new(Exit::Partial, "interrupted").help(help)),
+    }
+}
+
+async fn attempts(
+    context: &Context,
+    client: &Client,
+    args: &FailoverArgs,
+    action: Action<'_>,
+    wait: Duration,
+) -> Result<Mirror> {
+    let (name, clock) = (&args.target.name, &context.env.clock);
+    let begin = clock.monotonic();
+    // The time at which the cluster accepted the cutover.
+    let mut accepted = None;
+    let mut shown = Vec::new();
+    loop {
+        let attempt = async {
+            let mirror = mirrors::describe(client, name).await?;
+            // A failover also completes a promotion that waits for the source.
+            let sends = match args.state(&mirror) {
+                State::Promoted => false,
+                State::Stopping => accepted.is_none(),
+                State::Copying | State::Paused => true,
+            };
+            let outcome = if sends {
+                mirrors::alter(client, name, action).await?
+            } else {
+                mirrors::Outcome::default()
+            };
+            Ok::<_, chronik_admin::Error>((mirror, outcome))
+        };
+        let attempt = attempt.await;
+        let now = clock.monotonic();
+        let is_late = |accepted: Option<_>| {
+            now.since(begin) >= wait && accepted.is_none_or(|at| now.since(at) >= STOPPING_TIME)
+        };
+        let (mirror, outcome) = match attempt {
+            Ok((mirror, _)) if args.state(&mirror) == State::Promoted => return Ok(mirror),
+            Ok(attempt) => attempt,
+            // A cutover outlasts the failure of a node.
+            Err(error) if error.is_retriable() && !is_late(accepted) => {
+                tokio::time::sleep(RETRY).await;
+                continue;
+            }
+            Err(error) => return Err(Failure::from(error).after_changes(accepted.is_some())),
+        };
+        let obstacles = outcome.obstacles;
+        if obstacles.is_empty() {
+            warn(context, &outcome.warnings);
+            accepted = accepted.or(Some(now));
+        }
+        if is_late(accepted) {
+            return Err(unfinished(&mirror, &obstacles).after_changes(accepted.is_some()));
+        }
+        // Offsets change with each attempt.
+        let mut subjects: Vec<_> =
+            obstacles.iter().map(|one| (one.kind.clone(), one.topic.clone())).collect();
+        subjects.dedup();
+        if !obstacles.is_empty() && subjects != shown {
+            context.output.note(&format!(
+                "Waiting:\n  {}",
+                causes(&obstacles, CAUSES_MAX).trim_end().replace('\n', "\n  ")
+            ));
+            shown = subjects;
+        }
+        tokio::time::sleep(if obstacles.is_empty() { POLL } else { RETRY }).await;
+    }
+}
+
+fn unfinished(mirror: &Mirror, obstacles: &[Cause]) -> Failure {
+    let (message, reasons, next) = match obstacles {
+        [] => (
+            "the cutover has begun, but is not complete",
+            &*mirror.causes,
+            "It continues in the cluster. If the source is lost, `chronik mirror failover` completes it.",
+        ),
+        _ => (
+            "the conditions for the promotion are not met",
+            obstacles,
+            "The copy continues. `--wait DURATION` waits longer.",
+        ),
+    };
+    Failure::new(Exit::ConditionNotMet, message).help(causes(reasons, CAUSES_MAX) + next)
+}

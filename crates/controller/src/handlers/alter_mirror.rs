@@ -1,0 +1,234 @@
+//! AlterMirror: all changes of a mirror, both those of operators and those of the brokers that copy.
+//!
+//! **Invariants**
+//! - A topic is created together with its mark, and its state only advances.
+//! - Each change can be repeated after an unknown outcome.
+//!
+//! **Not here:** requests to the source, and the conditions of a promotion (the broker).
+
+mod cutover;
+mod rights;
+#[cfg(test)]
+pub(crate) mod tests;
+mod topics;
+
+use chronik_metadata::record::{self, Change, FinalOffset, Halt, RemoveMirror, RemoveTopic};
+use chronik_security::acl::Acl;
+use chronik_security::quota::EntityPart;
+use chronik_types::{ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicPartition, Uuid};
+
+pub(super) use self::topics::TopicCreation;
+use crate::error::ApiError;
+use crate::metadata_update::MetadataUpdate;
+use crate::mirrors::{check_mirror_name, check_mirrors_level};
+
+/// The distance between the leader epoch of a mirrored partition and that of its source. Each election in the source
+/// uses up a part of it. Simulations have too few elections for the usual distance.
+pub const LEADER_EPOCH_STEP: i32 = if cfg!(chronik_sim) { 3 } else { 1_000 };
+/// Each mirror has tasks and connections on each broker.
+const MIRRORS_MAX: usize = 32;
+
+/// A change of a mirror.
+#[derive(Clone, Debug)]
+pub struct AlterMirror {
+    /// The name of the mirror.
+    pub name: String,
+    /// Its ID, so that a late change does not affect the next mirror with this name.
+    pub id: Uuid,
+    /// The change.
+    pub change: MirrorChange,
+}
+
+/// The kinds of changes. Topics of other mirrors, and those in an unsuitable state, are skipped.
+#[derive(Clone, Debug)]
+pub enum MirrorChange {
+    /// Creates the mirror with version 0, or replaces the definition with the version before this one.
+    Define(Box<record::Mirror>),
+    /// Deletes the mirror, if all its topics are promoted.
+    Delete,
+    /// Creates topics, or adds their partitions and changes their settings.
+    CopyTopics(Vec<CopiedTopic>),
+    /// Deletes topics that are not promoted.
+    DeleteTopics(Vec<TopicId>),
+    /// Creates entries with a mark (`true`), or deletes marked ones.
+    CopyAcls(Vec<(Acl, bool)>),
+    /// Sets quotas that are absent or marked, or removes marked ones.
+    CopyQuotas(Vec<CopiedQuota>),
+    /// Stores what partition leaders report.
+    Report(Vec<PartitionReport>),
+    /// Begins the cutover of topics.
+    Stop {
+        /// The topics.
+        topics: Vec<TopicId>,
+        /// Whether the cutover does without the source. This also applies to topics that are stopping already.
+        is_failover: bool,
+    },
+    /// The groups of shards have their final offsets in topics.
+    Settle {
+        /// Each topic, with the number of offsets that were lowered.
+        topics: Vec<(TopicId, u32)>,
+        /// Partitions of `__consumer_offsets`, each with the epoch of the leader that reports.
+        shards: Vec<(PartitionId, LeaderEpoch)>,
+    },
+}
+
+/// A topic of the source.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CopiedTopic {
+    /// The name.
+    pub name: String,
+    /// The local ID; random for a new topic.
+    pub topic_id: TopicId,
+    /// The ID in the source.
+    pub source_id: Uuid,
+    /// The number of partitions.
+    pub partitions: i32,
+    /// The number of local replicas of a new topic; -1 for the default.
+    pub replication_factor: i16,
+    /// The highest leader epoch of its partitions.
+    pub leader_epoch: i32,
+    /// The values to set.
+    pub configs: Vec<(String, String)>,
+    /// The time, in milliseconds since the Unix epoch.
+    pub time_ms: i64,
+}
+
+/// A quota of the source.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CopiedQuota {
+    /// The parts of the entity.
+    pub entity: Vec<EntityPart>,
+    /// The configuration key.
+    pub key: String,
+    /// `None` if the source no longer has it.
+    pub value: Option<f64>,
+}
+
+/// A report of a partition leader. It is ignored unless it has the current leader epoch.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartitionReport {
+    /// The partition.
+    pub tp: TopicPartition,
+    /// The epoch of the leader.
+    pub leader_epoch: LeaderEpoch,
+    /// The content.
+    pub fact: PartitionFact,
+}
+
+/// The content of a [`PartitionReport`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PartitionFact {
+    /// The source has reached this leader epoch, so the local one must be higher.
+    SourceEpoch(LeaderEpoch),
+    /// The partition had no lag at this time, in milliseconds since the Unix epoch.
+    CaughtUp(i64),
+    /// The copy has stopped for good.
+    Halted(Halt),
+    /// The log ends here in all in-sync replicas, and has no open transaction.
+    Final(FinalOffset),
+}
+
+/// The topics, entries or quotas of a change that this cluster does not accept, each with its name.
+pub type Refusals = Vec<(String, ApiError)>;
+
+pub(super) fn handle(
+    creation: TopicCreation<'_, '_>,
+    update: &mut MetadataUpdate,
+    request: AlterMirror,
+) -> Result<Refusals, ApiError> {
+    let AlterMirror { name, id, change } = request;
+    check_mirrors_level(update.image())?;
+    if let MirrorChange::Define(definition) = change {
+        return define(update, definition).map(|()| Refusals::new());
+    }
+    let found = update.image().mirror(&name).map(|mirror| &mirror.definition);
+    let Some(definition) = found.filter(|definition| Uuid::from(definition.id) == id) else {
+        let is_repeated = matches!(change, MirrorChange::Delete);
+        return if is_repeated { Ok(Refusals::new()) } else { Err(not_found(&name)) };
+    };
+    let (copies, copies_acls) = (!definition.is_paused, definition.copies_acls);
+    let copies_new = copies && !definition.has_ended;
+    match change {
+        MirrorChange::Delete => delete(update, &name)?,
+        MirrorChange::CopyTopics(topics) if copies => {
+            return Ok(creation.copy_all(update, (&name, copies_new), &topics));
+        }
+        MirrorChange::CopyAcls(acls) if copies_new && copies_acls => {
+            return Ok(rights::copy_acls(update, &name, &acls));
+        }
+        MirrorChange::CopyQuotas(quotas) if copies_new && copies_acls => {
+            return Ok(rights::copy_quotas(update, &name, quotas));
+        }
+        MirrorChange::DeleteTopics(ids) => {
+            for id in ids {
+                if update.image().topic(id).and_then(|topic| topic.written_by()) == Some(&name) {
+                    update.push(Change::RemoveTopic(RemoveTopic { topic_id: id.into() }));
+                }
+            }
+        }
+        MirrorChange::Report(reports) => {
+            reports.into_iter().for_each(|report| cutover::report(update, &name, report));
+        }
+        MirrorChange::Stop { topics, is_failover } => {
+            topics.into_iter().for_each(|id| cutover::stop(update, &name, id, is_failover));
+        }
+        MirrorChange::Settle { topics, shards } => cutover::settle(update, &name, &topics, &shards),
+        MirrorChange::Define(_)
+        | MirrorChange::CopyTopics(_)
+        | MirrorChange::CopyAcls(_)
+        | MirrorChange::CopyQuotas(_) => {}
+    }
+    Ok(Refusals::new())
+}
+
+fn not_found(name: &str) -> ApiError {
+    ApiError::new(ErrorCode::ResourceNotFound, format!("The mirror {name} does not exist."))
+}
+
+fn define(update: &mut MetadataUpdate, new: Box<record::Mirror>) -> Result<(), ApiError> {
+    let (image, name) = (update.image(), &new.name);
+    let reject = |code, message: String| Err(ApiError::new(code, message));
+    match image.mirror(name).map(|mirror| &*mirror.definition) {
+        Some(old) if *old == *new => return Ok(()),
+        Some(old) if old.id == new.id && old.version + 1 == new.version => {}
+        Some(_) if new.version == 0 => {
+            return reject(
+                ErrorCode::DuplicateResource,
+                format!("The mirror {name} exists already."),
+            );
+        }
+        Some(_) => {
+            let message = format!("The mirror {name} was changed at the same time. Try again.");
+            return reject(ErrorCode::InvalidUpdateVersion, message);
+        }
+        None if new.version > 0 => return Err(not_found(name)),
+        None if image.mirrors().count() >= MIRRORS_MAX => {
+            let message = format!("A cluster has at most {MIRRORS_MAX} mirrors. Delete one first.");
+            return reject(ErrorCode::PolicyViolation, message);
+        }
+        None => check_mirror_name(name)?,
+    }
+    update.push(Change::Mirror(new));
+    Ok(())
+}
+
+fn delete(update: &mut MetadataUpdate, name: &str) -> Result<(), ApiError> {
+    let topics = update.image().mirrored_topics(name).map(|(topic, _)| topic);
+    let copies: Vec<_> = topics.filter(|topic| topic.written_by().is_some()).collect();
+    if let Some(first) = copies.first() {
+        let message = format!(
+            "The mirror {name} has topics that are not promoted ({}, such as {}). Keep them with \
+             `chronik mirror promote` or `failover`, or delete them with --delete-topics.",
+            copies.len(),
+            first.name
+        );
+        return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+    }
+    update.push(Change::RemoveMirror(RemoveMirror { name: name.to_owned() }));
+    Ok(())
+}
+
+/// The leader epoch for a partition whose source has this one.
+fn epoch_above(source: i32) -> i32 {
+    source.max(0).saturating_add(LEADER_EPOCH_STEP).min(i32::MAX / 2)
+}

@@ -1,0 +1,66 @@
+//! Access control entries and quotas that follow the source. A mirror changes only those with its mark.
+
+use chronik_metadata::record::{Change, ClientQuota, Marked};
+use chronik_security::acl::Acl;
+
+use super::{CopiedQuota, Refusals};
+use crate::handlers::{CreateAcls, QuotaChanges, alter_client_quotas};
+use crate::metadata_update::MetadataUpdate;
+use crate::mirrors::mark;
+
+pub(super) fn copy_acls(
+    update: &mut MetadataUpdate,
+    mirror: &str,
+    acls: &[(Acl, bool)],
+) -> Refusals {
+    let mut refusals = Refusals::new();
+    for (acl, exists_in_source) in acls {
+        let image = update.image();
+        let is_marked = image.mirror(mirror).is_some_and(|mirror| mirror.acls.contains(acl));
+        let change = match exists_in_source {
+            true if !image.acls().contains(acl) => {
+                if let Err(error) = CreateAcls::check(image, acl) {
+                    refusals.push((format!("an entry for {}", acl.principal), error));
+                    continue;
+                }
+                Change::CreateAcl(acl.into())
+            }
+            false if is_marked => Change::DeleteAcl(acl.into()),
+            _ => continue,
+        };
+        update.push_all([change, mark(mirror, Marked::Acl(acl.into()), *exists_in_source)]);
+    }
+    refusals
+}
+
+pub(super) fn copy_quotas(
+    update: &mut MetadataUpdate,
+    mirror: &str,
+    quotas: Vec<CopiedQuota>,
+) -> Refusals {
+    let mut refusals = Refusals::new();
+    for CopiedQuota { entity, key, value } in quotas {
+        let changes = QuotaChanges { entity, quotas: vec![(key.clone(), value)] };
+        let (entity, values) = match alter_client_quotas::check(&changes) {
+            Ok(valid) => valid,
+            Err(error) => {
+                refusals.push((format!("the quota {key}"), error));
+                continue;
+            }
+        };
+        for (quota, value) in values {
+            let image = update.image();
+            let is_marked =
+                image.mirror(mirror).is_some_and(|of| of.quotas.contains(&(entity.clone(), quota)));
+            if !is_marked && image.quotas().get(&entity, quota).is_some() {
+                continue;
+            }
+            alter_client_quotas::set(update, &entity, quota, value);
+            if is_marked != value.is_some() {
+                let marked = Marked::Quota(ClientQuota::new(&entity, quota, None));
+                update.push(mark(mirror, marked, value.is_some()));
+            }
+        }
+    }
+    refusals
+}

@@ -1,0 +1,117 @@
+//! Effects of mirrors on the requests of clients: protection of copied topics, and marks.
+//!
+//! **Not here:** the changes of mirrors themselves (`handlers::alter_mirror`).
+
+use chronik_config_keys::{ConfigMap, SCHEMA_REGISTRY_MANAGED};
+use chronik_metadata::record::{Change, ClientQuota, Marked, MirrorMark, MirrorState};
+use chronik_metadata::{ConfigResource, MetadataImage, Mirror, Topic};
+use chronik_mirror::COPIED_KEYS;
+use chronik_security::acl::Acl;
+use chronik_security::quota::{Quota, QuotaEntity};
+use chronik_types::ErrorCode;
+
+use crate::error::ApiError;
+use crate::features::{MIRRORS_LEVEL, RECORD_VERSION};
+use crate::metadata_update::MetadataUpdate;
+
+/// Checks that all nodes know mirrors.
+///
+/// # Errors
+/// The remedy.
+pub fn check_mirrors_level(image: &MetadataImage) -> Result<(), ApiError> {
+    if image.feature(RECORD_VERSION) >= Some(MIRRORS_LEVEL) {
+        return Ok(());
+    }
+    let message = format!(
+        "Mirrors require {RECORD_VERSION} {MIRRORS_LEVEL}; upgrade all nodes, and run \
+         `chronik cluster finish-upgrade`."
+    );
+    Err(ApiError::new(ErrorCode::UnsupportedVersion, message))
+}
+
+/// Checks the name of a new mirror, which appears in commands, metrics and URLs.
+///
+/// # Errors
+/// The rule.
+pub fn check_mirror_name(name: &str) -> Result<(), ApiError> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    if (1..=64).contains(&name.len())
+        && name.bytes().all(is_allowed)
+        && !name.starts_with(['.', '-'])
+    {
+        return Ok(());
+    }
+    let message = "The name of a mirror has 1 to 64 letters, digits, '.', '_' and '-', and begins with neither '.' nor '-'.";
+    Err(ApiError::new(ErrorCode::InvalidRequest, message))
+}
+
+/// The message for a client that would change a copied topic. `part` is what the mirror owns.
+#[must_use]
+pub fn read_only_message(mirror: &str, topic: &str, part: &str) -> String {
+    format!(
+        "The mirror {mirror} copies the topic {topic} and {part} from another cluster. Make the \
+         change there, or run `chronik mirror promote {mirror} {topic}` first."
+    )
+}
+
+/// Rejects a change of a topic that is not promoted.
+pub(crate) fn check_writable(topic: &Topic, part: &str) -> Result<(), ApiError> {
+    topic.written_by().map_or(Ok(()), |mirror| {
+        Err(ApiError::new(ErrorCode::PolicyViolation, read_only_message(mirror, &topic.name, part)))
+    })
+}
+
+/// Rejects new values for the keys that a mirror owns.
+pub(crate) fn check_configs(
+    image: &MetadataImage,
+    resource: &ConfigResource,
+    configs: &ConfigMap,
+) -> Result<(), ApiError> {
+    let ConfigResource::Topic(name) = resource else { return Ok(()) };
+    let Some(topic) = image.topic_named(name) else { return Ok(()) };
+    let mut owned = COPIED_KEYS.iter().chain(&[SCHEMA_REGISTRY_MANAGED]);
+    let changed = owned.find(|key| configs.get(**key) != topic.configs.get(**key));
+    changed.map_or(Ok(()), |key| check_writable(topic, &format!("its {key}")))
+}
+
+/// The record that sets or removes a mark.
+pub(crate) fn mark(mirror: &str, marked: Marked, is_set: bool) -> Change {
+    Change::MirrorMark(Box::new(MirrorMark {
+        mirror: mirror.to_owned(),
+        is_set,
+        marked: Some(marked),
+    }))
+}
+
+/// Keeps the mirror from copying a topic again that is deleted after its cutover. Applications delete and create their
+/// topics, and could not write to a new copy.
+pub(crate) fn remember_deletion(update: &mut MetadataUpdate, topic: &Topic) {
+    if let Some(mirror) =
+        topic.mirror.as_ref().filter(|of| of.record.state() != MirrorState::Copying)
+    {
+        update.push(mark(
+            &mirror.record.mirror,
+            Marked::DeletedTopic(topic.name.to_string()),
+            true,
+        ));
+    }
+}
+
+/// Makes an entry local, because an administrator has created it.
+pub(crate) fn release_acl(update: &mut MetadataUpdate, acl: &Acl) {
+    release(update, |mirror| mirror.acls.contains(acl).then(|| Marked::Acl(acl.into())));
+}
+
+/// Makes a quota local, because an administrator has changed it.
+pub(crate) fn release_quota(update: &mut MetadataUpdate, entity: &QuotaEntity, quota: Quota) {
+    release(update, |mirror| {
+        let is_marked = mirror.quotas.contains(&(entity.clone(), quota));
+        is_marked.then(|| Marked::Quota(ClientQuota::new(entity, quota, None)))
+    });
+}
+
+fn release(update: &mut MetadataUpdate, marked: impl Fn(&Mirror) -> Option<Marked>) {
+    let unmark = |mirror: &Mirror| Some(mark(&mirror.definition.name, marked(mirror)?, false));
+    let changes: Vec<_> = update.image().mirrors().filter_map(unmark).collect();
+    update.push_all(changes);
+}

@@ -1,0 +1,205 @@
+//! Committed offsets of mirrored topics: copies from the source, and their limit at the cutover.
+//!
+//! **Invariants**
+//! - A copy never replaces an offset that was committed in this cluster, and has no leader epoch: with an epoch above
+//!   that of the partition, Java's consumer receives nothing.
+//! - A call uses the state of the topic in its own image, so a late copy has no effect after the promotion.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use chronik_types::{ErrorCode, PartitionId, TopicId, TopicPartition};
+
+use super::call::Call;
+use super::offsets::CommittedOffset;
+use super::state::{Group, Groups};
+use super::{Effects, GroupShard, GroupType, record};
+use crate::{AppendFailure, CallContext, ClientInfo, Request, RequestId, Response, mutations};
+
+/// A call ends when its records have this size, because they are one batch.
+const CALL_BYTES: usize = if cfg!(any(test, chronik_sim)) { 2 << 10 } else { 256 << 10 };
+
+/// A committed offset of the source.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CopiedOffset {
+    /// The group.
+    pub group: Arc<str>,
+    /// The local partition.
+    pub tp: TopicPartition,
+    /// The offset.
+    pub offset: i64,
+    /// The string that the client has stored.
+    pub metadata: Arc<str>,
+}
+
+/// Stores offsets of the source in the groups of a shard.
+#[derive(Clone, Copy, Debug)]
+pub struct CopyOffsets<'r>(pub &'r [CopiedOffset]);
+
+/// Lowers all offsets in these topics that are above the final offset of their partition.
+#[derive(Clone, Copy, Debug)]
+pub struct LowerOffsets<'r>(pub &'r BTreeSet<TopicId>);
+
+/// The response to both requests, which is sent when their records are replicated.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OffsetsChanged {
+    /// The reason why offsets were not stored.
+    pub error: Option<ErrorCode>,
+    /// Whether the request must be repeated for the remaining offsets.
+    pub has_more: bool,
+    /// The number of offsets that were above the final offset, by topic.
+    pub lowered: BTreeMap<TopicId, u32>,
+}
+
+impl Response for OffsetsChanged {
+    fn append_failed(&mut self, failure: AppendFailure) {
+        *self = Self { error: Some(failure.code()), ..Self::default() };
+    }
+}
+
+/// The changes of one call.
+#[derive(Default)]
+struct Changes {
+    response: OffsetsChanged,
+    bytes: usize,
+}
+
+impl Changes {
+    fn store(
+        &mut self,
+        call: &mut Call<'_>,
+        group: &mut Group,
+        key: (&str, PartitionId),
+        offset: &CommittedOffset,
+    ) {
+        let record = record::encode_offset(&group.id, key.0, key.1, Some(offset));
+        self.bytes += record.key.len() + record.value.as_ref().map_or(0, |value| value.len());
+        self.response.has_more = self.bytes >= CALL_BYTES;
+        call.append_offset(group, record);
+    }
+
+    fn copy(&mut self, call: &mut Call<'_>, groups: &mut Groups, copied: &CopiedOffset) {
+        let CopiedOffset { group: id, tp, offset, metadata } = copied;
+        let image = call.image;
+        let topic = image.topic(tp.topic_id).filter(|topic| topic.written_by().is_some());
+        let Some(topic) = topic.filter(|topic| topic.partitions.get(tp.partition).is_some()) else {
+            return;
+        };
+        let limit = final_offset(call, *tp).filter(|limit| offset > limit);
+        let new = CommittedOffset {
+            record: call.next_offset(),
+            topic_id: tp.topic_id,
+            offset: limit.unwrap_or(*offset),
+            leader_epoch: -1,
+            metadata: Arc::clone(metadata),
+            committed_at: call.now.wall,
+            expires_at: None,
+            is_copied: true,
+        };
+        if let Some(group) = groups.get(id) {
+            let old = group.offsets.get(&topic.name, tp.partition);
+            let stays = |old: &CommittedOffset| {
+                // Renewed in time, because the group has no members here that would keep its offsets.
+                let renewal = old.expiry_time(old.committed_at, call.config.offsets_retention / 2);
+                let is_same = (old.offset, &old.metadata) == (new.offset, &new.metadata)
+                    && call.now.wall < renewal;
+                is_same || !(old.is_copied || mutations::overwrite_local_commits())
+            };
+            if old.filter(|old| old.is_valid(Some(tp.topic_id))).is_some_and(stays)
+                || group.offsets.is_unstable(&topic.name, tp.partition)
+                || group.membership.group_type() == GroupType::Share
+            {
+                return;
+            }
+        } else if let Err(code) = call.create_group(groups, id) {
+            self.response.error = Some(code);
+            return;
+        }
+        let Some(group) = groups.get_mut(id) else { return };
+        self.store(call, group, (&topic.name, tp.partition), &new);
+        if limit.is_some() {
+            *self.response.lowered.entry(tp.topic_id).or_default() += 1;
+        }
+    }
+
+    fn lower(&mut self, call: &mut Call<'_>, groups: &mut Groups, topics: &BTreeSet<TopicId>) {
+        let mut above = Vec::new();
+        for group in groups.values() {
+            for (name, partition, old) in group.offsets.iter() {
+                let Some(topic_id) = call.image.topic_named(name).map(|topic| topic.id) else {
+                    continue;
+                };
+                let limit = final_offset(call, TopicPartition { topic_id, partition });
+                if let Some(offset) =
+                    limit.filter(|limit| old.offset > *limit && topics.contains(&topic_id))
+                    && old.is_valid(Some(topic_id))
+                {
+                    let new = CommittedOffset { offset, topic_id, leader_epoch: -1, ..old.clone() };
+                    above.push((Arc::clone(&group.id), Arc::clone(name), partition, new));
+                }
+            }
+        }
+        for (id, topic, partition, new) in above {
+            let Some(group) = groups.get_mut(&id).filter(|_| !self.response.has_more) else {
+                return;
+            };
+            self.store(call, group, (&topic, partition), &new);
+            *self.response.lowered.entry(new.topic_id).or_default() += 1;
+        }
+    }
+}
+
+/// The final offset of a partition whose topic is not promoted yet.
+fn final_offset(call: &Call<'_>, tp: TopicPartition) -> Option<i64> {
+    let topic = call.image.topic(tp.topic_id).filter(|topic| topic.written_by().is_some())?;
+    let end = topic.mirror.as_ref()?.final_offset(tp.partition)?;
+    (!mutations::keep_offsets_above_final()).then_some(end.offset)
+}
+
+impl Request<GroupShard> for CopyOffsets<'_> {
+    type Response = OffsetsChanged;
+
+    fn handle(
+        &self,
+        shard: &mut GroupShard,
+        ctx: CallContext<'_>,
+        id: RequestId<OffsetsChanged>,
+        _: &ClientInfo<'_>,
+    ) -> Effects {
+        shard.call(ctx, |call, groups| {
+            let mut changes = Changes::default();
+            for copied in self.0 {
+                if !changes.response.has_more {
+                    changes.copy(call, groups, copied);
+                }
+            }
+            call.respond(id, changes.response);
+        })
+    }
+
+    fn error_response(&self, code: ErrorCode, _: i16) -> OffsetsChanged {
+        OffsetsChanged { error: Some(code), ..OffsetsChanged::default() }
+    }
+}
+
+impl Request<GroupShard> for LowerOffsets<'_> {
+    type Response = OffsetsChanged;
+
+    fn handle(
+        &self,
+        shard: &mut GroupShard,
+        ctx: CallContext<'_>,
+        id: RequestId<OffsetsChanged>,
+        _: &ClientInfo<'_>,
+    ) -> Effects {
+        shard.call(ctx, |call, groups| {
+            let mut changes = Changes::default();
+            changes.lower(call, groups, self.0);
+            call.respond(id, changes.response);
+        })
+    }
+
+    fn error_response(&self, code: ErrorCode, _: i16) -> OffsetsChanged {
+        OffsetsChanged { error: Some(code), ..OffsetsChanged::default() }
+    }
+}

@@ -1,0 +1,129 @@
+//! Causes: why a copy has stopped or a promotion waits, with the remedy.
+
+/// Texts contain names and messages of another cluster.
+const TEXT_CHARS_MAX: usize = 400;
+
+macro_rules! kinds {
+    ($($kind:ident: $name:literal, $remedy:literal;)+) => {
+        /// The kind of a [`Cause`].
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum CauseKind {
+            $(#[doc = $remedy] $kind,)+
+        }
+
+        impl CauseKind {
+            /// The name in responses and in the metadata log; never changes.
+            #[must_use]
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(Self::$kind => $name,)+
+                }
+            }
+
+            /// The kind with this name.
+            #[must_use]
+            pub fn from_name(name: &str) -> Option<Self> {
+                [$(Self::$kind),+].into_iter().find(|kind| kind.name() == name)
+            }
+
+            /// What an operator can do.
+            #[must_use]
+            pub fn remedy(self) -> &'static str {
+                match self {
+                    $(Self::$kind => $remedy,)+
+                }
+            }
+        }
+    };
+}
+
+kinds! {
+    SourceUnreachable: "source_unreachable",
+        "Check the source and the network from each broker; `chronik mirror alter --from` changes the addresses. \
+         If the source is lost, run `chronik mirror failover`.";
+    Credentials: "credentials", "Pass the login and the certificates again with `chronik mirror alter --from`.";
+    Denied: "denied", "Give the user of the mirror this right in the source; `chronik mirror check` lists the rights.";
+    Conflict: "conflict", "Delete the local topic, or leave it out with `chronik mirror alter --exclude`.";
+    NotCreated: "not_created",
+        "Remove the cause in this cluster or in the source, or leave a topic out with `chronik mirror alter --exclude`.";
+    Diverged: "diverged",
+        "This can be the only copy of these records. Keep it with `chronik mirror failover`, or delete it and copy \
+         the topic again with `chronik mirror resync`.";
+    Stale: "stale",
+        "Copy the topic again with `chronik mirror resync`. If the copy takes longer than delete.retention.ms, \
+         increase that in the source first.";
+    SourceTopicDeleted: "source_topic_deleted",
+        "This is the only copy of the old topic. Keep it with `chronik mirror failover`, or delete it with \
+         `chronik mirror resync`.";
+    OldFormat: "old_format",
+        "Wait for the retention of these records, or leave the topic out and copy it with MirrorMaker.";
+    CorruptBatch: "corrupt_batch",
+        "Let another replica of the source lead the partition, or repair the source. The copy then continues.";
+    BatchTooLarge: "batch_too_large", "Increase journal.max.bytes on all nodes. The copy then continues.";
+    ProducerIdConflict: "producer_id_conflict",
+        "Both clusters assign the same producer IDs. Copy the topic into a new cluster.";
+    LocalPartition: "local_partition", "Resolve the problems that `chronik cluster health` shows.";
+    SourcePartition: "source_partition", "Check this partition in the source.";
+    Skipped: "skipped", "The copy continues. To keep up, increase the retention in the source, or --max-rate.";
+    SourceWritten: "source_written",
+        "These records are not in this cluster. Stop their producers, and copy the records by hand. \
+         `chronik mirror delete` ends the watch.";
+    Paused: "paused", "Run `chronik mirror resume`.";
+    NotCopied: "not_copied", "Wait; new topics and partitions follow within 10 s.";
+    Lag: "lag", "Wait until the copy has caught up.";
+    Writes: "writes",
+        "Stop the producers. To be certain, deny Write on the topic to User:* in the source.";
+    OpenTransaction: "open_transaction", "Wait for its end or its timeout, or abort it in the source.";
+    GroupMembers: "group_members", "Stop these consumers, or move them to this cluster.";
+    DifferentRecords: "different_records", "Run `chronik mirror verify`; `chronik mirror resync` copies the topic again.";
+}
+
+impl CauseKind {
+    /// Whether the partition stays stopped until an operator decides. The evidence can disappear from the source, so
+    /// the metadata log keeps it.
+    #[must_use]
+    pub fn is_final(self) -> bool {
+        matches!(self, Self::Diverged | Self::Stale)
+    }
+
+    /// Whether such a cause is usual for a few seconds, for example during an election.
+    #[must_use]
+    pub fn is_transient(self) -> bool {
+        matches!(self, Self::SourceUnreachable | Self::SourcePartition | Self::LocalPartition)
+    }
+
+    /// A cause of this kind for the whole mirror.
+    #[must_use]
+    pub fn because(self, text: impl AsRef<str>) -> Cause {
+        let plain = |c: char| if c.is_control() { ' ' } else { c };
+        let text = text.as_ref().chars().take(TEXT_CHARS_MAX).map(plain).collect();
+        Cause { kind: self, topic: String::new(), partition: -1, text }
+    }
+}
+
+/// The reason why a copy has stopped, or a promotion waits.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Cause {
+    /// The kind.
+    pub kind: CauseKind,
+    /// The topic; empty for the whole mirror.
+    pub topic: String,
+    /// The partition; -1 for the whole topic.
+    pub partition: i32,
+    /// A sentence with the details.
+    pub text: String,
+}
+
+impl Cause {
+    /// The same cause for a topic.
+    #[must_use]
+    pub fn of_topic(self, topic: &str) -> Self {
+        self.of_partition(topic, -1)
+    }
+
+    /// The same cause for a partition.
+    #[must_use]
+    pub fn of_partition(self, topic: &str, partition: i32) -> Self {
+        Self { topic: topic.to_owned(), partition, ..self }
+    }
+}

@@ -1,0 +1,28 @@
+//! Decisions of a mirror, which copies topics of another cluster (the *source*) at the same offsets. Pure: no I/O, no
+//! clock, no randomness.
+//!
+//! **Invariants**
+//! - A copied batch has the bytes of the source. Offsets that the source has removed become placeholders.
+//! - No record is skipped without a [`Cause`], and no decision removes a record that the source still has.
+//!
+//! **Not here:** the definition and the states (`chronik-metadata`, `chronik-controller`); requests to the source and
+//! appends (`chronik-broker`); committed offsets (`chronik-coordinator`).
+
+mod batches;
+mod cause;
+mod lag;
+mod mutations;
+mod partition;
+mod selection;
+mod settings;
+#[cfg(test)]
+mod tests;
+
+pub use batches::Limits;
+pub use cause::{Cause, CauseKind};
+pub use lag::CatchUp;
+pub use partition::{Action, Fetched, LocalLog, PartitionCopy, Step};
+pub use selection::{InvalidPattern, Selection, is_broker_topic, is_same_topic};
+pub use settings::{
+    COPIED_KEYS, SourceSetting, is_valid_setting, is_write_fence, settings_to_copy,
+};

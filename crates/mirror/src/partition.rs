@@ -1,0 +1,387 @@
+//! Copy of one partition by its leader: the next request to the source, and the effect of each response.
+//!
+//! ```text
+//! new leader epoch of the source, or an error ─► Validate ─► Fetch ◄──► FindStart (offset out of range)
+//! ```
+//!
+//! **Invariants**
+//! - The position is the end of the local log, and is stored nowhere else.
+//! - Records and log start offsets are taken only from a leader epoch of the source in which the local log was found to be
+//!   a prefix of the source's.
+//! - The driver passes a response only with the epoch and the step of its request; others are ignored.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use chronik_protocol::batch::BatchHeader;
+use chronik_types::{LeaderEpoch, Monotonic, Offset};
+
+use crate::batches::{Appends, Limits, check_position, next_batch};
+use crate::cause::{Cause, CauseKind};
+use crate::lag::Watermarks;
+use crate::mutations;
+
+/// The pause after an error that an election ends.
+const RETRY: Duration = Duration::from_millis(200);
+/// The pause after an error that an operator must resolve.
+const SLOW_RETRY: Duration = Duration::from_secs(5);
+/// Transient causes are reported after this time without a response.
+const TRANSIENT_TIME: Duration = Duration::from_secs(5);
+
+/// The state of the local log.
+#[derive(Clone, Copy, Debug)]
+pub struct LocalLog {
+    /// The log start offset.
+    pub start: Offset,
+    /// The log end offset.
+    pub end: Offset,
+    /// The high watermark.
+    pub high_watermark: Offset,
+    /// The last stable offset, if it is known.
+    pub last_stable: Option<Offset>,
+    /// The epoch of the last batch.
+    pub last_epoch: LeaderEpoch,
+    /// The epoch of the local leader.
+    pub leader_epoch: LeaderEpoch,
+    /// `delete.retention.ms`, if the topic is compacted.
+    pub delete_retention: Option<Duration>,
+}
+
+/// The next request for a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// OffsetForLeaderEpoch, for the epoch of the last local batch that is not a placeholder.
+    Validate,
+    /// ListOffsets, for the log start offset.
+    FindStart,
+    /// Fetch from this offset.
+    Fetch(Offset),
+    /// None.
+    Wait,
+}
+
+/// A partition in a fetch response.
+#[derive(Clone, Copy, Debug)]
+pub struct Fetched<'r> {
+    /// The log start offset.
+    pub start: Offset,
+    /// The high watermark; negative if the leader does not know it yet.
+    pub high_watermark: Offset,
+    /// The last stable offset; negative if unknown.
+    pub last_stable: Offset,
+    /// The batches. The last one can be incomplete.
+    pub records: &'r [u8],
+}
+
+/// What the driver does with a fetch response.
+#[derive(Debug, Default)]
+pub struct Action {
+    /// Appends them in this order.
+    pub appends: Vec<Bytes>,
+    /// Asks the controller for a leader epoch above this one.
+    pub raise_above: Option<LeaderEpoch>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    Validate,
+    FindStart,
+    Fetch,
+}
+
+/// The offsets in the last fetch response.
+#[derive(Clone, Copy, Debug)]
+struct SourceOffsets {
+    end: Offset,
+    last_stable: Offset,
+}
+
+/// See the module. It lasts as long as the leadership of the local partition.
+#[derive(Debug)]
+pub struct PartitionCopy {
+    source_epoch: LeaderEpoch,
+    phase: Phase,
+    /// The log start offset of the source.
+    source_start: Offset,
+    source: Option<SourceOffsets>,
+    watermarks: Watermarks,
+    began: Monotonic,
+    /// A time, and for how long the log has been behind then. A later time without lag replaces it.
+    behind: (Monotonic, Duration),
+    responded_at: Monotonic,
+    retry_at: Monotonic,
+    cause: Option<Cause>,
+    skipped: Option<Cause>,
+}
+
+impl PartitionCopy {
+    /// `behind` is the time since the partition was last known to have no lag, or since the start of its copy.
+    #[must_use]
+    pub fn new(now: Monotonic, behind: Duration) -> Self {
+        Self {
+            source_epoch: LeaderEpoch::NONE,
+            phase: Phase::Validate,
+            source_start: Offset::ZERO,
+            source: None,
+            watermarks: Watermarks::default(),
+            began: now,
+            behind: (now, behind),
+            responded_at: now,
+            retry_at: now,
+            cause: None,
+            skipped: None,
+        }
+    }
+
+    /// Sets the leader epoch of the source, from its metadata.
+    pub fn follow(&mut self, epoch: LeaderEpoch) {
+        if std::mem::replace(&mut self.source_epoch, epoch) != epoch {
+            self.phase = Phase::Validate;
+        }
+    }
+
+    /// The leader epoch for requests to the source.
+    #[must_use]
+    pub fn source_epoch(&self) -> LeaderEpoch {
+        self.source_epoch
+    }
+
+    /// The next request.
+    #[must_use]
+    pub fn step(&self, now: Monotonic, local_end: Offset) -> Step {
+        match self.phase {
+            _ if self.final_cause().is_some() || now < self.retry_at => Step::Wait,
+            Phase::Validate => Step::Validate,
+            Phase::FindStart => Step::FindStart,
+            Phase::Fetch => Step::Fetch(local_end.max(self.source_start)),
+        }
+    }
+
+    /// Stops the copy: for good if the cause is final, and otherwise for a moment.
+    pub fn stop(&mut self, now: Monotonic, cause: Cause) {
+        if self.final_cause().is_none() {
+            self.retry_at = now.after(if cause.kind.is_transient() { RETRY } else { SLOW_RETRY });
+            (self.phase, self.cause) = (Phase::Validate, Some(cause));
+        }
+    }
+
+    /// Handles the response to [`Step::Validate`]. `last` is the last local batch that is not a placeholder, and
+    /// `epoch_end` the end of its epoch in the source, with the epoch to which that belongs.
+    pub fn on_validated(
+        &mut self,
+        now: Monotonic,
+        last: Option<&BatchHeader>,
+        epoch_end: (LeaderEpoch, Offset),
+    ) {
+        let differs = last.filter(|last| match epoch_end {
+            (epoch, end) if epoch >= LeaderEpoch::ZERO => {
+                epoch < last.leader_epoch || end < last.next_offset()
+            }
+            // Brokers have no epochs for the logs of old formats.
+            _ => last.leader_epoch > self.source_epoch.max(LeaderEpoch::ZERO),
+        });
+        match differs.filter(|_| !mutations::skip_source_validation()) {
+            Some(last) => {
+                let text = format!(
+                    "The source has lost or replaced records: it no longer has offset {} of leader epoch {}.",
+                    last.last_offset(),
+                    last.leader_epoch
+                );
+                self.stop(now, CauseKind::Diverged.because(text));
+            }
+            None => self.phase = Phase::Fetch,
+        }
+    }
+
+    /// Handles OFFSET_OUT_OF_RANGE.
+    pub fn on_out_of_range(&mut self) {
+        self.phase = Phase::FindStart;
+    }
+
+    /// Handles the response to [`Step::FindStart`].
+    pub fn on_start(
+        &mut self,
+        now: Monotonic,
+        local: &LocalLog,
+        has_open_transaction: bool,
+        start: Offset,
+    ) {
+        let from = local.end.max(self.source_start);
+        if start <= from {
+            let text = format!("The source has lost records: its log ends before offset {from}.");
+            return self.stop(now, CauseKind::Diverged.because(text));
+        }
+        if has_open_transaction && !mutations::continue_stale_partition() {
+            let text = format!(
+                "The source has deleted the offsets {from} to {} before they were copied. They can contain the end \
+                 of a transaction that is open here.",
+                start.0 - 1
+            );
+            return self.stop(now, CauseKind::Stale.because(text));
+        }
+        if local.end > Offset::ZERO {
+            let text = format!(
+                "The source has deleted the offsets {} to {} before they were copied.",
+                local.end,
+                start.0 - 1
+            );
+            self.skipped = Some(CauseKind::Skipped.because(text));
+        }
+        (self.source_start, self.phase) = (start, Phase::Fetch);
+    }
+
+    /// Handles a response to [`Step::Fetch`] that does not list the partition, because nothing has changed.
+    pub fn on_unchanged(&mut self, at: Monotonic) {
+        if let Some(source) = self.source {
+            self.watermarks.add(source.end, at);
+        }
+        (self.responded_at, self.cause) = (at, None);
+    }
+
+    /// Handles the response to [`Step::Fetch`], which shows the state of the source at the time `at` or later.
+    pub fn on_fetched(
+        &mut self,
+        at: Monotonic,
+        local: &LocalLog,
+        limits: &Limits,
+        fetched: &Fetched<'_>,
+    ) -> Action {
+        if local.start == local.end || self.source_start >= local.end {
+            // No record remains that a missing tombstone or marker could affect.
+            self.behind = (at, Duration::ZERO);
+        }
+        let mut appends = Appends::after(local.end, local.last_epoch);
+        let result = self.collect(at, local, limits, fetched, &mut appends);
+        if result.as_ref().is_err_and(|cause| cause.kind == CauseKind::Diverged) {
+            appends = Appends::after(local.end, local.last_epoch);
+        }
+        if fetched.high_watermark >= Offset::ZERO {
+            self.source = Some(SourceOffsets {
+                end: fetched.high_watermark,
+                last_stable: fetched.last_stable,
+            });
+        } else {
+            self.source = None;
+        }
+        self.on_unchanged(at);
+        if let Err(cause) = result {
+            self.stop(at, cause);
+        }
+        let epoch = appends.epoch.max(self.source_epoch);
+        if epoch >= local.leader_epoch {
+            self.retry_at = at.after(RETRY);
+            return Action { appends: Vec::new(), raise_above: Some(epoch) };
+        }
+        // A higher start is applied only through `on_start`, which checks for open transactions.
+        self.source_start = self.source_start.max(fetched.start.min(local.end));
+        Action { appends: appends.finish(), raise_above: None }
+    }
+
+    /// Adds the batches before the first one that cannot be copied.
+    fn collect(
+        &self,
+        at: Monotonic,
+        local: &LocalLog,
+        limits: &Limits,
+        fetched: &Fetched<'_>,
+        appends: &mut Appends,
+    ) -> Result<(), Cause> {
+        let is_stale = local.delete_retention.filter(|limit| self.behind_for(at) > *limit);
+        let mut rest = fetched.records;
+        while let Some((header, batch)) = next_batch(rest, appends.end, limits)? {
+            rest = rest.get(batch.len()..).unwrap_or_default();
+            check_position(&header, fetched.high_watermark, self.source_epoch)?;
+            if header.base_offset < appends.end {
+                let text = format!(
+                    "The source has replaced records: its batch at offset {} overlaps the copy.",
+                    header.base_offset
+                );
+                let kind = if appends.end == local.end {
+                    CauseKind::Diverged
+                } else {
+                    CauseKind::CorruptBatch
+                };
+                return Err(kind.because(text));
+            }
+            let lacks_records =
+                header.base_offset > appends.end || header.record_count <= header.last_offset_delta;
+            if let Some(limit) =
+                is_stale.filter(|_| lacks_records && !mutations::continue_stale_partition())
+            {
+                return Err(CauseKind::Stale.because(format!(
+                    "The copy was behind for longer than delete.retention.ms={}, so the source can have removed \
+                     tombstones or transaction markers after offset {}.",
+                    limit.as_millis(),
+                    appends.end
+                )));
+            }
+            appends.push(&header, batch, rest.len(), limits)?;
+        }
+        // A response without batches proves nothing, unless the source has no records at all.
+        let is_empty =
+            fetched.start == fetched.high_watermark && fetched.start == self.source_start;
+        if is_empty || (fetched.records.is_empty() && mutations::fill_gap_of_empty_response()) {
+            appends.fill(fetched.high_watermark)?;
+        }
+        Ok(())
+    }
+
+    /// Handles the current state of the local log. Returns its new log start offset, if that advances.
+    pub fn observe(&mut self, now: Monotonic, local: &LocalLog) -> Option<Offset> {
+        self.watermarks.reach(local.high_watermark);
+        if self.final_cause().is_some() {
+            return None;
+        }
+        let start = self.source_start.min(local.high_watermark);
+        if start > local.start {
+            return Some(start);
+        }
+        // Another leader of this partition can have skipped the marker of a transaction that this replica has.
+        if let (Some(source), Some(stable), Phase::Fetch) =
+            (self.source, local.last_stable, self.phase)
+            && local.high_watermark >= source.end
+            && stable < source.last_stable
+            && !mutations::continue_stale_partition()
+        {
+            let text = format!(
+                "The source has removed the end of the transaction that is open here at offset {stable}."
+            );
+            self.stop(now, CauseKind::Stale.because(text));
+        }
+        None
+    }
+
+    /// The time since the log last had all records of the source, or since it had none.
+    #[must_use]
+    pub fn behind_for(&self, now: Monotonic) -> Duration {
+        let (at, before) = self.behind;
+        let since_reached =
+            self.watermarks.reached_at.map_or(Duration::MAX, |reached| now.since(reached));
+        now.since(at).saturating_add(before).min(since_reached)
+    }
+
+    /// The age of the newest response whose high watermark the local one has reached.
+    #[must_use]
+    pub fn lag_time(&self, now: Monotonic) -> Duration {
+        now.since(self.watermarks.reached_at.unwrap_or(self.began))
+    }
+
+    /// The last known high watermark of the source.
+    #[must_use]
+    pub fn source_end(&self) -> Option<Offset> {
+        self.source.map(|source| source.end)
+    }
+
+    /// The cause that has stopped the copy for good.
+    #[must_use]
+    pub fn final_cause(&self) -> Option<&Cause> {
+        self.cause.as_ref().filter(|cause| cause.kind.is_final())
+    }
+
+    /// The reason why nothing is copied, and the last skipped offsets.
+    pub fn causes(&self, now: Monotonic) -> impl Iterator<Item = &Cause> {
+        let has_lasted = now.since(self.responded_at) >= TRANSIENT_TIME;
+        let cause = self.cause.iter().filter(move |cause| has_lasted || !cause.kind.is_transient());
+        cause.chain(&self.skipped)
+    }
+}

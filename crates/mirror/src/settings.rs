@@ -1,0 +1,66 @@
+//! Topic settings and access control entries that a mirror copies.
+
+use chronik_config_keys::{Layers, TopicConfig, topic_key};
+use chronik_security::acl::{Acl, Operation, Permission, ResourceType};
+
+use crate::mutations;
+
+/// The topic keys that follow the source. Replication, durability, throttles and tiering stay local.
+pub const COPIED_KEYS: &[&str] = &[
+    "cleanup.policy",
+    "compression.type",
+    "delete.retention.ms",
+    "max.compaction.lag.ms",
+    "max.message.bytes",
+    "message.timestamp.after.max.ms",
+    "message.timestamp.before.max.ms",
+    "message.timestamp.type",
+    "min.cleanable.dirty.ratio",
+    "min.compaction.lag.ms",
+    "retention.bytes",
+    "retention.ms",
+    "segment.bytes",
+    "segment.jitter.ms",
+    "segment.ms",
+];
+
+/// The effective value of a topic key in the source.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SourceSetting {
+    /// The key.
+    pub key: String,
+    /// The value.
+    pub value: String,
+    /// Whether the topic has it, and not only its broker.
+    pub is_on_topic: bool,
+}
+
+/// The values to set on the local topic, so that its effective values in `local` are those of the source.
+#[must_use]
+pub fn settings_to_copy(source: &[SourceSetting], local: &Layers<'_>) -> Vec<(String, String)> {
+    let copied = source.iter().filter(|one| COPIED_KEYS.contains(&one.key.as_str()));
+    let copied = copied.filter(|one| one.is_on_topic || !mutations::skip_broker_defaults());
+    let local: Vec<_> = TopicConfig::describe(*local).collect();
+    let differs = |one: &&SourceSetting| {
+        let Some(own) = local.iter().find(|own| own.key.name == one.key) else { return false };
+        let Ok(value) = own.key.parse(&one.value) else { return false };
+        own.value.as_ref().and_then(|text| own.key.parse(text).ok()) != Some(value)
+    };
+    copied.filter(differs).map(|one| (one.key.clone(), one.value.clone())).collect()
+}
+
+/// Whether this cluster accepts a value of the source. Kafka 3 permits smaller segments, for example.
+#[must_use]
+pub fn is_valid_setting(key: &str, value: &str) -> bool {
+    topic_key(key).is_some_and(|key| key.parse(value).is_ok())
+}
+
+/// Whether an entry stops all writes to topics of the source for the cutover. A copy would stop them here, too.
+#[must_use]
+pub fn is_write_fence(acl: &Acl) -> bool {
+    acl.permission == Permission::Deny
+        && acl.operation == Operation::Write
+        && acl.resource_type == ResourceType::Topic
+        && &*acl.principal == "User:*"
+        && &*acl.host == "*"
+}

@@ -1,0 +1,158 @@
+//! Tests of the copy of a partition and of settings, and of the mutations that they detect.
+
+use std::time::Duration;
+
+use chronik_config_keys::{ConfigMap, Layers};
+use chronik_protocol::batch::{BatchBuilder, BatchHeader, batches};
+use chronik_types::mutations::is_detected_by;
+use chronik_types::{LeaderEpoch, Monotonic, Offset, Timestamp, Uuid};
+
+use super::*;
+
+const LIMITS: Limits = Limits { batch_bytes: 1_000, append_bytes: 200, producer_ids: 0..0 };
+const EPOCH: LeaderEpoch = LeaderEpoch(9);
+
+fn at(seconds: u64) -> Monotonic {
+    Monotonic::default().after(Duration::from_secs(seconds))
+}
+
+/// A batch with one record.
+fn batch(offset: i64, epoch: i32) -> Vec<u8> {
+    let mut builder =
+        BatchBuilder::new().base_offset(Offset(offset)).leader_epoch(LeaderEpoch(epoch));
+    builder.append(Timestamp(1), Some(b"key"), Some(b"value"), &[]).unwrap();
+    builder.build().unwrap().to_vec()
+}
+
+/// A log with the offsets 0 to 9 in epoch 3, whose tombstones last for a minute.
+fn local() -> LocalLog {
+    LocalLog {
+        start: Offset(0),
+        end: Offset(10),
+        high_watermark: Offset(10),
+        last_stable: Some(Offset(10)),
+        last_epoch: LeaderEpoch(3),
+        leader_epoch: LeaderEpoch(1_000),
+        delete_retention: Some(Duration::from_secs(60)),
+    }
+}
+
+fn validated(epoch_end: (i32, i64)) -> PartitionCopy {
+    let mut copy = PartitionCopy::new(at(0), Duration::ZERO);
+    copy.follow(EPOCH);
+    let last = BatchHeader::of(&batch(9, 3)).unwrap();
+    copy.on_validated(at(0), Some(&last), (LeaderEpoch(epoch_end.0), Offset(epoch_end.1)));
+    copy
+}
+
+/// The first offset, last offset and epoch of each appended batch, and the cause.
+fn fetch(seconds: u64, records: &[u8]) -> (Vec<(i64, i64, i32)>, Option<CauseKind>) {
+    let (mut copy, end) = (validated((3, 10)), Offset(1 << 33));
+    let fetched = Fetched { start: Offset(0), high_watermark: end, last_stable: end, records };
+    let bytes = copy.on_fetched(at(seconds), &local(), &LIMITS, &fetched).appends.concat();
+    let headers = batches(&bytes).map(|batch| batch.unwrap().0);
+    let appended = headers.map(|one| (one.base_offset.0, one.last_offset().0, one.leader_epoch.0));
+    (appended.collect(), copy.causes(at(seconds)).next().map(|cause| cause.kind))
+}
+
+#[test]
+fn gaps_become_placeholders_and_epochs_ascend() {
+    let far = 21 + (1 << 31) + 5;
+    let mut records = [batch(10, 2), batch(20, 5), batch(far, 6), batch(far + 1, 6)].concat();
+    records.pop();
+    let expected = vec![
+        (10, 10, 3),
+        (11, 19, 3),
+        (20, 20, 5),
+        (21, far - 6, 5),
+        (far - 5, far - 1, 5),
+        (far, far, 6),
+    ];
+    assert_eq!(fetch(1, &records), (expected, None));
+    assert_eq!(fetch(1, &[]), (Vec::new(), None));
+}
+
+#[test]
+fn the_copy_stops_before_a_batch_that_it_cannot_take() {
+    for (position, value, kind) in [
+        (70, 0xFF, CauseKind::CorruptBatch),
+        (16, 1, CauseKind::OldFormat),
+        (12, 0x7F, CauseKind::CorruptBatch),
+        (0, 0x7F, CauseKind::CorruptBatch),
+    ] {
+        let mut second = batch(11, 3);
+        second[position] = value;
+        assert_eq!(
+            fetch(1, &[batch(10, 3), second].concat()),
+            (vec![(10, 10, 3)], Some(kind)),
+            "{position}"
+        );
+    }
+    assert_eq!(fetch(1, &batch(9, 3)), (Vec::new(), Some(CauseKind::Diverged)));
+}
+
+#[test]
+fn removed_records_after_a_long_lag_are_stale() {
+    assert_eq!(fetch(61, &batch(10, 3)), (vec![(10, 10, 3)], None));
+    assert_eq!(fetch(61, &batch(11, 3)), (Vec::new(), Some(CauseKind::Stale)));
+}
+
+#[test]
+fn a_changed_history_stops_the_copy_for_good() {
+    assert_eq!(validated((3, 12)).step(at(1), Offset(10)), Step::Fetch(Offset(10)));
+    for epoch_end in [(3, 9), (2, 50)] {
+        let mut copy = validated(epoch_end);
+        copy.follow(LeaderEpoch(10));
+        assert_eq!(copy.step(at(1_000), Offset(10)), Step::Wait);
+        assert_eq!(copy.final_cause().unwrap().kind, CauseKind::Diverged);
+    }
+    assert!(!is_same_topic(Uuid([1; 16]), Uuid([2; 16])));
+}
+
+#[test]
+fn a_start_beyond_the_copy_is_followed_unless_a_transaction_is_open() {
+    for (is_open, start, step) in
+        [(false, 30, Step::Fetch(Offset(30))), (true, 30, Step::Wait), (false, 10, Step::Wait)]
+    {
+        let mut copy = validated((3, 10));
+        copy.on_out_of_range();
+        copy.on_start(at(1), &local(), is_open, Offset(start));
+        assert_eq!(copy.step(at(100), Offset(10)), step);
+        let new_start = (step != Step::Wait).then_some(Offset(10));
+        assert_eq!(copy.observe(at(100), &local()), new_start);
+    }
+}
+
+#[test]
+fn effective_settings_are_copied_where_they_differ() {
+    let values = [
+        ("retention.ms", "-1"),
+        ("cleanup.policy", "delete"),
+        ("min.insync.replicas", "2"),
+        ("segment.bytes", "100"),
+    ];
+    let source = values.map(|(key, value)| SourceSetting {
+        key: key.into(),
+        value: value.into(),
+        is_on_topic: false,
+    });
+    let none = &ConfigMap::new();
+    let local =
+        Layers { topic: none, dynamic_broker: none, dynamic_default: none, static_broker: none };
+    assert_eq!(settings_to_copy(&source, &local), [("retention.ms".to_owned(), "-1".to_owned())]);
+}
+
+#[test]
+fn every_mutation_is_detected_by_a_test() {
+    let detected_by: [(&str, fn()); 5] = [
+        ("skip_source_validation", a_changed_history_stops_the_copy_for_good),
+        ("fill_gap_of_empty_response", gaps_become_placeholders_and_epochs_ascend),
+        ("continue_stale_partition", removed_records_after_a_long_lag_are_stale),
+        ("ignore_source_topic_id", a_changed_history_stops_the_copy_for_good),
+        ("skip_broker_defaults", effective_settings_are_copied_where_they_differ),
+    ];
+    assert_eq!(mutations::ALL.len(), detected_by.len());
+    for (mutation, test) in detected_by {
+        assert!(is_detected_by(mutation, test), "mutation {mutation} is not detected");
+    }
+}

@@ -1,0 +1,83 @@
+//! AlterMirror API (private): creates, changes, cuts over and deletes a mirror of another cluster.
+
+use std::borrow::Cow;
+
+use crate::codec::messages;
+
+messages! {
+    api AlterMirror: AlterMirrorRequest<'a> => AlterMirrorResponse<'r>;
+
+    /// One action. A field that is null or -1 keeps its value, or has its default in a new mirror.
+    struct AlterMirrorRequest<'a> {
+        name: Cow<'a, str>;
+        action: i8;
+        validate_only: bool;
+        source: Option<MirrorSource<'a>>;
+        include: Option<Vec<Cow<'a, str>>>;
+        exclude: Option<Vec<Cow<'a, str>>>;
+        max_bytes_per_second: i64, default -1;
+        copies_acls: i8, default -1;
+        topics: Vec<Cow<'a, str>>;
+        deletes_topics: bool;
+    }
+
+    /// Addresses, TLS and login of the source. Certificates and keys are DER; without trusted certificates, those of the
+    /// operating system apply. The mechanism is empty without a login.
+    struct MirrorSource<'a> {
+        bootstrap: Vec<Cow<'a, str>>;
+        uses_tls: bool;
+        any_host_name: bool;
+        trusted: Option<Vec<Cow<'a, [u8]>>>;
+        keys: Vec<MirrorKey<'a>>;
+        mechanism: Cow<'a, str>;
+        user: Cow<'a, str>;
+        password: Cow<'a, str>;
+    }
+
+    /// A private key with its certificates.
+    struct MirrorKey<'a> {
+        key: Cow<'a, [u8]>;
+        chain: Vec<Cow<'a, [u8]>>;
+    }
+
+    /// The affected topics. A promotion with obstacles has no error, and has changed nothing.
+    struct AlterMirrorResponse<'a> {
+        throttle_time_ms: i32;
+        error_code: i16;
+        error_message: Option<Cow<'a, str>>;
+        topics: Vec<Cow<'a, str>>;
+        obstacles: Vec<MirrorCause<'a>>;
+        warnings: Vec<Cow<'a, str>>;
+    }
+
+    /// The reason why a copy has stopped or a promotion waits. The topic is empty if it concerns the whole mirror, and
+    /// the partition -1 if it concerns the whole topic.
+    struct MirrorCause<'a> {
+        kind: Cow<'a, str>;
+        topic: Cow<'a, str>;
+        partition: i32, default -1;
+        text: Cow<'a, str>;
+        remedy: Cow<'a, str>;
+    }
+}
+
+impl AlterMirrorRequest<'_> {
+    /// Creates the mirror; requires `source`. With `validate_only`, this broker only connects to all brokers of the
+    /// source.
+    pub const CREATE: i8 = 1;
+    /// Changes the source, the patterns, the rate (0 for no limit) or whether ACLs are copied (0 or 1).
+    pub const ALTER: i8 = 2;
+    /// Stops all requests to the source.
+    pub const PAUSE: i8 = 3;
+    /// Ends a pause.
+    pub const RESUME: i8 = 4;
+    /// Deletes the local `topics`, so that they are copied again.
+    pub const RESYNC: i8 = 5;
+    /// Cuts over `topics`, or the whole mirror, if nothing can be lost. Takes 10 s unless there are obstacles. With
+    /// `validate_only`, returns the current obstacles at once.
+    pub const PROMOTE: i8 = 6;
+    /// Cuts over `topics`, or the whole mirror, without the source.
+    pub const FAILOVER: i8 = 7;
+    /// Deletes the mirror. With `deletes_topics`, also its topics that are not promoted.
+    pub const DELETE: i8 = 8;
+}

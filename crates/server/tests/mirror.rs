@@ -1,0 +1,188 @@
+//! Mirrors from Chronik to Chronik, with the commands of `docs/migrating.md`. `tests/mirror` has those from Kafka.
+
+mod bad_input;
+mod cutover;
+mod document;
+
+use std::{
+    path::Path,
+    process::Command,
+    thread::sleep,
+    time::{Duration, Instant},
+};
+
+use crate::program::{Directory, Node, Output, SETTINGS, free_port};
+
+const TIMEOUT: Duration = Duration::from_secs(40);
+/// Nodes create the partitions of their own topics quickly.
+const SMALL: [&str; 5] = [
+    "admin.listener=",
+    "listeners=PLAINTEXT://127.0.0.1:0",
+    "journal.file.bytes=16777216",
+    "offsets.topic.num.partitions=2",
+    "transaction.state.log.num.partitions=1",
+];
+
+/// A node with an authorizer and a schema registry, in a directory of its own. Its log output is in the file `log`.
+struct Site {
+    node: Node,
+    directory: Directory,
+}
+
+impl Site {
+    fn start(name: &str, settings: &[&str]) -> Self {
+        let directory = Directory::new(&format!("mirror-{name}"));
+        let registry = format!("schema.registry.listener=127.0.0.1:{}", free_port());
+        let settings = [&SMALL[..], &SETTINGS, &[&registry], settings].concat();
+        let mut command = Command::new("/bin/sh");
+        command.env_clear().current_dir(&directory.0);
+        command.args(["-c", r#"exec "$0" "$@" 2> log"#, env!("CARGO_BIN_EXE_chronik")]);
+        Self { node: Node::start_command(&mut command, Path::new("data"), &settings), directory }
+    }
+
+    fn shell(&self, command: &str) -> Output {
+        self.node.shell(command, &self.directory.0)
+    }
+
+    /// Runs a command once. It must have this exit code, and print this text.
+    #[track_caller]
+    fn expect(&self, command: &str, code: i32, text: &str) -> String {
+        let output = self.shell(&format!("chronik {command}"));
+        assert!(
+            output.code == code && output.text.contains(text),
+            "{command}: {}\n{}",
+            output.code,
+            output.text
+        );
+        output.text
+    }
+
+    #[track_caller]
+    fn run(&self, command: &str) -> String {
+        self.expect(command, 0, "")
+    }
+
+    /// Repeats a command until it prints a text.
+    #[track_caller]
+    fn wait_for(&self, command: &str, text: &str) -> String {
+        let started = Instant::now();
+        loop {
+            let output = self.shell(&format!("chronik {command}")).text;
+            if output.contains(text) {
+                return output;
+            }
+            assert!(started.elapsed() < TIMEOUT, "{command} does not print {text:?}:\n{output}");
+            sleep(Duration::from_millis(100));
+        }
+    }
+
+    /// Partition, offset, timestamp, key and value of each record.
+    fn records(&self, topic: &str) -> String {
+        self.run(&format!("consume {topic} --all -f '%p %o %T %k %s\\n' | sort"))
+    }
+}
+
+/// A source, and a cluster in which it has the profile `source`.
+fn start_pair(name: &str) -> (Site, Site) {
+    let (source, local) = (Site::start(&format!("{name}-source"), &[]), Site::start(name, &[]));
+    local.run(&format!("profile set source -b {}", source.node.address));
+    (source, local)
+}
+
+#[test]
+fn verify_finds_no_difference_in_a_copy_and_names_each_one_that_is_made() {
+    let (source, local) = start_pair("verify");
+    source.run("topic create orders -p 2 && chronik topic create prices -c cleanup.policy=compact");
+    source.run("produce orders -p 0 < <(printf '%s\\n' a b c) && chronik produce orders d -p 0");
+    source.run("produce prices -K : < <(printf '%s\\n' tea:1 milk:2) && chronik produce prices -K : <<< tea:3");
+    source.run("consume orders -g billing -n 2 --from start");
+    source.run(
+        "acl grant ann read topic:orders && chronik quota set user/ann producer_byte_rate=1MB",
+    );
+    local.run("mirror create old --from source");
+    local.wait_for("mirror status old", "no lag");
+    local.expect("mirror verify old", 0, "No difference in 2 topics with 7 offsets");
+
+    // While paused, the source is ahead, and has deleted other records.
+    local.run("mirror pause old");
+    local.expect("mirror status old", 0, "old: paused");
+    local.expect("mirror promote old --dry-run", 10, "chronik mirror resume");
+    source.run("produce orders e -p 0 && chronik produce prices -K : <<< milk:4");
+    source.run("topic trim orders --before 1 -p 0 --yes");
+    local.expect("mirror verify old", 0, "Not compared: 2 offsets");
+    // Each comes before the previous one in the order of the comparison.
+    for (change, difference) in [
+        ("quota set user/ann producer_byte_rate=2MB", "producer_byte_rate of user/ann is 2000000"),
+        ("acl grant bob read topic:orders", "`allow User:bob read topic:orders` is present"),
+        (
+            "group seek billing --to end --yes",
+            "group billing in orders-0 is 5 in the source, and 2",
+        ),
+        ("config set topic/orders retention.ms=1h", "retention.ms of topic orders is 3600000"),
+        ("topic create new", "topic new is 1 in the source, and missing here"),
+    ] {
+        source.run(change);
+        local.expect("mirror verify old", 10, difference);
+    }
+    local.run("mirror resume old");
+    local.wait_for("consume prices --all", "4");
+    local.expect("mirror verify old", 0, "No difference");
+
+    // The same offsets with other records.
+    local.run("mirror pause old");
+    source.run("topic delete orders prices --yes");
+    source.run("topic create orders -p 2 && chronik topic create prices -c cleanup.policy=compact");
+    source.run(
+        "produce orders x -p 0 && chronik produce orders -p 0 < <(printf '%s\\n' 1 2 3 4 5 6)",
+    );
+    source.run("produce prices -K : < <(printf '%s\\n' tea:1 milk:2 tea:9 milk:4)");
+    local.expect("mirror verify old orders", 10, "the clusters differ: orders-0: ");
+    local.expect("mirror verify old prices", 10, "prices-0: the records at offset 2 differ");
+    local.expect("mirror verify old absent", 8, "mirror old has no topic absent");
+}
+
+#[test]
+fn a_mirror_is_changed_copies_a_topic_again_and_is_deleted() {
+    let (source, local) = start_pair("changes");
+    source.run("topic create orders later && chronik produce orders old");
+    local.expect("mirror list", 0, "No mirrors");
+    local.run("mirror create old --from source --exclude later --max-rate 5MB/s --no-acls");
+    local.wait_for("consume orders --all", "old");
+    local.expect(
+        "mirror status old",
+        0,
+        "Without ACLs and quotas, --exclude 'later', at most 5.0 MB/s",
+    );
+    local.expect("mirror alter old", 2, "required");
+    local.run("mirror alter old --exclude '' --max-rate 0 --acls");
+    local.wait_for("mirror status old", "2 topics");
+    local.expect("mirror status old", 0, "0 ACLs and 0 quotas copied\n");
+    local.expect("mirror list -f '%{mirror} %{state}'", 0, "old copying");
+
+    source.run(
+        "topic delete orders --yes && chronik topic create orders && chronik produce orders new",
+    );
+    local.wait_for("mirror status old -f json", "source_topic_deleted");
+    local.expect("mirror status old", 0, "`chronik mirror resync`");
+    local.expect("consume orders --all", 0, "old");
+    local.expect("mirror resync old orders", 2, "confirmation required");
+    local.run("mirror resync old orders --yes");
+    local.wait_for("consume orders --all", "new");
+
+    local.run("profile set safe -b $CHRONIK_BOOTSTRAP --protection read-only");
+    for command in [
+        "pause old",
+        "alter old --acls",
+        "promote old -y",
+        "failover old -y",
+        "delete old --delete-topics -y",
+    ] {
+        local.expect(&format!("-P safe mirror {command}"), 3, "read-only");
+    }
+    local.expect("mirror delete old", 10, "has not promoted 2 topics: later, orders");
+    local.expect("mirror delete old --delete-topics", 2, "confirmation required");
+    local.expect("mirror delete old --delete-topics --yes", 0, "Deleted mirror old and 2 topics.");
+    local.expect("mirror status old", 8, "`chronik mirror list`");
+    local.expect("topic describe orders", 8, "does not exist");
+    source.expect("consume orders --all", 0, "new");
+}
