@@ -140,6 +140,9 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
     if version >= 6 {
         all.extend(schema_samples(version));
     }
+    if version >= 8 {
+        all.extend(mirror_samples(version));
+    }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
         let name = variant(&request);
@@ -162,6 +165,58 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
     all
 }
 
+fn mirror_samples(version: u32) -> Vec<Sample> {
+    use chronik_controller::{
+        AlterMirror, CopiedQuota, CopiedTopic, MirrorChange, PartitionFact, PartitionReport,
+    };
+    use chronik_metadata::record::{FinalOffset, Halt, Mirror};
+    use chronik_types::{LeaderEpoch, TopicId, TopicPartition, Uuid};
+    let (id, text) = (Uuid([7; 16]), str::to_owned);
+    let topic = CopiedTopic {
+        name: text("t"),
+        topic_id: TopicId(id),
+        source_id: Uuid([8; 16]),
+        partitions: 1,
+        replication_factor: 2,
+        leader_epoch: 3,
+        configs: vec![(text("k"), text("v"))],
+        time_ms: 4,
+    };
+    let tp = TopicPartition { topic_id: TopicId(id), partition: 1 };
+    let reports = [
+        PartitionFact::SourceEpoch(LeaderEpoch(3)),
+        PartitionFact::CaughtUp(4),
+        PartitionFact::Halted(Halt { kind: text("stale"), text: text("t") }),
+        PartitionFact::Final(FinalOffset { offset: 5, aborted: 6, source_end: 7 }),
+    ]
+    .map(|fact| PartitionReport { tp, leader_epoch: LeaderEpoch(2), fact });
+    let quota =
+        CopiedQuota { entity: vec![(text("user"), None)], key: text("k"), value: Some(1.0) };
+    let changes = [
+        MirrorChange::Define(Box::new(Mirror { version: 1, ..Default::default() })),
+        MirrorChange::Delete,
+        MirrorChange::CopyTopics(vec![topic]),
+        MirrorChange::DeleteTopics(vec![tp.topic_id]),
+        MirrorChange::CopyAcls(Vec::new()),
+        MirrorChange::CopyQuotas(vec![quota]),
+        MirrorChange::Report(reports.into()),
+        MirrorChange::Stop { topics: vec![tp.topic_id], is_failover: true },
+        MirrorChange::Settle { topics: vec![(tp.topic_id, 1)], shards: vec![(2, LeaderEpoch(3))] },
+    ];
+    let requests = changes.into_iter().map(|change| {
+        let name = format!("AlterMirror {}", variant(&change));
+        let request = Request::AlterMirror(AlterMirror { name: text("m"), id, change });
+        sample(
+            kind::FORWARD,
+            &name,
+            &ForwardedRequest { timeout_ms: 1500, acls: None, request },
+            version,
+        )
+    });
+    let response = completed(Response::AlterMirror(Ok(Vec::new())));
+    requests.chain([sample(kind::FORWARDED, "AlterMirror", &response, version)]).collect()
+}
+
 #[test]
 fn every_message_matches_the_golden_file_of_each_version() {
     for version in ALL_VERSIONS {
@@ -181,8 +236,15 @@ fn every_kind_has_a_sample() {
     let names: BTreeSet<_> = samples.iter().map(|sample| &sample.name).collect();
     assert_eq!(names.len(), samples.len());
     // These have no content, or their own protobuf messages.
-    let others =
-        [kind::UNSUPPORTED, kind::RELAY, kind::RELAYED, kind::DESCRIBE_HEALTH, kind::HEALTH];
+    let others = [
+        kind::UNSUPPORTED,
+        kind::RELAY,
+        kind::RELAYED,
+        kind::DESCRIBE_HEALTH,
+        kind::HEALTH,
+        kind::DESCRIBE_MIRROR,
+        kind::MIRROR,
+    ];
     for (name, kind) in kind::ALL.iter().filter(|(_, kind)| !others.contains(kind)) {
         assert!(samples.iter().any(|sample| sample.message.kind == *kind), "{name}");
     }
