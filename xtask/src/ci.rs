@@ -124,6 +124,13 @@ const SOAK: Lane = &[
          trust_local_schema_leader,apply_aborted_schemas,reuse_id_after_compaction,\
          delete_one_key_spelling,check_last_version_only,sort_messages",
     ),
+    Stage::new("sim-mirror", 60, "cargo xtask sim --seeds 1..401 --mirror"),
+    Stage::new(
+        "mirror-mutations",
+        60,
+        "cargo xtask sim --mirror --detect begin_epoch_while_copying,count_producer_ids_from_zero,\
+         retain_while_copying,leave_transactions_open,fetch_after_stopping,remove_acls_after_error",
+    ),
     suite("cluster-clients", "tests/clients/run --target cluster --long", &["clients"]),
     Stage::new("upgrade", 60, "tests/upgrade/run").needs(&["clients"]),
     Stage::new("chaos-full", 180, "tests/chaos/run --full").needs(&["programs", "clients"]),

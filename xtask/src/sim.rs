@@ -26,6 +26,7 @@ const USAGE: &str = "usage: cargo xtask sim [what] [options]
   --damage         also damaged files and full disks, with three nodes
   --cut-links      also long interruptions of single links, with three or four nodes
   --schemas        clients of the schema registry, instead of most others
+  --mirror         two clusters, a mirror and its cutover
   --minutes M      then run new seeds until M minutes after the start
   --jobs N         number of parallel runs (default: number of cores)";
 
@@ -70,7 +71,8 @@ fn options(words: &[String]) -> Result<Options, String> {
             "--detect" => options.detect = Some(value()?),
             "--minutes" => options.minutes = Some(number(value()?)?),
             "--jobs" => options.jobs = usize::try_from(number(value()?)?).ok(),
-            "--trace" | "--debug" | "--calm" | "--damage" | "--cut-links" | "--schemas" => {
+            "--trace" | "--debug" | "--calm" | "--damage" | "--cut-links" | "--schemas"
+            | "--mirror" => {
                 options.run_arguments.push(word.clone());
             }
             "--nodes" | "--groups" | "--mutation" => {

@@ -5,7 +5,7 @@ use super::plan::GroupKind;
 
 const USAGE: &str =
     "usage: chronik-sim --seed N [--trace] [--debug] [--quiet] [--calm] [--damage] [--nodes N] [--mutation NAME]
-                   [--groups consumer,converting,share,streams|none] [--cut-links] [--schemas]
+                   [--groups consumer,converting,share,streams|none] [--cut-links] [--schemas] [--mirror]
        chronik-sim --list-mutations";
 
 pub enum Command {
@@ -31,6 +31,8 @@ pub struct Args {
     pub cut_links: bool,
     /// Run the clients of the schema registry, and by default no group with members.
     pub schemas: bool,
+    /// Run two clusters, one of which has a mirror of the other.
+    pub mirror: bool,
     /// Number of nodes, instead of the one that follows from the seed.
     pub nodes: Option<u64>,
     /// The groups with members, instead of those that follow from the seed.
@@ -57,6 +59,7 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
             "--damage" => args.damage = true,
             "--cut-links" => args.cut_links = true,
             "--schemas" => args.schemas = true,
+            "--mirror" => args.mirror = true,
             "--calm" => args.calm = true,
             "--groups" => args.groups = Some(groups(&words.next().unwrap_or_default())?),
             "--mutation" => {
@@ -78,6 +81,9 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
     }
     if args.cut_links && args.nodes.is_some_and(|nodes| nodes < 3) {
         return Err("--cut-links needs at least three nodes".to_owned());
+    }
+    if args.mirror && (args.damage || args.schemas || args.cut_links || args.groups.is_some()) {
+        return Err("--mirror excludes --damage, --schemas, --cut-links and --groups".to_owned());
     }
     Ok(Command::Run(args))
 }

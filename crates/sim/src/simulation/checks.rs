@@ -1,6 +1,7 @@
 //! Final checks over the history of all clients.
 
 mod compaction;
+pub mod mirror;
 mod queue;
 mod schemas;
 mod transactions;

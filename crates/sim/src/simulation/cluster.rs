@@ -110,6 +110,19 @@ impl Cluster {
         Ok(response)
     }
 
+    /// Sends a request and returns what `read` takes from the response. `None` if there is no response.
+    pub async fn ask<'m, M: Request<'m>, T>(
+        &mut self,
+        node: NodeId,
+        (version, timeout): (i16, Duration),
+        request: &M,
+        read: impl for<'r> FnOnce(M::Response<'r>) -> T,
+    ) -> Option<T> {
+        let frame = self.call(node, version, request, timeout).await.ok()?;
+        let (_, response) = decode_response::<M>(&frame, version).expect("the response is valid");
+        Some(read(response))
+    }
+
     /// Sends a request that has no response.
     pub async fn send<'m, M: Request<'m>>(
         &mut self,

@@ -1,6 +1,7 @@
 //! Fault script of a run: faults with their times, created before the run.
 
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
 
 use chronik_env::{CrashKind, Rng};
@@ -66,7 +67,8 @@ impl fmt::Display for Fault {
 pub type Script = Vec<(Duration, Fault)>;
 
 /// Creates the script of a run. The classes of faults and their frequency follow from the seed.
-pub fn script(rng: &Rng, nodes: u64, clients: u64, chaos: Duration) -> Script {
+pub fn script(rng: &Rng, ids: Range<NodeId>, clients: u64, chaos: Duration) -> Script {
+    let nodes = ids.end - ids.start;
     let mut script = Script::new();
     let end = chaos.as_millis() as u64;
     // Few classes show each fault alone; many classes show combinations.
@@ -84,15 +86,15 @@ pub fn script(rng: &Rng, nodes: u64, clients: u64, chaos: Duration) -> Script {
         }
     };
     let millis = Duration::from_millis;
-    let pick = |rng: &Rng| 1 + rng.below(nodes);
+    let pick = |rng: &Rng| ids.start + rng.below(nodes);
     let kind = |rng: &Rng| {
         if rng.chance(0.6) { CrashKind::PowerCut } else { CrashKind::Process }
     };
     class("crash", &mut |rng, at, script| {
         // Sometimes all nodes, as when a rack loses power.
         let nodes = match rng.below(5) {
-            0 => (1..=nodes).collect(),
-            1 => (1..=nodes).filter(|_| rng.chance(0.5)).collect(),
+            0 => ids.clone().collect(),
+            1 => ids.clone().filter(|_| rng.chance(0.5)).collect(),
             _ => vec![pick(rng)],
         };
         script.push((millis(at), Fault::Crash { nodes: nodes.clone(), kind: kind(rng) }));
@@ -127,7 +129,7 @@ pub fn script(rng: &Rng, nodes: u64, clients: u64, chaos: Duration) -> Script {
         script.push((millis(at), Fault::Pause { node: pick(rng), millis: pause }));
     });
     let hosts: Vec<Host> =
-        (1..=nodes).map(Host::Node).chain((0..clients).map(Host::Clients)).collect();
+        ids.clone().map(Host::Node).chain((0..clients).map(Host::Clients)).collect();
     let sides = |rng: &Rng| {
         if rng.chance(0.5) {
             // One isolated node, with or without clients that reach it.
@@ -153,7 +155,7 @@ pub fn script(rng: &Rng, nodes: u64, clients: u64, chaos: Duration) -> Script {
         // Clients still reach a node that is isolated from the other nodes.
         let alone = pick(rng);
         let from = vec![Host::Node(alone)];
-        let to: Vec<Host> = (1..=nodes).filter(|node| *node != alone).map(Host::Node).collect();
+        let to: Vec<Host> = ids.clone().filter(|node| *node != alone).map(Host::Node).collect();
         script.push((
             millis(at),
             Fault::NetworkPartition { from: from.clone(), to: to.clone(), both: true },
@@ -180,7 +182,7 @@ pub fn script(rng: &Rng, nodes: u64, clients: u64, chaos: Duration) -> Script {
         script.push((millis(at), Fault::RefuseConnections { node, refuses: true }));
         if rng.chance(0.7) {
             // A connection with a lost packet ends, so that the other nodes must connect again.
-            let from = (1..=nodes).filter(|other| *other != node).map(Host::Node).collect();
+            let from = ids.clone().filter(|other| *other != node).map(Host::Node).collect();
             let to = vec![Host::Node(node)];
             let loss = |from: &Vec<Host>| Fault::NetworkPartition {
                 from: from.clone(),
@@ -219,4 +221,43 @@ pub fn cut_links(rng: &Rng, nodes: u64, chaos: Duration) -> Script {
         at += Duration::from_millis(between(rng, 1, 1_500));
     }
     script
+}
+
+/// Interrupts, delays and slows down links between the nodes of two clusters.
+pub fn between_clusters(rng: &Rng, clusters: [Range<NodeId>; 2], chaos: Duration) -> Script {
+    let mut script = Script::new();
+    let mut at = Duration::from_millis(rng.below(20_000));
+    while at < chaos {
+        let some = |ids: Range<NodeId>| -> Vec<Host> {
+            ids.filter(|_| rng.chance(0.7)).map(Host::Node).collect()
+        };
+        let mut sides = clusters.clone().map(some);
+        sides.rotate_left(rng.below(2) as usize);
+        let [from, to] = sides;
+        let heal = Fault::HealNetwork { from: from.clone(), to: to.clone() };
+        let slow = |millis| Fault::SlowLink { from: from.clone(), to: to.clone(), millis };
+        let (fault, end) = match rng.below(3) {
+            0 => (slow(between(rng, 10, 400)), slow(0)),
+            1 => (Fault::Hold { from, to }, heal),
+            _ => (Fault::NetworkPartition { from, to, both: rng.chance(0.6) }, heal),
+        };
+        script.push((at, fault));
+        at += Duration::from_millis(between(rng, 100, 6_000));
+        script.push((at, end));
+        at += Duration::from_millis(rng.below(10_000));
+    }
+    script
+}
+
+/// A node is down while the others continue. Then it starts while another one is down, so that it is the only replica
+/// of the partitions that only these two have.
+pub fn unclean_election(rng: &Rng, nodes: u64, chaos: Duration) -> Script {
+    let behind = 1 + rng.below(nodes);
+    let ahead = 1 + (behind + rng.below(nodes - 1)) % nodes;
+    let crash = |node| Fault::Crash { nodes: vec![node], kind: CrashKind::Process };
+    let start = |node| Fault::Start { nodes: vec![node] };
+    let begin = Duration::from_millis(rng.below(chaos.as_millis() as u64 / 2));
+    let swap = begin + Duration::from_millis(between(rng, 1_000, 5_000));
+    let end = swap + Duration::from_millis(between(rng, 3_000, 8_000));
+    vec![(begin, crash(behind)), (swap, crash(ahead)), (swap, start(behind)), (end, start(ahead))]
 }

@@ -2,6 +2,7 @@
 //! (`checks`).
 
 mod groups;
+pub mod mirror;
 mod schemas;
 mod transactions;
 
@@ -118,6 +119,8 @@ pub struct History {
     pub committed: RefCell<BTreeMap<TopicPartition, BTreeMap<Offset, Token>>>,
     /// End offset of each partition at the end of the run.
     pub ends: RefCell<BTreeMap<TopicPartition, i64>>,
+    /// Their log start offsets, if records were deleted.
+    pub starts: RefCell<BTreeMap<TopicPartition, i64>>,
     /// Existing topics at the end of the run.
     pub final_topics: RefCell<Option<BTreeSet<Uuid>>>,
     /// Their names.
@@ -125,6 +128,11 @@ pub struct History {
 }
 
 impl History {
+    /// A history whose tokens follow this one.
+    pub fn after(token: Token) -> Self {
+        Self { next_token: Cell::new(token), ..Self::default() }
+    }
+
     /// Registers a record before it is sent.
     pub fn send(&self, sent: Sent) -> Token {
         let token = self.next_token.get() + 1;
@@ -232,6 +240,11 @@ impl History {
         let sessions = self.sessions.borrow();
         let mut later = sessions.range((id, epoch)..=(id, i16::MAX)).skip(1);
         later.any(|(_, other)| other != who)
+    }
+
+    /// All assigned producer IDs.
+    pub fn producer_ids(&self) -> BTreeSet<i64> {
+        self.sessions.borrow().keys().map(|(id, _)| *id).collect()
     }
 
     /// Registers the final end offset of a partition.

@@ -114,4 +114,20 @@ table! {
     check_last_version_only: "transitive compatibility levels compare only with the last version";
     read_id_without_right: "every client can read every schema ID";
     sort_messages: "the normalization of a Protobuf schema sorts its messages";
+    begin_epoch_while_copying: "the leader of a copied partition begins its own epoch in the log";
+    keep_epoch_of_copy: "the leader epoch of a copied partition does not follow that of the source";
+    reset_follower_with_later_epoch: "a follower whose last epoch is above the last one of its leader is reset";
+    skip_source_validation: "a copy continues after an election in the source without comparing epochs";
+    count_producer_ids_from_zero: "all clusters count producer IDs from 0";
+    fill_gap_of_empty_response: "an empty response of the source counts as a gap";
+    continue_stale_partition: "a copy continues although the source can have removed tombstones or markers";
+    ignore_source_topic_id: "a copy continues with a new topic of the same name";
+    retain_while_copying: "local retention deletes records before the promotion";
+    skip_broker_defaults: "settings that a topic inherits from the brokers of the source are not copied";
+    overwrite_local_commits: "a copied offset replaces one that was committed in the target";
+    keep_offsets_above_final: "committed offsets above the final offset are not lowered";
+    leave_transactions_open: "a failover does not abort open transactions";
+    fetch_after_stopping: "a leader copies records after the cutover has begun";
+    promote_before_groups: "a topic accepts writes before all groups have their final offsets";
+    remove_acls_after_error: "copied ACLs are removed when the source does not list them because of an error";
 }

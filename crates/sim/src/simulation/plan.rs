@@ -1,9 +1,11 @@
 //! Plan of a run, derived from its seed: cluster, workload and faults.
 
 mod groups;
+pub mod mirror;
 mod schemas;
 
 use std::fmt::Write as _;
+use std::ops::Range;
 use std::time::Duration;
 
 use chronik_env::{CrashKind, DiskLatency, Rng};
@@ -20,7 +22,9 @@ use super::node::{CLIENT_PORT, CONTROLLER_PORT, host_name};
 /// See the module.
 pub struct Plan {
     pub nodes: u64,
-    /// Number of voters of the metadata quorum: nodes 1 to `voters`.
+    /// The lowest node ID. The nodes of a second cluster follow those of the first.
+    first_node: NodeId,
+    /// Number of voters of the metadata quorum, which are the first nodes.
     pub voters: u64,
     /// Whether `metadata.acks=leader` is set.
     pub fast_path: bool,
@@ -215,7 +219,7 @@ impl Plan {
         let mut script = if args.calm {
             Script::new()
         } else {
-            faults::script(&rng.fork("faults"), nodes, client_hosts, chaos)
+            faults::script(&rng.fork("faults"), 1..nodes + 1, client_hosts, chaos)
         };
         if args.cut_links {
             script.extend(faults::cut_links(&rng.fork("cut links"), nodes, chaos));
@@ -226,6 +230,7 @@ impl Plan {
         let voter_changes = nodes > 2 && !wipes && rng.fork("voters").chance(0.6);
         Self {
             nodes,
+            first_node: 1,
             voters: nodes.min(3),
             fast_path,
             topics,
@@ -256,6 +261,10 @@ impl Plan {
         }
     }
 
+    pub fn node_ids(&self) -> Range<NodeId> {
+        self.first_node..self.first_node + self.nodes
+    }
+
     /// Number of replicas of each partition.
     pub fn replication(&self) -> usize {
         self.nodes.min(3) as usize
@@ -280,9 +289,9 @@ impl Plan {
             let _ = writeln!(text, "listeners={clients}");
         } else {
             let voter = |id| format!("{id}@{}:{CONTROLLER_PORT}", host_name(id));
-            let voters: Vec<_> = (1..=self.voters).map(voter).collect();
+            let voters: Vec<_> = self.node_ids().take(self.voters as usize).map(voter).collect();
             let controllers = format!("CONTROLLER://0.0.0.0:{CONTROLLER_PORT}");
-            let (roles, listeners) = if node <= self.voters {
+            let (roles, listeners) = if node < self.first_node + self.voters {
                 ("broker,controller", format!("{clients},{controllers}"))
             } else {
                 ("broker", clients)

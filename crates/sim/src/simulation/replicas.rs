@@ -117,12 +117,13 @@ fn read(
         let log = storage.open_log(tp, &name, config, WriteClass::Client, Arc::new(IgnoreEvents));
         let log = log.map_err(|error| format!("{tp}: {error}"))?;
         let end = history.ends.borrow().get(&tp).copied().unwrap_or_default();
+        let start = history.starts.borrow().get(&tp).copied().unwrap_or_default();
         let mut content = match history.is_compacted(tp) {
             true => Content::Records(CommittedRecords::default()),
             false => Content::Batches(BTreeMap::new()),
         };
         read_log(&log, |header, batch| {
-            if header.base_offset.0 < end {
+            if header.base_offset.0 < end && header.next_offset().0 > start {
                 content.add(header, batch);
             }
         })

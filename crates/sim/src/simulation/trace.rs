@@ -28,8 +28,10 @@ struct Trace {
     echo: bool,
     tail: VecDeque<String>,
     counts: BTreeMap<&'static str, u64>,
-    /// Leader of the metadata quorum in each term.
-    leaders: BTreeMap<i64, String>,
+    /// Leader of the metadata quorum in each term, by whether it is that of the second cluster.
+    leaders: BTreeMap<(bool, i64), String>,
+    /// The hosts of the second cluster.
+    second_cluster: Vec<String>,
     violation: Option<String>,
 }
 
@@ -46,6 +48,11 @@ pub fn install(args: &Args) {
     let level = if args.debug { Level::DEBUG } else { Level::INFO };
     let subscriber = Registry::default().with(Events { level });
     tracing::subscriber::set_global_default(subscriber).expect("no other subscriber is installed");
+}
+
+/// Registers the hosts that have a metadata quorum of their own.
+pub fn set_second_cluster(hosts: Vec<String>) {
+    TRACE.with_borrow_mut(|trace| trace.second_cluster = hosts);
 }
 
 /// Sets the simulated time.
@@ -138,7 +145,8 @@ pub fn print_tail() {
 fn became_leader(node: &str, term: i64) {
     count("elected");
     let other = TRACE.with_borrow_mut(|trace| {
-        let leader = trace.leaders.entry(term).or_insert_with(|| node.to_owned());
+        let is_second = trace.second_cluster.iter().any(|host| host == node);
+        let leader = trace.leaders.entry((is_second, term)).or_insert_with(|| node.to_owned());
         (leader != node).then(|| leader.clone())
     });
     if let Some(other) = other {

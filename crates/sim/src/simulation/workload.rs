@@ -5,6 +5,7 @@ mod batch;
 mod committer;
 mod consumer;
 mod groups;
+pub mod mirror;
 mod producer;
 mod record;
 mod schemas;
@@ -55,13 +56,19 @@ pub struct Stage {
 }
 
 impl Stage {
+    pub fn new(plan: Plan, history: History, machines: Vec<Rc<Machine>>) -> Rc<Self> {
+        let (phase, all_up) = (Cell::new(Phase::Setup), Cell::new(false));
+        let unrepaired = RefCell::new(plan.has_damage.then(|| "files are damaged".to_owned()));
+        Rc::new(Self { phase, all_up, unrepaired, plan, history: Rc::new(history), machines })
+    }
+
     /// Whether the workload continues.
     pub fn is_working(&self) -> bool {
         self.phase.get() < Phase::Reading
     }
 
     pub fn client(&self, rng: &Rng, name: &str) -> Cluster {
-        let nodes = (1..=self.plan.nodes).collect();
+        let nodes = self.plan.node_ids().collect();
         Cluster::new(rng.fork(name), Rc::clone(&self.history), nodes)
     }
 }

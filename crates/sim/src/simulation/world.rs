@@ -1,6 +1,5 @@
 //! Simulated environment: machines, network and time, and the execution of the fault script.
 
-use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::fmt;
 use std::rc::Rc;
@@ -15,11 +14,14 @@ use super::args::Args;
 use super::checks;
 use super::damage;
 use super::faults::{Fault, Host};
+use super::history::mirror::FIRST_TARGET_TOKEN;
 use super::history::{History, NodeId};
 use super::node::{self, Machine, State, host_name};
+use super::plan::mirror::MirrorPlan;
 use super::plan::{GroupKind, Plan};
 use super::replicas;
 use super::trace;
+use super::workload::mirror::Mirror;
 use super::workload::{self, Phase, Stage};
 
 /// Length of a simulation step.
@@ -36,7 +38,10 @@ pub enum Verdict {
 }
 
 /// The minimum value of each counter in a meaningful run.
-fn required_counts(plan: &Plan) -> Vec<(&'static str, u64)> {
+fn required_counts(plan: &Plan, has_mirror: bool) -> Vec<(&'static str, u64)> {
+    if has_mirror {
+        return vec![("copied", 20), ("written", 1)];
+    }
     let crashes = plan.script.iter().filter(|(_, fault)| matches!(fault, Fault::Crash { .. }));
     let crashes = crashes.count() as u64;
     vec![
@@ -56,7 +61,9 @@ fn required_counts(plan: &Plan) -> Vec<(&'static str, u64)> {
 
 struct World<'a> {
     sim: Sim<'a>,
+    /// With a mirror, that of the source. Its plan has the faults of both clusters.
     stage: Rc<Stage>,
+    mirror: Option<Rc<Mirror>>,
     machines: Vec<Rc<Machine>>,
     /// Scheduled crash of each machine, caused by its disk losing power.
     pending: Vec<Option<CrashKind>>,
@@ -67,14 +74,13 @@ pub fn run(args: &Args) -> Verdict {
     let mut world = World::new(args);
     let verdict = world.run();
     if matches!(verdict, Verdict::Passed) && trace::violated().is_none() {
-        checks::check_history(&world.stage.plan, &world.stage.history);
+        let stage = world.mirror.as_ref().map_or(&world.stage, |mirror| &mirror.target);
+        if world.mirror.is_none() {
+            checks::check_history(&stage.plan, &stage.history);
+        }
         if trace::violated().is_none() {
-            replicas::compare(
-                &world.machines,
-                &world.stage.history,
-                world.stage.plan.replication(),
-            );
-            checks::check_schema_logs(&world.stage.history);
+            replicas::compare(&stage.machines, &stage.history, stage.plan.replication());
+            checks::check_schema_logs(&stage.history);
         }
     }
     for machine in &world.machines {
@@ -86,7 +92,7 @@ pub fn run(args: &Args) -> Verdict {
     }
     match verdict {
         Verdict::Passed => {
-            let missing = required_counts(&world.stage.plan)
+            let missing = required_counts(&world.stage.plan, args.mirror)
                 .into_iter()
                 .filter(|(what, least)| trace::counted(what) < *least)
                 .map(|(what, least)| format!("{what} {} of {least}", trace::counted(what)))
@@ -106,11 +112,29 @@ fn each_link(from: &[Host], to: &[Host], act: impl Fn(&str, &str)) {
     }
 }
 
+/// Adds the machines of a cluster to the network.
+fn add_machines(sim: &mut Sim<'_>, rng: &Rng, plan: &Plan) -> Vec<Rc<Machine>> {
+    let add = |id| {
+        let machine = Rc::new(Machine::new(id, rng, plan));
+        machine.disk.borrow().set_latency(plan.disk);
+        machine.wall.store(trace::EPOCH, Ordering::Relaxed);
+        let program = Rc::clone(&machine);
+        sim.host(host_name(id), move || node::run(Rc::clone(&program)));
+        machine
+    };
+    plan.node_ids().map(add).collect()
+}
+
 impl World<'_> {
     fn new(args: &Args) -> Self {
         enable_connection_faults();
         let rng = Rng::from_seed(args.seed);
-        let plan = Plan::of(args);
+        let (plan, mirror) = if args.mirror {
+            let (source, target, mirror) = MirrorPlan::drawn(args);
+            (source, Some((target, mirror)))
+        } else {
+            (Plan::of(args), None)
+        };
         let mut sim = Builder::new()
             .rng_seed(rng.fork("network").u64())
             .epoch(SystemTime::UNIX_EPOCH)
@@ -121,20 +145,15 @@ impl World<'_> {
             .tcp_capacity(1 << 12)
             .enable_random_order()
             .build();
-        let mut machines = Vec::new();
-        for id in 1..=plan.nodes {
-            let machine = Rc::new(Machine::new(id, &rng, &plan));
-            machine.disk.borrow().set_latency(plan.disk);
-            machine.wall.store(trace::EPOCH, Ordering::Relaxed);
-            let program = Rc::clone(&machine);
-            sim.host(host_name(id), move || node::run(Rc::clone(&program)));
-            machines.push(machine);
-        }
-        let history = Rc::new(History::default());
-        let (phase, all_up) = (Cell::new(Phase::Setup), Cell::new(false));
-        let unrepaired = RefCell::new(plan.has_damage.then(|| "files are damaged".to_owned()));
-        let stage =
-            Rc::new(Stage { phase, all_up, unrepaired, plan, history, machines: machines.clone() });
+        let mut machines = add_machines(&mut sim, &rng, &plan);
+        let stage = Stage::new(plan, History::default(), machines.clone());
+        let mirror = mirror.map(|(target, plan)| {
+            let added = add_machines(&mut sim, &rng, &target);
+            machines.extend(added.iter().cloned());
+            trace::set_second_cluster(target.node_ids().map(host_name).collect());
+            let target = Stage::new(target, History::after(FIRST_TARGET_TOKEN), added);
+            Rc::new(Mirror::new(plan, Rc::clone(&stage), target))
+        });
         if stage.plan.has_damage {
             let (stage, machines, rng) = (Rc::clone(&stage), machines.clone(), rng.fork("damage"));
             sim.host("damage", move || {
@@ -143,12 +162,14 @@ impl World<'_> {
         }
         for host in 0..stage.plan.client_hosts {
             let (stage, rng) = (Rc::clone(&stage), rng.fork(&format!("clients {host}")));
-            sim.host(format!("clients-{host}"), move || {
-                workload::run(Rc::clone(&stage), rng.clone(), host)
-            });
+            let name = format!("clients-{host}");
+            match mirror.clone() {
+                Some(mirror) => sim.host(name, move || Rc::clone(&mirror).run(rng.clone())),
+                None => sim.host(name, move || workload::run(Rc::clone(&stage), rng.clone(), host)),
+            }
         }
         let pending = machines.iter().map(|_| None).collect();
-        Self { sim, stage, machines, pending, now: 0 }
+        Self { sim, stage, mirror, machines, pending, now: 0 }
     }
 
     fn run(&mut self) -> Verdict {
@@ -169,6 +190,10 @@ impl World<'_> {
                 if since >= self.stage.plan.chaos {
                     self.heal();
                 }
+            }
+            for fault in self.mirror.as_ref().map(|mirror| mirror.faults.take()).unwrap_or_default()
+            {
+                self.apply(fault);
             }
             self.crash_machines_without_power();
             if self.stage.phase.get() == Phase::Healing {
@@ -322,6 +347,9 @@ impl World<'_> {
     }
 
     fn start(&mut self, node: NodeId) {
+        if self.mirror.as_ref().is_some_and(|mirror| mirror.is_destroyed(node)) {
+            return;
+        }
         let machine = Rc::clone(self.machine(node));
         match machine.state.get() {
             State::Down => {}

@@ -127,7 +127,7 @@ pub async fn set_configs(
     code == ErrorCode::None
 }
 
-async fn delete(stage: &Stage, cluster: &mut Cluster, who: &str, id: Uuid) {
+pub async fn delete(stage: &Stage, cluster: &mut Cluster, who: &str, id: Uuid) {
     const VERSION: i16 = 6;
     if let Some(topic) = stage.history.topics.borrow_mut().get_mut(&id) {
         topic.delete_sent = true;

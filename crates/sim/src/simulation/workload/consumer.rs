@@ -240,7 +240,7 @@ impl Reader {
 }
 
 /// Selects the records of aborted transactions in a response, as consumers do.
-struct AbortedRecords {
+pub struct AbortedRecords {
     /// Producer IDs and first offsets of the transactions that begin behind the current batch.
     next: Vec<(i64, i64)>,
     /// The producers whose current transaction is aborted.
@@ -248,14 +248,14 @@ struct AbortedRecords {
 }
 
 impl AbortedRecords {
-    fn new(data: &FetchPartitionData<'_>) -> Self {
+    pub fn new(data: &FetchPartitionData<'_>) -> Self {
         let listed = data.aborted_transactions.iter().flatten();
         let next = listed.map(|aborted| (aborted.producer_id, aborted.first_offset)).collect();
         Self { next, producers: BTreeSet::new() }
     }
 
     /// Whether the next batch belongs to an aborted transaction.
-    fn contain(&mut self, header: &BatchHeader, batch: &[u8]) -> bool {
+    pub fn contain(&mut self, header: &BatchHeader, batch: &[u8]) -> bool {
         let begun = self.next.extract_if(.., |(_, first)| *first <= header.last_offset().0);
         self.producers.extend(begun.map(|(producer, _)| producer));
         if header.attributes.is_control() {

@@ -52,7 +52,7 @@ pub async fn run(stage: &Rc<Stage>, rng: &Rng) {
 }
 
 /// Whether every partition accepts records while all its replicas are in sync.
-async fn converge(stage: &Stage, cluster: &mut Cluster) -> Result<(), String> {
+pub async fn converge(stage: &Stage, cluster: &mut Cluster) -> Result<(), String> {
     check_metadata(stage, cluster).await?;
     stage.unrepaired.borrow().clone().map_or(Ok(()), Err)?;
     for tp in all_partitions(cluster) {
@@ -63,12 +63,12 @@ async fn converge(stage: &Stage, cluster: &mut Cluster) -> Result<(), String> {
 }
 
 /// Whether all brokers have the same topics and all replicas are in sync.
-async fn check_metadata(stage: &Stage, cluster: &mut Cluster) -> Result<(), String> {
+pub async fn check_metadata(stage: &Stage, cluster: &mut Cluster) -> Result<(), String> {
     if !stage.all_up.get() {
         return Err("not all nodes are up".to_owned());
     }
     let mut known: Option<BTreeSet<_>> = None;
-    for node in 1..=stage.plan.nodes {
+    for node in stage.plan.node_ids() {
         if !cluster.refresh_from(node).await {
             return Err(format!("node {node} does not respond"));
         }
@@ -108,8 +108,21 @@ async fn probe(stage: &Stage, cluster: &mut Cluster, tp: TopicPartition) -> Resu
 
 /// The high watermark of a partition.
 pub async fn end_of(cluster: &mut Cluster, tp: TopicPartition, leader: u64) -> Option<i64> {
+    list_offset(cluster, tp, leader, -1).await
+}
+
+/// The log start offset of a partition.
+pub async fn start_of(cluster: &mut Cluster, tp: TopicPartition, leader: u64) -> Option<i64> {
+    list_offset(cluster, tp, leader, -2).await
+}
+
+async fn list_offset(
+    cluster: &mut Cluster,
+    tp: TopicPartition,
+    leader: u64,
+    timestamp: i64,
+) -> Option<i64> {
     const VERSION: i16 = 10;
-    const LATEST: i64 = -1;
     let name = cluster.topics.get(&tp.topic_id.0)?.name.clone();
     let request = ListOffsetsRequest {
         replica_id: -1,
@@ -117,7 +130,7 @@ pub async fn end_of(cluster: &mut Cluster, tp: TopicPartition, leader: u64) -> O
             name: name.into(),
             partitions: vec![ListOffsetsPartition {
                 partition_index: tp.partition,
-                timestamp: LATEST,
+                timestamp,
                 ..ListOffsetsPartition::default()
             }],
         }],

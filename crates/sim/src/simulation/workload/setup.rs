@@ -37,7 +37,7 @@ pub async fn run(stage: &Rc<Stage>, rng: &Rng) {
         }
     }
     // Then the topics cannot be lost, and each node has the earlier group configuration.
-    for node in 1..=stage.plan.nodes {
+    for node in stage.plan.node_ids() {
         while !cluster.refresh_from(node).await || cluster.topics.len() < stage.plan.topics.len() {
             wait("the metadata").await;
         }
