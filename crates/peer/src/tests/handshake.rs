@@ -106,7 +106,7 @@ async fn the_client_rejects_mismatches() {
 #[tokio::test]
 async fn versions_are_negotiated_and_unknown_clusters_are_accepted() {
     let newer = Hello {
-        versions: VersionRange { min: 1, max: 7 },
+        versions: VersionRange { min: 1, max: VERSIONS.max + 1 },
         ..hello(2, 1, ConnectionPurpose::Calls)
     };
     let HelloResponse::Accepted(server_hello) = server_response(&newer).await else {
