@@ -49,7 +49,7 @@ class Faults:
         self.commands.run("profile", "set", "wrong", *sources.login(self.source, password="wrong"))
         for options in [], ["--no-check"]:
             self.commands.refused("create", "--from", closed, *options, naming=closed)
-            self.commands.refused("create", "--from", "wrong", *options, naming="password")
+            self.commands.refused("create", "--from", "wrong", *options, naming="the login failed")
         self.commands.refused("create", "--from", self.target.bootstrap, naming="cluster")
 
     def existing_topic(self):
@@ -85,7 +85,8 @@ class Faults:
 
     def slow_source(self):
         self.commands.run("-b", self.source.bootstrap, "quota", "set", f"user/{sources.USER}", "consumer_byte_rate=100KB")
-        records.write(records.producer(self.source), "healthy", [(None, bytes(1000))] * 1500)
+        # Kafka gives no client a batch that is larger than the quota of one window, which is 1 s here.
+        records.write(records.producer(self.source, {"batch.size": 10_000}), "healthy", [(None, bytes(1000))] * 1500)
         records.await_copy(self.source, self.target, ["healthy"])
         self.node.process.send_signal(signal.SIGSTOP)
         self.commands.await_cause("source_unreachable")
