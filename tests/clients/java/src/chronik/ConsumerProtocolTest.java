@@ -125,8 +125,11 @@ class ConsumerProtocolTest {
 
         @Override
         public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
-          partitions.forEach(partition -> revoked.put(partition, new OffsetAndMetadata(2)));
-          first.commitSync(revoked);
+          // A commit that crosses a change of the epoch is valid only for partitions that the member still has.
+          Map<TopicPartition, OffsetAndMetadata> offsets = new HashMap<>();
+          partitions.forEach(partition -> offsets.put(partition, new OffsetAndMetadata(2)));
+          first.commitSync(offsets);
+          revoked.putAll(offsets);
         }
       });
       Broker.poll(first, 6);
