@@ -64,6 +64,12 @@ pub(in crate::group) fn open<'g, P: Protocol>(
             let modern = ModernGroup::<P>::new(group.id.clone(), group.membership.epoch());
             group.change_type(call, modern);
         }
+    } else if call.image.mirrors().next().is_some()
+        && groups.get(id).is_none_or(|group| group.membership.is_empty())
+    {
+        // A member that has moved here joins again after this error. GROUP_ID_NOT_FOUND would end it.
+        let message = format!("The group {id} has no members in this cluster.");
+        return Err(GroupError::new(ErrorCode::UnknownMemberId, message));
     }
     find_mut(groups, id)
 }

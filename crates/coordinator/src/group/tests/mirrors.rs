@@ -6,8 +6,9 @@ use chronik_metadata::record::{
     Change, FinalOffset, Mirror, MirrorState, MirroredPartition, MirroredTopic,
 };
 use chronik_protocol::messages::OffsetCommitRequestPartition;
-use chronik_types::TopicPartition;
+use chronik_types::{ErrorCode, TopicPartition};
 
+use super::consumer::{heartbeat, response};
 use super::harness::{Harness, commit_request, last_response};
 use crate::group::{CopiedOffset, CopyOffsets, LowerOffsets, OffsetsChanged};
 
@@ -66,4 +67,18 @@ pub(crate) fn the_cutover_lowers_offsets_above_the_final_one() {
     assert_eq!(last_response::<OffsetsChanged>(&events).lowered[&id], 2);
     assert_eq!(["ahead", "behind", "moved"].map(|group| stored(&harness, group)), [10, 3, 10]);
     assert_eq!(copy(&mut harness, "behind", 50), 10);
+}
+
+#[test]
+fn a_member_of_the_source_is_told_to_join_again() {
+    let mut harness = Harness::new();
+    let error = |harness: &mut Harness| {
+        let events = harness.beat("m", &heartbeat("m", 7));
+        response(&events).error_code
+    };
+    assert_eq!(error(&mut harness), ErrorCode::GroupIdNotFound.code());
+    set_state(&mut harness, MirrorState::Copying);
+    assert_eq!(error(&mut harness), ErrorCode::UnknownMemberId.code());
+    copy(&mut harness, "g", 9);
+    assert_eq!(error(&mut harness), ErrorCode::UnknownMemberId.code());
 }
