@@ -1,5 +1,7 @@
 //! Tests of the copy of a partition and of settings, and of the mutations that they detect.
 
+mod model;
+
 use std::time::Duration;
 
 use chronik_config_keys::{ConfigMap, Layers};
