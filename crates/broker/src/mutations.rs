@@ -118,6 +118,12 @@ mod tests {
     }
 
     #[test]
+    fn mutations_of_mirrors_are_detected() {
+        let test = crate::replication::tests::a_follower_with_a_later_epoch_keeps_the_records_of_the_leader;
+        assert_detected(&[("reset_follower_with_later_epoch", test)]);
+    }
+
+    #[test]
     fn mutations_of_health_are_detected() {
         let test = crate::monitoring::problems::tests::a_leader_without_a_lease_is_no_evidence;
         assert_detected(&[("healthy_without_lease", test)]);

@@ -29,7 +29,7 @@ pub(crate) mod leader;
 pub(crate) mod log_position;
 pub(crate) mod quota;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::sync::Arc;
 use std::time::Duration;

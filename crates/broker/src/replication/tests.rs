@@ -14,8 +14,9 @@ use std::time::Duration;
 
 use chronik_controller::{AlterPartitionReassignments, ReassignPartition, Request};
 use chronik_log::{AppendOrigin, LogRead, ReadLimit};
-use chronik_types::{BrokerId, ErrorCode, Offset, TopicId, TopicPartition};
+use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 
+use crate::replication::leader::leader_partition::end_of_followers_epoch;
 use crate::testing::{Cluster, append, append_to, batch, content, eventually, replicated};
 
 /// Longer than any test: no replica leaves an in-sync set because it is slow.
@@ -80,6 +81,16 @@ async fn acks_all_waits_until_all_in_sync_replicas_are_durable() {
         }
     }
     logs_agree(&cluster, tp, &[1, 2, 3], Offset(100)).await;
+    cluster.stop().await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_follower_with_a_later_epoch_keeps_the_records_of_the_leader() {
+    let cluster = Cluster::start(1, LONG_LAG).await;
+    let tp = first(cluster.create_topic("t", 1, &[1]));
+    let end = append(cluster.broker(1), tp, "common").unwrap();
+    let log = cluster.broker(1).storage.log(tp).unwrap();
+    assert_eq!(end_of_followers_epoch(&log, LeaderEpoch(5)), (LeaderEpoch::ZERO, end));
     cluster.stop().await;
 }
 

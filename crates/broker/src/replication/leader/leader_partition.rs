@@ -52,6 +52,15 @@ impl Subscriber {
     }
 }
 
+/// The largest epoch of `log` up to the last one of a follower, and its end. A log that a mirror copies lacks the epoch of
+/// its leader, so that of a follower can have a later one.
+pub(crate) fn end_of_followers_epoch(log: &Log, epoch: LeaderEpoch) -> (LeaderEpoch, Offset) {
+    match crate::mutations::reset_follower_with_later_epoch() {
+        true => log.end_offset_for_epoch(epoch),
+        false => log.end_offset_for_epoch(epoch.min(log.leader_epoch())),
+    }
+}
+
 impl LeaderPartition {
     /// Creates the leader state for the leader epoch of `state`. Also returns the high watermark if it
     /// advanced.
@@ -131,12 +140,7 @@ impl LeaderPartition {
         let now = self.now();
         // The log may contain appends that were not reported yet.
         let advanced = self.on_append(log.end());
-        // A log that a mirror copies lacks the epoch of its leader, so that of a follower can have a later one.
-        let last = match crate::mutations::reset_follower_with_later_epoch() {
-            true => request.leader_epoch,
-            false => log.leader_epoch(),
-        };
-        let epochs = |epoch: LeaderEpoch| log.end_offset_for_epoch(epoch.min(last));
+        let epochs = |epoch| end_of_followers_epoch(log, epoch);
         let (from, broker_epoch) = (session.follower, session.broker_epoch);
         let (response, effects) =
             self.leader.on_subscribe(now, from, broker_epoch, request, &epochs);
