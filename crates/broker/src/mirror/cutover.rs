@@ -56,7 +56,9 @@ pub(super) async fn fix_final_offsets(ctx: Arc<Context>) {
         let (mut reports, mut causes, partitions) =
             (Vec::new(), Vec::new(), unfinished(&ctx, &image));
         for (topic, tp) in &partitions {
-            match finish(&ctx, *tp).await {
+            let known = topic.mirror.as_ref().and_then(|of| of.partitions.get(&tp.partition));
+            let cutover_epoch = LeaderEpoch(known.map_or(0, |known| known.cutover_epoch));
+            match finish(&ctx, *tp, cutover_epoch).await {
                 Ok(report) => reports.push(report),
                 Err(cause) => causes.push(cause.of_partition(&topic.name, tp.partition)),
             }
@@ -72,7 +74,11 @@ pub(super) async fn fix_final_offsets(ctx: Arc<Context>) {
     }
 }
 
-async fn finish(ctx: &Context, tp: TopicPartition) -> Result<PartitionReport, Cause> {
+async fn finish(
+    ctx: &Context,
+    tp: TopicPartition,
+    cutover_epoch: LeaderEpoch,
+) -> Result<PartitionReport, Cause> {
     let broker = Arc::clone(&ctx.broker);
     let partition = chronik_env::blocking(move || broker.partitions.by_id(tp))
         .await
@@ -85,8 +91,11 @@ async fn finish(ctx: &Context, tp: TopicPartition) -> Result<PartitionReport, Ca
     {
         return waits("the leader");
     }
-    let aborted = abort_transactions(ctx, &partition, leader_epoch).await?;
+    abort_transactions(ctx, &partition, leader_epoch).await?;
     let end = partition.log.end();
+    // Earlier leaders can have written some of the markers.
+    let own = partition.log.epoch_starts().into_iter().find(|(epoch, _)| *epoch >= cutover_epoch);
+    let aborted = own.and_then(|(_, start)| u32::try_from(end.since(start)).ok()).unwrap_or(0);
     // A follower that has not compared its log in this epoch can have more records, and could become the leader.
     let have_compared =
         partition.read_leader(|leader| leader.followers_in_sync().len() + 1 >= leader.isr_len());
@@ -101,12 +110,12 @@ async fn finish(ctx: &Context, tp: TopicPartition) -> Result<PartitionReport, Ca
     Ok(PartitionReport { tp, leader_epoch, fact })
 }
 
-/// No coordinator of this cluster knows the transactions of the source. Returns the number of markers of this leader.
+/// No coordinator of this cluster knows the transactions of the source.
 async fn abort_transactions(
     ctx: &Context,
     partition: &Partition,
     epoch: LeaderEpoch,
-) -> Result<u32, Cause> {
+) -> Result<(), Cause> {
     let (broker, log, tp) = (&ctx.broker, Arc::clone(&partition.log), partition.tp);
     let producers = broker.reader.run(move || log.producers()).await.map_err(local_error)?;
     let open = producers
@@ -135,10 +144,7 @@ async fn abort_transactions(
             .append_own(&mut permit, batch, marker.origin())
             .map_err(|error| local_error(error.code))?;
     }
-    let start = partition.log.epoch_starts().into_iter().find(|(started, _)| *started == epoch);
-    Ok(start
-        .and_then(|(_, start)| u32::try_from(partition.log.end().since(start)).ok())
-        .unwrap_or(0))
+    Ok(())
 }
 
 /// Lets the schema registry write a promoted `_schemas`, unless an operator has decided otherwise.

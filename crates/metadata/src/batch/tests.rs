@@ -271,6 +271,7 @@ fn level_7_matches_its_golden_file() {
         caught_up_ms: 3,
         halt: Some(Halt { kind: text("stale"), text: text("t") }),
         final_offset: Some(FinalOffset { offset: 4, aborted: 5, source_end: 6 }),
+        cutover_epoch: 7,
     };
     let mark = |marked| {
         Change::MirrorMark(Box::new(MirrorMark {

@@ -129,6 +129,9 @@ pub struct MirroredPartition {
     /// The end of the log at the cutover.
     #[prost(message, optional, tag = "5")]
     pub final_offset: Option<FinalOffset>,
+    /// The leader epoch with which the cutover began; 0 before. Batches of this or a later one are not copies.
+    #[prost(int32, tag = "6")]
+    pub cutover_epoch: i32,
 }
 
 /// The reason why the copy of a partition has stopped for good.

@@ -61,20 +61,18 @@ fn reported_change(image: &MetadataImage, mirror: &str, report: PartitionReport)
 
 /// The partitions get a new leader epoch, so that consumers which are ahead of the copy compare their position with it.
 pub(super) fn stop(update: &mut MetadataUpdate, mirror: &str, id: TopicId, is_failover: bool) {
-    let Some((topic, TopicMirror { record: old, .. })) = copy_of(update.image(), mirror, id) else {
-        return;
-    };
+    let Some((topic, mirrored)) = copy_of(update.image(), mirror, id) else { return };
+    let old = &mirrored.record;
     let state = MirrorState::Stopping.into();
     let new = MirroredTopic { state, is_failover: old.is_failover || is_failover, ..old.clone() };
     let partitions = topic.partitions.iter().filter(|_| old.state() == MirrorState::Copying);
-    let next_epochs = partitions.map(|(partition, state)| {
-        let (topic_id, leader_epoch) = (id.into(), Some(state.leader_epoch.0.saturating_add(1)));
-        Change::PartitionChange(PartitionChange {
-            topic_id,
-            partition,
-            leader_epoch,
-            ..Default::default()
-        })
+    let next_epochs = partitions.flat_map(|(partition, state)| {
+        let (topic_id, cutover_epoch) = (id.into(), state.leader_epoch.0.saturating_add(1));
+        let leader_epoch = Some(cutover_epoch);
+        let raised = PartitionChange { topic_id, partition, leader_epoch, ..Default::default() };
+        let known = mirrored.partitions.get(&partition).cloned().unwrap_or_default();
+        let known = MirroredPartition { topic_id, partition, cutover_epoch, ..known };
+        [Change::PartitionChange(raised), Change::MirroredPartition(Box::new(known))]
     });
     let changed = (new != *old).then_some(Change::MirroredTopic(new));
     let changes: Vec<_> = changed.into_iter().chain(next_epochs).collect();

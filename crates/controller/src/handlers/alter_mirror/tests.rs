@@ -65,6 +65,8 @@ pub(crate) fn a_topic_is_promoted_after_its_final_offsets_and_all_group_shards()
     assert_eq!(send(&mut cluster, MirrorChange::Delete), Err(ErrorCode::PolicyViolation));
 
     let image = cluster.controller.committed();
+    let mirror = image.topic(id(1)).unwrap().mirror.as_ref().unwrap();
+    assert_eq!(mirror.partitions[&0].cutover_epoch, 1_008);
     assert_eq!(
         chronik_metadata::snapshot::read(chronik_metadata::snapshot::write(image)).as_ref(),
         Ok(image)
