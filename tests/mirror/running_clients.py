@@ -20,6 +20,7 @@ from runner.common import Failure, await_state
 from runner.process import free_ports
 
 TOPIC, LIBRARIES, KINDS = "orders", ["java", "python"], ["eager", "consumer"]
+GROUPS = [f"{library}-{kind}" for library in LIBRARIES for kind in KINDS]
 
 
 class Proxy(programs.Program):
@@ -28,6 +29,17 @@ class Proxy(programs.Program):
     def __init__(self, folder, port, target):
         super().__init__(folder, [sys.executable, "-B", Path(__file__).with_name("proxy.py"), port, target])
         self.start()
+
+
+class MovingHistory(ConsumerHistory):
+    """Offsets are copied every 5 s. So the first assignment after the move can begin below the last commit, but not below `copied`."""
+
+    copied = None
+
+    def on_assigned(self, member, *partitions):
+        if partitions and self.copied is not None:
+            self.commits[0], self.copied = self.copied, None
+        super().on_assigned(member, *partitions)
 
 
 def run(environment):
@@ -40,7 +52,11 @@ def run(environment):
         commands.run("profile", "set", "kafka", *sources.login(source))
         commands.mirror("create", "--from", "kafka")
         applications.await_work(source)
+        await_state("the copied offsets", lambda: all(records.committed(target, group, TOPIC) >= 0 for group in GROUPS), TIMEOUT_S, 0.2)
         commands.refused("promote", "--dry-run", naming=TOPIC)
+        for group, history in zip(GROUPS, applications.histories):
+            history.update()
+            history.copied = records.committed(target, group, TOPIC)
         name.kill()
         stack.enter_context(Proxy(folder / "new-name", named, target.nodes[0].port))
         listener.kill()
@@ -59,7 +75,7 @@ class Applications:
             "org.apache.kafka.tools.VerifiableProducer", "--bootstrap-server", bootstrap, "--topic", TOPIC, "--throughput", 50,
             "--command-config", settings,
         ))
-        self.histories = [ConsumerHistory(folder / f"{library}-{kind}") for library in LIBRARIES for kind in KINDS]
+        self.histories = [MovingHistory(folder / group) for group in GROUPS]
         self.members = [
             programs.Program(folder / name, [*COMMANDS[name], bootstrap, TOPIC, folder, name, *(f"{name}-{kind}={kind}" for kind in KINDS)])
             for name in LIBRARIES
