@@ -111,6 +111,8 @@ fn validate<'g>(
     if !groups.contains_key(&*request.group_id) {
         if request.generation_id_or_member_epoch >= 0 {
             return Err(match (is_transactional, version) {
+                // A member that has moved here joins again after this error.
+                (false, _) if call.image.mirrors().next().is_some() => ErrorCode::UnknownMemberId,
                 (false, GROUP_ID_NOT_FOUND_FROM..)
                 | (true, TRANSACTIONAL_GROUP_ID_NOT_FOUND_FROM..) => ErrorCode::GroupIdNotFound,
                 _ => ErrorCode::IllegalGeneration,

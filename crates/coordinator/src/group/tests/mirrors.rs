@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use chronik_metadata::record::{
     Change, FinalOffset, Mirror, MirrorState, MirroredPartition, MirroredTopic,
 };
-use chronik_protocol::messages::OffsetCommitRequestPartition;
+use chronik_protocol::messages::{OffsetCommitRequestPartition, OffsetCommitResponse};
 use chronik_types::{ErrorCode, TopicPartition};
 
 use super::consumer::{heartbeat, response};
@@ -70,7 +70,7 @@ pub(crate) fn the_cutover_lowers_offsets_above_the_final_one() {
 }
 
 #[test]
-fn a_member_of_the_source_is_told_to_join_again() {
+fn a_member_of_the_source_gets_an_error_after_which_it_joins_again() {
     let mut harness = Harness::new();
     let error = |harness: &mut Harness| {
         let events = harness.beat("m", &heartbeat("m", 7));
@@ -79,6 +79,11 @@ fn a_member_of_the_source_is_told_to_join_again() {
     assert_eq!(error(&mut harness), ErrorCode::GroupIdNotFound.code());
     set_state(&mut harness, MirrorState::Copying);
     assert_eq!(error(&mut harness), ErrorCode::UnknownMemberId.code());
+    let mut late = commit_request("g", "t", vec![OffsetCommitRequestPartition::default()]);
+    late.generation_id_or_member_epoch = 7;
+    let events = harness.send("m", 9, &late);
+    let committed = last_response::<OffsetCommitResponse<'static>>(&events);
+    assert_eq!(committed.topics[0].partitions[0].error_code, ErrorCode::UnknownMemberId.code());
     copy(&mut harness, "g", 9);
     assert_eq!(error(&mut harness), ErrorCode::UnknownMemberId.code());
 }
