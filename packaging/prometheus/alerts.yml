@@ -254,6 +254,53 @@ groups:
           description: >-
             Stop their producers, and copy the records by hand.
 
+  - name: chronik-tier
+    rules:
+      - alert: ChronikTierUnavailable
+        expr: max by (job) (chronik_problems{kind="tier_unavailable"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a broker cannot use the object store"
+          description: >-
+            `chronik tier status` has the cause and the remedy. Records stay on the disks meanwhile.
+
+      - alert: ChronikTierForeignCatalog
+        expr: max by (job) (chronik_problems{kind="tier_foreign_catalog"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: another cluster with the same ID has written to the object store"
+          description: >-
+            Uploads and deletions have stopped. Read docs/storage.md#two-clusters-with-one-id before you run `chronik tier claim`.
+
+      - alert: ChronikTierDamaged
+        expr: max by (job) (chronik_problems{kind="tier_damaged"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: records in the object store are missing or damaged"
+          description: >-
+            `chronik tier status` names the partitions, and `chronik tier verify --deep` the objects.
+
+      - alert: ChronikTierBehind
+        expr: max by (job) (chronik_problems{kind="tier_behind"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: records wait too long for their upload"
+          description: >-
+            Check the object store, the limit of the upload rate, and hanging transactions.
+
+      - alert: ChronikRestoreIncomplete
+        expr: max by (job) (chronik_problems{kind="restore_incomplete"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a restore has not finished, and writes are rejected"
+          description: >-
+            `chronik tier status` has the remaining partitions, and the cause of a failure.
+
   - name: chronik-consumers
     rules:
       - alert: ChronikDeadLettersFailing

@@ -93,6 +93,17 @@ test("a hanging transaction is aborted after a confirmation", async () => {
   await page.context().close();
 });
 
+test("a tiered topic shows its local, remote and pending bytes", async () => {
+  const { page, errors } = await openPage(browser, cluster.url);
+  // This cluster has no object store. The tests of the program cover the API.
+  const tier = { mode: "tiered", local_bytes: 1.2e9, remote_bytes: 3.4e12, pending_bytes: 5.6e6 };
+  await page.route("**/api/v1/topics/orders/tier", (route) => route.fulfill({ json: { tier } }));
+  await page.goto("/topics/orders");
+  await page.getByText("Tiered: 1.2 GB local, 3.4 TB remote, 5.6 MB pending.").waitFor({ timeout: WAIT_MS });
+  assert.deepEqual(errors, []);
+  await page.context().close();
+});
+
 test("a mirror shows its progress, what the cutover waits for, and what a failover lost", async (context) => {
   const source = await Cluster.start(["--port", "0"], 1);
   context.after(() => source.stop());

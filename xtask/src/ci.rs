@@ -32,7 +32,7 @@ const STEPS: &[&[Lane]] = &[
             RELEASES,
         ],
     ],
-    &[&[CHAOS, OUTAGES, MIRROR]],
+    &[&[CHAOS, OUTAGES, MIRROR, TIER]],
 ];
 
 /// The stages beside all steps. `checks` locks the folder of the debug build, so it starts long after `tests`.
@@ -63,6 +63,7 @@ const TRANSACTIONS: Stage = suite(
 );
 const GROUPS: Stage = suite("groups", "tests/groups/run", &["clients"]);
 const MIRROR: Stage = suite("mirror", "tests/mirror/run", &["clients"]);
+const TIER: Stage = suite("tier", "tests/tier/run", &["clients", "minio"]);
 const SCHEMAS: Stage = suite("schemas", "tests/schemas/run", &["programs", "schemas"]);
 const RELEASES: Stage = suite("releases", "tests/upgrade/run --fixtures", &["programs", "clients"]);
 const FIXTURE: Stage = suite("fixture", "tests/packages/run fixture", &["clients"]);
@@ -124,6 +125,15 @@ const SOAK: Lane = &[
          trust_local_schema_leader,apply_aborted_schemas,reuse_id_after_compaction,\
          delete_one_key_spelling,check_last_version_only,sort_messages",
     ),
+    Stage::new("sim-tier", 60, "cargo xtask sim --seeds 1..401 --tier"),
+    Stage::new(
+        "tier-mutations",
+        60,
+        "cargo xtask sim --tier --detect commit_pointer_before_upload,upload_above_last_stable,\
+         only_aborted_with_marker,report_local_start,delete_local_before_commit,\
+         store_error_as_out_of_range,skip_block_crc,skip_tier_comparison,collect_later_generation,\
+         collect_new_topic,keep_offsets_above_final",
+    ),
     Stage::new("sim-mirror", 60, "cargo xtask sim --seeds 1..401 --mirror"),
     Stage::new(
         "mirror-mutations",
@@ -140,6 +150,7 @@ const SOAK: Lane = &[
     Stage::new("transactions-long", 120, "tests/transactions/run --long").needs(&["clients"]),
     Stage::new("groups-long", 60, "tests/groups/run --long").needs(&["clients"]).isolated(),
     suite("mirror-long", "tests/mirror/run --long", &["clients", "kafka3"]),
+    suite("tier-long", "tests/tier/run --long", &["clients", "minio", "faketime"]),
     suite("schemas-long", "tests/schemas/run --long", &["programs", "schemas"]),
     Stage::new("wheel", 60, "tests/packages/run wheel").needs(&["programs"]),
     Stage::new("cargo-install", 60, "tests/packages/run cargo").needs(&["programs"]),

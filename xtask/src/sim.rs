@@ -27,6 +27,7 @@ const USAGE: &str = "usage: cargo xtask sim [what] [options]
   --cut-links      also long interruptions of single links, with three or four nodes
   --schemas        clients of the schema registry, instead of most others
   --mirror         two clusters, a mirror and its cutover
+  --tier           an object store with faults, and a restore from it
   --minutes M      then run new seeds until M minutes after the start
   --jobs N         number of parallel runs (default: number of cores)";
 
@@ -72,7 +73,7 @@ fn options(words: &[String]) -> Result<Options, String> {
             "--minutes" => options.minutes = Some(number(value()?)?),
             "--jobs" => options.jobs = usize::try_from(number(value()?)?).ok(),
             "--trace" | "--debug" | "--calm" | "--damage" | "--cut-links" | "--schemas"
-            | "--mirror" => {
+            | "--mirror" | "--tier" => {
                 options.run_arguments.push(word.clone());
             }
             "--nodes" | "--groups" | "--mutation" => {

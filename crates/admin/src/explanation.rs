@@ -3,6 +3,8 @@
 use chronik_client::{ConnectError, ConnectFailure, Error, Rejection};
 use chronik_types::ErrorCode;
 
+use crate::tier;
+
 /// An error in the words of a user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explanation {
@@ -136,6 +138,16 @@ fn rejected(about: &str, rejection: &Rejection) -> Explanation {
         }
         ErrorCode::DuplicateResource if about.starts_with("mirror ") => {
             (Cause::Other, "exists already", Some("`chronik mirror alter` changes it."))
+        }
+        ErrorCode::ResourceNotFound | ErrorCode::UnknownTopicOrPartition
+            if about == tier::ABOUT =>
+        {
+            return Explanation::new(Cause::NotFound, format!("{about}: {rejection}"));
+        }
+        ErrorCode::KafkaStorageError if rejection.message.is_none() => {
+            return Explanation::new(Cause::Other, format!("{about}: {rejection}")).help(
+                "A disk or the object store has failed. `chronik cluster health` shows the cause.",
+            );
         }
         ErrorCode::UnknownTopicOrPartition if about.starts_with("mirror ") => {
             return Explanation::new(Cause::NotFound, format!("{about}: {rejection}"));

@@ -1,6 +1,9 @@
 //! Lag of groups: records after the committed offset that are not done, and the age of the first of them.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    time::Duration,
+};
 
 use chronik_client::{
     Client, Error, Fetched, GroupPosition, GroupPositions, Isolation, PartitionName, Position,
@@ -162,15 +165,17 @@ pub async fn add_ages(
     groups: &mut BTreeMap<String, Vec<PartitionLag>>,
     now: Timestamp,
 ) -> bool {
-    add_known_ages(client, groups, now, &mut Times::new()).await
+    add_known_ages(client, groups, now, &mut Times::new(), client.timeout()).await
 }
 
-/// Like [`add_ages`], but reads only the timestamps that `times` does not contain, and adds them.
+/// Like [`add_ages`], but reads only the timestamps that `times` does not contain, and adds them. Stops when no
+/// partition has returned records for `wait`.
 pub async fn add_known_ages(
     client: &Client,
     groups: &mut BTreeMap<String, Vec<PartitionLag>>,
     now: Timestamp,
     times: &mut Times,
+    wait: Duration,
 ) -> bool {
     let mut positions: BTreeMap<PartitionName, BTreeSet<i64>> = BTreeMap::new();
     let is_behind = |one: &&mut PartitionLag| one.lag.is_some_and(|lag| lag > 0);
@@ -186,7 +191,7 @@ pub async fn add_known_ages(
         let next = positions.iter_mut().filter_map(|(partition, offsets)| {
             Some(Range { partition: partition.clone(), from: offsets.pop_first()?, end: None })
         });
-        if !read_times(client, next.collect(), times).await {
+        if !read_times(client, next.collect(), times, wait).await {
             break;
         }
     }
@@ -201,13 +206,22 @@ pub async fn add_known_ages(
 }
 
 /// Reads the timestamp of the first record of each range. Returns false if further attempts would only wait.
-async fn read_times(client: &Client, ranges: Vec<Range>, times: &mut Times) -> bool {
+async fn read_times(
+    client: &Client,
+    ranges: Vec<Range>,
+    times: &mut Times,
+    wait: Duration,
+) -> bool {
     let mut waiting: HashMap<PartitionName, i64> =
         ranges.iter().map(|range| (range.partition.clone(), range.from)).collect();
     let options = ReadOptions { partition_bytes: TIMESTAMP_BYTES, ..ReadOptions::default() };
     let mut reader = Reader::new(client, ranges, options);
     while !waiting.is_empty() {
-        let fetched = match reader.next().await {
+        // While a broker waits for its object store, fetches return neither records nor an error.
+        let Ok(fetched) = tokio::time::timeout(wait, reader.next()).await else {
+            return false;
+        };
+        let fetched = match fetched {
             Ok(fetched) => fetched,
             Err(error) => {
                 let unreadable = unreadable(&error, waiting.keys());

@@ -30,6 +30,7 @@ pub mod settings;
 pub mod sizes;
 pub mod status;
 pub mod throttle;
+pub mod tier;
 pub mod topics;
 pub mod transactions;
 pub mod units;

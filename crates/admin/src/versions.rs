@@ -16,6 +16,8 @@ const CHRONIK_FEATURE: &str = "chronik.metadata.version";
 const SILENT_VERSION: &str = "0.1.0";
 /// The level of [`CHRONIK_FEATURE`] that has mirrors.
 pub(crate) const MIRRORS_LEVEL: i16 = 7;
+/// The level of [`CHRONIK_FEATURE`] that has tiered storage.
+pub(crate) const TIER_LEVEL: i16 = 8;
 /// Kafka's number of the upgrade type.
 const UPGRADE: i8 = 1;
 

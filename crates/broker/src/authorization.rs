@@ -24,6 +24,7 @@ mod quotas;
 mod share_groups;
 mod share_records;
 pub(crate) mod streams_groups;
+mod tier;
 pub(crate) mod topics;
 mod transactions;
 

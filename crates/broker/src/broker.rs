@@ -44,6 +44,7 @@ use crate::schema_registry::Schemas;
 use crate::share::ShareLeader;
 use crate::share_groups::GroupLocks;
 use crate::share_state::StateSender;
+use crate::tier::Tier;
 
 /// The number of subscription patterns that are matched at the same time.
 const PATTERN_THREADS_MAX: usize = 4;
@@ -82,6 +83,7 @@ pub(crate) struct Broker {
     pub repairs: Repairs,
     pub schemas: Schemas,
     pub mirrors: Mirrors,
+    pub tier: Tier,
 }
 
 /// The components that start before the [`Broker`] is created.
@@ -150,6 +152,7 @@ impl Broker {
             repairs: Repairs::default(),
             schemas: Schemas::default(),
             mirrors: Mirrors::default(),
+            tier: Tier::new(&env, &options.tier),
             scram_sessions: ScramSessions::default(),
             quotas,
             replication_quotas,
@@ -171,6 +174,12 @@ impl Broker {
         let own = *self.controller.broker_epoch().borrow();
         let registered = image.broker(self.options.node_id).map(|broker| broker.epoch);
         own.is_some() && own == registered || mutations::lead_unregistered()
+    }
+
+    /// Whether this is the active broker with the lowest ID, which has the tasks that concern the whole cluster.
+    pub fn is_manager(&self, image: &MetadataImage) -> bool {
+        let lowest = image.brokers().find(|broker| broker.is_active());
+        lowest.is_some_and(|broker| broker.id == self.options.node_id)
     }
 
     /// Waits for `done`. Returns `false` if it is not complete at `deadline`.

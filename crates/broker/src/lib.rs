@@ -43,6 +43,7 @@ mod share_groups;
 mod share_state;
 #[cfg(test)]
 mod testing;
+mod tier;
 mod transaction;
 
 pub use authentication::http_logins::HttpLogins;
@@ -56,7 +57,7 @@ pub use node::identity::{Identity, IdentityError};
 pub use node::measurements::TrafficReport;
 pub use node::meta_properties::MetaProperties;
 pub use node::metadata_log::MetadataEntry;
-pub use node::options::{Endpoint, Options};
+pub use node::options::{Endpoint, Options, TierOptions};
 pub use node::start::{StartError, Starting};
 pub use node::stopped::{QuorumRecoveryPlan, StoppedNode, StoppedNodeError};
 pub use schema_registry::SchemaRegistry;

@@ -160,8 +160,7 @@ impl Context {
 
     /// Whether this broker has the tasks that concern the whole mirror.
     fn is_manager(&self, image: &MetadataImage) -> bool {
-        let lowest = image.brokers().find(|broker| broker.is_active());
-        lowest.is_some_and(|broker| broker.id == self.broker.options.node_id)
+        self.broker.is_manager(image)
     }
 
     /// Waits until this broker is the manager. Meanwhile, another one reports the causes of the task.

@@ -53,6 +53,18 @@ chronik_types::define_mutations! {
     fetch_after_stopping;
     /// A failed listing of the entries in the source counts as an empty one.
     remove_acls_after_error;
+    /// A pointer is committed without waiting for the upload of its objects.
+    commit_pointer_before_upload;
+    /// Records of open transactions are uploaded.
+    upload_above_last_stable;
+    /// Clients see the local start of a tiered partition as its log start offset.
+    report_local_start;
+    /// Local retention deletes records that no committed pointer has.
+    delete_local_before_commit;
+    /// An error of the store reaches consumers as OFFSET_OUT_OF_RANGE.
+    store_error_as_out_of_range;
+    /// The collector takes the objects of a partition for garbage if it cannot read their list.
+    collect_after_read_error;
 }
 
 #[cfg(test)]
@@ -121,6 +133,23 @@ mod tests {
     fn mutations_of_mirrors_are_detected() {
         let test = crate::replication::tests::a_follower_with_a_later_epoch_keeps_the_records_of_the_leader;
         assert_detected(&[("reset_follower_with_later_epoch", test)]);
+    }
+
+    #[test]
+    fn mutations_of_tiered_storage_are_detected() {
+        use crate::tier::tests;
+        let outage = tests::a_store_that_fails_loses_no_record_and_resets_no_consumer;
+        assert_detected(&[
+            ("commit_pointer_before_upload", outage),
+            ("delete_local_before_commit", outage),
+            ("store_error_as_out_of_range", outage),
+            ("upload_above_last_stable", tests::a_transaction_is_uploaded_when_it_is_decided),
+            ("report_local_start", tests::each_replica_reads_old_records_from_the_tier),
+            (
+                "collect_after_read_error",
+                tests::the_collector_deletes_only_what_the_base_proves_to_be_garbage,
+            ),
+        ]);
     }
 
     #[test]

@@ -27,9 +27,10 @@ pub(crate) mod offset_waiters;
 pub(crate) mod orphaned_logs;
 pub(crate) mod role;
 pub(crate) mod table;
+pub(crate) mod tiered;
 pub(crate) mod topic_settings;
 
-use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -38,7 +39,7 @@ use chronik_log::{
     VerificationGuard,
 };
 use chronik_metadata::Partition as PartitionState;
-use chronik_metadata::record::MirrorState;
+use chronik_metadata::record::{MirrorState, TierPointer};
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, Purged, TopicPartition};
 use parking_lot::{Mutex, RwLock};
@@ -72,11 +73,23 @@ pub(crate) struct Partition {
     /// Whether the leader has followers. If not, appends need not lock `state`. Set before `state`
     /// contains a [`LeaderPartition`].
     is_replicated: AtomicBool,
-    /// The [`MirrorState`] of the topic, which is `Promoted` without a mirror.
+    /// See [`CommittedState::mirror`].
     mirror_state: AtomicI32,
+    pointer: RwLock<Option<Arc<TierPointer>>>,
+    /// See [`Partition::wanted_start`].
+    wanted_start: AtomicI64,
     /// Whether the term has ended. Read-locked by each append.
     ended: RwLock<bool>,
     state: Mutex<State>,
+}
+
+/// A partition in one committed image.
+pub(crate) struct CommittedState {
+    pub state: PartitionState,
+    /// The state of the topic; `Promoted` without a mirror. A restore uses the other states in the same way: a backup is
+    /// copied, and no topic is writable before the groups have their offsets.
+    pub mirror: MirrorState,
+    pub pointer: Option<Arc<TierPointer>>,
 }
 
 struct State {
@@ -122,6 +135,8 @@ impl Partition {
             epoch: AtomicI32::new(role.epoch().0),
             is_replicated: AtomicBool::new(false),
             mirror_state: AtomicI32::new(MirrorState::Copying.into()),
+            pointer: RwLock::default(),
+            wanted_start: AtomicI64::new(0),
             ended: RwLock::new(false),
             state: Mutex::new(state),
         }
@@ -189,10 +204,11 @@ impl Partition {
     /// term, which then receives the events of the log.
     pub fn apply(
         self: &Arc<Self>,
-        (state, mirror): &(PartitionState, MirrorState),
+        CommittedState { state, mirror, pointer }: &CommittedState,
         runtime: &Arc<LeaderRuntime>,
     ) {
         self.mirror_state.store((*mirror).into(), Ordering::Release);
+        self.pointer.write().clone_from(pointer);
         if self.is_leader() {
             self.lead(state, runtime);
         }
@@ -373,7 +389,7 @@ impl Partition {
         appended.map(|_| ()).map_err(|error| append_error(&error))
     }
 
-    /// Advances the log start offset of a leader and its followers.
+    /// Advances the local start of a leader and its followers, which is the log start offset without a tier.
     ///
     /// # Errors
     /// If the log refuses it, which is logged.

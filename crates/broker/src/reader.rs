@@ -3,11 +3,13 @@
 //! ```text
 //! read ─┬─► tail (memory)
 //!       └─► segment ─► [clients: memory budget, read-ahead] ─► blocking pool
+//! below the local start ─► remote ─► cache of the tier
 //! ```
 
 pub(crate) mod isolation;
 mod memory;
 mod read_ahead;
+pub(crate) mod remote;
 #[cfg(test)]
 mod tests;
 pub(crate) mod timestamp;

@@ -85,7 +85,7 @@ pub(crate) enum Obstacle {
     NoCopy,
     #[error("the other replicas are compacted differently, and none is intact as a whole")]
     NoWholeCopy,
-    #[error("node {0} may have a copy, but does not provide it")]
+    #[error("{} may have a copy, but does not provide it", messages::name_of(*.0))]
     Unavailable(BrokerId),
     #[error("a compacted log is copied only after the upgrade of the cluster is complete")]
     Upgrade,

@@ -11,6 +11,7 @@
 )]
 
 mod node_listener;
+mod options;
 mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,17 +20,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use chronik_config::{Authorizer, Cluster as ClusterOptions, NodeAuthentication, Quorum, Roles};
+use chronik_config::Authorizer;
 use chronik_controller::{
     Bootstrap, BrokerHeartbeat, Context, Controller, CreatableTopic, CreateTopics, DeleteTopics,
     RegisterBroker, ReplicaAssignment, Request, Response, TopicReference,
 };
-use chronik_coordinator::group::{GroupCoordinatorConfig, GroupSettings};
-use chronik_coordinator::transaction::TransactionCoordinatorConfig;
+use chronik_coordinator::group::GroupSettings;
 use chronik_env::{Clock, CrashKind, Env, RealClock, Rng, SimDisk};
 use chronik_log::{AppendOrigin, Log, LogRead, ReadLimit, Storage};
 use chronik_metadata::{Listener, MetadataImage, Partition as PartitionState, StorageHealth};
-use chronik_net::{Connection, Limits, ListenerInfo, RequestFrame, ServiceResponse};
+use chronik_net::{Connection, ListenerInfo, RequestFrame, ServiceResponse};
 use chronik_peer::{Address, Identity, IdentityCell, Peers};
 use chronik_protocol::batch::{BatchBuilder, BatchHeader};
 use chronik_protocol::codec::Request as ProtocolRequest;
@@ -177,6 +177,8 @@ pub(crate) struct Cluster {
     pub retention_check: Duration,
     authorizer: Option<Authorizer>,
     group_settings: GroupSettings,
+    /// Changes the options of nodes that start later.
+    configure: Box<dyn Fn(&mut Options) + Send + Sync>,
     addresses: Arc<Mutex<BTreeMap<BrokerId, Address>>>,
 }
 
@@ -242,6 +244,7 @@ impl Cluster {
             retention_check: Duration::from_secs(3_600),
             authorizer: None,
             group_settings: GroupSettings::default(),
+            configure: Box::new(|_| {}),
             addresses: Arc::default(),
         };
         for id in 1..=count {
@@ -256,8 +259,7 @@ impl Cluster {
     pub async fn restricted(authorizer: Authorizer) -> Self {
         let mut cluster = Self::start(0, Duration::from_secs(30)).await;
         cluster.authorizer = Some(authorizer);
-        cluster.nodes.insert(1, TestNode { disk: SimDisk::new(1), running: None, starts: 0 });
-        cluster.start_node(1).await;
+        cluster.replace_node(1).await;
         cluster
     }
 
@@ -265,9 +267,28 @@ impl Cluster {
     pub async fn with_group_settings(settings: &[(&str, &str)]) -> Self {
         let mut cluster = Self::start(0, Duration::from_secs(30)).await;
         cluster.group_settings = settings.iter().copied().collect();
-        cluster.nodes.insert(1, TestNode { disk: SimDisk::new(1), running: None, starts: 0 });
-        cluster.start_node(1).await;
+        cluster.replace_node(1).await;
         cluster
+    }
+
+    /// Brokers 1 to `count` with changed options.
+    pub async fn configured(
+        count: i32,
+        configure: impl Fn(&mut Options) + Send + Sync + 'static,
+    ) -> Self {
+        let mut cluster = Self::start(0, Duration::from_secs(30)).await;
+        cluster.configure = Box::new(configure);
+        for id in 1..=count {
+            cluster.replace_node(id).await;
+        }
+        cluster
+    }
+
+    /// Starts a node with a new disk.
+    pub async fn replace_node(&mut self, id: i32) {
+        let starts = self.nodes.get(&id).map_or(0, |node| node.starts);
+        self.nodes.insert(id, TestNode { disk: SimDisk::new(1), running: None, starts });
+        self.start_node(id).await;
     }
 
     /// Starts a node with the content of its disk.
@@ -277,7 +298,7 @@ impl Cluster {
         node.starts += 1;
         let rng = Rng::from_seed(u64::try_from(id).unwrap() * 1_000 + node.starts);
         let env = Env { disk: Arc::new(node.disk.clone()), clock: Arc::new(RealClock::new()), rng };
-        let mut options = options(id, self.replica_lag_time_max, self.cached_bytes);
+        let mut options = options::of_node(id, self.replica_lag_time_max, self.cached_bytes);
         options.retention_check = self.retention_check;
         options.authorizer = self.authorizer.clone();
         options.groups.settings =
@@ -286,6 +307,7 @@ impl Cluster {
         options.auto_create_topics = self.authorizer.is_some();
         options.journal_max_bytes = self.journal_bytes;
         options.journal_file_bytes = u32::try_from(self.journal_bytes / 16).unwrap();
+        (self.configure)(&mut options);
         let mut running = run(env, options, &self.controller, &self.addresses).await;
         self.listen(id, &mut running).await;
         self.nodes.get_mut(&id).unwrap().running = Some(running);
@@ -457,68 +479,6 @@ fn directory(id: i32) -> DirectoryId {
     DirectoryId(Uuid([100 + u8::try_from(id).unwrap(); 16]))
 }
 
-fn options(id: i32, replica_lag_time_max: Duration, cached_bytes_max: usize) -> Options {
-    Options {
-        node_id: BrokerId(id),
-        rack: Some(format!("rack-{id}")),
-        cluster: ClusterOptions {
-            roles: Roles { broker: true, controller: true },
-            quorum: Quorum::default(),
-            new_id: None,
-            election_timeout: Duration::from_secs(1),
-            leader_ack_max_lag: Duration::from_secs(1),
-            snapshot_every: 20_000,
-            heartbeat_interval: Duration::from_secs(3_600),
-            session_timeout: Duration::from_secs(3_600),
-            replica_lag_time_max,
-            controlled_shutdown: false,
-            rack_aware_fetch: true,
-        },
-        endpoints: vec![],
-        internal: None,
-        sasl: BTreeMap::new(),
-        authorizer: None,
-        exposures: BTreeSet::new(),
-        certificates: chronik_net::Certificates::default(),
-        failed_login_delay: Duration::ZERO,
-        bootstrap_users: vec![],
-        node_authentication: NodeAuthentication::None,
-        node_client: None,
-        connection_limits: Limits::new(&chronik_net::Options::default()),
-        controller_listeners: BTreeSet::new(),
-        node_listeners: BTreeSet::new(),
-        log_dirs: vec![PathBuf::from("/data")],
-        journal_dir: None,
-        journal_max_bytes: 256 << 20,
-        journal_file_bytes: 16 << 20,
-        journal_group_max_bytes: 4 << 20,
-        journal_recycle: true,
-        journal_direct_io: true,
-        decompressed_batch_max_bytes: 64 << 20,
-        decompression: chronik_env::DecompressionBudget::new(128 << 20),
-        producers_per_partition_max: 100_000,
-        key_map_bytes_max: 1 << 20,
-        open_files_max: 100,
-        unflushed_bytes_max: 64 << 20,
-        cached_bytes_max,
-        free_bytes_floor: 0,
-        election: chronik_raft::ElectionTimeouts::default(),
-        // Compactions start soon.
-        static_configs: Arc::new([("log.cleaner.backoff.ms".into(), "10".into())].into()),
-        partition_metrics: true,
-        metric_series_max: 3,
-        audit: false,
-        auto_create_topics: false,
-        fetch_max_bytes: 50 << 20,
-        fetch_session_slots: 10,
-        producer_id_expiration_ms: 86_400_000,
-        compaction: true,
-        retention_check: Duration::from_secs(3_600),
-        groups: GroupCoordinatorConfig::default(),
-        transactions: TransactionCoordinatorConfig::default(),
-    }
-}
-
 async fn run(
     env: Env,
     options: Options,
@@ -586,6 +546,7 @@ async fn run(
     broker.controller.set_broker_epoch(epoch);
     background::spawn_flush(&broker.storage, &stopped);
     background::spawn_unregistered(&broker, &stopped);
+    tasks.push(tokio::spawn(crate::tier::run(Arc::clone(&broker))));
     // Replaced by `Cluster::listen`.
     let listening = tokio::spawn(async {});
     Running { broker, stop, tasks, peers, listening, close_listener: Arc::default() }

@@ -24,6 +24,7 @@ use crate::{
     profile_command::ProfileArgs,
     quota::QuotaCommand,
     schema::SchemaArgs,
+    tier::TierCommand,
     topic::TopicCommand,
     transaction::TransactionCommand,
     units::parse_duration,
@@ -213,6 +214,9 @@ pub enum Command {
     /// Copy another cluster at the same offsets, for a migration or for disaster recovery
     #[command(subcommand, alias = "mirrors")]
     Mirror(MirrorCommand),
+    /// Show and check the topics in the object store, and restore a cluster from it
+    #[command(subcommand)]
+    Tier(TierCommand),
     /// Show and change the rights of users
     #[command(subcommand, alias = "acls")]
     Acl(AclCommand),

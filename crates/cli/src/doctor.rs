@@ -5,6 +5,7 @@ mod bundle;
 mod network;
 mod registry;
 mod safety;
+mod store;
 mod write;
 
 use std::path::PathBuf;
@@ -166,6 +167,7 @@ async fn check_cluster(
     {
         report.warning(format!("the {finding}"), help)?;
     }
+    store::check(client, down, report).await?;
     registry::check(context, client, report).await?;
     if args.write {
         write::check(context, client, report).await?;

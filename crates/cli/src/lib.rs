@@ -57,6 +57,7 @@ mod settings;
 mod similarity;
 mod style;
 mod template;
+mod tier;
 mod top;
 mod topic;
 mod transaction;
@@ -279,6 +280,7 @@ async fn dispatch(context: &Context, command: &Command) -> Result<(), Failure> {
         Command::Cluster(command) => cluster::run(context, command).await,
         Command::Partition(command) => partition::run(context, command).await,
         Command::Mirror(command) => mirror::run(context, command).await,
+        Command::Tier(command) => tier::run(context, command).await,
         Command::Acl(command) => acl::run(context, command).await,
         Command::User(command) => user::run(context, command).await,
         Command::Why(command) => why::run(context, command).await,

@@ -97,7 +97,7 @@ struct Cursor {
     end: Option<i64>,
     leader: Option<i32>,
     is_paused: bool,
-    /// Whether the last fetch failed.
+    /// Whether a fetch failed, and no later one has returned records or reached the end.
     is_failing: bool,
     /// The number of fetches that returned records. Brokers fill responses in the order of the request,
     /// so partitions with fewer ones come first.
@@ -310,7 +310,8 @@ impl Reader {
         };
         match found {
             Found::Records { mut records, next_offset, end_offset } => {
-                cursor.is_failing = false;
+                // After an error of its object store, a broker returns no records during its next attempt.
+                cursor.is_failing &= next_offset == from && from < end_offset;
                 if next_offset == from {
                     return Ok(());
                 }

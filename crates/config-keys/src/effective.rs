@@ -15,6 +15,10 @@ use crate::{broker_key, broker_synonyms};
 /// The values of one layer, by key.
 pub type ConfigMap = BTreeMap<String, String>;
 
+/// The topic key whose default [`BACKUP`] changes. It is not a synonym, because Kafka describes none for this key.
+pub(crate) const REMOTE_STORAGE: &str = "remote.storage.enable";
+const BACKUP: &str = "remote.log.backup.enable";
+
 /// The layer of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ConfigSource {
@@ -111,7 +115,8 @@ impl<'a> Effective<'a> {
         let (own, chain): (Vec<_>, Vec<_>) =
             self.synonyms.iter().partition(|synonym| synonym.source <= ConfigSource::Group);
         let first = self.key.synonyms.first().map_or(self.key.name, |synonym| synonym.name);
-        let described = chain.into_iter().skip_while(|synonym| synonym.name != first);
+        let described =
+            chain.into_iter().skip_while(|synonym| ![first, BACKUP].contains(&synonym.name));
         let described: Vec<_> = own.into_iter().chain(described).collect();
         let source = described.first().map_or(ConfigSource::Default, |synonym| synonym.source);
         (described, source)
@@ -127,6 +132,11 @@ impl<'a> Layers<'a> {
             value,
             source: ConfigSource::Topic,
             factor: 1,
+        });
+        let own = own.or_else(|| {
+            let source = ConfigSource::StaticBroker;
+            let backup = SynonymValue { name: BACKUP, value: "true", source, factor: 1 };
+            (key.name == REMOTE_STORAGE && self.is_enabled_at_start(BACKUP)).then_some(backup)
         });
         let names = key.synonyms.iter().map(|synonym| (synonym.name, synonym.factor));
         effective(key, own.into_iter().chain(self.broker_chain(names)).collect())
@@ -162,6 +172,12 @@ impl<'a> Layers<'a> {
     pub fn set_broker_value(&self, name: &str) -> Option<&'a str> {
         let layers = [self.dynamic_broker, self.dynamic_default, self.static_broker];
         layers.into_iter().find_map(|layer| set_in(layer, name))
+    }
+
+    /// Whether the static layer sets a key to true.
+    pub(crate) fn is_enabled_at_start(&self, name: &str) -> bool {
+        set_in(self.static_broker, name)
+            .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
     }
 
     /// All values of these broker keys, in order of precedence.
@@ -269,6 +285,24 @@ mod tests {
         let described = Layers::defaults().topic_value(key);
         assert_eq!((described.value.as_deref(), described.synonyms.len()), (Some("false"), 0));
         assert_eq!(described.source, ConfigSource::Default);
+    }
+
+    #[test]
+    fn the_backup_changes_the_default_of_remote_storage() {
+        let key = topic_key(REMOTE_STORAGE).unwrap();
+        let described = |topic: &[(&str, &str)], backup: &str| {
+            let (topic, static_broker) = (map(topic), map(&[(BACKUP, backup)]));
+            let layers =
+                Layers { topic: &topic, static_broker: &static_broker, ..Layers::defaults() };
+            let effective = layers.topic_value(key);
+            let (synonyms, source) = effective.described();
+            assert_eq!(source, effective.source);
+            (effective.value.clone().unwrap(), source, synonyms.len())
+        };
+        assert_eq!(described(&[], "TRUE"), ("true".into(), ConfigSource::StaticBroker, 1));
+        assert_eq!(described(&[], "false"), ("false".into(), ConfigSource::Default, 0));
+        let excluded = [(REMOTE_STORAGE, "false")];
+        assert_eq!(described(&excluded, "true"), ("false".into(), ConfigSource::Topic, 1));
     }
 
     #[test]

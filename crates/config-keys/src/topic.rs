@@ -70,9 +70,9 @@ topic_table! {
     "leader.replication.throttled.replicas": List = Some(""), ThrottledReplicas, [],
         "The leaders whose replication is throttled, as partition:broker, or * for all.";
     "local.retention.bytes": Long = Some("-2"), AtLeast(-2), ["log.local.retention.bytes" SAME],
-        "Accepted for compatibility: the remote tier is not supported.";
+        "The size on disk above which a tiered partition deletes its oldest uploaded segments; -2 means retention.bytes, -1 means unlimited.";
     "local.retention.ms": Long = Some("-2"), AtLeast(-2), ["log.local.retention.ms" SAME],
-        "Accepted for compatibility: the remote tier is not supported.";
+        "The time for which a tiered topic keeps uploaded records on disk; -2 means retention.ms, -1 means unlimited.";
     "max.compaction.lag.ms": Long = Some("9223372036854775807"), AtLeast(1), ["log.cleaner.max.compaction.lag.ms" SAME],
         "The maximum age of a record before it must be compacted.";
     "max.decompressed.message.bytes": Int = Some("2147483639"), Between(1.0, 2147483639.0), ["max.decompressed.message.bytes" SAME],
@@ -94,15 +94,15 @@ topic_table! {
     "preallocate": Bool = Some("false"), Any, ["log.preallocate" SAME],
         "Accepted for compatibility: segment files are not preallocated.";
     "remote.copy.lag.bytes": Long = Some("-1"), AtLeast(-1), ["log.remote.copy.lag.bytes" SAME],
-        "Accepted for compatibility: the remote tier is not supported.";
+        "Accepted for compatibility: records are uploaded when 16 MiB are waiting, or after remote.log.upload.interval.ms.";
     "remote.copy.lag.ms": Long = Some("0"), AtLeast(-1), ["log.remote.copy.lag.ms" SAME],
-        "Accepted for compatibility: the remote tier is not supported.";
+        "Accepted for compatibility: records are uploaded when 16 MiB are waiting, or after remote.log.upload.interval.ms.";
     "remote.log.copy.disable": Bool = Some("false"), Any, [],
-        "Accepted for compatibility: the remote tier is not supported.";
+        "Whether a tiered topic stops its uploads. The uploaded records stay readable.";
     "remote.log.delete.on.disable": Bool = Some("false"), Any, [],
-        "Accepted for compatibility: the remote tier is not supported.";
+        "Whether remote.storage.enable can be changed to false, which deletes the records of the topic in the object store.";
     "remote.storage.enable": Bool = Some("false"), Any, [],
-        "Whether segments of the topic are copied to the remote tier, which is not supported: true is rejected.";
+        "Whether the records of the topic are copied to the object store, and read from there after the local retention. With remote.log.backup.enable, the default is true.";
     "retention.bytes": Long = Some("-1"), Any, ["log.retention.bytes" SAME],
         "The size above which the oldest segments of a partition are deleted; -1 means unlimited.";
     "retention.ms": Long = Some("604800000"), AtLeast(-1), ["log.retention.ms" SAME, "log.retention.minutes" MINUTES, "log.retention.hours" HOURS],

@@ -1,6 +1,6 @@
 //! Topic configuration: validation of all values together, and the typed effective configuration.
 
-use crate::effective::{ConfigMap, Layers};
+use crate::effective::{ConfigMap, Layers, REMOTE_STORAGE};
 use crate::types::ConfigKey;
 use crate::validate::{InvalidValue, Value};
 use crate::{topic_key, topic_keys};
@@ -29,6 +29,38 @@ pub enum InvalidTopicConfig {
         "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."
     )]
     NoRemoteTier,
+    /// A tiered topic is compacted.
+    #[error(
+        "Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an empty list."
+    )]
+    CompactedTier,
+    /// The local retention is unlimited, but the total retention is not.
+    #[error(
+        "Invalid value -1 for configuration local.{key}: Value must not be -1 as {key} value is set as {total}."
+    )]
+    UnlimitedLocalRetention {
+        /// retention.bytes or retention.ms
+        key: &'static str,
+        /// Its value.
+        total: i64,
+    },
+    /// The local retention is greater than the total retention.
+    #[error(
+        "Invalid value {local} for configuration local.{key}: Value must not be more than {key} property value: {total}"
+    )]
+    LocalRetentionAboveTotal {
+        /// retention.bytes or retention.ms
+        key: &'static str,
+        /// Its value.
+        total: i64,
+        /// The value of its local counterpart.
+        local: i64,
+    },
+    /// Uploads are disabled, and this key differs from its local counterpart.
+    #[error(
+        "When `remote.log.copy.disable` is set to true, the `local.{0}` and `{0}` must be set to the identical value because there will be no more logs copied to the remote storage."
+    )]
+    LocalRetentionWithoutCopy(&'static str),
     /// Payloads are validated, but no schema IDs.
     #[error(
         "schema.validation.payload=true requires confluent.value.schema.validation=true or confluent.key.schema.validation=true; change the keys together."
@@ -64,15 +96,46 @@ pub fn validate_topic_configs(layers: &Layers<'_>) -> Result<(), InvalidTopicCon
     if min > max {
         return Err(InvalidTopicConfig::CompactionLags { min, max });
     }
-    let tier = layers.static_broker.get("remote.log.storage.system.enable");
-    let has_tier = tier.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
-    if config.remote_storage_enable && !has_tier {
-        return Err(InvalidTopicConfig::NoRemoteTier);
+    // The default of a backup also applies to topics that these rules exclude.
+    if config.remote_storage_enable && layers.topic.contains_key(REMOTE_STORAGE) {
+        validate_tiered_topic(layers, &config)?;
     }
     let checks_ids =
         config.confluent_key_schema_validation || config.confluent_value_schema_validation;
     if config.schema_validation_payload && !checks_ids {
         return Err(InvalidTopicConfig::PayloadWithoutId);
+    }
+    Ok(())
+}
+
+/// Kafka's rules for `remote.storage.enable=true`, in its order.
+fn validate_tiered_topic(
+    layers: &Layers<'_>,
+    config: &TopicConfig,
+) -> Result<(), InvalidTopicConfig> {
+    const SAME_AS_TOTAL: i64 = -2;
+    if !layers.is_enabled_at_start("remote.log.storage.system.enable") {
+        return Err(InvalidTopicConfig::NoRemoteTier);
+    }
+    if config.cleanup_policy.compact {
+        return Err(InvalidTopicConfig::CompactedTier);
+    }
+    let limits = [
+        ("retention.bytes", config.retention_bytes, config.local_retention_bytes),
+        ("retention.ms", config.retention_ms, config.local_retention_ms),
+    ];
+    for (key, total, local) in limits.into_iter().filter(|(_, total, _)| *total >= 0) {
+        if local == -1 {
+            return Err(InvalidTopicConfig::UnlimitedLocalRetention { key, total });
+        }
+        if local > total {
+            return Err(InvalidTopicConfig::LocalRetentionAboveTotal { key, total, local });
+        }
+    }
+    for (key, total, local) in limits {
+        if config.remote_log_copy_disable && local != SAME_AS_TOTAL && local != total {
+            return Err(InvalidTopicConfig::LocalRetentionWithoutCopy(key));
+        }
     }
     Ok(())
 }
@@ -384,6 +447,45 @@ mod tests {
         let payload = ("schema.validation.payload", "true");
         assert!(check(&[payload]).unwrap_err().contains("change the keys together"));
         assert_eq!(check(&[payload, ("confluent.key.schema.validation", "true")]), Ok(()));
+    }
+
+    #[test]
+    fn the_rules_of_tiered_topics_apply_only_if_the_topic_asks_for_the_tier() {
+        let static_broker = map(&[
+            ("remote.log.storage.system.enable", "true"),
+            ("remote.log.backup.enable", "true"),
+        ]);
+        let error = |text: &str| {
+            let values: Vec<_> = text.split(' ').filter_map(|one| one.split_once('=')).collect();
+            let topic = map(&values);
+            let layers =
+                Layers { topic: &topic, static_broker: &static_broker, ..Layers::defaults() };
+            validate_topic_configs(&layers).err().map(|invalid| invalid.to_string())
+        };
+        for (values, message) in [
+            ("cleanup.policy=", None),
+            ("retention.ms=5 local.retention.ms=5 local.retention.bytes=9", None),
+            ("retention.ms=-1 local.retention.ms=-1 remote.log.copy.disable=true", None),
+            (
+                "cleanup.policy=compact,delete",
+                Some("only supports topics with cleanup.policy=delete"),
+            ),
+            ("local.retention.ms=-1", Some("not be -1 as retention.ms value is set as 604800000.")),
+            (
+                "retention.bytes=5 local.retention.bytes=6",
+                Some("6 for configuration local.retention.bytes: Value must not be more than"),
+            ),
+            (
+                "local.retention.ms=5 remote.log.copy.disable=true",
+                Some("the `local.retention.ms` and `retention.ms` must be set to the identical"),
+            ),
+        ] {
+            assert_eq!(error(values), None);
+            match (error(&format!("remote.storage.enable=true {values}")), message) {
+                (Some(error), Some(message)) => assert!(error.contains(message), "{error}"),
+                (error, message) => assert_eq!(error.as_deref(), message, "{values}"),
+            }
+        }
     }
 
     #[test]

@@ -67,7 +67,7 @@ const KEYS: &Table = &[
     (
         "rsm.config.* rlmm.config.* remote.log.metadata.* remote.log.manager.task.retry.* \
          remote.log.index.file.cache.ttl.ms",
-        "the remote tier is not supported",
+        "they configure Kafka's plugins for tiered storage; set remote.log.storage.url instead",
     ),
     (
         "auto.include.jmx.reporter metrics.jmx.* kafka.csv.metrics.* kafka.timeline.metrics.* kafka.ganglia.* \

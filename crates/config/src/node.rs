@@ -14,6 +14,7 @@ mod node_authentication;
 mod quorum;
 mod registry_listener;
 mod sasl;
+mod tier;
 mod tls;
 mod values;
 mod without_effect;
@@ -35,6 +36,7 @@ pub use self::listener_security::Authorizer;
 pub use self::node_authentication::NodeAuthentication;
 pub use self::registry_listener::RegistryListener;
 pub use self::sasl::Sasl;
+pub use self::tier::Tier;
 pub use self::tls::{ClientAuth, Store, Tls, TlsVersions};
 pub use self::without_effect::warning_of_unused_keys;
 pub use chronik_types::HostPort;
@@ -76,6 +78,8 @@ pub struct NodeConfig {
     pub memory: Memory,
     /// The journal.
     pub journal: Journal,
+    /// Tiered storage and backup.
+    pub tier: Tier,
     /// `admin.metrics.partitions.enable`.
     pub partition_metrics: bool,
     /// `admin.metrics.series.max`.
@@ -292,7 +296,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         }
     }
     let quorum = quorum::resolve(&mut values, node_id, roles, quorum, &listeners);
-    quorum::reject_unsupported_features(&mut values);
+    quorum::report_unsupported_features(&mut values);
     let only_voter = quorum.voters.iter().all(|voter| voter.id == node_id);
     let only_voter = only_voter && !quorum.voters.is_empty();
     listener_security::check_super_users(&mut values);
@@ -323,6 +327,10 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         admin_listener.as_ref(),
         registry_listener.as_ref(),
     );
+    let log_dirs = log_dirs(&mut values);
+    let environment = &sources.environment;
+    let host = tier::Host { roles, is_alone: only_voter, log_dirs: &log_dirs, environment };
+    let tier = tier::resolve(&mut values, &host);
     let config = NodeConfig {
         node_id,
         rack: values.set_text("broker.rack"),
@@ -333,13 +341,14 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         registry_listener,
         console: console::mode(&values),
         oidc_client,
-        log_dirs: log_dirs(&mut values),
+        log_dirs,
         network: network(&mut values),
         authorizer,
         exposures,
         bootstrap_users: bootstrap_users(&mut values),
         memory: memory(&mut values, sources.machine.memory_bytes),
         journal: journal(&mut values),
+        tier,
         partition_metrics: values.flag("admin.metrics.partitions.enable"),
         metric_series_max: values.size("admin.metrics.series.max"),
         audit: values.flag("audit.enable"),
@@ -369,10 +378,12 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     if errors.is_empty() { Ok(NodeConfig { settings, ..config }) } else { Err(errors) }
 }
 
-/// The keys that are set, and a derived session timeout, which the controller reads from this layer.
+/// The keys that are set, and the derived values that the controller reads from this layer.
 fn static_configs(settings: &BTreeMap<String, Setting>, values: &Values<'_>) -> ConfigMap {
     let set = settings.iter().map(|(key, setting)| (key.as_str(), &setting.value));
-    let derived = values.derived.get(SESSION_TIMEOUT).map(|value| (SESSION_TIMEOUT, value));
+    let derived = [SESSION_TIMEOUT, tier::URL, tier::ENABLE]
+        .into_iter()
+        .filter_map(|key| Some((key, values.derived.get(key)?)));
     set.chain(derived).map(|(key, value)| (key.to_owned(), value.clone())).collect()
 }
 

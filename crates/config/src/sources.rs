@@ -91,7 +91,7 @@ type ReadFile = fn(&Path) -> Result<ConfigFile, UnreadableConfig>;
 pub struct Sources {
     /// `--config`.
     pub file: Option<ConfigFile>,
-    /// The environment; only `KAFKA_*`, `CLUSTER_ID`, `CHRONIK_IMAGE` and variables in placeholders are used.
+    /// The environment; only `KAFKA_*`, `CLUSTER_ID`, `CHRONIK_IMAGE`, `AWS_*` and variables in placeholders are used.
     pub environment: Vec<(String, String)>,
     /// `--override`, each `key=value`.
     pub overrides: Vec<String>,

@@ -36,6 +36,8 @@ const PARTITIONS_AT_ONCE: usize = 5_000;
 const GROUPS_AT_ONCE: usize = 500;
 /// Limit of the timestamps that are read from logs for one snapshot, which can require reads from disk.
 const TIMESTAMPS_AT_ONCE: usize = 300;
+/// Limit of the delay of a snapshot by records in an object store that is slow or fails.
+const TIMESTAMPS_WAIT: Duration = Duration::from_secs(2);
 /// Sizes, settings and members are read at most this often, except after changes.
 const DETAILS_INTERVAL: Duration = Duration::from_secs(10);
 /// Limit of the partitions and groups that are read each time. A larger cluster is read completely only now and then.
@@ -418,7 +420,7 @@ impl Sampler {
             }
         }
         let now = self.snapshot.time;
-        lag::add_known_ages(&self.client, &mut affordable, now, times).await;
+        lag::add_known_ages(&self.client, &mut affordable, now, times, TIMESTAMPS_WAIT).await;
         lags.extend(affordable);
     }
 

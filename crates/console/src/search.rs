@@ -158,7 +158,7 @@ async fn read(
                         "no partition of topic {topic} returned its records within {seconds} s"
                     ),
                 )
-                .hint("`chronik cluster health` shows whether brokers are missing."));
+                .hint("`chronik cluster health` shows whether brokers or the object store fail."));
             }
             Err(_) => break,
         };

@@ -13,6 +13,7 @@ use chronik_admin::{
     quotas::Quota,
     reassignments::Transfer,
     settings::Setting,
+    tier,
     transactions::{Transaction, hanging::HangingTransaction},
     users::User,
 };
@@ -50,6 +51,8 @@ fn declarations() -> String {
         api::topics::TopicDetail,
         api::topics::PartitionRow,
         api::topics::GroupLag,
+        api::topics::TopicTier,
+        tier::Usage,
         Setting,
         api::records::Records,
         api::records::RecordRow,

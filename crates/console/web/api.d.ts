@@ -214,6 +214,33 @@ export type PartitionRow = { partition: number, leader: number | null, replicas:
 export type GroupLag = { group: string, lag: number | null, behind_ms: number | null, };
 
 /**
+ * The use of the object store by a topic. It is null without a tier, and if the user cannot describe the cluster.
+ */
+export type TopicTier = { tier: TierUsage | null, };
+
+/**
+ * The bytes of a topic on the disks of its leaders, in the object store, and waiting for their upload. They are null
+ * while a leader is missing.
+ */
+export type TierUsage = { 
+/**
+ * `tiered`, or `backup` for a topic that stays complete on disk.
+ */
+mode: string, 
+/**
+ * On the disks of the leaders.
+ */
+local_bytes: number | null, 
+/**
+ * In the object store.
+ */
+remote_bytes: number | null, 
+/**
+ * Not uploaded yet.
+ */
+pending_bytes: number | null, };
+
+/**
  * The value of a configuration key.
  */
 export type Setting = { 

@@ -60,6 +60,7 @@ pub(crate) fn required(acks: MetadataAcks, request: &Request) -> Durability {
         | Request::CreateAcls(_)
         | Request::DeleteAcls(_)
         | Request::AlterMirror(_)
+        | Request::AlterTier(_)
         | Request::AlterClientQuotas(_) => false,
     };
     match acks {

@@ -28,6 +28,8 @@ pub const SCHEMAS_LEVEL: i16 = 5;
 pub const CLUSTER_RANGE_LEVEL: i16 = 6;
 /// The level of [`RECORD_VERSION`] from which all nodes know mirrors.
 pub const MIRRORS_LEVEL: i16 = 7;
+/// The level of [`RECORD_VERSION`] from which all nodes know tiered storage.
+pub const TIER_LEVEL: i16 = 8;
 
 /// A feature that this version supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +50,7 @@ pub const FEATURES: &[SupportedFeature] = &[
     SupportedFeature { name: ELR_FEATURE, min: 0, max: 1, initial: 1 },
     // From level 2 on, producers let partition leaders add partitions to transactions (KIP-890).
     SupportedFeature { name: "transaction.version", min: 0, max: 2, initial: 2 },
-    SupportedFeature { name: RECORD_VERSION, min: 0, max: MIRRORS_LEVEL, initial: MIRRORS_LEVEL },
+    SupportedFeature { name: RECORD_VERSION, min: 0, max: TIER_LEVEL, initial: TIER_LEVEL },
     up_to(GroupFeature::ConsumerGroups),
     up_to(GroupFeature::DeadLetters),
     up_to(GroupFeature::StreamsGroups),

@@ -11,6 +11,7 @@ pub(crate) mod alter_mirror;
 pub(crate) mod alter_partition;
 mod alter_partition_reassignments;
 pub(crate) mod alter_scram_credentials;
+pub(crate) mod alter_tier;
 mod bootstrap;
 mod broker_heartbeat;
 mod change_acls;
@@ -41,6 +42,9 @@ pub use alter_partition_reassignments::{
     AlterPartitionReassignments, ReassignPartition, ReassignResult,
 };
 pub use alter_scram_credentials::{AlterScramCredentials, ScramChange};
+pub use alter_tier::{
+    AlterTier, PointerChange, PointerUpdate, RestoredPartitions, TierChange, check_empty,
+};
 pub use bootstrap::Bootstrap;
 pub use broker_heartbeat::{BrokerHeartbeat, BrokerHeartbeatReply};
 pub use change_acls::{CreateAcls, DeleteAcls};
@@ -155,6 +159,9 @@ impl Handlers<'_> {
                 let topics =
                     alter_mirror::TopicCreation { options, topic_configs, quota: &mut quota, seed };
                 Response::AlterMirror(alter_mirror::handle(topics, update, request))
+            }
+            Request::AlterTier(request) => {
+                Response::AlterTier(alter_tier::handle(options, update, seed, request))
             }
             Request::CreateAcls(request) => {
                 Response::CreateAcls(change_acls::create(update, &request))

@@ -181,12 +181,15 @@ fn configs(set: &[(&str, &str)]) -> NamedValues {
 }
 
 fn replication_factor(options: &Options, key: &str, image: &MetadataImage) -> i16 {
+    i16::try_from(options.number(key)).unwrap_or(i16::MAX).min(expected_brokers(options, image))
+}
+
+/// The number of brokers that are registered or expected.
+pub(crate) fn expected_brokers(options: &Options, image: &MetadataImage) -> i16 {
     // With combined roles every voter is a broker, registered or expected.
     let is_combined = options.list("process.roles").iter().any(|role| role == "broker");
     let voters = if is_combined { options.list("controller.quorum.voters").len() } else { 0 };
-    let brokers = image.brokers().count().max(voters).max(1);
-    let configured = i16::try_from(options.number(key)).unwrap_or(i16::MAX);
-    configured.min(i16::try_from(brokers).unwrap_or(i16::MAX))
+    i16::try_from(image.brokers().count().max(voters).max(1)).unwrap_or(i16::MAX)
 }
 
 fn int(number: i64) -> i32 {

@@ -80,6 +80,7 @@ mod schema_topic;
 mod sessions;
 #[cfg(test)]
 mod testing;
+mod tiers;
 mod topic_configs;
 mod topic_name;
 
@@ -89,8 +90,8 @@ pub use durability::{Durability, LeaderGate, MetadataAcks, Release};
 pub use error::ApiError;
 pub use features::{
     ADDRESS_RANGES_LEVEL, CLUSTER_RANGE_LEVEL, FEATURES, JOURNAL_2_LEVEL, MIRRORS_LEVEL,
-    OPERATIONS_LEVEL, RECORD_VERSION, SCHEMAS_LEVEL, SupportedFeature, initial_features,
-    supported_features,
+    OPERATIONS_LEVEL, RECORD_VERSION, SCHEMAS_LEVEL, SupportedFeature, TIER_LEVEL,
+    initial_features, supported_features,
 };
 pub use handlers::*;
 pub use internal_topics::{
@@ -105,4 +106,5 @@ pub use quorum_recovery::{RecoveredImage, recover_image};
 pub use request::{Context, Request, Response};
 pub use request_bytes::REQUEST_BYTES_MAX;
 pub use schema_topic::{GIVE_BACK, check_schemas_level, is_managed, is_managed_by};
+pub use tiers::check_tier_level;
 pub use topic_name::{InvalidTopicName, validate_topic_name};

@@ -19,18 +19,29 @@ chronik_types::define_mutations! {
     keep_epoch_of_copy;
     /// A mirrored topic accepts writes before the groups have their final offsets.
     promote_before_groups;
+    /// A pointer is accepted in any leader epoch.
+    accept_pointer_of_old_leader;
+    /// A pointer is accepted in any broker epoch.
+    accept_pointer_of_old_incarnation;
+    /// A pointer is accepted with any generation.
+    ignore_pointer_generation;
 }
 
 #[cfg(test)]
 mod tests {
     use chronik_types::mutations::is_detected_by;
 
-    use crate::handlers::{allocate_producer_ids, alter_mirror, alter_partition};
+    use crate::handlers::{allocate_producer_ids, alter_mirror, alter_partition, alter_tier};
     use crate::{broker_lifecycle, durability, sessions};
 
     #[test]
     fn every_mutation_is_detected_by_a_test() {
-        let detected_by: [(&str, fn()); 9] = [
+        let pointers =
+            alter_tier::tests::a_pointer_needs_the_current_epochs_and_the_next_generation;
+        let detected_by: [(&str, fn()); 12] = [
+            ("accept_pointer_of_old_leader", pointers),
+            ("accept_pointer_of_old_incarnation", pointers),
+            ("ignore_pointer_generation", pointers),
 ("keep_epoch_of_copy", alter_mirror::tests::the_leader_epoch_stays_above_that_of_the_source),
 ("promote_before_groups", alter_mirror::tests::a_topic_is_promoted_after_its_final_offsets_and_all_group_shards),
             (

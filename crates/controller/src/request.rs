@@ -12,7 +12,7 @@ use crate::error::ApiError;
 use crate::handlers::{
     AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterConfigsResult, AlterMirror,
     AlterPartition, AlterPartitionReassignments, AlterPartitionResult, AlterScramCredentials,
-    Bootstrap, BrokerHeartbeat, BrokerHeartbeatReply, CreateAcls, CreatePartitions,
+    AlterTier, Bootstrap, BrokerHeartbeat, BrokerHeartbeatReply, CreateAcls, CreatePartitions,
     CreateTopicResult, CreateTopics, DeleteAcls, DeleteTopicResult, DeleteTopics,
     ElectLeaderResult, ElectLeaders, IncrementalAlterConfigs, ReassignResult, Refusals,
     RegisterBroker, TransferLeadership, UpdateFeatures,
@@ -52,6 +52,7 @@ pub enum Request {
     DeleteAcls(DeleteAcls),
     AlterClientQuotas(AlterClientQuotas),
     AlterMirror(AlterMirror),
+    AlterTier(AlterTier),
 }
 
 /// The response to the request of the same name. An `Err` of the whole response means that the whole
@@ -79,6 +80,7 @@ pub enum Response {
     DeleteAcls(Vec<Vec<Acl>>),
     AlterClientQuotas(Vec<Result<(), ApiError>>),
     AlterMirror(Result<Refusals, ApiError>),
+    AlterTier(Result<(), ApiError>),
     /// A response to a client that has exceeded its mutation quota.
     Throttled {
         response: Box<Self>,
@@ -97,6 +99,7 @@ impl Request {
             Self::AllocateProducerIds(request) => Some(request.broker_id),
             Self::AlterPartition(request) => Some(request.broker_id),
             Self::TransferLeadership(request) => Some(request.broker_id),
+            Self::AlterTier(request) => Some(request.broker_id),
             _ => None,
         }
     }
@@ -124,6 +127,7 @@ impl Request {
             | Self::RegisterBroker(_)
             | Self::BrokerHeartbeat(_)
             | Self::AlterMirror(_)
+            | Self::AlterTier(_)
             // An entry exists once.
             | Self::CreateAcls(_)
             // A lost block of producer IDs has no effect.

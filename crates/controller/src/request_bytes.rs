@@ -55,6 +55,7 @@ impl Request {
             Self::DeleteAcls(_)
             // Brokers split their changes, and limit definitions.
             | Self::AlterMirror(_)
+            | Self::AlterTier(_)
             | Self::Bootstrap(_)
             | Self::RegisterBroker(_)
             | Self::BrokerHeartbeat(_)

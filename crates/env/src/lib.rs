@@ -1,5 +1,5 @@
-//! Environment: disk, network, clock and random numbers, each with a real and a simulated
-//! implementation.
+//! Environment: disk, network, object store, clock and random numbers, each with a real and a
+//! simulated implementation.
 //!
 //! All other crates use files, time and random numbers through an [`Env`], so that the same code
 //! runs on a real machine and on a simulated disk that loses unsynced data, reproducibly from a
@@ -33,6 +33,7 @@ mod process_env;
 mod real;
 mod rng;
 mod sim;
+pub mod store;
 pub mod stream;
 mod timer;
 

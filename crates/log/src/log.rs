@@ -402,6 +402,14 @@ impl Log {
         state.epochs.end_offset_for(epoch, state.offsets.end())
     }
 
+    /// The leader epoch of the record at `offset`, or the last one; [`LeaderEpoch::NONE`] before the first one.
+    #[must_use]
+    pub fn epoch_at(&self, offset: Offset) -> LeaderEpoch {
+        let state = self.lock();
+        let started = state.epochs.entries().iter().rfind(|(_, start)| *start <= offset);
+        started.map_or(LeaderEpoch::NONE, |(epoch, _)| *epoch)
+    }
+
     /// The leader epochs of this log and their start offsets, in ascending order.
     #[must_use]
     pub fn epoch_starts(&self) -> Vec<(LeaderEpoch, Offset)> {

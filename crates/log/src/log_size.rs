@@ -1,9 +1,9 @@
-//! Size and data directory of a log, for DescribeLogDirs.
+//! Size and data directory of a log, for DescribeLogDirs, and the size of a part of it.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use chronik_types::TopicPartition;
+use chronik_types::{Offset, TopicPartition};
 
 use crate::dirs::dir_name;
 use crate::log::Log;
@@ -29,6 +29,26 @@ pub struct FutureLog {
     pub bytes: u64,
     /// The number of offsets in segments that have not been copied completely.
     pub offset_lag: i64,
+}
+
+impl Log {
+    /// The approximate size of the batches in `[from, end)`. A part of a segment counts in proportion to its offsets.
+    #[must_use]
+    pub fn bytes_between(&self, from: Offset, end: Offset) -> u64 {
+        let state = self.lock();
+        let (from, end) = (from.max(state.offsets.start()), end.min(state.offsets.end()));
+        let Some(written) = state.written.as_ref().filter(|_| from < end) else { return 0 };
+        let (segments, flushed_end) = (written.segments.from(from), written.segments.end());
+        let ends = segments.iter().skip(1).map(|segment| segment.base).chain([flushed_end]);
+        let flushed = segments.iter().zip(ends).map(|(segment, next)| {
+            let part = u128::try_from(next.min(end).since(segment.base.max(from))).unwrap_or(0);
+            let whole = u128::try_from(next.since(segment.base)).unwrap_or(0).max(1);
+            (u128::from(segment.bytes) * part).div_ceil(whole) as u64
+        });
+        let unflushed =
+            if end > flushed_end { written.tail.bytes(from.max(flushed_end), end) } else { 0 };
+        flushed.sum::<u64>() + unflushed as u64
+    }
 }
 
 impl Storage {

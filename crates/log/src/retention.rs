@@ -119,7 +119,7 @@ impl Log {
     /// Returns whether the log start offset was advanced.
     fn apply_retention(self: &Arc<Self>) -> Result<bool, RetentionError> {
         let now = self.shared.env.clock.wall().0;
-        let (config, start, has_segments) = {
+        let (config, start) = {
             let mut state = self.lock();
             let expiration = state.config.producer_id_expiration_ms;
             let (config, start) = (Arc::clone(&state.config), state.offsets.start());
@@ -127,16 +127,45 @@ impl Log {
             if let Some(producers) = written.producers.loaded_mut() {
                 producers.expire(now, expiration);
             }
-            let flushed = !written.segments.list().is_empty() && written.segments.end() > start;
-            if state.closed || state.offsets.start() == state.offsets.end() {
-                return Ok(false);
-            }
-            (config, start, flushed)
+            (config, start)
         };
-        let limited = config.retention_ms >= 0 || config.retention_bytes >= 0;
-        if !config.cleanup_delete || !limited {
+        if !config.cleanup_delete {
             return Ok(false);
         }
+        let Some(to) = self.start_by_retention(&config, Offset(i64::MAX))? else {
+            return Ok(false);
+        };
+        let mut state = self.lock();
+        if state.closed || state.offsets.start() != start || to > state.offsets.high_watermark() {
+            return Ok(false);
+        }
+        self.advance_start(&mut state, to)?;
+        drop(state);
+        self.listener.on_start_moved(to);
+        Ok(true)
+    }
+
+    /// The higher log start offset that `retention_ms` and `retention_bytes` of `config` require, if there is one up to
+    /// `limit`. Changes nothing. Blocks.
+    ///
+    /// # Errors
+    /// If a segment cannot be read.
+    pub fn start_by_retention(
+        self: &Arc<Self>,
+        config: &LogConfig,
+        limit: Offset,
+    ) -> Result<Option<Offset>, ReadError> {
+        let now = self.shared.env.clock.wall().0;
+        let (start, has_segments) = {
+            let state = self.lock();
+            let (start, is_limited) =
+                (state.offsets.start(), config.retention_ms >= 0 || config.retention_bytes >= 0);
+            let Some(written) = &state.written else { return Ok(None) };
+            if state.closed || start >= state.offsets.end().min(limit) || !is_limited {
+                return Ok(None);
+            }
+            (start, !written.segments.list().is_empty() && written.segments.end() > start)
+        };
         let mut units = Vec::new();
         if has_segments {
             let view = self.segment_view(start)?;
@@ -144,13 +173,13 @@ impl Log {
                 let mut max_timestamp = self.max_timestamp(&view, viewed);
                 // After a start, the timestamp of the last segment comes from unchecked headers.
                 if !viewed.is_closed()
-                    && max_timestamp.as_ref().is_ok_and(|max| is_expired(*max, &config, now))
+                    && max_timestamp.as_ref().is_ok_and(|max| is_expired(*max, config, now))
                 {
                     max_timestamp = view.read_max_timestamp(viewed).map_err(ReadError::from);
                 }
                 let (max_timestamp, bytes) = match max_timestamp {
-                    Err(_) if view.has_changed() => return Ok(false),
-                    Err(ReadError::Changed) => return Ok(false),
+                    Err(_) if view.has_changed() => return Ok(None),
+                    Err(ReadError::Changed) => return Ok(None),
                     Err(ReadError::Disk(DiskError::Corrupt(error))) => {
                         tracing::error!(%error, "the age of a segment is unknown; retention keeps it");
                         // Its length can be wrong too, and must not displace other segments.
@@ -161,18 +190,18 @@ impl Log {
                 units.push(RetentionUnit { end: viewed.end, bytes, max_timestamp });
             }
             if view.has_changed() {
-                return Ok(false);
+                return Ok(None);
             }
         }
-        let mut state = self.lock();
+        let state = self.lock();
         if state.closed || state.offsets.start() != start {
-            return Ok(false);
+            return Ok(None);
         }
         let (durable, high_watermark) = (state.offsets.durable(), state.offsets.high_watermark());
         if let Some(written) = &state.written {
             let from = units.last().map_or(written.segments.end(), |unit| unit.end);
             if from != written.segments.end() {
-                return Ok(false);
+                return Ok(None);
             }
             let tail = || written.tail.range(from, durable);
             if let Some(last) = tail().last() {
@@ -183,15 +212,7 @@ impl Log {
                 });
             }
         }
-        match new_start(&units, &config, now, high_watermark) {
-            Some(to) if to > state.offsets.start() => {
-                self.advance_start(&mut state, to)?;
-                drop(state);
-                self.listener.on_start_moved(to);
-                Ok(true)
-            }
-            _ => Ok(false),
-        }
+        Ok(new_start(&units, config, now, high_watermark.min(limit)).filter(|to| *to > start))
     }
 
     /// Unlinks segments below a durable log start offset. The caller holds the maintenance lock.

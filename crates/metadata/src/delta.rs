@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use chronik_types::{BrokerId, PartitionId};
+use chronik_types::{BrokerId, PartitionId, TopicPartition};
 use imbl::ordmap::DiffItem;
 
 use crate::image::{ConfigResource, MetadataImage, ScramUser, Topic};
@@ -32,6 +32,8 @@ pub struct MetadataDelta {
     pub created: Vec<Arc<Topic>>,
     /// Changed topics, ordered by id.
     pub changed: Vec<TopicDelta>,
+    /// The partitions with a new or changed pointer, in order.
+    pub pointers: Vec<TopicPartition>,
     /// New, removed and changed brokers.
     pub brokers: Vec<BrokerId>,
     /// Resources whose configuration changed, except topics.
@@ -77,6 +79,7 @@ impl MetadataDelta {
                 }
             }
         }
+        delta.pointers = changed_pointers(old, new);
         delta.brokers = old.brokers.diff(&new.brokers).map(|item| *key(&item)).collect();
         delta.configs = old.configs.diff(&new.configs).map(|item| key(&item).clone()).collect();
         delta.deleted_users = old
@@ -89,6 +92,24 @@ impl MetadataDelta {
             .collect();
         delta
     }
+}
+
+fn changed_pointers(old: &MetadataImage, new: &MetadataImage) -> Vec<TopicPartition> {
+    let mut changed = Vec::new();
+    for item in old.tiers.topics.diff(&new.tiers.topics) {
+        let at = |partition: &PartitionId| TopicPartition {
+            topic_id: *key(&item),
+            partition: *partition,
+        };
+        match item {
+            DiffItem::Add(_, topic) => changed.extend(topic.pointers.keys().map(at)),
+            DiffItem::Update { old: (_, old), new: (_, new) } => {
+                changed.extend(old.pointers.diff(&new.pointers).map(|item| at(key(&item))));
+            }
+            DiffItem::Remove(..) => {}
+        }
+    }
+    changed
 }
 
 fn key<'a, K, V>(item: &DiffItem<'a, 'a, K, V>) -> &'a K {

@@ -7,6 +7,7 @@
 //! Fields that can be -1 for "none" use zigzag encoding (`sint32`), so that -1 takes one byte.
 
 mod mirror;
+mod tier;
 
 use std::fmt;
 
@@ -17,6 +18,10 @@ use chronik_types::{DirectoryId, TopicId, Uuid};
 pub use mirror::{
     FinalOffset, Halt, Marked, Mirror, MirrorMark, MirrorState, MirroredPartition, MirroredTopic,
     RemoveMirror,
+};
+pub use tier::{
+    ClearTier, RestoreState, TakenOver, TierCatalog, TierKind, TierObject, TierPointer,
+    TierRestore, TierState,
 };
 
 /// An entry of the metadata log: the records of one or several requests, applied atomically.
@@ -76,7 +81,7 @@ pub struct MetadataRecord {
     /// The change; `None` if this version does not know the record type.
     #[prost(
         oneof = "Change",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33"
     )]
     pub change: Option<Change>,
 }
@@ -177,6 +182,18 @@ pub enum Change {
     /// Sets or removes a mark of a mirror.
     #[prost(message, boxed, tag = "29")]
     MirrorMark(Box<MirrorMark>),
+    /// Sets the pointer to the objects of a partition.
+    #[prost(message, boxed, tag = "30")]
+    TierPointer(Box<TierPointer>),
+    /// Gives up the objects of a topic.
+    #[prost(message, tag = "31")]
+    ClearTier(ClearTier),
+    /// Adds a catalog.
+    #[prost(message, tag = "32")]
+    TierCatalog(TierCatalog),
+    /// Sets the state of the cluster in the object store.
+    #[prost(message, boxed, tag = "33")]
+    TierState(Box<TierState>),
 }
 
 /// A UUID.

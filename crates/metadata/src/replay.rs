@@ -1,6 +1,7 @@
 //! Replay of metadata records.
 
 mod mirrors;
+mod tiers;
 
 use std::sync::Arc;
 
@@ -157,6 +158,12 @@ impl MetadataImage {
             Change::MirroredTopic(record) => self.replay_mirrored_topic(record)?,
             Change::MirroredPartition(record) => self.replay_mirrored_partition(record)?,
             Change::MirrorMark(record) => self.replay_mirror_mark(record)?,
+            Change::TierPointer(record) => self.replay_pointer(record)?,
+            Change::ClearTier(record) => self.replay_clear_tier(record.topic_id.into())?,
+            Change::TierCatalog(record) => {
+                Arc::make_mut(&mut self.tiers).catalogs.insert(record.number, *record);
+            }
+            Change::TierState(record) => self.replay_tier_state(record)?,
             Change::UnknownUserKey(record) => self.unknown_user_key = record.key.as_slice().into(),
         }
         Ok(())
@@ -291,6 +298,9 @@ impl MetadataImage {
             topic.mirror.as_ref().and_then(|of| self.mirrors.get_mut(&of.record.mirror))
         {
             mirror.topics.remove(&id);
+        }
+        if self.tiers.topics.contains_key(&id) {
+            Arc::make_mut(&mut self.tiers).topics.remove(&id);
         }
         self.partition_count -= topic.partitions.len();
         if let Some(metric_name) = metric_name(&topic.name)

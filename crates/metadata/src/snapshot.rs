@@ -250,7 +250,16 @@ fn records(image: &MetadataImage) -> impl Iterator<Item = MetadataRecord> {
         }))
         .chain(image.mirrors().flat_map(mirror_changes))
         .chain(image.topics().flat_map(|topic| topic_changes(topic)))
+        .chain(tier_changes(image))
         .map(MetadataRecord::from)
+}
+
+fn tier_changes(image: &MetadataImage) -> impl Iterator<Item = Change> {
+    let state = Some(image.tier_state()).filter(|state| **state != record::TierState::default());
+    let pointers =
+        image.pointers().map(|pointer| Change::TierPointer(Box::new((**pointer).clone())));
+    let state = state.cloned().map(Box::new).map(Change::TierState);
+    state.into_iter().chain(image.catalogs().copied().map(Change::TierCatalog)).chain(pointers)
 }
 
 fn topic_changes(topic: &crate::Topic) -> impl Iterator<Item = Change> {

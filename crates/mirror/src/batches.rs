@@ -28,7 +28,7 @@ pub struct Limits {
 
 /// The appends for one response.
 #[derive(Debug)]
-pub(crate) struct Appends {
+pub struct Appends {
     done: Vec<Bytes>,
     open: BytesMut,
     open_batches: usize,
@@ -39,6 +39,8 @@ pub(crate) struct Appends {
 }
 
 impl Appends {
+    /// None yet, for a log with this end and last epoch.
+    #[must_use]
     pub fn after(end: Offset, epoch: LeaderEpoch) -> Self {
         let epoch = epoch.max(LeaderEpoch::ZERO);
         Self { done: Vec::new(), open: BytesMut::new(), open_batches: 0, end, epoch }
@@ -93,6 +95,8 @@ impl Appends {
         }
     }
 
+    /// The appends, in order.
+    #[must_use]
     pub fn finish(mut self) -> Vec<Bytes> {
         self.close();
         self.done

@@ -18,7 +18,7 @@ mod settings;
 #[cfg(test)]
 mod tests;
 
-pub use batches::Limits;
+pub use batches::{Appends, Limits};
 pub use cause::{Cause, CauseKind};
 pub use lag::CatchUp;
 pub use partition::{Action, Fetched, LocalLog, PartitionCopy, Step};

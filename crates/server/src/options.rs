@@ -6,6 +6,7 @@ use bytes::Bytes;
 use chronik_config::{ConsoleMode, HostPort, HttpAddress, NodeAuthentication, NodeConfig};
 use chronik_coordinator::group::{GroupCoordinatorConfig, GroupSettings};
 use chronik_coordinator::transaction::TransactionCoordinatorConfig;
+use chronik_env::store::ObjectStore;
 use chronik_net::{ListenerInfo, Server};
 use chronik_raft::ElectionTimeouts;
 
@@ -121,6 +122,7 @@ pub(crate) fn broker(
     server: &Server,
     open_files: usize,
     decompression: Arc<chronik_env::DecompressionBudget>,
+    store: Option<Arc<dyn ObjectStore>>,
 ) -> chronik_broker::Options {
     let bound = server.listeners();
     let listeners = || config.listeners.iter().zip(&bound);
@@ -182,6 +184,22 @@ pub(crate) fn broker(
         retention_check: config.retention_check_interval,
         groups: groups(config),
         transactions: transactions(config),
+        tier: tier(&config.tier, store),
+    }
+}
+
+fn tier(
+    tier: &chronik_config::Tier,
+    store: Option<Arc<dyn ObjectStore>>,
+) -> chronik_broker::TierOptions {
+    chronik_broker::TierOptions {
+        store,
+        url: tier.url.clone(),
+        upload_interval: tier.upload_interval,
+        local_delete_delay: tier.local_delete_delay,
+        delete_delay: tier.delete_delay,
+        catalog_interval: tier.catalog_interval,
+        cache_bytes: tier.cache_bytes,
     }
 }
 

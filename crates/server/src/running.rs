@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use chronik_broker::{Node, SchemaRegistry, Starting};
 use chronik_config::NodeConfig;
+use chronik_env::store::{self, ObjectStore, StoreError};
 use chronik_env::{DecompressionBudget, Env};
 use chronik_net::{ListenerInfo, Server};
 use tokio::{
@@ -34,6 +35,9 @@ pub enum StartError {
     /// The admin listener or that of the schema registry cannot be started.
     #[error(transparent)]
     Http(#[from] HttpListenerError),
+    /// The client of the object store cannot be prepared.
+    #[error("cannot use remote.log.storage.url: {0}")]
+    Store(StoreError),
     /// The node itself cannot be started.
     #[error(transparent)]
     Node(#[from] chronik_broker::StartError),
@@ -64,6 +68,22 @@ impl Running {
         open_files: usize,
         level: Option<LogLevel>,
     ) -> Result<Self, StartError> {
+        let store = config.tier.location.as_ref().map(store::open).transpose();
+        Self::start_with_store(env, config, open_files, level, store.map_err(StartError::Store)?)
+            .await
+    }
+
+    /// Like [`Self::start`], with `store` instead of the object store that the configuration names.
+    ///
+    /// # Errors
+    /// See [`StartError`].
+    pub async fn start_with_store(
+        env: Env,
+        config: &NodeConfig,
+        open_files: usize,
+        level: Option<LogLevel>,
+        store: Option<Arc<dyn ObjectStore>>,
+    ) -> Result<Self, StartError> {
         let server = Server::bind(options::net(config, open_files), &env).await?;
         let node = Arc::new(RwLock::new(None));
         let decompression = DecompressionBudget::new(config.memory.decompressed_bytes);
@@ -87,7 +107,7 @@ impl Running {
             _ => None,
         };
         let listeners = server.listeners();
-        let mut options = options::broker(config, &server, open_files, decompression);
+        let mut options = options::broker(config, &server, open_files, decompression, store);
         let quorum = &mut options.cluster.quorum;
         if quorum.voters.is_empty() {
             quorum.voters = quorum_discovery::voters(&env, &quorum.bootstrap_servers).await;

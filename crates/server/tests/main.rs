@@ -40,6 +40,7 @@ mod schema_tools;
 mod startup;
 mod support;
 mod terminal;
+mod tier;
 mod transactions;
 mod transcripts;
 mod upgrade;

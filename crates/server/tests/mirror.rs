@@ -24,13 +24,13 @@ const SMALL: [&str; 5] = [
 ];
 
 /// A node with an authorizer and a schema registry, in a directory of its own. Its log output is in the file `log`.
-struct Site {
+pub struct Site {
     node: Node,
-    directory: Directory,
+    pub directory: Directory,
 }
 
 impl Site {
-    fn start(name: &str, settings: &[&str]) -> Self {
+    pub fn start(name: &str, settings: &[&str]) -> Self {
         let directory = Directory::new(&format!("mirror-{name}"));
         let registry = format!("schema.registry.listener=127.0.0.1:{}", free_port());
         let settings = [&SMALL[..], &SETTINGS, &[&registry], settings].concat();
@@ -40,13 +40,13 @@ impl Site {
         Self { node: Node::start_command(&mut command, Path::new("data"), &settings), directory }
     }
 
-    fn shell(&self, command: &str) -> Output {
+    pub fn shell(&self, command: &str) -> Output {
         self.node.shell(command, &self.directory.0)
     }
 
     /// Runs a command once. It must have this exit code, and print this text.
     #[track_caller]
-    fn expect(&self, command: &str, code: i32, text: &str) -> String {
+    pub fn expect(&self, command: &str, code: i32, text: &str) -> String {
         let output = self.shell(&format!("chronik {command}"));
         assert!(
             output.code == code && output.text.contains(text),
@@ -58,13 +58,13 @@ impl Site {
     }
 
     #[track_caller]
-    fn run(&self, command: &str) -> String {
+    pub fn run(&self, command: &str) -> String {
         self.expect(command, 0, "")
     }
 
     /// Repeats a command until it prints a text.
     #[track_caller]
-    fn wait_for(&self, command: &str, text: &str) -> String {
+    pub fn wait_for(&self, command: &str, text: &str) -> String {
         let started = Instant::now();
         loop {
             let output = self.shell(&format!("chronik {command}")).text;
@@ -77,7 +77,7 @@ impl Site {
     }
 
     /// Partition, offset, timestamp, key and value of each record.
-    fn records(&self, topic: &str) -> String {
+    pub fn records(&self, topic: &str) -> String {
         self.run(&format!("consume {topic} --all -f '%p %o %T %k %s\\n' | sort"))
     }
 }

@@ -9,7 +9,7 @@ use chronik_coordinator::share_state::{
     SharePartitionKey, StateChange, StateEpoch, StateRequest, StateSummary, StoredDelivery,
     StoredRange, StoredState, Write,
 };
-use chronik_metadata::record::{FinalOffset, Halt, Mirror};
+use chronik_metadata::record::{FinalOffset, Halt, Mirror, TierCatalog, TierPointer, TierRestore};
 use chronik_metadata::{FeatureRange, InternalEndpoint, Listener, ProducerIdBlock, StorageHealth};
 use chronik_security::acl::{
     Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType,
@@ -64,6 +64,7 @@ messages! {
         17 = DeleteAcls(request),
         18 = AlterClientQuotas(request),
         27 = AlterMirror(request),
+        28 = AlterTier(request),
     }
     enum Response {
         1 = Bootstrap,
@@ -86,6 +87,7 @@ messages! {
         17 = DeleteAcls(results),
         18 = AlterClientQuotas(results),
         27 = AlterMirror(result),
+        28 = AlterTier(result),
         19 = Throttled { response, throttle_time_ms },
     }
     struct AllocateProducerIds { 1 = broker_id, 2 = broker_epoch }
@@ -112,6 +114,24 @@ messages! {
     enum PartitionFact { 1 = SourceEpoch(epoch), 2 = CaughtUp(time), 3 = Halted(halt), 4 = Final(end) }
     struct Halt { 1 = kind, 2 = text }
     struct FinalOffset { 1 = offset, 2 = aborted, 3 = source_end }
+    struct AlterTier { 1 = broker_id, 2 = broker_epoch, 3 = change }
+    enum TierChange {
+        1 = Pointers(updates),
+        2 = Catalog(catalog),
+        3 = Forget(number),
+        4 = Claim(number),
+        5 = BeginRestore(restore),
+        6 = Restore(parts),
+        7 = EndCreation,
+        8 = Settle(shards),
+    }
+    struct PointerUpdate { 1 = tp, 2 = leader_epoch, 3 = change }
+    enum PointerChange { 1 = Replace(pointer), 2 = Start(offset) }
+    struct TierCatalog { 1 = number, 2 = time_ms, 3 = random }
+    struct RestoredPartitions {
+        1 = name, 2 = topic_id, 3 = configs, 4 = replication_factor, 5 = first, 6 = count,
+        7 = leader_epoch, 8 = pointers,
+    }
     struct ResourceName { 1 = resource_type, 2 = name }
     struct AlterConfigs { 1 = resources, 2 = validate_only }
     struct IncrementalAlterConfigs { 1 = resources, 2 = validate_only }
@@ -239,6 +259,9 @@ messages! {
 
 converted! {
     Box<Mirror> as Vec<u8>: |mirror| prost::Message::encode_to_vec(mirror), |bytes| prost::Message::decode(&*bytes).ok();
+    Box<TierPointer> as TierPointer: |pointer| TierPointer::clone(pointer), |pointer| Some(Self::new(pointer));
+    TierPointer as Vec<u8>: prost::Message::encode_to_vec, |bytes| prost::Message::decode(&*bytes).ok();
+    Box<TierRestore> as Vec<u8>: prost::Message::encode_to_vec, |bytes| prost::Message::decode(&*bytes).ok();
     BrokerEpoch as i64: |epoch| epoch.0, |epoch| Some(Self(epoch));
     BrokerId as i32: |id| id.0, |id| Some(Self(id));
     DirectoryId as Uuid: |id| id.0, |id| Some(Self(id));

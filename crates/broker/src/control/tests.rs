@@ -143,6 +143,9 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
     if version >= 8 {
         all.extend(mirror_samples(version));
     }
+    if version >= 9 {
+        all.extend(tier_samples(version));
+    }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
         let name = variant(&request);
@@ -215,6 +218,58 @@ fn mirror_samples(version: u32) -> Vec<Sample> {
     });
     let response = completed(Response::AlterMirror(Ok(Vec::new())));
     requests.chain([sample(kind::FORWARDED, "AlterMirror", &response, version)]).collect()
+}
+
+fn tier_samples(version: u32) -> Vec<Sample> {
+    use chronik_controller::{
+        AlterTier, PointerChange, PointerUpdate, RestoredPartitions, TierChange,
+    };
+    use chronik_metadata::record::{TierCatalog, TierKind, TierPointer};
+    use chronik_types::{
+        BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition, Uuid,
+    };
+    let tp = TopicPartition { topic_id: TopicId(Uuid([7; 16])), partition: 1 };
+    let pointer = TierPointer::empty(tp, TierKind::Tiered, 2, 3);
+    let updates =
+        [PointerChange::Replace(Box::new(pointer.clone())), PointerChange::Start(Offset(4))];
+    let part = RestoredPartitions {
+        name: "t".to_owned(),
+        topic_id: tp.topic_id,
+        configs: vec![("k".to_owned(), "v".to_owned())],
+        replication_factor: 1,
+        first: 2,
+        count: 3,
+        leader_epoch: 4,
+        pointers: vec![pointer],
+    };
+    let changes = [
+        TierChange::Pointers(
+            updates.map(|change| PointerUpdate { tp, leader_epoch: LeaderEpoch(5), change }).into(),
+        ),
+        TierChange::Catalog(TierCatalog { number: 1, time_ms: 2, random: 3 }),
+        TierChange::Forget(1),
+        TierChange::Claim(2),
+        TierChange::BeginRestore(Box::default()),
+        TierChange::Restore(vec![part]),
+        TierChange::EndCreation,
+        TierChange::Settle(vec![1]),
+    ];
+    let requests = changes.into_iter().map(|change| {
+        let name = format!("AlterTier {}", variant(&change));
+        let request = Request::AlterTier(AlterTier {
+            broker_id: BrokerId(1),
+            broker_epoch: BrokerEpoch(2),
+            change,
+        });
+        sample(
+            kind::FORWARD,
+            &name,
+            &ForwardedRequest { timeout_ms: 1500, acls: None, request },
+            version,
+        )
+    });
+    let response = completed(Response::AlterTier(Ok(())));
+    requests.chain([sample(kind::FORWARDED, "AlterTier", &response, version)]).collect()
 }
 
 #[test]

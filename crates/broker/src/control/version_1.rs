@@ -160,6 +160,7 @@ layouts! {
         17 = DeleteAcls(request),
         18 = AlterClientQuotas(request),
         27 = AlterMirror(request),
+        28 = AlterTier(request),
     }
     enum Response {
         1 = Bootstrap,
@@ -182,6 +183,7 @@ layouts! {
         17 = DeleteAcls(results),
         18 = AlterClientQuotas(results),
         27 = AlterMirror(result),
+        28 = AlterTier(result),
         19 = Throttled { response, throttle_time_ms },
     }
     struct AllocateProducerIds { broker_id, broker_epoch }
@@ -282,7 +284,7 @@ macro_rules! later_versions {
 }
 
 later_versions!(crate::QueueReport, StateRequest, StateOutcome);
-later_versions!(LogPrefix, ReadSchemas, SchemaBatches, AlterMirror);
+later_versions!(LogPrefix, ReadSchemas, SchemaBatches, AlterMirror, AlterTier);
 
 /// The number of fields of [`CreatedTopic`].
 const CREATED_TOPIC_FIELDS: u8 = 4;

@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
-use chronik_coordinator::group::{GroupAction, GroupPosition, GroupShard, GroupType};
+use chronik_coordinator::Request;
+use chronik_coordinator::group::{
+    GroupAction, GroupPosition, GroupShard, GroupType, OffsetsChanged,
+};
 use chronik_coordinator::share_state::SharePartitionKey;
 use chronik_metadata::MetadataImage;
 use chronik_protocol::validate::ValidBatch;
-use chronik_types::{ErrorCode, Offset};
+use chronik_types::{ErrorCode, Offset, PartitionId};
 
 use crate::Broker;
-use crate::coordinator::{Coordinator, ExecuteActions, ShardTerm};
+use crate::coordinator::{Coordinator, ExecuteActions, ShardTerm, internal_client};
 use crate::transaction::messages::TransactionMarker;
 
 /// The coordinator of consumer groups.
@@ -53,6 +56,30 @@ impl GroupCoordinator {
         }
         keys.sort();
         keys
+    }
+
+    /// Repeats a request of a mirror or a restore until the shard has handled and replicated all of it.
+    pub async fn change_offsets(
+        &self,
+        broker: &Arc<Broker>,
+        shard: PartitionId,
+        request: impl Request<GroupShard, Response = OffsetsChanged>,
+    ) -> OffsetsChanged {
+        let mut total = OffsetsChanged::default();
+        loop {
+            let response = match self.submit_to(broker, internal_client(), shard, &request).await {
+                Ok(pending) => pending.response().await,
+                Err(code) => Err(code),
+            };
+            let changed = response.unwrap_or_else(|code| request.error_response(code, 0));
+            (total.error, total.has_more) = (changed.error, changed.has_more);
+            for (topic, count) in changed.lowered {
+                *total.lowered.entry(topic).or_default() += count;
+            }
+            if !total.has_more {
+                return total;
+            }
+        }
     }
 
     /// Appends a marker to a partition of `__consumer_offsets`, and applies it to the offsets of the loaded

@@ -196,7 +196,9 @@ impl<S: ExecuteActions> Coordinator<S> {
     }
 
     fn load(&self, broker: &Arc<Broker>, partition: PartitionId) {
-        if let Err(code) = self.shard(broker, partition) {
+        if let Err(code) = self.shard(broker, partition)
+            && code != ErrorCode::CoordinatorLoadInProgress
+        {
             tracing::warn!(topic = S::TOPIC, partition, %code, "coordinator shard not loaded");
         }
     }
@@ -210,10 +212,13 @@ impl<S: ExecuteActions> Coordinator<S> {
         index: PartitionId,
     ) -> Result<Arc<Partition>, ErrorCode> {
         let partition = broker.partitions.by_name(S::TOPIC, index);
-        partition.map_err(|refusal| match refusal.code {
-            ErrorCode::NotLeaderOrFollower => ErrorCode::NotCoordinator,
-            _ => ErrorCode::CoordinatorNotAvailable,
-        })
+        match partition.map_err(|refusal| refusal.code) {
+            // A restore loads its backup.
+            Ok(partition) if partition.is_copying() => Err(ErrorCode::CoordinatorLoadInProgress),
+            Ok(partition) => Ok(partition),
+            Err(ErrorCode::NotLeaderOrFollower) => Err(ErrorCode::NotCoordinator),
+            Err(_) => Err(ErrorCode::CoordinatorNotAvailable),
+        }
     }
 
     /// The shard of a partition that this broker leads. Starts to load it if necessary.

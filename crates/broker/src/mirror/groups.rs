@@ -6,10 +6,8 @@ use std::time::Duration;
 
 use chronik_client::{GroupType, Topics};
 use chronik_controller::MirrorChange;
-use chronik_coordinator::group::{
-    CopiedOffset, CopyOffsets, GroupShard, LowerOffsets, OffsetsChanged,
-};
-use chronik_coordinator::{Request, partition_of};
+use chronik_coordinator::group::{CopiedOffset, CopyOffsets, LowerOffsets, OffsetsChanged};
+use chronik_coordinator::partition_of;
 use chronik_metadata::record::MirrorState;
 use chronik_metadata::{MetadataImage, Topic};
 use chronik_mirror::{Cause, CauseKind};
@@ -21,7 +19,6 @@ use super::source::{cause, original, rejected};
 use super::state::Task;
 use super::{Context, ITEMS_PER_REQUEST};
 use crate::controller::auto_create::create_internal_topic;
-use crate::coordinator::internal_client;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The interval of attempts during a cutover.
@@ -159,32 +156,12 @@ async fn copy_offsets(
     }
     let calls: Vec<_> = by_shard
         .iter()
-        .map(|(shard, offsets)| change_offsets(ctx, *shard, CopyOffsets(offsets)))
+        .map(|(shard, offsets)| {
+            ctx.broker.groups.change_offsets(&ctx.broker, *shard, CopyOffsets(offsets))
+        })
         .collect();
     causes.extend(join_all(calls).await.into_iter().filter_map(|changed| add_up(changed, lowered)));
     Ok(causes)
-}
-
-/// Repeats a request until the shard has handled and replicated all of it.
-async fn change_offsets(
-    ctx: &Context,
-    shard: PartitionId,
-    request: impl Request<GroupShard, Response = OffsetsChanged>,
-) -> OffsetsChanged {
-    let (broker, mut total) = (&ctx.broker, OffsetsChanged::default());
-    loop {
-        let response =
-            match broker.groups.submit_to(broker, internal_client(), shard, &request).await {
-                Ok(pending) => pending.response().await,
-                Err(code) => Err(code),
-            };
-        let changed = response.unwrap_or_else(|code| request.error_response(code, 0));
-        (total.error, total.has_more) = (changed.error, changed.has_more);
-        add_up(changed, &mut total.lowered);
-        if !total.has_more {
-            return total;
-        }
-    }
 }
 
 /// Counts the lowered offsets. Returns the cause of an error.
@@ -243,8 +220,10 @@ async fn lower_and_report(
 ) -> Result<(), Cause> {
     let (shards, ids) =
         (own_shards(ctx, image), topics.iter().map(|topic| topic.id).collect::<BTreeSet<_>>());
-    let calls: Vec<_> =
-        shards.iter().map(|(shard, _)| change_offsets(ctx, *shard, LowerOffsets(&ids))).collect();
+    let calls: Vec<_> = shards
+        .iter()
+        .map(|(shard, _)| ctx.broker.groups.change_offsets(&ctx.broker, *shard, LowerOffsets(&ids)))
+        .collect();
     let failures: Vec<_> =
         join_all(calls).await.into_iter().filter_map(|changed| add_up(changed, lowered)).collect();
     if let Some(cause) = failures.into_iter().next() {

@@ -53,7 +53,7 @@ impl LedCopy {
         let offsets = log.offsets();
         let retention = u64::try_from(settings.log.delete_retention_ms).unwrap_or(0);
         LocalLog {
-            start: offsets.start,
+            start: self.partition.log_start_with(offsets.start),
             end: offsets.end,
             high_watermark: offsets.high_watermark,
             last_stable: offsets.last_stable,

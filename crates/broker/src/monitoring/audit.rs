@@ -16,7 +16,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{AlterMirror, MirrorChange, Request, TopicReference};
+use chronik_controller::{
+    AlterMirror, AlterTier, MirrorChange, Request, TierChange, TopicReference,
+};
 use chronik_security::acl::Acl;
 use chronik_types::internal_topics::AUDIT;
 use chronik_types::{ErrorCode, Timestamp};
@@ -249,6 +251,12 @@ pub(crate) fn describe(change: &Request) -> Option<String> {
             MirrorChange::Stop { .. } => format!("promote mirror {name}"),
             _ => format!("alter mirror {name}"),
         },
+        Request::AlterTier(AlterTier { change: TierChange::Claim(_), .. }) => {
+            "claim object store".to_owned()
+        }
+        Request::AlterTier(AlterTier { change: TierChange::BeginRestore(restore), .. }) => {
+            format!("restore cluster {}", chronik_types::Uuid::from(restore.cluster_id))
+        }
         _ => return None,
     })
 }

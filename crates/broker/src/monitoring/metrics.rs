@@ -21,6 +21,7 @@ mod responses;
 mod schemas;
 pub(crate) mod series;
 mod storage;
+mod tier;
 pub(crate) mod topics;
 pub(crate) mod traffic;
 pub(crate) mod transactions;
@@ -211,6 +212,7 @@ pub(crate) fn register_collectors(root: &mut Registry, broker: &Arc<Broker>) {
     register(root, Box::new(queues::QueueMetrics(Arc::downgrade(broker))));
     register(root, Box::new(SchemaImageMetrics(Arc::downgrade(broker))));
     register(root, Box::new(mirrors::MirrorMetrics(Arc::downgrade(broker))));
+    register(root, Box::new(tier::TierMetrics(Arc::downgrade(broker))));
     register(root, Box::new(problems::ProblemMetrics(Arc::downgrade(broker))));
     root.register_collector(Box::new(QuorumMetrics(broker.metadata.clone())));
 }

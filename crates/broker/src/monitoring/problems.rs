@@ -26,6 +26,7 @@ mod report;
 pub(crate) mod schemas;
 #[cfg(test)]
 pub(crate) mod tests;
+mod tier;
 pub(crate) mod watch;
 
 use std::collections::BTreeSet;

@@ -47,6 +47,7 @@ pub(crate) fn spawn(
     tokio::spawn(until(stop.clone(), full_disk::leave_quorum_leadership(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), metrics::measure(Arc::clone(broker))));
     if broker.options.cluster.roles.broker {
+        tokio::spawn(until(stop.clone(), crate::tier::run(Arc::clone(broker))));
         tokio::spawn(until(stop.clone(), crate::mirror::run(Arc::clone(broker))));
         tokio::spawn(until(stop.clone(), Arc::clone(lifecycle).maintain_registration()));
     }
@@ -159,6 +160,7 @@ async fn follow_image(
             broker.lost_brokers.add(*id, broker.env.clock.monotonic());
         }
         apply(&broker, &image, &changes).await;
+        apply_pointers(&broker, (&seen, &image), &changes);
         MarkerSender::retry(&broker);
         if changes.brokers.contains(&broker.options.node_id) {
             broker.replication.links.registration_changed();
@@ -202,12 +204,7 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
             if !broker.partitions.apply_image(tp) && had_replica {
                 delete(broker, tp).await;
             }
-            match &*topic.new.name {
-                CONSUMER_OFFSETS => broker.groups.on_partition_change(broker, tp),
-                TRANSACTION_STATE => broker.transactions.on_partition_change(broker, tp),
-                SHARE_GROUP_STATE => broker.share_state.on_partition_change(broker, tp),
-                _ => {}
-            }
+            notify_coordinator(broker, &topic.new.name, tp);
             let old_leader = before.map(|state| state.leader);
             let leader = topic.new.partitions.get(partition).map(|state| state.leader);
             if let (Some(from), Some(to)) = (old_leader, leader)
@@ -235,7 +232,47 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
     }
     if !changes.configs.is_empty() {
         apply_broker_configs(broker, image);
+    }
+    if !changes.configs.is_empty() || changes.features {
         broker.partitions.reconfigure_all(image);
+    }
+}
+
+/// Lets the coordinator of an internal topic load or resign the shard of a partition.
+pub(crate) fn notify_coordinator(broker: &Arc<Broker>, topic: &str, tp: TopicPartition) {
+    match topic {
+        CONSUMER_OFFSETS => broker.groups.on_partition_change(broker, tp),
+        TRANSACTION_STATE => broker.transactions.on_partition_change(broker, tp),
+        SHARE_GROUP_STATE => broker.share_state.on_partition_change(broker, tp),
+        _ => {}
+    }
+}
+
+fn apply_pointers(
+    broker: &Arc<Broker>,
+    (old, image): (&MetadataImage, &MetadataImage),
+    changes: &MetadataDelta,
+) {
+    for of_topic in changes.pointers.chunk_by(|a, b| a.topic_id == b.topic_id) {
+        let Some(topic) = of_topic.first().and_then(|tp| image.topic(tp.topic_id)) else {
+            continue;
+        };
+        if old.has_tier(topic.id) != image.has_tier(topic.id) {
+            broker.partitions.reconfigure(image, topic.id);
+        }
+        for &tp in of_topic {
+            broker.partitions.apply_image(tp);
+            if old.pointer(tp).is_some_and(|pointer| pointer.is_restoring) {
+                notify_coordinator(broker, &topic.name, tp);
+            }
+        }
+    }
+    if old.running_restore().is_some() != image.running_restore().is_some() {
+        broker
+            .partitions
+            .all_open()
+            .iter()
+            .for_each(|partition| _ = broker.partitions.apply_image(partition.tp));
     }
 }
 

@@ -126,6 +126,16 @@ fn describe(change: &Change, image: &MetadataImage) -> String {
         Change::MirroredPartition(one) => {
             format!("Stored a report on the copy of {}-{}", topic(one.topic_id), one.partition)
         }
+        Change::TierPointer(one) => format!(
+            "Set the objects of {}-{} to the offsets from {} before {}",
+            topic(one.topic_id),
+            one.partition,
+            one.log_start,
+            one.end
+        ),
+        Change::ClearTier(one) => format!("Gave up the objects of {}", topic(one.topic_id)),
+        Change::TierCatalog(one) => format!("Added catalog {}", one.number),
+        Change::TierState(_) => "Changed the state of the cluster in the object store".to_owned(),
         Change::MirrorMark(one) => format!("{} a mark of mirror {}", verb(one.is_set), one.mirror),
     }
 }

@@ -37,7 +37,10 @@ impl Partition {
         let code = ErrorCode::NotEnoughReplicas;
         let mirror = self.settings().mirror.clone();
         let message = mirror.map(|mirror| read_only_message(&mirror, &self.topic, "its records"));
-        Err(RequestError { message: message.map(Into::into), ..code.into() })
+        Err(RequestError::with_message(
+            code,
+            message.unwrap_or_else(|| "The cluster is being restored.".to_owned()),
+        ))
     }
 
     /// The leader epoch that clients associate with an offset: while copying, that of its record or the last one.
@@ -45,8 +48,7 @@ impl Partition {
         if !self.is_copying() {
             return self.leader_epoch();
         }
-        let started = self.log.epoch_starts().into_iter().rfind(|(_, start)| *start <= offset);
-        started.map_or(LeaderEpoch::NONE, |(epoch, _)| epoch)
+        self.log.epoch_at(offset)
     }
 
     /// Appends batches of the source as the leader. Their epochs are below the leader epoch, so the log rejects them
@@ -74,7 +76,12 @@ impl Partition {
     /// Advances the log start offset to that of the source, unless the copy or the term has ended.
     pub fn follow_start(&self, start: Offset) {
         let ended = self.ended.read();
-        if !*ended && self.is_leader() && self.is_copying() {
+        if *ended || !self.is_leader() || !self.is_copying() {
+            return;
+        }
+        if self.is_tiered() {
+            self.wanted_start.fetch_max(start.0, Ordering::AcqRel);
+        } else {
             // A failure is logged, and the next response repeats the offset.
             let _ = self.delete_before(start);
         }

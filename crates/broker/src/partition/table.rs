@@ -13,10 +13,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_controller::is_internal;
 use chronik_journal::WriteClass;
 use chronik_log::{LogError, LogListener, Storage};
 use chronik_metadata::record::MirrorState;
-use chronik_metadata::{MetadataImage, Partition as PartitionState};
+use chronik_metadata::{MetadataImage, Partition as PartitionState, Topic};
 use chronik_types::internal_topics::is_internal_log;
 use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, TopicId, TopicPartition};
 use parking_lot::{Mutex, RwLock};
@@ -24,10 +25,10 @@ use tokio::sync::watch;
 
 use chronik_raft::CommittedImage;
 
-use crate::partition::Partition;
 use crate::partition::log_events::LogEvents;
 use crate::partition::role::Role;
 use crate::partition::topic_settings::{SettingsSource, TopicSettings};
+use crate::partition::{CommittedState, Partition};
 use crate::replication::leader::LeaderRuntime;
 use crate::request::error::RequestError;
 
@@ -44,8 +45,6 @@ pub(crate) struct Partitions {
 }
 
 type OpenPartitions = HashMap<TopicPartition, Arc<Partition>>;
-/// A partition and the state of its topic, from one image.
-type CommittedState = (PartitionState, MirrorState);
 
 /// The wait before a partition with an empty log is checked again, if it could not be closed.
 const IDLE_RETRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -109,7 +108,8 @@ impl Partitions {
         let tp = TopicPartition { topic_id: topic.id, partition: index };
         let state = committed.image.partition(tp)?;
         let is_own = state.leader == self.node_id && topic.written_by().is_none();
-        (is_own && !self.storage.has_log(tp)).then_some(state.leader_epoch)
+        (is_own && committed.image.pointer(tp).is_none() && !self.storage.has_log(tp))
+            .then_some(state.leader_epoch)
     }
 
     fn get(&self, tp: TopicPartition, unknown: ErrorCode) -> Result<Arc<Partition>, RequestError> {
@@ -156,29 +156,37 @@ impl Partitions {
         if let Some(topic) = image.topic(tp.topic_id) {
             partition.set_settings(self.settings.of(&image, topic));
         }
-        Ok(self.start_term(&mut open, partition, &state))
+        self.start_term(&mut open, partition, &state)
     }
 
-    /// Starts a role term, which replaces the previous one in the table.
+    /// Starts a role term, which replaces the previous one in the table. After an error, the next request opens the
+    /// partition again.
     fn start_term(
         &self,
         open: &mut OpenPartitions,
         partition: Partition,
         state: &CommittedState,
-    ) -> Arc<Partition> {
+    ) -> Result<Arc<Partition>, RequestError> {
+        if let Err(error) = partition.continue_tier(state.pointer.as_deref()) {
+            open.remove(&partition.tp);
+            return Err(RequestError::with_message(
+                ErrorCode::KafkaStorageError,
+                error.to_string(),
+            ));
+        }
         let partition = Arc::new(partition);
         partition.apply(state, &self.leader_runtime);
         open.insert(partition.tp, Arc::clone(&partition));
         if partition.is_leader() {
             // Followers may have subscribed while there was no log.
-            let idle = self.leader_runtime.take_idle(partition.tp, state.0.leader_epoch);
+            let idle = self.leader_runtime.take_idle(partition.tp, state.state.leader_epoch);
             for (session, request) in idle {
                 partition.update_leader(|leader| {
                     leader.on_subscribe(&session, &request, &partition.log)
                 });
             }
         }
-        partition
+        Ok(partition)
     }
 
     /// The partition, if it is open.
@@ -218,6 +226,11 @@ impl Partitions {
         }
     }
 
+    /// The settings of a topic on this broker.
+    pub fn settings_of(&self, image: &MetadataImage, topic: &Topic) -> Arc<TopicSettings> {
+        self.settings.of(image, topic)
+    }
+
     /// Drops the cached settings of a deleted topic.
     pub fn forget(&self, topic: TopicId) {
         self.settings.forget(topic);
@@ -242,12 +255,16 @@ impl Partitions {
             return false;
         };
         let Some(current) = open.get(&tp).cloned() else { return true };
-        if current.covers(role) && !current.has_ended() {
+        // A sole replica can have been opened with an image that lacked its last pointer.
+        if current.covers(role)
+            && !current.has_ended()
+            && current.conflict_with(state.pointer.as_deref()).is_none()
+        {
             current.apply(&state, &self.leader_runtime);
-            self.close_idle(&mut open, &current, &state.0);
+            self.close_idle(&mut open, &current, &state.state);
         } else {
             current.end();
-            self.start_term(&mut open, current.next_term(role), &state);
+            let _ = self.start_term(&mut open, current.next_term(role), &state);
         }
         true
     }
@@ -287,7 +304,7 @@ impl Partitions {
         }
         let mut open = self.open.write();
         if let Some(partition) = open.get(&tp).cloned()
-            && let Some(((state, _), _)) = self.state(tp)
+            && let Some((CommittedState { state, .. }, _)) = self.state(tp)
         {
             self.close_idle(&mut open, &partition, &state);
         }
@@ -298,8 +315,18 @@ impl Partitions {
         let committed = self.committed.borrow();
         let topic = committed.image.topic(tp.topic_id)?;
         let state = topic.partitions.get(tp.partition)?;
-        let mirror = topic.mirror_state().unwrap_or(MirrorState::Promoted);
-        Some(((state.clone(), mirror), Role::of(state, self.node_id)?))
+        let pointer = committed.image.pointer(tp).cloned();
+        let mirror = match committed.image.running_restore() {
+            Some(_) if pointer.as_ref().is_some_and(|pointer| pointer.is_restoring) => {
+                MirrorState::Copying
+            }
+            Some(_) if !is_internal(&topic.name) => MirrorState::Stopping,
+            _ => topic.mirror_state().unwrap_or(MirrorState::Promoted),
+        };
+        Some((
+            CommittedState { state: state.clone(), mirror, pointer },
+            Role::of(state, self.node_id)?,
+        ))
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use chronik_config_keys::{self as keys, ConfigMap, Layers, TopicConfig};
 use chronik_controller::is_internal;
 use chronik_log::LogConfig;
+use chronik_metadata::record::TierKind;
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_protocol::batch::TimestampType;
 use chronik_protocol::compression::CompressionType;
@@ -15,6 +16,7 @@ use chronik_types::{BrokerId, Timestamp, TopicId};
 use parking_lot::RwLock;
 
 use crate::mutations;
+use crate::partition::tiered::TierSettings;
 use crate::replication::quota::ThrottledReplicas;
 use crate::schema_registry::validation::SchemaRules;
 
@@ -28,6 +30,7 @@ pub(crate) struct TopicSettings {
     pub internal: bool,
     /// The name of the mirror that writes the topic.
     pub mirror: Option<String>,
+    pub tier: TierSettings,
     /// The validation of produced records against the schema registry.
     pub schemas: Option<SchemaRules>,
     /// The replicas on this broker whose replication is throttled.
@@ -41,12 +44,15 @@ impl TopicSettings {
         config: TopicConfig,
         internal: bool,
         mirror: Option<String>,
+        tier: TierSettings,
         throttled: ThrottledReplicas,
         producer_id_expiration_ms: i64,
         decompressed_batch_max_bytes: usize,
     ) -> Self {
         let bytes = |n: i32| u64::try_from(n).unwrap_or(0);
-        let compacts = config.cleanup_policy.compact;
+        // The retention of a tiered log follows its pointer.
+        let is_local = tier.kind != TierKind::Tiered;
+        let compacts = config.cleanup_policy.compact && is_local;
         let log = LogConfig {
             segment_bytes: bytes(config.segment_bytes),
             // The active segment cannot be compacted.
@@ -61,6 +67,7 @@ impl TopicSettings {
             retention_bytes: config.retention_bytes,
             // A copy follows the log start offset of its source.
             cleanup_delete: config.cleanup_policy.delete
+                && is_local
                 && (mirror.is_none() || mutations::retain_while_copying()),
             cleanup_compact: compacts,
             min_cleanable_ratio: config.min_cleanable_dirty_ratio,
@@ -80,6 +87,7 @@ impl TopicSettings {
             config,
             internal,
             mirror,
+            tier,
             schemas,
             throttled,
             decompressed_batch_max_bytes,
@@ -161,6 +169,7 @@ impl SettingsSource {
     pub fn of(&self, image: &MetadataImage, topic: &Topic) -> Arc<TopicSettings> {
         if let Some(settings) = self.cache.read().get(&topic.id)
             && settings.mirror.as_deref() == topic.written_by()
+            && settings.tier.is_current(image, topic)
         {
             return Arc::clone(settings);
         }
@@ -186,10 +195,12 @@ impl SettingsSource {
         let dynamic = [layers.dynamic_broker, layers.dynamic_default];
         let expiration = dynamic.iter().find_map(|layer| layer.get("producer.id.expiration.ms"));
         let expiration = expiration.and_then(|text| text.trim().parse().ok());
+        let tier = TierSettings::of(image, topic, &config);
         let settings = TopicSettings::new(
             config,
             internal,
             topic.written_by().map(str::to_owned),
+            tier,
             ThrottledReplicas::new(topic, self.node_id),
             expiration.unwrap_or(self.producer_id_expiration_ms),
             self.decompressed_batch_max_bytes,

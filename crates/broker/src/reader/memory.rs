@@ -31,15 +31,22 @@ impl FetchMemory {
         mut read: SegmentRead,
         run: impl AsyncFnOnce(SegmentRead) -> Result<FetchedBatches, ReadError>,
     ) -> Result<FetchedBatches, ReadError> {
-        let reserved = self.reserve(read.max_bytes());
-        if reserved.is_none() {
-            read.limit_to(SHORT_READ_BYTES);
-        }
+        let mut max_bytes = read.max_bytes();
+        let reserved = self.reserve_or_shorten(&mut max_bytes);
+        read.limit_to(max_bytes);
         let mut fetched = run(read).await?;
         if let Some(reserved) = reserved {
             charge(&mut fetched, reserved);
         }
         Ok(fetched)
+    }
+
+    pub(super) fn reserve_or_shorten(&self, max_bytes: &mut usize) -> Option<OwnedSemaphorePermit> {
+        let reserved = self.reserve(*max_bytes);
+        if reserved.is_none() {
+            *max_bytes = SHORT_READ_BYTES.min(*max_bytes);
+        }
+        reserved
     }
 
     fn reserve(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
@@ -48,7 +55,7 @@ impl FetchMemory {
 }
 
 /// Keeps the reservation of the fetched bytes for as long as their last chunk exists.
-fn charge(fetched: &mut FetchedBatches, mut reserved: OwnedSemaphorePermit) {
+pub(super) fn charge(fetched: &mut FetchedBatches, mut reserved: OwnedSemaphorePermit) {
     let Some(last) = fetched.chunks.last_mut() else { return };
     drop(reserved.split(reserved.num_permits().saturating_sub(fetched.bytes)));
     *last = Bytes::from_owner(Charged { bytes: std::mem::take(last), _reserved: reserved });

@@ -40,6 +40,7 @@ impl<'b> SegmentCopy<'b> {
         let replicas = image.partition(log.partition()).map(|state| state.replicas.to_vec());
         let mut replicas = replicas.unwrap_or_default();
         replicas.retain(|id| *id != broker.options.node_id);
+        replicas.extend(image.has_tier(log.partition().topic_id).then_some(messages::TIER));
         Self { broker, log, replicas, unavailable: None, skip, skipped: Vec::new() }
     }
 

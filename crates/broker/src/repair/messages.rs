@@ -4,8 +4,10 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_log::{IntactBatches, SourceVersion};
+use chronik_log::{IntactBatches, ReadLimit, SourceVersion};
+use chronik_metadata::record::TierKind;
 use chronik_peer::Message;
+use chronik_protocol::batch::batches;
 use chronik_types::{BrokerId, ErrorCode, Offset, TopicId, TopicPartition};
 
 use crate::Broker;
@@ -13,6 +15,13 @@ use crate::control::{self, kind};
 
 /// The limit for the batches of a response, which shares its connection with heartbeats.
 pub(super) const READ_BYTES_MAX: u64 = 1 << 20;
+
+/// Stands for the tier of a partition, which is one more replica.
+pub(super) const TIER: BrokerId = BrokerId::NONE;
+
+pub(super) fn name_of(replica: BrokerId) -> String {
+    if replica == TIER { "the object store".to_owned() } else { format!("node {replica}") }
+}
 
 /// A request for the first intact batches from `from` to `end`.
 #[derive(Clone, Debug)]
@@ -69,6 +78,43 @@ async fn read_own(
     Ok((state, copy))
 }
 
+/// `None` if the store fails. A damaged object has no copy.
+async fn read_tier(
+    broker: &Broker,
+    tp: TopicPartition,
+    offsets: &Range<Offset>,
+    max_bytes: u64,
+) -> Option<IntactBatches> {
+    let pointer = broker
+        .committed
+        .borrow()
+        .image
+        .pointer(tp)
+        .filter(|pointer| pointer.kind() == TierKind::Tiered)
+        .cloned();
+    let from = offsets.start.max(Offset(pointer.as_ref().map_or(0, |pointer| pointer.log_start)));
+    let Some(pointer) = pointer.filter(|pointer| from.0 < pointer.end.min(offsets.end.0)) else {
+        return Some(IntactBatches::default());
+    };
+    let limit =
+        ReadLimit { max_bytes: max_bytes as usize, end: Offset(pointer.end), at_least_one: true };
+    let chunks = match broker.tier.cache.read_waiting(&pointer, from, limit).await {
+        Ok(read) => read.fetched.chunks,
+        Err(cause) if cause.kind == chronik_tier::CauseKind::DamagedObject => Vec::new(),
+        Err(_) => return None,
+    };
+    // A placeholder stands for records that the tier lacks, and that another replica can have.
+    let all = chunks.iter().flat_map(|chunk| {
+        batches(chunk).flatten().map(|(header, batch)| (header, chunk.slice_ref(batch)))
+    });
+    let wanted =
+        all.take_while(|(header, _)| !header.is_placeholder() && header.base_offset < offsets.end);
+    Some(IntactBatches {
+        chunks: wanted.map(|(_, batch)| batch).collect(),
+        ..IntactBatches::default()
+    })
+}
+
 /// Reads from the replica on `node`. `None` if it does not respond, or cannot open its log.
 pub(super) async fn read(
     broker: &Broker,
@@ -77,6 +123,12 @@ pub(super) async fn read(
     max_bytes: u64,
     timeout: Duration,
 ) -> Option<(ReplicaState, IntactBatches)> {
+    if node == TIER {
+        let copy = tokio::time::timeout(timeout, read_tier(broker, tp, offsets, max_bytes))
+            .await
+            .ok()??;
+        return Some((ReplicaState::default(), copy));
+    }
     let TopicPartition { topic_id, partition } = tp;
     let request =
         ReadIntact { topic_id, partition, from: offsets.start, end: offsets.end, max_bytes };

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_log::{Damage, Log, ReadError, RepairScope};
-use chronik_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use chronik_types::{ErrorCode, Offset, TopicPartition};
 
 use crate::Broker;
@@ -270,12 +269,7 @@ fn resume(broker: &Arc<Broker>, tp: TopicPartition, topic: &str) {
         return;
     }
     Replication::image_changed(broker, tp, None);
-    match topic {
-        CONSUMER_OFFSETS => broker.groups.on_partition_change(broker, tp),
-        TRANSACTION_STATE => broker.transactions.on_partition_change(broker, tp),
-        SHARE_GROUP_STATE => broker.share_state.on_partition_change(broker, tp),
-        _ => {}
-    }
+    crate::node::background::notify_coordinator(broker, topic, tp);
 }
 
 /// The base offset and the damage of the segment that contains `offset`.

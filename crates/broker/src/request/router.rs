@@ -125,6 +125,8 @@ handlers! {
     StreamsGroupTopologyDescriptionUpdate => groups::streams_groups::update_description;
     AlterMirror => mirrors::alter;
     DescribeMirrors => mirrors::describe;
+    AlterTier => tier::alter;
+    DescribeTier => tier::describe;
 }
 
 /// Processes one request.

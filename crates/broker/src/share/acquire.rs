@@ -17,9 +17,11 @@ use crate::Broker;
 use crate::partition::Partition;
 use crate::reader::Source;
 use crate::reader::isolation::IsolationLevel;
+use crate::reader::remote::{self, OldRecords};
 use crate::request::error::read_error_code;
 use crate::share::ShareSettings;
 use crate::share::driver::ShareDriver;
+use crate::tier::cache::Download;
 
 /// The sizes of a read. It grows while the members use all that is read; repeated deliveries use the smallest.
 const READ_BYTES_MIN: usize = 64 << 10;
@@ -46,6 +48,8 @@ pub(crate) struct AcquiredBatches {
     pub bytes: usize,
     /// The part of `bytes` that was no longer in memory.
     pub segment_bytes: usize,
+    /// The next records are being read from the tier.
+    pub download: Option<Arc<Download>>,
 }
 
 impl AcquiredBatches {
@@ -69,6 +73,7 @@ pub(super) struct ReadBatches {
     /// The size limit of the read; 0 if its batches were dropped unused.
     read_bytes: usize,
     batches: VecDeque<LogBatch>,
+    download: Option<Arc<Download>>,
 }
 
 impl ReadBatches {
@@ -97,23 +102,42 @@ impl ReadBatches {
             isolation: Some(isolation),
             read_bytes: limit.max_bytes,
             batches: VecDeque::new(),
+            download: None,
         };
-        let (fetched, source) = match broker.reader.read_for_client(log, from, limit).await {
-            Ok(read) => read,
-            Err(ReadError::OutOfRange { start, .. }) if from < start => {
-                this.batches.push_back(LogBatch {
-                    offsets: from..start,
-                    bytes: None,
-                    source: Source::Memory,
-                });
-                return Ok(this);
-            }
-            Err(error) => return Err(read_error_code(broker, partition.tp, &error)),
-        };
-        if source == Source::Segment && fetched.bytes > 0 && limit.max_bytes == READ_BYTES_MAX {
-            broker.reader.read_ahead(log, fetched.next_offset, limit);
-        }
-        let mut aborted = isolation.aborted_transactions(broker, log, from, &fetched).await?;
+        let (fetched, source, mut aborted) =
+            match broker.reader.read_for_client(log, from, limit).await {
+                Ok((fetched, source)) => {
+                    if source == Source::Segment
+                        && fetched.bytes > 0
+                        && limit.max_bytes == READ_BYTES_MAX
+                    {
+                        broker.reader.read_ahead(log, fetched.next_offset, limit);
+                    }
+                    let aborted =
+                        isolation.aborted_transactions(broker, log, from, &fetched).await?;
+                    (fetched, source, aborted)
+                }
+                Err(ReadError::OutOfRange { start, .. }) if from < start => {
+                    match remote::read(broker, partition, from, limit)? {
+                        OldRecords::Ready(mut read) => {
+                            read.aborted.retain(|_| isolation == IsolationLevel::ReadCommitted);
+                            (read.fetched, Source::Segment, read.aborted)
+                        }
+                        OldRecords::Pending(download) => {
+                            return Ok(Self { download: Some(download), ..this });
+                        }
+                        OldRecords::Deleted(start) => {
+                            this.batches.push_back(LogBatch {
+                                offsets: from..start,
+                                bytes: None,
+                                source: Source::Memory,
+                            });
+                            return Ok(this);
+                        }
+                    }
+                }
+                Err(error) => return Err(read_error_code(broker, partition.tp, &error)),
+            };
         aborted
             .sort_unstable_by_key(|transaction| (transaction.producer_id, transaction.last_offset));
         for chunk in &fetched.chunks {
@@ -169,6 +193,7 @@ impl Acquisition<'_> {
             *batches =
                 ReadBatches::read(self.broker, partition, self.isolation, missing, limit).await?;
             if batches.batches.is_empty() {
+                self.result.download = batches.download.take();
                 return Ok(());
             }
             self.driver.keep_batches(self.broker);
@@ -253,7 +278,10 @@ impl ShareDriver {
             || self.update(broker, &config, |share, now| share.acquire(selection, member, now));
         result.ranges = (!self.partition.has_ended()).then(acquire).flatten().unwrap_or_default();
         if result.ranges.is_empty() {
-            return read.map(|()| AcquiredBatches::default());
+            return read.map(|()| AcquiredBatches {
+                download: result.download,
+                ..AcquiredBatches::default()
+            });
         }
         budget.limits.max_records -= result.records();
         budget.max_bytes = budget.max_bytes.saturating_sub(result.bytes);

@@ -202,7 +202,17 @@ async fn read_originals(
     let limit = ReadLimit { max_bytes: READ_BYTES, end: log.end(), at_least_one: true };
     let (chunks, end) = match broker.reader.read(log, from, limit).await {
         Ok((fetched, _)) => (fetched.chunks, fetched.next_offset),
-        Err(ReadError::OutOfRange { start, .. }) => (Vec::new(), start),
+        Err(ReadError::OutOfRange { start, .. }) if from >= start => (Vec::new(), start),
+        Err(ReadError::OutOfRange { .. }) => {
+            match crate::reader::remote::locate(&driver.partition, from)? {
+                Ok(pointer) => {
+                    let read = broker.tier.cache.read_waiting(&pointer, from, limit).await;
+                    let fetched = read.map_err(crate::tier::error_code)?.fetched;
+                    (fetched.chunks, fetched.next_offset)
+                }
+                Err(start) => (Vec::new(), start),
+            }
+        }
         Err(error) => match read_error_code(broker, driver.key.tp, &error) {
             ErrorCode::CorruptMessage => (Vec::new(), from),
             code => return Err(code),

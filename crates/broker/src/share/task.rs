@@ -117,13 +117,12 @@ async fn initial_offset(
     let is_current = partition.is_high_watermark_current();
     let end = partition.log.high_watermark();
     let found = match reset {
-        OffsetReset::Earliest => Some(partition.log.start()),
+        OffsetReset::Earliest => Some(partition.log_start()),
         OffsetReset::Latest => None,
         OffsetReset::ByDuration(age) => {
             let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
             let since = Timestamp(broker.env.clock.wall().0.saturating_sub(age).max(0));
-            let lookup = partition.log.offset_for_timestamp(since, end);
-            timestamp::find(broker, partition.tp, lookup).await?.map(|record| record.offset)
+            timestamp::at_or_after(broker, partition, since, end).await?.map(|record| record.offset)
         }
     };
     found.or(is_current.then_some(end)).ok_or(ErrorCode::OffsetNotAvailable)

@@ -6,6 +6,7 @@ use chronik_admin::{
     groups,
     retention::{self, Retention},
     schemas::Part,
+    tier::{self, Usage},
 };
 use chronik_client::{Client, GroupPositions, Isolation, PartitionName, Topic};
 use clap::Args;
@@ -41,6 +42,8 @@ struct Described {
     replicas: usize,
     records: i64,
     size_bytes: Option<i64>,
+    /// `None` unless the topic is known to be in an object store.
+    tier: Option<Usage>,
     under_replicated: usize,
     offline: usize,
     partitions: Vec<PartitionRow>,
@@ -135,6 +138,7 @@ pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
         replicas: topic.partitions.first().map_or(0, |partition| partition.replicas.len()),
         records: partitions.iter().filter_map(|row| Some(row.end? - row.start?)).sum(),
         size_bytes: partitions.iter().map(|row| row.size_bytes).sum(),
+        tier: tier::usage(&client, &args.name).await,
         under_replicated: topic.partitions.iter().filter(|one| one.is_under_replicated()).count(),
         offline: topic.partitions.iter().filter(|one| one.leader.is_none()).count(),
         partitions,
@@ -246,10 +250,17 @@ fn summary(described: &Described, records: &str) -> String {
     let (name, reset) = (style::NAME.render(), style::NAME.render_reset());
     let partitions = units::plural(described.partitions.len(), "partition");
     let replicas = units::plural(*replicas, "replica");
-    let size = described.size_bytes.map(|size| format!(" ({})", units::bytes(size)));
+    // The disks have only a part of the records of a tiered topic.
+    let size = described.size_bytes.filter(|_| described.tier.is_none());
+    let size = size.map(|size| format!(" ({})", units::bytes(size)));
     let mut text = format!("{name}{topic}{reset}: {partitions}, {replicas}, {records}");
     text.push_str(&size.unwrap_or_default());
     text.push('\n');
+    if let Some(Usage { mode, local_bytes, remote_bytes, pending_bytes }) = &described.tier {
+        let [local, remote, pending] = [local_bytes, remote_bytes, pending_bytes]
+            .map(|size| size.map_or_else(|| "-".to_owned(), units::bytes));
+        let _ = writeln!(text, "Mode {mode}: {local} local, {remote} remote, {pending} pending");
+    }
     let all = described.partitions.len();
     if described.offline > 0 {
         let (bad, reset) = (style::BAD.render(), style::BAD.render_reset());

@@ -204,16 +204,11 @@ fn check_controller_listener(values: &mut Values<'_>, roles: Roles, listeners: &
     }
 }
 
-/// Rejects settings of security and storage features that this release does not support. Ignoring them
-/// would be dangerous.
-pub(super) fn reject_unsupported_features(values: &mut Values<'_>) {
+/// Reports settings of features that this release does not support.
+pub(super) fn report_unsupported_features(values: &mut Values<'_>) {
     if values.secret("delegation.token.secret.key").is_some() {
         let notice = "delegation.token.secret.key has no effect: delegation tokens are not supported; \
             use SCRAM users instead";
         values.notices.push(notice.to_owned());
-    }
-    if values.flag("remote.log.storage.system.enable") {
-        let reason = "the remote tier is not supported yet; remove the key";
-        values.reject("remote.log.storage.system.enable", reason.to_owned());
     }
 }

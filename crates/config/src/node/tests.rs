@@ -9,6 +9,7 @@ mod migration;
 mod node_authentication;
 mod registry_listener;
 mod sasl;
+mod tier;
 mod tls;
 
 use chronik_types::Secret;
@@ -156,7 +157,6 @@ fn unsupported_features_are_rejected() {
         ),
         ("listeners=OUTSIDE://localhost:9092", "add OUTSIDE:PLAINTEXT"),
         ("authorizer.class.name=x.Y", "the Java class x.Y cannot be loaded"),
-        ("remote.log.storage.system.enable=true", "the remote tier is not supported yet"),
     ] {
         let errors = errors_of(file);
         assert!(errors.contains(message), "{file}: {errors}");

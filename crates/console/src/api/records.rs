@@ -365,6 +365,18 @@ fn check_copy_size(found: &ConsumedRecord) -> Result<()> {
     Err(ApiError::invalid(text).hint("Use `chronik consume`, which has no such limit."))
 }
 
+/// Fetches also return nothing while a broker downloads an existing record from its object store.
+async fn require_absent(client: &Client, partition: &PartitionName, offset: i64) -> Result<()> {
+    let names = std::slice::from_ref(partition);
+    let extents = extent::read(client, names, Isolation::ReadUncommitted).await?;
+    if extents.get(partition).and_then(|extent| extent.end) <= Some(offset) {
+        return Ok(());
+    }
+    let text = format!("{partition} did not return offset {offset} in time");
+    Err(ApiError::new(StatusCode::GATEWAY_TIMEOUT, text)
+        .hint("`chronik cluster health` shows whether brokers or the object store fail."))
+}
+
 async fn read_one(view: &View, partition: &PartitionName, offset: i64) -> Result<ConsumedRecord> {
     let client = view.client().await?;
     let _permit = view.searches.acquire().await;
@@ -386,7 +398,10 @@ async fn read_one(view: &View, partition: &PartitionName, offset: i64) -> Result
         }
     };
     let found: Result<Option<ConsumedRecord>> =
-        tokio::time::timeout(client.timeout(), next).await.unwrap_or(Ok(None));
+        match tokio::time::timeout(client.timeout(), next).await {
+            Ok(found) => found,
+            Err(_) => require_absent(client, partition, offset).await.map(|()| None),
+        };
     found?.ok_or_else(|| {
         let text = format!("{partition} has no record with offset {offset}");
         ApiError::new(StatusCode::NOT_FOUND, text)

@@ -10,6 +10,7 @@ use chronik_admin::{
     extent,
     findings::{Finding, findings_of_partitions},
     settings::{self, Setting, Target},
+    tier::{self, Usage},
     topics::{NewTopic, add_partitions, create_topics, delete_topics, trim},
 };
 use chronik_client::{Client, Isolation, PartitionName, Rejection, Topics};
@@ -117,10 +118,18 @@ pub(crate) struct GroupLag {
     behind_ms: Option<i64>,
 }
 
+/// The use of the object store by a topic. It is null without a tier, and if the user cannot describe the cluster.
+#[derive(Debug, Serialize, ToSchema)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct TopicTier {
+    tier: Option<Usage>,
+}
+
 pub(crate) fn routes() -> OpenApiRouter {
     OpenApiRouter::new()
         .routes(routes!(list, create))
         .routes(routes!(describe, delete))
+        .routes(routes!(describe_tier))
         .routes(routes!(alter_partitions))
         .routes(routes!(delete_records))
         .routes(routes!(alter_settings))
@@ -276,6 +285,15 @@ async fn describe(
         groups: groups.collect(),
         topic: name,
     }))
+}
+
+/// Describes the local and remote bytes of a topic.
+#[utoipa::path(get, path = "/topics/{topic}/tier", responses((status = OK, body = TopicTier)))]
+async fn describe_tier(
+    Extension(view): Caller,
+    Path(topic): Path<String>,
+) -> Result<Json<TopicTier>> {
+    Ok(Json(TopicTier { tier: tier::usage(view.client().await?, &topic).await }))
 }
 
 #[derive(Debug, Deserialize, ToSchema)]

@@ -23,6 +23,8 @@ import { TopicSettings } from "./topic/settings.js";
 const HEAD_MS = 5000;
 /** Each update describes all mirrored partitions. */
 const MIRROR_MS = 30_000;
+/** Each update asks all brokers. */
+const TIER_MS = 10_000;
 
 /** @param {{ topic: string, tab: import("../lib/route.js").TopicTab, partition: number | null, offset: number | null }} properties */
 export function Topic({ topic, tab, partition, offset }) {
@@ -34,10 +36,17 @@ export function Topic({ topic, tab, partition, offset }) {
   const subjects = /** @type {import("../lib/data.js").Data<import("../api").Page<SubjectRow>>} */ (useOnce(`${source}/subjects`));
   const mirrored = /** @type {import("../lib/data.js").Data<import("../api").TopicMirror>} */ (useOnce(`${source}/mirror`, MIRROR_MS));
   const mirror = mirrored.value?.mirror ?? null;
+  const tiered = /** @type {import("../lib/data.js").Data<import("../api").TopicTier>} */ (useOnce(`${source}/tier`, TIER_MS));
+  const tier = tiered.value?.tier ?? null;
   return [
     use(Head, {
       title: topic,
-      state: data.value && [stateOf(data.value), subjectLinks(subjects.value?.rows ?? []), mirror !== null && mirrorLink(mirror)],
+      state: data.value && [
+        stateOf(data.value, tier !== null),
+        subjectLinks(subjects.value?.rows ?? []),
+        mirror !== null && mirrorLink(mirror),
+        tier !== null && [el("br", null), tierState(tier)],
+      ],
       children: data.value && writable.value && actions(data.value, mirror !== null),
     }),
     tabs(
@@ -52,13 +61,19 @@ export function Topic({ topic, tab, partition, offset }) {
   ];
 }
 
-/** @param {TopicDetail} detail */
-function stateOf({ records, size_bytes: size, partition_count: partitions, replicas, offline, under_replicated: lacking }) {
-  const content = `${plural(records, "record")} (${bytes(size)}) in ${plural(partitions, "partition")} with ${plural(replicas, "replica")}.`;
+/** @param {TopicDetail} detail @param {boolean} hasTier the disks then have only a part of the records */
+function stateOf({ records, size_bytes: local, partition_count: partitions, replicas, offline, under_replicated: lacking }, hasTier) {
+  const size = hasTier ? "" : ` (${bytes(local)})`;
+  const content = `${plural(records, "record")}${size} in ${plural(partitions, "partition")} with ${plural(replicas, "replica")}.`;
   if (offline > 0) return [content, " ", el("span", { class: "bad" }, `${plural(offline, "partition")} without a leader.`)];
   if (lacking > 0)
     return [content, " ", el("span", { class: "warn" }, `${plural(lacking, "partition")} without all in-sync replicas.`)];
   return `${content} All replicas are in sync.`;
+}
+
+/** @param {import("../api").TierUsage} usage */
+function tierState({ mode, local_bytes: local, remote_bytes: remote, pending_bytes: pending }) {
+  return `${mode === "backup" ? "Backup" : "Tiered"}: ${bytes(local)} local, ${bytes(remote)} remote, ${bytes(pending)} pending.`;
 }
 
 /** @param {SubjectRow[]} rows */

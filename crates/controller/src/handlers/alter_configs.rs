@@ -16,8 +16,8 @@ use crate::config_rules::{MIN_INSYNC_REPLICAS, check_configs, check_min_isr};
 use crate::error::ApiError;
 use crate::handlers::NamedValues;
 use crate::metadata_update::MetadataUpdate;
-use crate::mirrors;
 use crate::options::Options;
+use crate::{mirrors, tiers};
 
 /// A resource with configuration, as named in the Kafka protocol.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -222,6 +222,7 @@ fn replace_configs(
     mirrors::check_configs(update.image(), &target, configs)?;
     let current = update.image().configs(&target);
     check_min_isr(update.image(), &target, &current, configs)?;
+    tiers::change_configs(options, update, &target, configs)?;
     let mut changed = BTreeSet::new();
     for (name, value) in configs {
         if current.get(name) != Some(value) {

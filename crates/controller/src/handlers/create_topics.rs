@@ -17,9 +17,9 @@ use crate::metadata_update::MetadataUpdate;
 use crate::mutation_quota::{MutatingClient, MutationQuota};
 use crate::new_partitions::{NewPartitions, assign_partitions, place_partitions};
 use crate::options::Options;
-use crate::schema_topic;
 use crate::topic_configs::TopicConfigs;
 use crate::topic_name::validate_topic_name;
+use crate::{schema_topic, tiers};
 
 /// Creates topics.
 #[derive(Clone, Debug, Default)]
@@ -164,6 +164,7 @@ pub(super) fn create_topic(
     let resolved = topic_configs.resolve(options, update.image(), &configs);
     resolved.check?;
     check_topic_caching(&topic.name, &configs)?;
+    tiers::check_new_topic(update.image(), &topic.name, &configs)?;
     let new = partitions(options, update.image(), seed, topic)?;
     schema_topic::check_configs(update.image(), &topic.name, new.len(), &configs)?;
     quota.use_for(new.len())?;

@@ -4,7 +4,9 @@ use chronik_metadata::MetadataImage;
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
-use crate::features::{FEATURES, METADATA_VERSION, MIRRORS_LEVEL, RECORD_VERSION, set_level};
+use crate::features::{
+    FEATURES, METADATA_VERSION, MIRRORS_LEVEL, RECORD_VERSION, TIER_LEVEL, set_level,
+};
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::partition_change::ELR_FEATURE;
@@ -95,6 +97,16 @@ fn check_change(
     }
     if name == RECORD_VERSION && *level < MIRRORS_LEVEL && image.mirrors().next().is_some() {
         return reject("Mirrors require a higher level. Delete them first.".to_owned());
+    }
+    let uses_store = || {
+        image.pointers().next().is_some()
+            || image.catalogs().next().is_some()
+            || *image.tier_state() != Default::default()
+    };
+    if name == RECORD_VERSION && *level < TIER_LEVEL && uses_store() {
+        return reject(
+            "The cluster has used an object store, which requires a higher level.".to_owned(),
+        );
     }
     if name == ELR_FEATURE && *level > 0 && metadata_version < ELR_NEEDS_METADATA_VERSION {
         return reject(format!(

@@ -1,4 +1,4 @@
-//! Committed offsets of mirrored topics: copies from the source, and their limit at the cutover.
+//! Committed offsets of mirrored topics: copies from the source, and their limit at the cutover or in a restore.
 //!
 //! **Invariants**
 //! - A copy never replaces an offset that was committed in this cluster, and has no leader epoch: with an epoch above
@@ -149,11 +149,15 @@ impl Changes {
     }
 }
 
-/// The final offset of a partition whose topic is not promoted yet.
+/// The final offset of a partition whose topic is not promoted yet, or its end during a restore.
 fn final_offset(call: &Call<'_>, tp: TopicPartition) -> Option<i64> {
-    let topic = call.image.topic(tp.topic_id).filter(|topic| topic.written_by().is_some())?;
-    let end = topic.mirror.as_ref()?.final_offset(tp.partition)?;
-    (!mutations::keep_offsets_above_final()).then_some(end.offset)
+    let end = if call.image.running_restore().is_some() {
+        call.image.pointer(tp).map_or(0, |pointer| pointer.end)
+    } else {
+        let topic = call.image.topic(tp.topic_id).filter(|topic| topic.written_by().is_some())?;
+        topic.mirror.as_ref()?.final_offset(tp.partition)?.offset
+    };
+    (!mutations::keep_offsets_above_final()).then_some(end)
 }
 
 impl Request<GroupShard> for CopyOffsets<'_> {

@@ -168,7 +168,7 @@ fn every_record_type_has_a_golden_sample() {
         let mut empty = Vec::new();
         prost::encoding::message::encode(tag, &NoOp {}, &mut empty);
         let is_known = MetadataRecord::decode(&*empty).map_or(true, |it| it.change.is_some());
-        assert_eq!(is_known, tag <= 29, "record {tag} needs a new level and its golden file");
+        assert_eq!(is_known, tag <= 33, "record {tag} needs a new level and its golden file");
     }
 }
 
@@ -301,5 +301,54 @@ fn level_7_matches_its_golden_file() {
         ),
     ] {
         check_batch(7, sample, change, vec![]);
+    }
+}
+
+#[test]
+fn level_8_matches_its_golden_file() {
+    use crate::record::{
+        ClearTier, TakenOver, TierCatalog, TierObject, TierPointer, TierRestore, TierState,
+    };
+    let object = TierObject {
+        cluster_id: id(1),
+        generation: 2,
+        catalog: 3,
+        random: 4,
+        trailer_position: 5,
+        trailer_bytes: 6,
+        trailer_crc: 7,
+        first: 8,
+        end: 9,
+        bytes: 10,
+        max_timestamp: 11,
+        is_list: true,
+    };
+    let pointer = TierPointer {
+        topic_id: id(1),
+        partition: 2,
+        kind: 1,
+        generation: 4,
+        log_start: 5,
+        end: 6,
+        last_epoch: 7,
+        bytes: 8,
+        max_timestamp: 9,
+        uploaded_ms: 10,
+        oldest: Some(object),
+        newest: Some(object),
+        is_restoring: true,
+    };
+    let catalog = TierCatalog { number: 1, time_ms: 2, random: 3 };
+    let taken_over = vec![TakenOver { cluster_id: id(1), catalog: 2 }];
+    let restore =
+        TierRestore { cluster_id: id(1), catalog, state: 1, settled_shards: vec![4], taken_over };
+    let state = TierState { first_catalog: 1, claimed: 2, restore: Some(restore) };
+    for (sample, change) in [
+        ("record 30", Change::TierPointer(Box::new(pointer))),
+        ("record 31", Change::ClearTier(ClearTier { topic_id: id(1) })),
+        ("record 32", Change::TierCatalog(catalog)),
+        ("record 33", Change::TierState(Box::new(state))),
+    ] {
+        check_batch(8, sample, change, vec![]);
     }
 }

@@ -12,6 +12,7 @@ mod group_features;
 mod mirrors;
 mod partition;
 mod scram;
+mod tiers;
 mod topics;
 
 use std::sync::Arc;
@@ -73,6 +74,7 @@ pub struct MetadataImage {
     pub(crate) unknown_user_key: Arc<[u8]>,
     pub(crate) recovery: Option<Arc<QuorumRecovery>>,
     pub(crate) mirrors: OrdMap<String, Mirror>,
+    pub(crate) tiers: Arc<tiers::Tiers>,
     pub(crate) next_producer_id: i64,
     pub(crate) next_broker_epoch: i64,
     pub(crate) partition_count: usize,

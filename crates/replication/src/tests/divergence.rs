@@ -32,7 +32,7 @@ fn truncations(
 #[test]
 fn follower_truncates_to_the_common_prefix() {
     // The follower's log is a prefix.
-    assert_eq!(truncations(&[(1, 0), (3, 10)], 20, vec![(1, 0), (3, 10)], 15), []);
+    assert_eq!(truncations(&[(1, 0), (3, 10)], 20, vec![(1, 0), (3, 10)], 15), [0; 0]);
     // The follower has records that the next leader did not have.
     assert_eq!(truncations(&[(1, 0), (3, 10)], 20, vec![(1, 0)], 14), [10]);
     // The leader does not have epoch 2, with and without records in it.

@@ -86,7 +86,7 @@ fn each_value_that_is_read_at_the_start_reaches_a_part_of_the_node() {
         let fields = fields.map(|(name, _)| name).filter(|name| !name.contains([' ', '(']));
         fields.filter(|name| !reads_field(&readers, name)).map(str::to_owned).collect()
     };
-    let config = ["config/src/node.rs", "config/src/node/cluster.rs"];
+    let config = ["config/src/node.rs", "config/src/node/cluster.rs", "config/src/node/tier.rs"];
     assert_eq!(unread(&config, &["server/src", "broker/src", "net/src"]), NONE);
     assert_eq!(unread(&["broker/src/node/options.rs"], &["broker/src"]), NONE);
     assert_eq!(unread(&["net/src/options.rs"], &["net/src"]), NONE);
@@ -94,15 +94,13 @@ fn each_value_that_is_read_at_the_start_reaches_a_part_of_the_node() {
 
 #[test]
 fn a_topic_key_is_used_exactly_if_code_reads_it() {
-    let code = code(&["controller/src", "broker/src"]);
+    let code = code(&["controller/src", "broker/src", "tier/src"]);
     let is_read = |name: &str| {
         reads_field(&code, &name.replace('.', "_")) || code.contains(&format!("\"{name}\""))
     };
     let is_used = |name: &str| match name {
         // `TopicCompression` contains the levels.
         _ if name.starts_with("compression.") => is_read("compression.type"),
-        // It is rejected.
-        "remote.storage.enable" => true,
         _ => is_read(name),
     };
     assert_eq!(names(topic_keys().filter(|key| key.has_effect() != is_used(key.name))), NONE);

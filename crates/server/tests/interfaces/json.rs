@@ -7,13 +7,17 @@ use chronik_admin::{
     history::{History, MinuteSummary},
     measurements::ApiLatency,
     schemas::import::Summary,
+    tier::{Cause, Restore, RestorePlan, Status, Verification},
     transactions::{Transaction, hanging::HangingTransaction},
 };
 use chronik_client::{Group, GroupMember, PartitionName, StreamsMember, Subtopology, Topology};
 use serde_json::{Value, json};
 
 use super::{Entries, commands};
-use crate::program::{Cluster, Node};
+use crate::{
+    program::{Cluster, Node},
+    tier::Store,
+};
 
 /// Arguments of a command, and a text in its output when the cluster has the state that shows the fields.
 type Sample = (&'static str, &'static str);
@@ -104,6 +108,14 @@ const WITH_MIRROR: &[Sample] = &[
     ("mirror pause old", "message"),
 ];
 
+const WITH_STORE: &[Sample] = &[
+    ("tier status -P tiered", "tier_end"),
+    ("tier catalogs -P tiered", "number"),
+    ("tier verify -P tiered", "faults"),
+    ("tier claim -P tiered --yes", "message"),
+    ("topic describe orders -P tiered", "remote_bytes"),
+];
+
 const AFTER_FAILURE: &[Sample] = &[
     ("cluster status", "\"isr\""),
     ("events", "severity"),
@@ -115,7 +127,7 @@ const AFTER_FAILURE: &[Sample] = &[
 /// Commands whose subcommands have the same fields.
 const WITH_COMMON_FIELDS: [&str; 2] = ["bench", "why"];
 
-/// Commands that are not run: they print no JSON or only the `message` of `topic delete`, except `dev` and `transaction describe`.
+/// Commands that are not run: they print no JSON or only the `message` of `topic delete`, except `dev`, `tier restore` and `transaction describe`.
 const NOT_RUN: &str = "\
     acl grant, acl revoke, cluster drain, cluster finish-upgrade, cluster remove, \
     cluster voters add, cluster voters remove, completion, config set, config unset, console, \
@@ -123,7 +135,7 @@ const NOT_RUN: &str = "\
     mirror delete, mirror resume, mirror resync, partition elect, \
     partition move-dir, quorum inspect, quorum recover, \
     partition move, profile delete, profile import, profile set, profile use, \
-    quota set, quota unset, schema delete, schema import, start, top, topic alter, topic trim, user create, \
+    quota set, quota unset, schema delete, schema import, start, tier restore, top, topic alter, topic trim, user create, \
     transaction abort, transaction describe, user delete, user password, version";
 
 /// Objects whose keys are data.
@@ -156,6 +168,7 @@ pub fn of_healthy_cluster(cluster: &Cluster) -> Entries {
         add_output(&command, &output, &mut entries);
     }
     entries.extend(of_mirror(cluster));
+    entries.extend(of_tier(cluster));
     // `dev` would take the default ports, and the first summary of a cluster exists only after minutes.
     add_fields("json dev ", &json!([chronik_cli::DevNode::default()]), &mut entries);
     // No command begins a transaction.
@@ -175,6 +188,25 @@ fn of_mirror(cluster: &Cluster) -> Entries {
     let mut entries = run(cluster, WITH_MIRROR);
     // A promotion would take 10 s, and prints the same fields as a failover.
     add_output("mirror promote", &cluster.run("mirror promote old lost -f json"), &mut entries);
+    entries
+}
+
+fn of_tier(cluster: &Cluster) -> Entries {
+    let store = Store::new("interfaces");
+    let settings = store.settings();
+    let mut settings = settings.each_ref().map(String::as_str).to_vec();
+    settings.extend(["listeners=PLAINTEXT://127.0.0.1:0", "admin.listener="]);
+    let node = Node::start_with(&cluster.directory.0.join("tiered"), &settings);
+    cluster.run(&format!("profile set tiered -b {}", node.address));
+    cluster.run("topic create orders -c remote.storage.enable=true -P tiered");
+    let mut entries = run(cluster, WITH_STORE);
+    // A restore and faults would need further nodes.
+    let (restore, faults) = (Some(Restore::default()), vec![Cause::default()]);
+    let status = Status { restore, causes: faults.clone(), ..Status::default() };
+    add_fields("json tier status ", &json!(status), &mut entries);
+    let verification = Verification { faults, ..Verification::default() };
+    add_fields("json tier verify ", &json!(verification), &mut entries);
+    add_fields("json tier restore ", &json!(RestorePlan::default()), &mut entries);
     entries
 }
 
@@ -204,8 +236,8 @@ fn command_of(arguments: &str) -> String {
 
 /// The commands that are in no list of this module.
 fn without_sample() -> Vec<String> {
-    let samples =
-        HEALTHY.iter().chain(WITH_MIRROR).chain(AFTER_FAILURE).map(|(arguments, _)| *arguments);
+    let samples = [HEALTHY, WITH_MIRROR, WITH_STORE, AFTER_FAILURE].into_iter().flatten();
+    let samples = samples.map(|(arguments, _)| *arguments);
     let known: Vec<_> = samples.chain(NOT_RUN.split(", ")).map(command_of).collect();
     let leaves = commands::all().into_iter().filter(|(_, command)| !command.has_subcommands());
     let names = leaves.map(|(words, _)| command_of(words.trim_start_matches("chronik ")));

@@ -5,7 +5,7 @@ use super::plan::GroupKind;
 
 const USAGE: &str =
     "usage: chronik-sim --seed N [--trace] [--debug] [--quiet] [--calm] [--damage] [--nodes N] [--mutation NAME]
-                   [--groups consumer,converting,share,streams|none] [--cut-links] [--schemas] [--mirror]
+                   [--groups consumer,converting,share,streams|none] [--cut-links] [--schemas] [--mirror] [--tier]
        chronik-sim --list-mutations";
 
 pub enum Command {
@@ -33,6 +33,8 @@ pub struct Args {
     pub schemas: bool,
     /// Run two clusters, one of which has a mirror of the other.
     pub mirror: bool,
+    /// Upload records to an object store, and restore the cluster from it.
+    pub tier: bool,
     /// Number of nodes, instead of the one that follows from the seed.
     pub nodes: Option<u64>,
     /// The groups with members, instead of those that follow from the seed.
@@ -60,6 +62,7 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
             "--cut-links" => args.cut_links = true,
             "--schemas" => args.schemas = true,
             "--mirror" => args.mirror = true,
+            "--tier" => args.tier = true,
             "--calm" => args.calm = true,
             "--groups" => args.groups = Some(groups(&words.next().unwrap_or_default())?),
             "--mutation" => {
@@ -84,6 +87,9 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
     }
     if args.mirror && (args.damage || args.schemas || args.cut_links || args.groups.is_some()) {
         return Err("--mirror excludes --damage, --schemas, --cut-links and --groups".to_owned());
+    }
+    if args.tier && (args.damage || args.schemas || args.mirror) {
+        return Err("--tier excludes --damage, --schemas and --mirror".to_owned());
     }
     Ok(Command::Run(args))
 }

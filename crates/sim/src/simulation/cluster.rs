@@ -38,6 +38,8 @@ pub struct TopicView {
     pub leaders: Vec<Option<NodeId>>,
     /// The epoch of each partition.
     pub epochs: Vec<i32>,
+    /// The replicas of each partition.
+    pub replicas: Vec<Vec<NodeId>>,
     /// Whether every replica of every partition is in sync.
     pub in_sync: bool,
 }
@@ -60,6 +62,8 @@ pub struct Cluster {
     coordinators: BTreeMap<String, NodeId>,
     /// Whether the client knows only the topics of the schema workload, or only the others.
     is_for_schemas: bool,
+    /// Selects the topics that the client knows, by name.
+    uses_topic: fn(&str) -> bool,
 }
 
 impl Cluster {
@@ -77,12 +81,18 @@ impl Cluster {
             offsets,
             coordinators,
             is_for_schemas: false,
+            uses_topic: |_| true,
         }
     }
 
     /// Makes this a client of the topics of the schema workload, whose records have no tokens.
     pub fn for_schemas(self) -> Self {
         Self { is_for_schemas: true, ..self }
+    }
+
+    /// Hides all other topics from this client.
+    pub fn with_topics(self, uses_topic: fn(&str) -> bool) -> Self {
+        Self { uses_topic, ..self }
     }
 
     /// The first partition of a topic.
@@ -187,6 +197,7 @@ impl Cluster {
                     }
                 }
                 _ if topic.is_internal || self.is_for_schemas => {}
+                Some(name) if !(self.uses_topic)(name) => {}
                 _ => self.update_topic(node, topic),
             }
         }
@@ -215,6 +226,10 @@ impl Cluster {
             partition.isr_nodes.len() == partition.replica_nodes.len()
         };
         let in_sync = partitions.iter().all(complete);
+        let replicas_of = |partition: &MetadataResponsePartition| {
+            partition.replica_nodes.iter().map(|node| *node as NodeId).collect()
+        };
+        let replicas = partitions.iter().map(replicas_of).collect();
         for partition in partitions {
             let reported = (partition.leader_epoch, u64::try_from(partition.leader_id).ok());
             let topic_id = TopicId(topic.topic_id);
@@ -231,7 +246,7 @@ impl Cluster {
             leaders.push(latest.1);
         }
         let name = topic.name.clone().unwrap_or_default().into_owned();
-        self.topics.insert(topic.topic_id, TopicView { name, leaders, epochs, in_sync });
+        self.topics.insert(topic.topic_id, TopicView { name, leaders, epochs, replicas, in_sync });
     }
 
     /// The last known leader of a partition.

@@ -2,6 +2,7 @@
 //! (`checks`).
 
 mod groups;
+pub mod log;
 pub mod mirror;
 mod schemas;
 mod transactions;

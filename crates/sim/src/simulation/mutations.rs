@@ -45,7 +45,7 @@ table! {
     truncate_by_leader_epochs_only: "a follower truncates to the leader's end of the epoch, even if its own ends earlier";
     accept_stale_data: "a follower appends data of an earlier subscription";
     subscribe_with_stale_position: "a follower subscribes with the log position that it last received";
-    ignore_purged_end: "the leader accepts a follower that lacks purged tombstones";
+    ignore_purged_end: "the leader accepts a follower that lacks purged tombstones, and a backup continues without them";
     purge_before_received: "compaction removes tombstones that a subscribed follower has not received";
     forget_purged_at_reset: "a follower does not adopt the purged end offset when it is reset";
     switch_stream_before_acknowledged: "a subscription changes its stream before all sent records are acknowledged";
@@ -130,4 +130,19 @@ table! {
     fetch_after_stopping: "a leader copies records after the cutover has begun";
     promote_before_groups: "a topic accepts writes before all groups have their final offsets";
     remove_acls_after_error: "copied ACLs are removed when the source does not list them because of an error";
+    commit_pointer_before_upload: "a pointer is committed before its objects are stored";
+    upload_above_last_stable: "records above the last stable offset are uploaded";
+    report_local_start: "clients get the local start as the log start offset";
+    delete_local_before_commit: "local retention removes records whose pointer is not committed";
+    store_error_as_out_of_range: "a fetch gets OFFSET_OUT_OF_RANGE after an error of the store";
+    collect_after_read_error: "the collector takes the objects behind an unreadable one as unreachable";
+    accept_pointer_of_old_leader: "the controller accepts a pointer in any leader epoch";
+    accept_pointer_of_old_incarnation: "the controller accepts a pointer in any broker epoch";
+    ignore_pointer_generation: "the controller accepts a pointer of any generation";
+    only_aborted_with_marker: "an object lists only the aborted transactions whose marker it contains";
+    skip_tier_comparison: "a new leader does not compare its log with the tier";
+    skip_block_crc: "the CRC of a downloaded block is not checked";
+    collect_later_generation: "the collector deletes objects of a later generation than that in the base";
+    collect_new_topic: "the collector deletes objects of topics that are newer than the base";
+    ignore_foreign_catalog: "a cluster uploads and deletes although another one writes catalogs under its ID";
 }

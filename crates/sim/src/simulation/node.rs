@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use chronik_config::{ConfigFile, NodeConfig, Sources};
 use chronik_env::net::{ConnectionFault, set_connection_fault};
+use chronik_env::store::{ObjectStore, SimStore};
 use chronik_env::{Env, Rng, SimClock, SimDisk};
 use chronik_registry::{Request, Response};
 use chronik_security::Principal;
@@ -17,6 +18,7 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinSet;
 
 use super::history::NodeId;
+use super::plan::tier::TierTimes;
 use super::plan::{Plan, Sizes};
 use super::trace;
 
@@ -61,6 +63,9 @@ pub struct Machine {
     pub state: Cell<State>,
     properties: String,
     pub sizes: Sizes,
+    tier: Option<TierTimes>,
+    /// The object store of the next process.
+    pub store: RefCell<Option<SimStore>>,
     rng: Rng,
     boots: Cell<u64>,
     stop: Notify,
@@ -72,15 +77,24 @@ pub struct Machine {
 }
 
 impl Machine {
-    pub fn new(id: NodeId, rng: &Rng, plan: &Plan) -> Self {
+    /// The machines of a cluster.
+    pub fn all(rng: &Rng, plan: &Plan) -> Vec<Rc<Self>> {
+        plan.node_ids().map(|id| Rc::new(Self::new(id, rng, plan))).collect()
+    }
+
+    fn new(id: NodeId, rng: &Rng, plan: &Plan) -> Self {
         let rng = rng.fork(&host_name(id));
+        let disk = SimDisk::new(rng.fork("disk").u64());
+        disk.set_latency(plan.disk);
         Self {
             id,
-            disk: RefCell::new(SimDisk::new(rng.fork("disk").u64())),
-            wall: Arc::default(),
+            disk: RefCell::new(disk),
+            wall: Arc::new(AtomicI64::new(trace::EPOCH)),
             state: Cell::new(State::Starting),
             properties: plan.properties(id),
             sizes: plan.sizes,
+            tier: plan.tier,
+            store: RefCell::default(),
             boots: Cell::new(0),
             stop: Notify::new(),
             paused: Cell::default(),
@@ -132,6 +146,12 @@ impl Machine {
         config.memory.unflushed_bytes = self.sizes.unflushed_bytes;
         config.memory.cached_bytes = self.sizes.cached_bytes;
         config.cluster.snapshot_every = self.sizes.snapshot_every;
+        if let Some(times) = self.tier {
+            config.tier.upload_interval = times.upload_interval;
+            config.tier.local_delete_delay = times.local_delete_delay;
+            config.tier.delete_delay = times.delete_delay;
+            config.tier.catalog_interval = times.catalog_interval;
+        }
         config
     }
 
@@ -169,10 +189,11 @@ async fn serve(machine: &Rc<Machine>) {
     tokio::task::spawn_local(pauses(Rc::clone(machine)));
     let config = machine.config();
     trace::note(&host, format_args!("starting, boot {}", machine.boots.get()));
+    let store = machine.store.borrow().clone().map(|store| Arc::new(store) as Arc<dyn ObjectStore>);
     let started = tokio::select! {
         biased;
         () = machine.stop.notified() => None,
-        started = Running::start(env, &config, OPEN_FILES, None) => Some(started),
+        started = Running::start_with_store(env, &config, OPEN_FILES, None, store) => Some(started),
     };
     let running = match started {
         Some(Ok(running)) => running,

@@ -3,6 +3,7 @@
 mod groups;
 pub mod mirror;
 mod schemas;
+pub mod tier;
 
 use std::fmt::Write as _;
 use std::ops::Range;
@@ -13,6 +14,7 @@ use chronik_types::{Acks, TransactionProtocol};
 
 pub use self::groups::{DEAD_LETTER_TOPIC, GroupKind, GroupsPlan};
 pub use self::schemas::SchemasPlan;
+use self::tier::TierTimes;
 use super::args::Args;
 use super::damage;
 use super::faults::{self, Fault, Script};
@@ -51,6 +53,10 @@ pub struct Plan {
     pub sizes: Sizes,
     /// Whether files are damaged and disks are filled.
     pub has_damage: bool,
+    /// `None` without an object store.
+    pub tier: Option<TierTimes>,
+    /// Selects the topics that the clients use, by name.
+    pub uses_topic: fn(&str) -> bool,
     settings: String,
 }
 
@@ -254,6 +260,8 @@ impl Plan {
             chaos,
             sizes: sizes(&rng),
             has_damage: false,
+            tier: None,
+            uses_topic: |_| true,
             settings: settings(&rng, nodes, fast_path)
                 + &groups.settings(&rng.fork("group settings"), replication),
             groups,

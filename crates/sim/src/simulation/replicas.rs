@@ -17,6 +17,7 @@ use chronik_types::{BrokerId, DirectoryId, Offset, Timestamp, TopicPartition, Uu
 
 use super::history::{History, NodeId};
 use super::node::{JOURNAL_DIR, Machine, host_name};
+use super::plan::Plan;
 use super::trace;
 
 const META_BYTES_MAX: u64 = 1 << 16;
@@ -29,8 +30,9 @@ impl LogListener for IgnoreEvents {
     fn on_durable(&self, _durable_end: Offset) {}
 }
 
-/// Compares the replicas of each partition below its end offset. `replication` is the required number of replicas.
-pub fn compare(machines: &[Rc<Machine>], history: &History, replication: usize) {
+/// Compares the replicas of each partition below its end offset.
+pub fn compare(machines: &[Rc<Machine>], history: &History, plan: &Plan) {
+    let replication = plan.replication();
     let mut counts: BTreeMap<TopicPartition, usize> = BTreeMap::new();
     let mut first: BTreeMap<TopicPartition, (NodeId, BTreeMap<i64, u64>)> = BTreeMap::new();
     let ends = history.ends.borrow();
@@ -46,11 +48,18 @@ pub fn compare(machines: &[Rc<Machine>], history: &History, replication: usize) 
             let Some(end) = ends.get(&tp) else { continue };
             *counts.entry(tp).or_default() += 1;
             trace::count("replicas");
+            let is_equal = |expected: &BTreeMap<i64, u64>| {
+                // Each replica removes its uploaded records by itself.
+                match plan.tier.is_some() && !history.is_compacted(tp) {
+                    true => expected.iter().rev().zip(found.iter().rev()).all(|(a, b)| a == b),
+                    false => *expected == found,
+                }
+            };
             match first.get(&tp) {
                 None => {
                     first.insert(tp, (machine.id, found));
                 }
-                Some((other, expected)) if *expected != found => {
+                Some((other, expected)) if !is_equal(expected) => {
                     let differ = |(offset, hash): &(&i64, &u64)| found.get(offset) != Some(hash);
                     let at = expected.iter().find(differ).map(|(offset, _)| *offset);
                     let range = |log: &BTreeMap<i64, u64>| {

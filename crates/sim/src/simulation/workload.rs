@@ -5,12 +5,14 @@ mod batch;
 mod committer;
 mod consumer;
 mod groups;
+mod log_reader;
 pub mod mirror;
 mod producer;
 mod record;
 mod schemas;
 mod settle;
 mod setup;
+pub mod tier;
 mod transactions;
 mod voters;
 
@@ -70,6 +72,7 @@ impl Stage {
     pub fn client(&self, rng: &Rng, name: &str) -> Cluster {
         let nodes = self.plan.node_ids().collect();
         Cluster::new(rng.fork(name), Rc::clone(&self.history), nodes)
+            .with_topics(self.plan.uses_topic)
     }
 }
 

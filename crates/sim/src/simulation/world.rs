@@ -18,10 +18,12 @@ use super::history::mirror::FIRST_TARGET_TOKEN;
 use super::history::{History, NodeId};
 use super::node::{self, Machine, State, host_name};
 use super::plan::mirror::MirrorPlan;
+use super::plan::tier::TierPlan;
 use super::plan::{GroupKind, Plan};
 use super::replicas;
 use super::trace;
 use super::workload::mirror::Mirror;
+use super::workload::tier::Tier;
 use super::workload::{self, Phase, Stage};
 
 /// Length of a simulation step.
@@ -41,6 +43,9 @@ pub enum Verdict {
 fn required_counts(plan: &Plan, has_mirror: bool) -> Vec<(&'static str, u64)> {
     if has_mirror {
         return vec![("copied", 20), ("written", 1)];
+    }
+    if plan.tier.is_some() {
+        return vec![("acked", 20), ("objects", 20), ("restored", 1)];
     }
     let crashes = plan.script.iter().filter(|(_, fault)| matches!(fault, Fault::Crash { .. }));
     let crashes = crashes.count() as u64;
@@ -64,6 +69,7 @@ struct World<'a> {
     /// With a mirror, that of the source. Its plan has the faults of both clusters.
     stage: Rc<Stage>,
     mirror: Option<Rc<Mirror>>,
+    tier: Option<Rc<Tier>>,
     machines: Vec<Rc<Machine>>,
     /// Scheduled crash of each machine, caused by its disk losing power.
     pending: Vec<Option<CrashKind>>,
@@ -79,7 +85,7 @@ pub fn run(args: &Args) -> Verdict {
             checks::check_history(&stage.plan, &stage.history);
         }
         if trace::violated().is_none() {
-            replicas::compare(&stage.machines, &stage.history, stage.plan.replication());
+            replicas::compare(&stage.machines, &stage.history, &stage.plan);
             checks::check_schema_logs(&stage.history);
         }
     }
@@ -114,15 +120,13 @@ fn each_link(from: &[Host], to: &[Host], act: impl Fn(&str, &str)) {
 
 /// Adds the machines of a cluster to the network.
 fn add_machines(sim: &mut Sim<'_>, rng: &Rng, plan: &Plan) -> Vec<Rc<Machine>> {
-    let add = |id| {
-        let machine = Rc::new(Machine::new(id, rng, plan));
-        machine.disk.borrow().set_latency(plan.disk);
-        machine.wall.store(trace::EPOCH, Ordering::Relaxed);
-        let program = Rc::clone(&machine);
-        sim.host(host_name(id), move || node::run(Rc::clone(&program)));
-        machine
-    };
-    plan.node_ids().map(add).collect()
+    let machines = Machine::all(rng, plan);
+    machines.iter().for_each(|machine| add_machine(sim, Rc::clone(machine)));
+    machines
+}
+
+fn add_machine(sim: &mut Sim<'_>, machine: Rc<Machine>) {
+    sim.host(host_name(machine.id), move || node::run(Rc::clone(&machine)));
 }
 
 impl World<'_> {
@@ -132,6 +136,8 @@ impl World<'_> {
         let (plan, mirror) = if args.mirror {
             let (source, target, mirror) = MirrorPlan::drawn(args);
             (source, Some((target, mirror)))
+        } else if args.tier {
+            (TierPlan::cluster(args), None)
         } else {
             (Plan::of(args), None)
         };
@@ -154,6 +160,7 @@ impl World<'_> {
             let target = Stage::new(target, History::after(FIRST_TARGET_TOKEN), added);
             Rc::new(Mirror::new(plan, Rc::clone(&stage), target))
         });
+        let tier = args.tier.then(|| Rc::new(Tier::new(args, Rc::clone(&stage))));
         if stage.plan.has_damage {
             let (stage, machines, rng) = (Rc::clone(&stage), machines.clone(), rng.fork("damage"));
             sim.host("damage", move || {
@@ -163,19 +170,22 @@ impl World<'_> {
         for host in 0..stage.plan.client_hosts {
             let (stage, rng) = (Rc::clone(&stage), rng.fork(&format!("clients {host}")));
             let name = format!("clients-{host}");
-            match mirror.clone() {
-                Some(mirror) => sim.host(name, move || Rc::clone(&mirror).run(rng.clone())),
-                None => sim.host(name, move || workload::run(Rc::clone(&stage), rng.clone(), host)),
+            match (mirror.clone(), tier.clone().filter(|_| host == 0)) {
+                (Some(mirror), _) => sim.host(name, move || Rc::clone(&mirror).run(rng.clone())),
+                (_, Some(tier)) => sim.host(name, move || Rc::clone(&tier).run(rng.clone())),
+                _ => sim.host(name, move || workload::run(Rc::clone(&stage), rng.clone(), host)),
             }
         }
         let pending = machines.iter().map(|_| None).collect();
-        Self { sim, stage, mirror, machines, pending, now: 0 }
+        Self { sim, stage, mirror, tier, machines, pending, now: 0 }
     }
 
     fn run(&mut self) -> Verdict {
         let mut script: VecDeque<_> = self.stage.plan.script.iter().cloned().collect();
         let mut chaos_begin = None;
-        while self.stage.phase.get() != Phase::Done {
+        while self.stage.phase.get() != Phase::Done
+            || self.tier.as_ref().is_some_and(|tier| !tier.is_done.get())
+        {
             if let Err(what) = self.step() {
                 return Verdict::Found(what);
             }
@@ -194,6 +204,14 @@ impl World<'_> {
             for fault in self.mirror.as_ref().map(|mirror| mirror.faults.take()).unwrap_or_default()
             {
                 self.apply(fault);
+            }
+            if let Some(tier) = self.tier.clone() {
+                for machine in tier.new_machines.take() {
+                    add_machine(&mut self.sim, Rc::clone(&machine));
+                    self.machines.push(machine);
+                    self.pending.push(None);
+                }
+                tier.faults.take().into_iter().for_each(|fault| self.apply(fault));
             }
             self.crash_machines_without_power();
             if self.stage.phase.get() == Phase::Healing {

@@ -9,6 +9,7 @@ use chronik_protocol::messages::{
     DeleteRecordsTopicResult,
 };
 use chronik_types::{ErrorCode, Monotonic, Offset};
+use futures_util::future::join_all;
 
 use crate::Broker;
 use crate::partition::Partition;
@@ -33,13 +34,27 @@ pub(crate) async fn handle<'r>(
         let partitions: Vec<_> = offsets.into_iter().map(delete).collect();
         deleted.push((name, partitions));
     }
+    // The pointers of all tiered partitions are committed together. One that is late is reported below.
+    let accepted = deleted
+        .iter()
+        .flat_map(|(_, partitions)| partitions)
+        .filter_map(|(_, one)| one.as_ref().ok());
+    let commits: Vec<_> = accepted
+        .map(|(partition, start)| broker.tier.commits.delete_before(partition, *start))
+        .collect();
+    broker.until(deadline, async { drop(join_all(commits).await) }).await;
     let mut topics = Vec::with_capacity(deleted.len());
     for (name, deleted) in deleted {
         let mut partitions = Vec::with_capacity(deleted.len());
         for (partition_index, deleted) in deleted {
             let low_watermark = match deleted {
+                Ok((partition, _)) if partition.has_ended() => Err(ErrorCode::NotLeaderOrFollower),
+                Ok((partition, start)) if partition.log_start() < start => {
+                    Err(ErrorCode::RequestTimedOut)
+                }
                 Ok((partition, start)) => {
-                    wait_for_replicas(broker, &partition, start, deadline).await
+                    let lowest = wait_for_replicas(broker, &partition, start, deadline).await;
+                    lowest.map(|lowest| partition.log_start_with(lowest))
                 }
                 Err(code) => Err(code),
             };
@@ -54,8 +69,8 @@ pub(crate) async fn handle<'r>(
     DeleteRecordsResponse { topics, ..Default::default() }
 }
 
-/// Deletes the records before offset `before` (-1: the high watermark) on the leader. Returns the offset
-/// from which the records remain.
+/// Deletes the records before offset `before` (-1: the high watermark) on a leader without a tier.
+/// Returns the offset from which the records remain.
 fn delete(
     broker: &Arc<Broker>,
     topic: &str,
@@ -75,7 +90,9 @@ fn delete(
     if start < Offset::ZERO || start > high_watermark {
         return Err(ErrorCode::OffsetOutOfRange);
     }
-    partition.delete_before(start)?;
+    if !partition.is_tiered() {
+        partition.delete_before(start)?;
+    }
     Ok((partition, start))
 }
 

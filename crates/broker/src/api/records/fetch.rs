@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_log::{AbortedTransaction, ReadLimit};
+use chronik_log::{AbortedTransaction, FetchedBatches, ReadError, ReadLimit};
 use chronik_protocol::messages::{FetchRequest, FetchResponse};
 use chronik_security::acl::Operation;
 use chronik_security::quota::Quota;
@@ -30,9 +30,11 @@ use crate::partition::Partition;
 use crate::partition::latch::Latch;
 use crate::reader::Source;
 use crate::reader::isolation::IsolationLevel;
+use crate::reader::remote::{self, OldRecords};
 use crate::request::context::RequestContext;
 use crate::request::error::read_error_code;
 use crate::request::handler::Deferred;
+use crate::tier::cache::{Download, RemoteBatches};
 
 use response::{response, throttled, unknown_isolation};
 
@@ -83,9 +85,18 @@ struct FetchedPartition {
     is_from_segment: bool,
     /// The aborted transactions in the records.
     aborted: Vec<AbortedTransaction>,
+    /// The records are being read from the tier.
+    download: Option<Arc<Download>>,
 }
 
 impl FetchedPartition {
+    fn set_records(&mut self, broker: &Broker, fetched: FetchedBatches) {
+        broker.monitoring.metrics.fetched_bytes.inc_by(fetched.bytes as u64);
+        self.bytes = fetched.bytes;
+        self.is_partial = fetched.next_offset < self.readable_end;
+        self.chunks = fetched.chunks;
+    }
+
     /// Whether the response is sent without waiting for records.
     fn is_urgent(&self) -> bool {
         self.error.is_error() || self.diverging.is_some() || self.preferred_replica.is_some()
@@ -228,7 +239,10 @@ async fn fetch(
         let latch = Arc::new(Latch::new(1));
         for part in &fetched {
             let Some(partition) = &part.partition else { continue };
-            params.isolation.notify_beyond(partition, part.readable_end, &latch);
+            match &part.download {
+                Some(download) => download.notify(&latch),
+                None => params.isolation.notify_beyond(partition, part.readable_end, &latch),
+            }
         }
         if !mutations::keep_rights_of_waiting_fetches() {
             // The records are read again after the wait. Meanwhile, others can use their memory.
@@ -302,6 +316,7 @@ async fn read_one(
         is_partial: false,
         is_from_segment: false,
         aborted: Vec::new(),
+        download: None,
     };
     let found = find(broker, requested, params);
     let read = match found {
@@ -377,7 +392,7 @@ async fn read_into(
         result.high_watermark = offsets.high_watermark;
         result.last_stable = offsets.last_stable.unwrap_or(Offset::UNKNOWN);
     }
-    result.log_start = offsets.start;
+    result.log_start = partition.log_start_with(offsets.start);
     result.partition = Some(Arc::clone(&partition));
     let from = result.request.fetch_offset;
     if let Some(diverging) = divergence(&partition, &result.request)? {
@@ -388,7 +403,7 @@ async fn read_into(
     if from > offsets.end && !(partition.is_leader() && partition.is_copying()) {
         return Err(beyond_end(&partition));
     }
-    if from < offsets.start {
+    if from < offsets.start.max(result.log_start) && remote::locate(&partition, from)?.is_err() {
         return Err(ErrorCode::OffsetOutOfRange);
     }
     if result.preferred_replica.is_some() {
@@ -401,6 +416,9 @@ async fn read_into(
     let mut at = from;
     let fetched = loop {
         let read = broker.reader.read_for_client(&partition.log, at, limit).await;
+        if matches!(read, Err(ReadError::OutOfRange { start, .. }) if at < start) {
+            return read_remote(broker, &partition, (at, limit), isolation, result);
+        }
         let (fetched, source) = read.map_err(|e| read_error_code(broker, partition.tp, &e))?;
         result.is_from_segment |= source == Source::Segment;
         // Several clients stop at a response without records. Compaction leaves empty batches, which are
@@ -416,10 +434,28 @@ async fn read_into(
         broker.reader.read_ahead(&partition.log, end, limit);
     }
     result.aborted = isolation.aborted_transactions(broker, &partition.log, from, &fetched).await?;
-    broker.monitoring.metrics.fetched_bytes.inc_by(fetched.bytes as u64);
-    result.bytes = fetched.bytes;
-    result.is_partial = end < readable_end;
-    result.chunks = fetched.chunks;
+    result.set_records(broker, fetched);
+    Ok(())
+}
+
+/// Reads below the local start. A miss yields no records, so that a slow store does not delay other partitions.
+fn read_remote(
+    broker: &Broker,
+    partition: &Partition,
+    (from, limit): (Offset, ReadLimit),
+    isolation: IsolationLevel,
+    result: &mut FetchedPartition,
+) -> Result<(), ErrorCode> {
+    match remote::read(broker, partition, from, limit)? {
+        OldRecords::Deleted(_) => return Err(ErrorCode::OffsetOutOfRange),
+        OldRecords::Pending(download) => result.download = Some(download),
+        OldRecords::Ready(RemoteBatches { fetched, aborted }) => {
+            result.aborted =
+                if isolation == IsolationLevel::ReadCommitted { aborted } else { Vec::new() };
+            result.is_from_segment = true;
+            result.set_records(broker, fetched);
+        }
+    }
     Ok(())
 }
 

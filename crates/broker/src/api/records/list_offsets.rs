@@ -3,14 +3,15 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
-use chronik_log::TimestampLookup;
+use chronik_log::TimestampAndOffset;
 use chronik_protocol::messages::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
     ListOffsetsTopicResponse,
 };
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesOrdered;
 
-use crate::Broker;
 use crate::reader::isolation::IsolationLevel;
 use crate::reader::timestamp;
 use crate::request::context::RequestContext;
@@ -29,6 +30,9 @@ const WITH_LEADER_EPOCH: i16 = 4;
 /// The first version with an error code for an end offset that is not known yet.
 const WITH_NOT_AVAILABLE: i16 = 5;
 
+/// The number of partitions that are searched at the same time, because a search can wait for the object store.
+const SEARCHES_AT_ONCE: usize = 32;
+
 /// Handles ListOffsets.
 pub(crate) async fn handle<'r>(
     ctx: &RequestContext,
@@ -43,14 +47,14 @@ pub(crate) async fn handle<'r>(
         }
     }
     let mut topics: Vec<ListOffsetsTopicResponse<'r>> = Vec::new();
-    let mut positions = HashMap::new();
-    for topic in request.topics {
-        for part in topic.partitions {
+    let (mut positions, mut searches) = (HashMap::new(), FuturesOrdered::new());
+    for topic in &request.topics {
+        for part in &topic.partitions {
             let times = times_named.get_mut(&(topic.name.clone(), part.partition_index));
-            let found = match (times.map(std::mem::take), isolation) {
+            let isolation = match (times.map(std::mem::take), isolation) {
                 (Some(0) | None, _) => continue,
                 (_, None) => Err(ErrorCode::UnknownServerError),
-                (Some(1), Some(isolation)) => find(ctx, &topic.name, &part, isolation).await,
+                (Some(1), Some(isolation)) => Ok(isolation),
                 (Some(_), _) => Err(ErrorCode::InvalidRequest),
             };
             let position = *positions.entry(topic.name.clone()).or_insert_with(|| {
@@ -58,12 +62,31 @@ pub(crate) async fn handle<'r>(
                 topics.push(ListOffsetsTopicResponse { name: topic.name.clone(), partitions });
                 topics.len() - 1
             });
-            if let Some(topic) = topics.get_mut(position) {
-                topic.partitions.push(response(ctx.version, part.partition_index, found));
+            let name: &str = &topic.name;
+            searches.push_back(async move {
+                let found = async { find(ctx, name, part, isolation?).await };
+                (position, response(ctx.version, part.partition_index, found.await))
+            });
+            if searches.len() >= SEARCHES_AT_ONCE {
+                add(&mut topics, searches.next().await);
             }
         }
     }
+    while !searches.is_empty() {
+        add(&mut topics, searches.next().await);
+    }
     ListOffsetsResponse { topics, ..Default::default() }
+}
+
+fn add(
+    topics: &mut [ListOffsetsTopicResponse<'_>],
+    result: Option<(usize, ListOffsetsPartitionResponse)>,
+) {
+    if let Some((position, partition)) = result
+        && let Some(topic) = topics.get_mut(position)
+    {
+        topic.partitions.push(partition);
+    }
 }
 
 /// Offset, timestamp and leader epoch.
@@ -103,31 +126,40 @@ async fn find(
         let (end, _) = isolation.readable_end(broker, &partition.log).await?;
         Ok((end, Timestamp::NONE, partition.epoch_for_clients(end)))
     } else if part.timestamp == EARLIEST || is_special(EARLIEST_LOCAL) {
-        let start = partition.log.start();
+        let start = partition.log_start();
+        let start =
+            if part.timestamp == EARLIEST { start } else { start.max(partition.log.start()) };
         Ok((start, Timestamp::NONE, partition.epoch_for_clients(start)))
     } else if is_special(MAX_TIMESTAMP) {
         let (end, _) = isolation.readable_end(broker, &partition.log).await?;
-        lookup(broker, partition.tp, partition.log.offset_of_max_timestamp(end), current).await
-    } else if is_special(LATEST_TIERED) || is_special(EARLIEST_PENDING_UPLOAD) {
-        Ok(NOT_FOUND)
+        found_record(timestamp::highest(broker, &partition, end).await?, current)
+    } else if is_special(LATEST_TIERED) {
+        let tier = partition.tier().filter(|pointer| pointer.newest.is_some());
+        Ok(tier.map_or(NOT_FOUND, |tier| {
+            (Offset(tier.end - 1), Timestamp::NONE, LeaderEpoch(tier.last_epoch))
+        }))
+    } else if is_special(EARLIEST_PENDING_UPLOAD) {
+        let end = partition.tier().map_or(partition.log.start(), |tier| Offset(tier.end));
+        Ok(if partition.is_tiered() {
+            (end, Timestamp::NONE, partition.log.epoch_at(end))
+        } else {
+            NOT_FOUND
+        })
     } else if part.timestamp < 0 {
         Err(ErrorCode::UnsupportedVersion)
     } else {
         let (end, _) = isolation.readable_end(broker, &partition.log).await?;
         let at = Timestamp(part.timestamp);
-        lookup(broker, partition.tp, partition.log.offset_for_timestamp(at, end), current).await
+        found_record(timestamp::at_or_after(broker, &partition, at, end).await?, current)
     }
 }
 
-/// Runs a lookup below the end of the readable records. If no record matches, an error in `current` takes precedence: the
-/// record may be above this leader's high watermark.
-async fn lookup(
-    broker: &Broker,
-    tp: chronik_types::TopicPartition,
-    lookup: TimestampLookup,
+/// If no record matches, an error in `current` takes precedence: the record may be above this leader's high watermark.
+fn found_record(
+    record: Option<TimestampAndOffset>,
     current: Result<(), ErrorCode>,
 ) -> Result<Found, ErrorCode> {
-    match timestamp::find(broker, tp, lookup).await? {
+    match record {
         Some(record) => Ok((record.offset, record.timestamp, record.epoch)),
         None => current.map(|()| NOT_FOUND),
     }

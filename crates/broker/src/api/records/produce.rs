@@ -281,7 +281,7 @@ fn append_valid(
     Ok(Appended {
         base_offset: appended.base_offset,
         log_append_time: appended.log_append_time.0,
-        log_start: appended.log_start,
+        log_start: partition.log_start_with(appended.log_start),
         end,
         release: match acks {
             Acks::All if mutations::acknowledge_before_high_watermark() => {

@@ -196,7 +196,8 @@ impl ShareFetch {
             let Some((driver, next)) = part.watch(ctx, session, settings, latch) else { continue };
             match isolation.readable_end(broker, &driver.partition.log).await {
                 Ok((end, offsets)) if next < end => {
-                    ready.push((part, driver, next, offsets.start..end))
+                    let start = driver.partition.log_start_with(offsets.start);
+                    ready.push((part, driver, next, start..end));
                 }
                 Ok(_) => isolation.notify_beyond(&driver.partition, next, latch),
                 Err(code) => part.error = code,
@@ -216,6 +217,9 @@ impl ShareFetch {
                     Ok(acquired) => part.acquired = acquired,
                     Err(code) => part.error = code,
                 }
+            }
+            if let Some(download) = part.acquired.download.take() {
+                download.notify(latch);
             }
             match driver.readiness() {
                 _ if !budget.is_empty => {}

@@ -62,6 +62,10 @@ pub(super) fn events(
         }));
     }
     events.extend(mirror_changes(old, new));
+    events.extend(
+        tier_change(old, new)
+            .map(|text| (event(&["cluster".to_owned()], Severity::Info, text), Vec::new())),
+    );
     for resource in &delta.configs {
         if let ConfigResource::Broker(id) = resource {
             let states = (RebalanceState::of(old, *id), RebalanceState::of(new, *id));
@@ -108,6 +112,23 @@ fn mirror_changes(old: &MetadataImage, new: &MetadataImage) -> Vec<(Event, Vec<S
         Some((event, vec![Subject::Mirror(name.clone())]))
     });
     changes.collect()
+}
+
+fn tier_change(old: &MetadataImage, new: &MetadataImage) -> Option<String> {
+    let (before, now) = (old.tier_state(), new.tier_state());
+    if now.claimed != before.claimed {
+        return Some("The cluster has claimed its objects in the store.".to_owned());
+    }
+    let cluster = chronik_types::Uuid::from(now.restore.as_ref()?.cluster_id);
+    match new.running_restore() {
+        Some(_) if before.restore.is_none() => {
+            Some(format!("The restore of cluster {cluster} has begun."))
+        }
+        None if before.restore != now.restore => {
+            Some(format!("The restore of cluster {cluster} is complete."))
+        }
+        _ => None,
+    }
 }
 
 struct TopicChange<'d> {

@@ -60,11 +60,10 @@ pub(super) async fn describe(broker: &Broker, positions: &[ReadPosition]) -> Vec
     for position in positions.iter().cycle().skip(first).take(positions.len()) {
         tokio::task::consume_budget().await;
         let tp = TopicPartition { topic_id: position.topic_id, partition: position.partition };
-        let Some((end, log)) = end_of(broker, tp) else {
+        let Some((start, end, log)) = offsets_of(broker, tp) else {
             results.push(None);
             continue;
         };
-        let start = log.as_ref().map_or(Offset::ZERO, |log| log.start());
         let mut unread = Unread { end, time_ms: None, has_no_records: false, start };
         // The first unread record changes while retention deletes unread ones.
         let needs_time = position.needs_time || position.offset < start;
@@ -73,6 +72,8 @@ pub(super) async fn describe(broker: &Broker, positions: &[ReadPosition]) -> Vec
             && clock.monotonic() < deadline
         {
             segment_reads += read_time(broker, &log, position.offset, &mut unread).await;
+            // The tier is not read for this, so the time is that of the first local record.
+            unread.has_no_records &= position.offset.max(start) >= log.start();
         }
         results.push(Some(unread));
     }
@@ -80,16 +81,19 @@ pub(super) async fn describe(broker: &Broker, positions: &[ReadPosition]) -> Vec
     results
 }
 
-/// The high watermark of a partition that this broker leads. A partition without a log is not opened.
-fn end_of(broker: &Broker, tp: TopicPartition) -> Option<(Offset, Option<Arc<Log>>)> {
-    if !broker.storage.has_log(tp) {
+/// The log start offset and the high watermark of a partition that this broker leads. A partition without records is not
+/// opened.
+fn offsets_of(broker: &Broker, tp: TopicPartition) -> Option<(Offset, Offset, Option<Arc<Log>>)> {
+    if !broker.storage.has_log(tp) && broker.committed.borrow().image.pointer(tp).is_none() {
         let image = &broker.committed.borrow().image;
         let leads = image.partition(tp)?.leader == broker.options.node_id;
-        return leads.then_some((Offset::ZERO, None));
+        return leads.then_some((Offset::ZERO, Offset::ZERO, None));
     }
     let partition = broker.partitions.by_id(tp).ok()?;
     let log = Arc::clone(&partition.log);
-    partition.is_high_watermark_current().then(|| (log.high_watermark(), Some(log)))
+    partition
+        .is_high_watermark_current()
+        .then(|| (partition.log_start(), log.high_watermark(), Some(log)))
 }
 
 /// Finds the first batch of an application from an offset on. Returns the number of reads from segments.

@@ -95,6 +95,16 @@ kinds! {
         "The status of the mirror has the cause and the remedy for each partition.";
     MIRROR_SOURCE_WRITTEN: "mirror_source_written", Bad,
         "Stop the producers that still use the source, and copy their records by hand. Then delete the mirror.";
+    TIER_UNAVAILABLE: "tier_unavailable", Warn,
+        "Check the object store and the settings of the node for it.", "chronik tier status";
+    TIER_BEHIND: "tier_behind", Warn,
+        "Check the object store, and whether a transaction hangs.", "chronik tier status";
+    TIER_DAMAGED: "tier_damaged", Bad,
+        "Put the object back, or give up its records.", "chronik tier status";
+    TIER_FOREIGN_CATALOG: "tier_foreign_catalog", Bad,
+        "Stop the other cluster with this ID, and claim the store.", "chronik tier status";
+    RESTORE_INCOMPLETE: "restore_incomplete", Warn,
+        "Wait: the restore continues by itself.", "chronik tier status";
     CERTIFICATE_EXPIRING: "certificate_expiring", Notice,
         "Replace the key store. The node loads it within 10 seconds, without a restart.";
     CERTIFICATE_EXPIRED: "certificate_expired", Bad,

@@ -46,6 +46,7 @@ pub(super) fn measured(broker: &Broker) -> Vec<Problem> {
     faults.extend(super::schemas::of(broker));
     faults.extend(super::mirrors::of(broker));
     let image = broker.committed.borrow().image.clone();
+    faults.extend(super::tier::of(broker, &image));
     faults.extend(overridden_settings(&broker.options.controller(), &image).iter().map(overridden));
     faults
 }

@@ -91,7 +91,8 @@ fn respond(
     let log = &request.log;
     let is_empty = log.end == Offset::ZERO && log.last_epoch == LeaderEpoch::NONE;
     // Only an open partition can propose to add the follower to the in-sync set.
-    if !is_empty || !in_sync || broker.storage.is_written(request.tp) {
+    let has_objects = broker.committed.borrow().image.pointer(request.tp).is_some();
+    if !is_empty || !in_sync || has_objects || broker.storage.is_written(request.tp) {
         return false;
     }
     let accepted = LeaderWatermarks { high_watermark: Offset::ZERO, log_start: Offset::ZERO };

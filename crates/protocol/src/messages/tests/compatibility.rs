@@ -107,6 +107,8 @@ macro_rules! defaults_agree {
 macro_rules! if_theirs {
     (AlterMirror $checks:block) => {};
     (DescribeMirrors $checks:block) => {};
+    (AlterTier $checks:block) => {};
+    (DescribeTier $checks:block) => {};
     (StreamsGroupHeartbeat $checks:block) => {};
     (StreamsGroupDescribe $checks:block) => {};
     (StreamsGroupTopologyDescriptionUpdate $checks:block) => {};

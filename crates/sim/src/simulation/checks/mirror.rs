@@ -4,14 +4,15 @@
 //! start ── records of the source ── end ── abort markers ── final offset ── records of the target
 //! ```
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use chronik_protocol::batch::ControlRecordType;
 use chronik_protocol::messages::DescribedMirrorPartition;
 use chronik_types::{Acks, TopicPartition};
 
 use crate::checkers::Checked;
-use crate::simulation::history::mirror::{Content, FIRST_TARGET_TOKEN, Log};
+use crate::simulation::history::log::{Content, Log};
+use crate::simulation::history::mirror::FIRST_TARGET_TOKEN;
 use crate::simulation::history::{Ending, History, Outcome, Sent, Token};
 use crate::simulation::plan::mirror::{COMPACTED, EXPIRING, RECREATED, UNCLEAN};
 use crate::simulation::trace;
@@ -225,20 +226,8 @@ impl CopiedPartition<'_> {
         if self.topic != COMPACTED || has_lag {
             return Ok(());
         }
-        let sent = self.source.sent.borrow();
-        let values = |log: &Log| {
-            let mut values = BTreeMap::new();
-            for (_, token, _) in log.records().filter(|(.., entry)| !entry.is_aborted) {
-                match sent.get(&token).and_then(|sent| sent.key) {
-                    Some(key) if key.is_tombstone => values.remove(&key.number),
-                    Some(key) => values.insert(key.number, token),
-                    None => None,
-                };
-            }
-            values
-        };
         trace::count("keys_compared");
-        let (copy, other) = (values(self.log), values(original));
+        let (copy, other) = (self.log.last_values(self.source), original.last_values(self.source));
         match copy.keys().chain(other.keys()).find(|key| copy.get(*key) != other.get(*key)) {
             Some(key) => Err(format!(
                 "key {key} has {:?}, and in the source {:?}",

@@ -1,8 +1,5 @@
-//! Logs and states of a mirror, as clients have read them.
+//! States of a mirror, as clients have read them.
 
-use std::collections::BTreeMap;
-
-use chronik_protocol::batch::ControlRecordType;
 use chronik_protocol::messages::DescribedMirrorPartition;
 
 use super::Token;
@@ -10,55 +7,10 @@ use super::Token;
 /// The clients of the source have lower tokens, and those of the target higher ones.
 pub const FIRST_TARGET_TOKEN: Token = 1 << 32;
 
-/// The content of an offset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Content {
-    Record(Token),
-    Marker(Option<ControlRecordType>),
-}
-
-/// A record or marker in a log.
-#[derive(Clone, Copy, Debug)]
-pub struct Entry {
-    pub content: Content,
-    pub producer: i64,
-    /// The CRC and the leader epoch of its batch.
-    pub batch: (u32, i32),
-    /// Whether a `read_committed` consumer discards it.
-    pub is_aborted: bool,
-}
-
-/// A partition, as far as a `read_committed` consumer has read it.
-#[derive(Debug, Default)]
-pub struct Log {
-    /// The log start offset.
-    pub start: i64,
-    /// The position of the consumer.
-    pub next: i64,
-    pub entries: BTreeMap<i64, Entry>,
-}
-
-impl Log {
-    /// The offsets and tokens of the records.
-    pub fn records(&self) -> impl Iterator<Item = (i64, Token, &Entry)> {
-        self.entries.iter().filter_map(|(offset, entry)| match entry.content {
-            Content::Record(token) => Some((*offset, token, entry)),
-            Content::Marker(_) => None,
-        })
-    }
-}
-
 /// A topic in the response to DescribeMirrors.
 #[derive(Clone, Debug)]
 pub struct MirroredTopic {
     pub is_promoted: bool,
     pub is_failover: bool,
     pub partitions: Vec<DescribedMirrorPartition>,
-}
-
-/// The offsets that DeleteRecords has made the log start offset of a partition.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Trimmed {
-    pub sent: i64,
-    pub acked: i64,
 }

@@ -47,7 +47,8 @@ pub async fn run(stage: Rc<Stage>, rng: Rng, name: String, isolation: Isolation)
         }
         reader.read_some().await;
         // Sometimes a consumer reads again from the beginning and must get the same records.
-        if rng.chance(if stage.plan.has_damage { 0.03 } else { 0.002 }) {
+        if rng.chance(if stage.plan.has_damage || stage.plan.tier.is_some() { 0.03 } else { 0.002 })
+        {
             reader.positions.values_mut().for_each(|position| position.next = 0);
         }
     }

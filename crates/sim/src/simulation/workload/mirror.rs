@@ -22,7 +22,7 @@ use super::{Phase, Stage, committer, producer, setup, transactions};
 use crate::simulation::cluster::Cluster;
 use crate::simulation::faults::Fault;
 use crate::simulation::history::NodeId;
-use crate::simulation::history::mirror::{Log, Trimmed};
+use crate::simulation::history::log::{Log, Trimmed};
 use crate::simulation::plan::mirror::{COMPACTED, Cutover, EXPIRING, MirrorPlan, TRIMMED};
 use crate::simulation::trace;
 
@@ -157,7 +157,7 @@ impl Mirror {
 }
 
 /// Starts the producers and transactional clients of a cluster.
-fn spawn_writers(stage: &Rc<Stage>, rng: &Rng, prefix: &str) {
+pub fn spawn_writers(stage: &Rc<Stage>, rng: &Rng, prefix: &str) {
     for (number, plan) in stage.plan.producers.iter().enumerate() {
         let name = format!("{prefix}producer-{number}");
         spawn_local(producer::run(Rc::clone(stage), rng.fork(&name), name, *plan));

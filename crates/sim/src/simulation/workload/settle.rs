@@ -19,6 +19,8 @@ use crate::simulation::trace;
 
 /// Time limit for the recovery of the cluster after the last fault.
 pub const RECOVERY_TIMEOUT_MS: u64 = 60_000;
+/// The timestamp with which ListOffsets returns the last offset in the object store.
+pub const LATEST_TIERED: i64 = -5;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub async fn run(stage: &Rc<Stage>, rng: &Rng) {
@@ -116,7 +118,8 @@ pub async fn start_of(cluster: &mut Cluster, tp: TopicPartition, leader: u64) ->
     list_offset(cluster, tp, leader, -2).await
 }
 
-async fn list_offset(
+/// The offset for a timestamp, which can be a special one.
+pub async fn list_offset(
     cluster: &mut Cluster,
     tp: TopicPartition,
     leader: u64,
@@ -124,14 +127,16 @@ async fn list_offset(
 ) -> Option<i64> {
     const VERSION: i16 = 10;
     let name = cluster.topics.get(&tp.topic_id.0)?.name.clone();
+    // A tier end is valid only for the log of one leader epoch.
+    let current_leader_epoch = if timestamp == LATEST_TIERED { cluster.epoch(tp) } else { -1 };
     let request = ListOffsetsRequest {
         replica_id: -1,
         topics: vec![ListOffsetsTopic {
             name: name.into(),
             partitions: vec![ListOffsetsPartition {
                 partition_index: tp.partition,
+                current_leader_epoch,
                 timestamp,
-                ..ListOffsetsPartition::default()
             }],
         }],
         ..ListOffsetsRequest::default()

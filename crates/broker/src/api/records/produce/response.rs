@@ -55,7 +55,7 @@ impl RejectedAppend {
             | ErrorCode::MessageTooLarge
             | ErrorCode::RecordListTooLarge
             | ErrorCode::KafkaStorageError => Offset::UNKNOWN,
-            _ => partition.log.start(),
+            _ => partition.log_start(),
         };
         Self { error, log_start }
     }

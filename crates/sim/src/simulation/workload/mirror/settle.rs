@@ -12,7 +12,7 @@ use crate::checkers::Checked;
 use crate::simulation::checks::mirror::CopiedPartition;
 use crate::simulation::cluster::Cluster;
 use crate::simulation::faults::Fault;
-use crate::simulation::history::mirror::Log;
+use crate::simulation::history::log::Log;
 use crate::simulation::plan::mirror::{COMPACTED, Cutover, EXPIRING, FIXED, RECREATED, TRIMMED};
 use crate::simulation::trace;
 use crate::simulation::workload::Stage;

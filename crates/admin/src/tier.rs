@@ -1,0 +1,531 @@
+//! Tiered storage and backup: the state of all brokers, the catalogs in the object store, verification and restore.
+//!
+//! Texts can contain messages of the store.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use chronik_client::{Client, Connection, Error, Rejection, Topics};
+use chronik_protocol::messages::{
+    AlterTierRequest, AlterTierResponse, DescribeTierRequest, DescribeTierResponse,
+    DescribedCatalog, TierCause,
+};
+use chronik_types::{ErrorCode, Timestamp};
+use futures_util::future::join_all;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::{Result, versions};
+
+/// The object of errors.
+pub(crate) const ABOUT: &str = "tiered storage";
+/// The time that a broker can take for a request that uses the store.
+const WAIT: Duration = Duration::from_secs(60);
+
+/// The store and the topics in it.
+#[derive(Debug, Default, Serialize)]
+pub struct Status {
+    /// `None` if no broker has a store.
+    pub url: Option<String>,
+    /// Whether `remote.log.backup.enable` is set.
+    pub backup: bool,
+    /// The time of the newest catalog of this cluster that a broker has seen.
+    pub newest_catalog_ms: Option<i64>,
+    /// `None` unless the cluster is the result of a restore.
+    pub restore: Option<Restore>,
+    /// Ordered by kind. A broker without a response has the kind `no_response`.
+    pub causes: Vec<Cause>,
+    /// Ordered by name.
+    pub topics: Vec<Topic>,
+}
+
+/// A fault.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Cause {
+    /// The broker that reports it; `None` in a verification.
+    pub node: Option<i32>,
+    /// For example `denied` or `damaged_object`.
+    pub kind: String,
+    /// `None` if it concerns the whole broker.
+    pub topic: Option<String>,
+    /// The same.
+    pub partition: Option<i32>,
+    /// What is wrong.
+    pub text: String,
+    /// What to do.
+    pub remedy: String,
+}
+
+/// The progress of a restore.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Restore {
+    /// `creating`, `loading` or `done`.
+    pub state: String,
+    /// Its source.
+    pub catalog: Catalog,
+    /// Whether this cluster deletes under the ID of the old one.
+    pub takes_over: bool,
+    /// The partitions that are not loaded yet.
+    pub partitions_left: i32,
+    /// The size of their objects.
+    pub bytes_left: i64,
+}
+
+/// A snapshot of the metadata in the store.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Catalog {
+    /// The cluster that has written it.
+    pub cluster_id: String,
+    /// Increases with each catalog of a cluster.
+    pub number: i64,
+    /// The time of the snapshot.
+    pub time_ms: i64,
+}
+
+/// A topic with records in the store.
+#[derive(Clone, Debug, Serialize)]
+pub struct Topic {
+    /// The name.
+    pub name: String,
+    /// Its mode and sizes.
+    #[serde(flatten)]
+    pub usage: Usage,
+    /// The number of partitions.
+    pub partition_count: usize,
+    /// Those whose leader has responded, ordered by index.
+    pub partitions: Vec<Partition>,
+}
+
+/// The bytes of a topic on the disks of its leaders, in the object store, and waiting for their upload. They are null
+/// while a leader is missing.
+#[derive(Clone, Debug, Default, Serialize, ToSchema)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "TierUsage"))]
+#[schema(as = TierUsage)]
+pub struct Usage {
+    /// `tiered`, or `backup` for a topic that stays complete on disk.
+    pub mode: String,
+    /// On the disks of the leaders.
+    pub local_bytes: Option<i64>,
+    /// In the object store.
+    pub remote_bytes: Option<i64>,
+    /// Not uploaded yet.
+    pub pending_bytes: Option<i64>,
+}
+
+/// A partition, as its leader sees it.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct Partition {
+    /// The partition index.
+    pub index: i32,
+    /// The broker that has described it.
+    pub leader: i32,
+    /// The first offset for clients.
+    pub log_start: i64,
+    /// The offset after the last record in the store.
+    pub tier_end: i64,
+    /// The first offset on the disk.
+    pub local_start: i64,
+    /// The offset after the last record.
+    pub log_end: i64,
+    /// On the disk.
+    pub local_bytes: i64,
+    /// In the store.
+    pub remote_bytes: i64,
+    /// Not uploaded yet.
+    pub pending_bytes: i64,
+    /// The time for which the oldest pending record has waited.
+    pub pending_ms: i64,
+}
+
+/// The result of a write, read, listing and deletion by one broker.
+#[derive(Debug)]
+pub struct Probe {
+    /// Empty if the broker has no store.
+    pub url: String,
+    /// The operations that have failed.
+    pub failures: Vec<ProbeFailure>,
+}
+
+/// An operation of a probe has failed.
+#[derive(Debug)]
+pub struct ProbeFailure {
+    /// `put`, `get`, `list` or `delete`.
+    pub operation: String,
+    /// The message of the store.
+    pub error: String,
+    /// Whether the key is wrong or lacks the permission.
+    pub is_denied: bool,
+}
+
+/// The content of the catalog that a restore takes.
+#[derive(Debug, Default, Serialize)]
+pub struct RestorePlan {
+    /// The catalog.
+    pub catalog: Catalog,
+    /// The number of topics.
+    pub topics: i32,
+    /// The number of their partitions.
+    pub partitions: i32,
+    /// The topics without records in the store.
+    pub empty_topics: Vec<String>,
+}
+
+/// The result of a verification.
+#[derive(Debug, Default, Serialize)]
+pub struct Verification {
+    /// The number of checked partitions.
+    pub partitions: usize,
+    /// The number of their objects.
+    pub objects: i64,
+    /// The size of the objects.
+    pub bytes: i64,
+    /// Missing and damaged objects.
+    pub faults: Vec<Cause>,
+}
+
+impl Cause {
+    fn new(node: Option<i32>, cause: &TierCause<'_>) -> Self {
+        Self {
+            node,
+            kind: cause.kind.to_string(),
+            topic: Some(cause.topic.to_string()).filter(|topic| !topic.is_empty()),
+            partition: Some(cause.partition).filter(|index| *index >= 0),
+            text: cause.text.to_string(),
+            remedy: cause.remedy.to_string(),
+        }
+    }
+
+    fn no_response(node: i32, error: &Error) -> Self {
+        Self {
+            node: Some(node),
+            kind: "no_response".to_owned(),
+            text: format!("Its state is unknown: {error}."),
+            remedy: "`chronik cluster health` shows whether brokers are missing.".to_owned(),
+            ..Self::default()
+        }
+    }
+}
+
+impl Restore {
+    /// Whether the topics accept writes.
+    #[must_use]
+    pub fn is_done(&self) -> bool {
+        self.state == "done"
+    }
+}
+
+impl Catalog {
+    fn new(catalog: &DescribedCatalog<'_>) -> Self {
+        let (number, time_ms) = (catalog.number, catalog.time_ms);
+        Self { cluster_id: catalog.cluster_id.to_string(), number, time_ms }
+    }
+}
+
+impl Topic {
+    fn new(name: String, mode: String, mut partitions: Vec<Partition>, count: usize) -> Self {
+        // During a change of the leader, two brokers can describe a partition.
+        partitions.sort_by_key(|one| (one.index, std::cmp::Reverse((one.tier_end, one.log_end))));
+        partitions.dedup_by_key(|one| one.index);
+        let sum = |bytes: fn(&Partition) -> i64| {
+            let total = partitions.iter().map(bytes).fold(0, i64::saturating_add);
+            (partitions.len() >= count.max(1)).then_some(total)
+        };
+        let usage = Usage {
+            mode,
+            local_bytes: sum(|one| one.local_bytes),
+            remote_bytes: sum(|one| one.remote_bytes),
+            pending_bytes: sum(|one| one.pending_bytes),
+        };
+        let listed = partitions.last().and_then(|last| usize::try_from(last.index).ok());
+        let partition_count = count.max(listed.map_or(0, |index| index + 1));
+        Self { name, usage, partition_count, partitions }
+    }
+}
+
+impl Status {
+    /// The view of one broker.
+    fn new(node: i32, response: &DescribeTierResponse<'_>) -> Self {
+        let topics = response.topics.iter().map(|topic| {
+            let partitions = topic.partitions.iter().map(|one| Partition {
+                index: one.index,
+                leader: node,
+                log_start: one.log_start,
+                tier_end: one.tier_end,
+                local_start: one.local_start,
+                log_end: one.log_end,
+                local_bytes: one.local_bytes,
+                remote_bytes: one.remote_bytes,
+                pending_bytes: one.pending_bytes,
+                pending_ms: one.pending_ms,
+            });
+            Topic::new(topic.name.to_string(), topic.mode.to_string(), partitions.collect(), 0)
+        });
+        Self {
+            url: Some(response.url.to_string()).filter(|url| !url.is_empty()),
+            backup: response.is_backup_enabled,
+            newest_catalog_ms: Some(response.newest_catalog_ms).filter(|time| *time >= 0),
+            restore: response.restore.as_ref().map(|restore| Restore {
+                state: restore.state.to_string(),
+                catalog: Catalog::new(&restore.catalog),
+                takes_over: restore.takes_over,
+                partitions_left: restore.partitions_left,
+                bytes_left: restore.bytes_left,
+            }),
+            causes: response.causes.iter().map(|cause| Cause::new(Some(node), cause)).collect(),
+            topics: topics.collect(),
+        }
+    }
+
+    /// Merges the views of brokers. `count` is the number of partitions of a topic, or 0 if it is unknown.
+    fn merge(views: Vec<Self>, causes: Vec<Cause>, count: impl Fn(&str) -> usize) -> Self {
+        // A restore is done when all brokers know it.
+        let restores = views.iter().map(|view| view.restore.as_ref());
+        let restore = restores.min_by_key(|one| one.map(Restore::is_done)).flatten().cloned();
+        let mut all = Self { restore, causes, ..Self::default() };
+        let mut topics = BTreeMap::new();
+        for view in views {
+            all.url = all.url.or(view.url);
+            all.backup |= view.backup;
+            all.newest_catalog_ms = all.newest_catalog_ms.max(view.newest_catalog_ms);
+            all.causes.extend(view.causes);
+            for Topic { name, usage, partitions, .. } in view.topics {
+                topics.entry(name).or_insert((usage.mode, Vec::new())).1.extend(partitions);
+            }
+        }
+        all.causes.sort_by(|a, b| a.kind.cmp(&b.kind));
+        for (name, (mode, partitions)) in topics {
+            let count = count(&name);
+            all.topics.push(Topic::new(name, mode, partitions, count));
+        }
+        all
+    }
+}
+
+/// Asks all brokers about these topics, or about all topics.
+///
+/// # Errors
+/// [`ErrorCode::UnsupportedVersion`] if the cluster has no tiered storage; otherwise only if no broker responds.
+pub async fn status(client: &Client, topics: Option<&[&str]>) -> Result<Status> {
+    require_support(&client.any().await?).await?;
+    let metadata = client.metadata(topics.map_or(Topics::All, Topics::Named)).await?;
+    let request = &DescribeTierRequest {
+        topics: topics.map(|names| names.iter().map(|name| (*name).into()).collect()),
+        ..Default::default()
+    };
+    let ask = |node| async move {
+        let read = |response: &DescribeTierResponse<'_>| Status::new(node, response);
+        describe(&client.broker(node).await?, request, Duration::ZERO, read).await
+    };
+    let calls: Vec<_> = metadata.brokers.iter().map(|broker| ask(broker.id)).collect();
+    let (mut views, mut causes, mut failure) = (Vec::new(), Vec::new(), None);
+    for (broker, result) in metadata.brokers.iter().zip(join_all(calls).await) {
+        match result {
+            Ok(view) => views.push(view),
+            Err(error) => {
+                causes.push(Cause::no_response(broker.id, &error));
+                failure = Some(error);
+            }
+        }
+    }
+    if let Some(error) = failure.filter(|_| views.is_empty()) {
+        return Err(error);
+    }
+    let count = |name: &str| metadata.topic(name).map_or(0, |topic| topic.partitions.len());
+    Ok(Status::merge(views, causes, count))
+}
+
+/// `None` for a topic without a tier, in a cluster without tiered storage, and without the right to describe the cluster.
+pub async fn usage(client: &Client, topic: &str) -> Option<Usage> {
+    Some(status(client, Some(&[topic])).await.ok()?.topics.pop()?.usage)
+}
+
+/// The catalogs of one cluster, or the newest one of each cluster; the oldest first.
+///
+/// # Errors
+/// As [`status`].
+pub async fn catalogs(client: &Client, cluster_id: Option<&str>) -> Result<Vec<Catalog>> {
+    let request = DescribeTierRequest {
+        topics: Some(Vec::new()),
+        catalogs_of: Some(cluster_id.unwrap_or_default().into()),
+        ..Default::default()
+    };
+    let read =
+        |response: &DescribeTierResponse<'_>| response.catalogs.iter().map(Catalog::new).collect();
+    let mut catalogs: Vec<_> = describe(&client.any().await?, &request, WAIT, read).await?;
+    catalogs.sort_by_key(|catalog| (catalog.time_ms, catalog.number));
+    Ok(catalogs)
+}
+
+/// Lets a broker write, read, list and delete a small object.
+///
+/// # Errors
+/// As [`status`].
+pub async fn probe(client: &Client, broker: i32) -> Result<Probe> {
+    let request =
+        DescribeTierRequest { topics: Some(Vec::new()), probes: true, ..Default::default() };
+    let read = |response: &DescribeTierResponse<'_>| {
+        let failures = response.probes.iter().filter_map(|one| {
+            let (operation, error) = (one.operation.to_string(), one.error.as_ref()?.to_string());
+            Some(ProbeFailure { operation, error, is_denied: one.is_denied })
+        });
+        Probe { url: response.url.to_string(), failures: failures.collect() }
+    };
+    describe(&client.broker(broker).await?, &request, WAIT, read).await
+}
+
+/// Checks the objects of these topics: their trailers, and with `is_deep` all their bytes. `progress` receives the
+/// numbers of checked and of all partitions.
+///
+/// # Errors
+/// As [`status`].
+pub async fn verify(
+    client: &Client,
+    topics: &[Topic],
+    is_deep: bool,
+    progress: impl Fn(usize, usize),
+) -> Result<Verification> {
+    let total = topics.iter().map(|topic| topic.partition_count).sum();
+    let mut result = Verification::default();
+    for topic in topics {
+        for partition in (0..).take(topic.partition_count) {
+            let mut from = 0;
+            while from >= 0 {
+                progress(result.partitions, total);
+                let request = AlterTierRequest {
+                    action: AlterTierRequest::VERIFY,
+                    topic: topic.name.as_str().into(),
+                    partition,
+                    from,
+                    is_deep,
+                    ..Default::default()
+                };
+                let read = |response: &AlterTierResponse<'_>| {
+                    result.objects = result.objects.saturating_add(response.objects);
+                    result.bytes = result.bytes.saturating_add(response.bytes);
+                    result.faults.extend(response.faults.iter().map(|one| Cause::new(None, one)));
+                    response.next
+                };
+                from = alter(client, &request, read).await?;
+            }
+            result.partitions += 1;
+        }
+    }
+    Ok(result)
+}
+
+/// Begins to fill an empty cluster from the newest catalog of another one, or from its newest one up to a time.
+///
+/// # Errors
+/// As [`status`].
+pub async fn restore(
+    client: &Client,
+    cluster_id: &str,
+    at: Option<Timestamp>,
+    takes_over: bool,
+    validate_only: bool,
+) -> Result<RestorePlan> {
+    let request = AlterTierRequest {
+        action: AlterTierRequest::RESTORE,
+        validate_only,
+        cluster_id: cluster_id.into(),
+        // A negative time would select the newest catalog.
+        at_ms: at.map_or(-1, |time| time.0.max(0)),
+        takes_over,
+        ..Default::default()
+    };
+    let read = |response: &AlterTierResponse<'_>| RestorePlan {
+        catalog: response.catalog.as_ref().map(Catalog::new).unwrap_or_default(),
+        topics: response.topics,
+        partitions: response.partitions,
+        empty_topics: response.empty_topics.iter().map(ToString::to_string).collect(),
+    };
+    alter(client, &request, read).await
+}
+
+/// Makes the cluster the owner of all objects under its ID.
+///
+/// # Errors
+/// As [`status`].
+pub async fn claim(client: &Client) -> Result<()> {
+    let request = AlterTierRequest { action: AlterTierRequest::CLAIM, ..Default::default() };
+    alter(client, &request, |_| ()).await
+}
+
+async fn describe<T>(
+    broker: &Connection,
+    request: &DescribeTierRequest<'_>,
+    wait: Duration,
+    read: impl FnOnce(&DescribeTierResponse<'_>) -> T,
+) -> Result<T> {
+    require_support(broker).await?;
+    let reply = broker.call_up_to(i16::MAX, request, wait).await?;
+    let response = reply.decode()?;
+    Rejection::check(response.error_code, response.error_message.as_deref())
+        .map_err(|rejection| rejection.about(ABOUT))?;
+    Ok(read(&response))
+}
+
+async fn alter<T>(
+    client: &Client,
+    request: &AlterTierRequest<'_>,
+    read: impl FnOnce(&AlterTierResponse<'_>) -> T,
+) -> Result<T> {
+    let broker = client.any().await?;
+    require_support(&broker).await?;
+    let reply = broker.call_up_to(i16::MAX, request, WAIT).await?;
+    let response = reply.decode()?;
+    Rejection::check(response.error_code, response.error_message.as_deref())
+        .map_err(|rejection| rejection.about(ABOUT))?;
+    Ok(read(&response))
+}
+
+/// Other brokers close the connection when they receive one of these requests.
+async fn require_support(broker: &Connection) -> Result<()> {
+    let message = match versions::chronik_levels(broker).await? {
+        Some((_, versions::TIER_LEVEL..)) => return Ok(()),
+        Some(_) => "this node is older than Chronik 0.9.0; upgrade the cluster first",
+        None => "this is not a Chronik cluster",
+    };
+    let rejection =
+        Rejection { code: ErrorCode::UnsupportedVersion, message: Some(message.to_owned()) };
+    Err(rejection.about(format!("{ABOUT} of {}", broker.address())))
+}
+
+#[cfg(test)]
+mod tests {
+    use chronik_protocol::messages::{
+        DescribedRestore, DescribedTierPartition, DescribedTierTopic,
+    };
+
+    use super::*;
+
+    /// The view of a broker that leads partitions with these indexes and tier ends.
+    fn view(node: i32, state: &str, partitions: &[(i32, i64)]) -> Status {
+        let partitions = partitions.iter().map(|&(index, tier_end)| DescribedTierPartition {
+            index,
+            tier_end,
+            remote_bytes: tier_end,
+            ..Default::default()
+        });
+        let response = DescribeTierResponse {
+            restore: Some(DescribedRestore { state: state.into(), ..Default::default() }),
+            topics: vec![DescribedTierTopic {
+                name: "orders".into(),
+                mode: "tiered".into(),
+                partitions: partitions.collect(),
+            }],
+            ..Default::default()
+        };
+        Status::new(node, &response)
+    }
+
+    #[test]
+    fn totals_count_each_partition_once_and_are_unknown_without_a_leader() {
+        let merged = |count| {
+            let views = vec![view(1, "done", &[(1, 5)]), view(2, "loading", &[(0, 10), (1, 7)])];
+            Status::merge(views, Vec::new(), |_| count)
+        };
+        let remote = |count| merged(count).topics.pop().unwrap().usage.remote_bytes;
+        assert_eq!([0, 2, 3].map(remote), [Some(17), Some(17), None]);
+        assert!(!merged(2).restore.unwrap().is_done());
+    }
+}

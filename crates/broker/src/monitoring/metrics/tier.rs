@@ -1,0 +1,92 @@
+//! Tiered storage on this broker, read at each scrape. Without a store there are no series.
+
+use std::fmt;
+use std::iter::once;
+use std::sync::Weak;
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, NoLabelSet};
+use prometheus_client::metrics::MetricType;
+
+use crate::Broker;
+use crate::monitoring::metrics::series::{Label, counters};
+use crate::tier::store::Operation;
+use crate::tier::{catalogs, report};
+
+/// Holds a weak reference, because the registry can outlive the broker.
+pub(super) struct TierMetrics(pub Weak<Broker>);
+
+impl fmt::Debug for TierMetrics {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("TierMetrics")
+    }
+}
+
+impl Collector for TierMetrics {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let Some(broker) = self.0.upgrade() else { return Ok(()) };
+        let (image, series) = (
+            broker.committed.borrow().image.clone(),
+            usize::from(broker.options.tier.store.is_some()),
+        );
+        let (totals, store, now) =
+            (report::totals(&broker), &broker.tier.store, broker.env.clock.wall().0);
+        let age = catalogs::newest(&broker, &image)
+            .map(|newest| now.saturating_sub(newest.time_ms).max(0) as f64 / 1000.0);
+        for (name, help, value) in [
+            (
+                "tier_remote_bytes",
+                "Bytes in the object store of the partitions of this leader",
+                Some(totals.remote_bytes as f64),
+            ),
+            (
+                "tier_pending_bytes",
+                "Bytes of this leader that are not uploaded",
+                Some(totals.pending_bytes as f64),
+            ),
+            (
+                "tier_pending_seconds",
+                "Longest wait of a record of this leader for its upload",
+                Some(totals.pending_time.as_secs_f64()),
+            ),
+            (
+                "tier_catalog_age_seconds",
+                "Age of the newest catalog that this node has seen in the object store",
+                age,
+            ),
+            (
+                "tier_cache_bytes",
+                "Memory of downloaded records",
+                Some(broker.tier.cache.bytes() as f64),
+            ),
+        ] {
+            let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+            value.iter().take(series).try_for_each(|value| family.encode_gauge(value))?;
+        }
+        let requests = Operation::ALL.into_iter().filter(|_| series > 0).flat_map(|operation| {
+            let requests = store.requests(operation);
+            [("ok", requests.succeeded), ("error", requests.failed)].map(|(result, count)| {
+                ([("type", Label::Text(operation.name())), ("result", Label::Text(result))], count)
+            })
+        });
+        counters(&mut encoder, ("tier_requests", "Requests to the object store"), requests)?;
+        for (name, help, operation) in [
+            (
+                "tier_uploaded_bytes",
+                "Bytes that this node has written to the object store",
+                Operation::Put,
+            ),
+            (
+                "tier_downloaded_bytes",
+                "Bytes that this node has read from the object store",
+                Operation::Get,
+            ),
+        ] {
+            let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
+            let mut bytes = once(store.requests(operation).bytes).take(series);
+            bytes
+                .try_for_each(|bytes| family.encode_counter::<NoLabelSet, _, u64>(&bytes, None))?;
+        }
+        Ok(())
+    }
+}

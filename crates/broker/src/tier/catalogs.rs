@@ -1,0 +1,229 @@
+//! Catalogs: each broker lists them to know that its cluster owns its ID in the store, and one broker writes them.
+//!
+//! **Invariant:** a broker uploads and deletes only while its last listing has a catalog of its image, which it could
+//! read, and none of another cluster.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use chronik_config_keys::{ConfigMap, TopicConfig};
+use chronik_controller::{ApiError, TierChange};
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::TierCatalog;
+use chronik_tier::catalog::{Catalog, foreign, is_own, next_number};
+use chronik_tier::{Cause, CauseKind, names};
+use chronik_types::{ErrorCode, Monotonic, Uuid};
+
+use super::store::Operation;
+use crate::Broker;
+
+/// The time for the image of this broker to learn of a listed catalog, and for a committed one to appear in the store.
+const GRACE: Duration = Duration::from_secs(5);
+/// The maximum interval of listings while something is wrong, in ticks.
+const RETRY_TICKS_MAX: u32 = 10;
+
+/// The catalogs under the ID of this cluster.
+#[derive(Default)]
+pub(super) struct Listing {
+    /// Those of other clusters remain, because a listing can omit objects.
+    pub catalogs: Vec<TierCatalog>,
+    has_read: bool,
+    /// The time of the first of the latest listings that had no own catalog.
+    without_own_since: Option<Monotonic>,
+}
+
+/// The catalogs of a cluster, in order.
+pub(crate) async fn list(broker: &Broker, cluster: Uuid) -> Result<Vec<TierCatalog>, Cause> {
+    let (store, folder) = (&broker.tier.store, names::catalogs(cluster));
+    let (mut catalogs, mut token) = (Vec::new(), None);
+    loop {
+        let page = store
+            .list(&folder, token.as_deref())
+            .await
+            .map_err(|error| store.cause(Operation::List, &error))?;
+        catalogs.extend(page.names.iter().filter_map(|name| names::parse_catalog(cluster, name)));
+        token = page.next;
+        if token.is_none() {
+            return Ok(catalogs);
+        }
+    }
+}
+
+/// The content of a catalog, and its bytes.
+pub(super) async fn read(
+    broker: &Broker,
+    cluster: Uuid,
+    catalog: &TierCatalog,
+) -> Result<(Catalog, Bytes), Cause> {
+    let check = |bytes: Bytes| Catalog::read(&bytes).map(|content| (content, bytes));
+    broker.tier.store.get_checked(&names::catalog(cluster, catalog), None, check).await
+}
+
+/// The newest catalog of this cluster that the store is known to have.
+pub(crate) fn newest(broker: &Broker, image: &MetadataImage) -> Option<TierCatalog> {
+    broker.tier.listing.lock().catalogs.iter().rfind(|catalog| is_own(image, catalog)).copied()
+}
+
+/// Whether this broker may upload and delete.
+pub(super) fn is_owner(broker: &Broker, image: &MetadataImage) -> bool {
+    let listing = broker.tier.listing.lock();
+    listing.has_read
+        && listing.without_own_since.is_none()
+        && foreign(image, &listing.catalogs).is_none()
+}
+
+/// The reason why it may not, unless that is a failed request.
+pub(super) fn obstacle(broker: &Broker, image: &MetadataImage) -> Option<Cause> {
+    let (listing, url, id) =
+        (broker.tier.listing.lock(), &broker.options.tier.url, broker.cluster_id);
+    if let Some(TierCatalog { number, .. }) = foreign(image, &listing.catalogs) {
+        return Some(CauseKind::ForeignCatalog.because(format!(
+            "Another cluster with the ID {id} has written the catalog {number} to {url}. Uploads, local retention and \
+             deletions are stopped."
+        )));
+    }
+    let since = listing.without_own_since.filter(|_| image.catalogs().next().is_some())?;
+    (broker.env.clock.monotonic().since(since) >= GRACE).then(|| {
+        CauseKind::NoCatalog.because(format!(
+            "{url} has no catalog of this cluster. Uploads and local retention are stopped."
+        ))
+    })
+}
+
+pub(super) async fn refresh(broker: &Broker) -> Result<(), Cause> {
+    let (store, mut committed) = (&broker.tier.store, broker.committed.clone());
+    let mut listed = list(broker, broker.cluster_id).await?;
+    let _ = tokio::time::timeout(
+        GRACE,
+        committed.wait_for(|now| foreign(&now.image, &listed).is_none()),
+    )
+    .await
+    .map(drop);
+    let image = committed.borrow().image.clone();
+    let own = listed.iter().rfind(|catalog| is_own(&image, catalog)).copied();
+    let must_read = {
+        let mut listing = broker.tier.listing.lock();
+        listed.extend(foreign(&image, &listing.catalogs));
+        listed.sort_unstable();
+        listed.dedup();
+        listing.catalogs = listed;
+        let since = listing.without_own_since.unwrap_or(broker.env.clock.monotonic());
+        listing.without_own_since = own.is_none().then_some(since);
+        !listing.has_read || store.failure().is_some()
+    };
+    if let Some(own) = own.filter(|_| must_read) {
+        let read = store.get(&names::catalog(broker.cluster_id, &own), Some(0..8)).await;
+        read.map_err(|error| store.cause(Operation::Get, &error))?;
+        broker.tier.listing.lock().has_read = true;
+    }
+    Ok(())
+}
+
+pub(super) async fn run(broker: &Arc<Broker>) {
+    let (interval, tick) = (broker.options.tier.catalog_interval, super::tick(broker));
+    let (mut listed_at, mut failures, mut unstored, mut is_outdated) =
+        (None::<Monotonic>, 0, None, false);
+    while broker.options.tier.store.is_some() {
+        let (image, now) = (broker.committed.borrow().image.clone(), broker.env.clock.monotonic());
+        let age = newest(broker, &image).map(|newest| {
+            Duration::from_millis(broker.env.clock.wall().0.abs_diff(newest.time_ms))
+        });
+        is_outdated |= image.running_restore().is_some();
+        let writes = broker.is_manager(&image)
+            && image.running_restore().is_none()
+            && (is_outdated || age.is_none_or(|age| age >= interval));
+        let is_sound = is_owner(broker, &image) && broker.tier.store.failure().is_none();
+        // A catalog that another broker has committed is in the store soon.
+        let is_behind =
+            image.catalogs().next_back().is_some_and(|last| Some(*last) != newest(broker, &image));
+        if writes || !is_sound || is_behind || listed_at.is_none_or(|at| now.since(at) >= interval)
+        {
+            listed_at = Some(now);
+            let mut result = refresh(broker).await;
+            if writes && result.is_ok() && may_write(broker) {
+                result = write(broker, &mut unstored).await;
+                is_outdated &= result.is_err();
+            }
+            let image = broker.committed.borrow().image.clone();
+            let is_current = image.catalogs().next_back().copied() == newest(broker, &image);
+            let is_sound = result.is_ok()
+                && is_current
+                && is_owner(broker, &image)
+                && broker.tier.store.failure().is_none();
+            failures = if is_sound { 0 } else { (failures + 1).min(RETRY_TICKS_MAX) };
+        }
+        tokio::time::sleep(tick * failures.max(1)).await;
+    }
+}
+
+/// A store without a catalog of this cluster is another one than before, unless the cluster has no objects.
+fn may_write(broker: &Broker) -> bool {
+    let (image, listing) = (broker.committed.borrow().image.clone(), broker.tier.listing.lock());
+    foreign(&image, &listing.catalogs).is_none()
+        && (listing.without_own_since.is_none()
+            || image.pointers().all(|pointer| pointer.newest.is_none()))
+}
+
+/// Commits and stores a catalog. One that is `unstored` is stored instead, so that the image does not grow meanwhile.
+async fn write(
+    broker: &Broker,
+    unstored: &mut Option<(TierCatalog, Vec<Bytes>)>,
+) -> Result<(), Cause> {
+    let image = broker.committed.borrow().image.clone();
+    let (catalog, chunks) = match unstored
+        .take()
+        .filter(|(catalog, _)| image.catalogs().next_back() == Some(catalog))
+    {
+        Some(earlier) => earlier,
+        None => commit(broker, next_number(&image)).await?,
+    };
+    let store = &broker.tier.store;
+    if let Err(error) =
+        store.put(&names::catalog(broker.cluster_id, &catalog), chunks.clone()).await
+    {
+        *unstored = Some((catalog, chunks));
+        return Err(store.cause(Operation::Put, &error));
+    }
+    refresh(broker).await
+}
+
+async fn commit(broker: &Broker, number: u64) -> Result<(TierCatalog, Vec<Bytes>), Cause> {
+    let catalog =
+        TierCatalog { number, time_ms: broker.env.clock.wall().0, random: broker.env.rng.u64() };
+    let sent = super::send(broker, TierChange::Catalog(catalog)).await;
+    let image = broker.committed.borrow().image.clone();
+    // The catalog of a running restore would lack topics.
+    if sent.is_err() || !is_own(&image, &catalog) || image.running_restore().is_some() {
+        return Err(CauseKind::StoreFailed.because("The controller has not confirmed the catalog."));
+    }
+    let defaults = broker.options.controller().with_layers(&image, &ConfigMap::new(), |layers| {
+        TopicConfig::describe(layers)
+            .filter_map(|one| Some((one.key.name.to_owned(), one.value?)))
+            .collect()
+    });
+    Ok((catalog, chronik_env::background(move || Catalog { defaults, image }.write()).await))
+}
+
+/// Overrules the catalogs that the store has now, and writes one that stops their cluster. `send` commits a change.
+pub(crate) async fn claim<F>(
+    broker: &Broker,
+    send: impl FnOnce(TierChange) -> F,
+) -> Result<(), ApiError>
+where
+    F: Future<Output = Result<(), ApiError>>,
+{
+    let failed = |cause: Cause| ApiError::new(ErrorCode::KafkaStorageError, cause.text);
+    let listed = list(broker, broker.cluster_id).await.map_err(failed)?;
+    let last = listed
+        .iter()
+        .chain(&broker.tier.listing.lock().catalogs)
+        .map(|catalog| catalog.number)
+        .max();
+    send(TierChange::Claim(last.unwrap_or(0))).await?;
+    // The claim also lets the usual writer continue, which can take the same number first.
+    match write(broker, &mut None).await {
+        Ok(()) => Ok(()),
+        Err(_) => write(broker, &mut None).await.map_err(failed),
+    }
+}

@@ -1,0 +1,144 @@
+//! The collector: deletes the catalogs before the base, and the objects that the base proves to be garbage.
+//!
+//! **Invariant:** the result depends only on the base. A listing that is incomplete, or a read that fails, leaves objects
+//! for the next run.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use chronik_controller::TierChange;
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::TierCatalog;
+use chronik_tier::catalog::{due_base, is_decided, is_own};
+use chronik_tier::names::{self, ObjectName};
+use chronik_tier::{Cause, CauseKind, Objects};
+use chronik_types::{TopicPartition, Uuid};
+use futures_util::future::try_join_all;
+
+use super::catalogs;
+use super::store::Operation;
+use crate::{Broker, mutations};
+
+const DELETIONS_AT_ONCE: usize = 16;
+
+pub(super) async fn run(broker: &Arc<Broker>) {
+    let options = &broker.options.tier;
+    loop {
+        tokio::time::sleep(options.catalog_interval.max(super::tick(broker))).await;
+        let image = broker.committed.borrow().image.clone();
+        let listed = broker.tier.listing.lock().catalogs.clone();
+        let base = due_base(&image, &listed, broker.env.clock.wall().0, options.delete_delay);
+        if let Some(base) = base.filter(|_| broker.is_manager(&image))
+            && let Err(cause) = collect(broker, base).await
+        {
+            tracing::warn!("old objects are not deleted: {}", cause.text);
+        }
+        broker.tier.objects.check_damaged().await;
+    }
+}
+
+async fn collect(broker: &Broker, base: TierCatalog) -> Result<(), Cause> {
+    let own = broker.cluster_id;
+    let (content, _) = catalogs::read(broker, own, &base).await?;
+    catalogs::refresh(broker).await?;
+    let listed = broker.tier.listing.lock().catalogs.clone();
+    delete_catalogs(broker, own, &listed, base.number).await?;
+    delete_objects(broker, own, &content.image, |name| {
+        is_decided(&content.image, base.number, name)
+    })
+    .await?;
+    // No catalog is written during a restore, so this base has all its topics.
+    for taken in content.image.tier_state().restore.iter().flat_map(|restore| &restore.taken_over) {
+        let cluster = taken.cluster_id.into();
+        let listed = catalogs::list(broker, cluster).await?;
+        if listed.last().is_some_and(|last| last.number == taken.catalog) {
+            delete_catalogs(broker, cluster, &listed, taken.catalog).await?;
+            // No pointer of this cluster can add an object with another ID.
+            delete_objects(broker, cluster, &content.image, |_| true).await?;
+        }
+    }
+    if is_own(&broker.committed.borrow().image.clone(), &base) {
+        // After a failure, the next run repeats this one.
+        let _ = super::send(broker, TierChange::Forget(base.number)).await;
+    }
+    Ok(())
+}
+
+async fn delete_catalogs(
+    broker: &Broker,
+    cluster: Uuid,
+    listed: &[TierCatalog],
+    before: u64,
+) -> Result<(), Cause> {
+    let old = listed.iter().filter(|catalog| catalog.number < before);
+    delete(broker, &old.map(|catalog| names::catalog(cluster, catalog)).collect::<Vec<_>>()).await
+}
+
+async fn delete(broker: &Broker, names: &[String]) -> Result<(), Cause> {
+    let store = &broker.tier.store;
+    for part in names.chunks(DELETIONS_AT_ONCE) {
+        let image = broker.committed.borrow().image.clone();
+        if !catalogs::is_owner(broker, &image) {
+            return Err(CauseKind::ForeignCatalog
+                .because("The catalogs in the store are not those of this cluster."));
+        }
+        let deletions: Vec<_> = part.iter().map(|name| store.delete(name)).collect();
+        try_join_all(deletions).await.map_err(|error| store.cause(Operation::Delete, &error))?;
+    }
+    Ok(())
+}
+
+async fn delete_objects(
+    broker: &Broker,
+    cluster: Uuid,
+    base: &MetadataImage,
+    is_decided: impl Fn(&ObjectName) -> bool,
+) -> Result<(), Cause> {
+    let (store, folder, mut token) = (&broker.tier.store, names::data(cluster), None);
+    // The objects of a partition follow each other in the listing.
+    let mut current: Option<(TopicPartition, Option<BTreeSet<ObjectName>>)> = None;
+    loop {
+        let page = store
+            .list(&folder, token.as_deref())
+            .await
+            .map_err(|error| store.cause(Operation::List, &error))?;
+        let mut garbage = Vec::new();
+        for whole in page.names {
+            let Some(name) = ObjectName::parse(cluster, &whole).filter(|name| is_decided(name))
+            else {
+                continue;
+            };
+            if current.as_ref().is_none_or(|(tp, _)| *tp != name.tp) {
+                let found = reached(broker, base, name.tp).await.ok();
+                current = Some((
+                    name.tp,
+                    found.or(mutations::collect_after_read_error().then(BTreeSet::new)),
+                ));
+            }
+            if matches!(&current, Some((_, Some(reached))) if !reached.contains(&name)) {
+                garbage.push(whole);
+            }
+        }
+        delete(broker, &garbage).await?;
+        token = page.next;
+        if token.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+/// The objects of a partition in the base.
+async fn reached(
+    broker: &Broker,
+    base: &MetadataImage,
+    tp: TopicPartition,
+) -> Result<BTreeSet<ObjectName>, Cause> {
+    let mut names = BTreeSet::new();
+    if let Some(pointer) = base.pointer(tp) {
+        let mut objects = Objects::new(pointer, pointer.log_start);
+        while let Some(object) = broker.tier.objects.next(tp, &mut objects, |_| true).await? {
+            names.insert(ObjectName::of(tp, &object));
+        }
+    }
+    Ok(names)
+}

@@ -1,0 +1,95 @@
+//! The state of tiered storage on this broker, for commands, problems and metrics.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::TierKind;
+use chronik_tier::{Cause, CauseKind};
+use chronik_types::{Offset, TopicPartition};
+
+use super::catalogs;
+use super::leader::LeaderTier;
+use crate::Broker;
+use crate::partition::Partition;
+
+/// The time for which a gap is reported. The event log keeps it for longer.
+const GAP_TIME: Duration = Duration::from_secs(86_400);
+/// Limit of the causes for single partitions.
+const CAUSES_MAX: usize = 1_000;
+
+/// The sizes of one partition, or their sums.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Sizes {
+    pub remote_bytes: u64,
+    pub pending_bytes: u64,
+    /// The longest wait of a record for its upload.
+    pub pending_time: Duration,
+}
+
+fn all_led(broker: &Broker) -> Vec<Arc<LeaderTier>> {
+    broker.tier.led.lock().values().filter(|led| !led.partition.has_ended()).cloned().collect()
+}
+
+pub(crate) fn sizes(broker: &Broker, partition: &Partition) -> Sizes {
+    let (tier, log) = (partition.settings().tier, &partition.log);
+    let pointer = partition.pointer_for(tier.kind);
+    let pending_bytes =
+        if tier.uploads { log.bytes_between(Offset(pointer.end), log.end()) } else { 0 };
+    let led = broker.tier.led.lock().get(&partition.tp).cloned();
+    let since = led.and_then(|led| led.state.lock().waiting_since).filter(|_| pending_bytes > 0);
+    let pending_time =
+        since.map(|since| broker.env.clock.monotonic().since(since)).unwrap_or_default();
+    Sizes { remote_bytes: pointer.bytes, pending_bytes, pending_time }
+}
+
+/// The sums over the partitions that this broker leads.
+pub(crate) fn totals(broker: &Broker) -> Sizes {
+    all_led(broker).iter().map(|led| sizes(broker, &led.partition)).fold(
+        Sizes::default(),
+        |sum, one| Sizes {
+            remote_bytes: sum.remote_bytes.saturating_add(one.remote_bytes),
+            pending_bytes: sum.pending_bytes.saturating_add(one.pending_bytes),
+            pending_time: sum.pending_time.max(one.pending_time),
+        },
+    )
+}
+
+/// The faults of this broker, each with its partition if it has one.
+pub(crate) fn causes(
+    broker: &Broker,
+    image: &MetadataImage,
+) -> Vec<(Option<TopicPartition>, Cause)> {
+    let (tier, now, led) = (&broker.tier, broker.env.clock.monotonic(), all_led(broker));
+    let is_needed = led.iter().any(|led| led.partition.settings().tier.kind != TierKind::Off);
+    let failure = match broker.options.tier.store {
+        None => is_needed.then(|| {
+            CauseKind::NoStore
+                .because("This node leads tiered partitions, but has no remote.log.storage.url.")
+        }),
+        Some(_) => tier.store.failure(),
+    };
+    let restore = tier.restore_failure.lock().clone().filter(|_| image.running_restore().is_some());
+    let own = [failure, catalogs::obstacle(broker, image), restore].into_iter().flatten();
+    let mut partitions = tier.objects.damaged(image);
+    let wait_max = broker.options.tier.upload_interval * 2 + Duration::from_secs(60);
+    for led in led {
+        let (partition, known) = (&led.partition, led.state.lock().cause.clone());
+        partitions.extend(
+            known
+                .filter(|(_, at)| now.since(*at) < GAP_TIME)
+                .map(|(cause, _)| (partition.tp, cause)),
+        );
+        let Sizes { pending_bytes, pending_time, .. } = sizes(broker, partition);
+        if pending_time > wait_max {
+            let text = format!(
+                "{pending_bytes} bytes have waited up to {} s for their upload.",
+                pending_time.as_secs()
+            );
+            partitions.push((partition.tp, CauseKind::Behind.because(text)));
+        }
+    }
+    partitions.sort_by_key(|(_, cause)| cause.kind);
+    let partitions = partitions.into_iter().take(CAUSES_MAX).map(|(tp, cause)| (Some(tp), cause));
+    own.map(|cause| (None, cause)).chain(partitions).collect()
+}

@@ -1,0 +1,237 @@
+//! Uploads: the decided and durable records after the tier end become objects, and then one pointer adds them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use chronik_log::ReadLimit;
+use chronik_metadata::record::{TierKind, TierObject, TierPointer};
+use chronik_protocol::batch::placeholder;
+use chronik_tier::{
+    Aborted, CauseKind, ObjectBuilder, Trailer, earlier_after, has_gap, must_copy_again, names,
+    with_object, with_start,
+};
+use chronik_types::{LeaderEpoch, Offset};
+use tokio::task::JoinSet;
+
+use super::SIZES;
+use super::leader::{LeaderTier, replace};
+use crate::monitoring::event_log::{Event, Severity};
+use crate::partition::Partition;
+use crate::reader::isolation::IsolationLevel;
+use crate::{Broker, mutations};
+
+/// Limit of the objects that one pointer adds to a tier. A backup is consistent only as a whole, and has none.
+const OBJECTS_PER_POINTER: usize = 16;
+/// The maximum wait for memory, so that a store that hangs does not delay retention for long.
+const MEMORY_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// An upload that is due.
+struct Plan {
+    /// The pointer that the new objects extend.
+    base: TierPointer,
+    /// The end of the records that can be uploaded.
+    end: Offset,
+    /// Whether the last object can be a small one.
+    takes_all: bool,
+}
+
+fn plan(broker: &Broker, partition: &Partition, stable: Offset) -> Option<Plan> {
+    let tier = partition.settings().tier;
+    if !tier.uploads || !partition.is_high_watermark_current() {
+        return None;
+    }
+    let (old, log) = (partition.pointer_for(tier.kind), &partition.log);
+    let end = if mutations::upload_above_last_stable() { log.high_watermark() } else { stable }
+        .min(log.durable_end());
+    let local = partition.local_log(&old);
+    let is_backup = tier.kind == TierKind::Backup;
+    let base = match is_backup {
+        true if must_copy_again(&old, &local, SIZES) => {
+            TierPointer::empty(partition.tp, tier.kind, old.generation, local.start)
+        }
+        true => with_start(&old, local.start),
+        false => old.clone(),
+    };
+    let waited = Duration::from_millis(broker.env.clock.wall().0.abs_diff(old.uploaded_ms));
+    let has_waited = waited >= broker.options.tier.upload_interval
+        && (end.0 > base.end || base.newest != old.newest);
+    let is_full = log.bytes_between(Offset(old.end), end) >= SIZES.object_bytes as u64;
+    let takes_all = has_waited || is_backup || has_gap(&base, &local);
+    (has_waited || is_full || has_gap(&base, &local)).then_some(Plan { base, end, takes_all })
+}
+
+/// Whether an upload can be due. The last stable offset is not read from disk for this.
+pub(super) fn is_due(broker: &Broker, partition: &Partition) -> bool {
+    let offsets = partition.log.offsets();
+    plan(broker, partition, offsets.last_stable.unwrap_or(offsets.high_watermark)).is_some()
+}
+
+pub(super) async fn run(broker: &Arc<Broker>, led: &LeaderTier) -> Result<(), String> {
+    let (partition, log, began) =
+        (&led.partition, &led.partition.log, broker.env.clock.monotonic());
+    let _hold = log.hold_purges();
+    let purged_end = log.position().purged.end;
+    let (stable, _) = IsolationLevel::ReadCommitted
+        .readable_end(broker, log)
+        .await
+        .map_err(|code| code.to_string())?;
+    let Some(Plan { base: mut pointer, end, mut takes_all }) = plan(broker, partition, stable)
+    else {
+        return Ok(());
+    };
+    let (tp, is_backup) = (partition.tp, pointer.kind() == TierKind::Backup);
+    let mut last: Option<(TierObject, Arc<Trailer>)> = None;
+    if let Some(newest) = pointer.newest {
+        match broker.tier.objects.trailer(tp, newest).await {
+            Ok(trailer) => last = Some((newest, trailer)),
+            // The log has all records, so new objects can replace the damaged ones.
+            Err(cause)
+                if cause.kind == CauseKind::DamagedObject && log.start().0 <= pointer.log_start =>
+            {
+                (pointer, takes_all) = (
+                    TierPointer::empty(tp, pointer.kind(), pointer.generation, pointer.log_start),
+                    true,
+                );
+            }
+            Err(cause) => return Err(cause.text),
+        }
+    }
+    let (from, gap) = (Offset(pointer.end), pointer.end..log.start().0);
+    let catalog =
+        broker.committed.borrow().image.catalogs().next_back().map_or(0, |catalog| catalog.number);
+    let (mut puts, mut count) = (JoinSet::new(), 0);
+    while pointer.end < end.0 && (is_backup || count < OBJECTS_PER_POINTER) {
+        let waiting =
+            usize::try_from(log.bytes_between(Offset(pointer.end), end)).unwrap_or(usize::MAX);
+        if waiting < SIZES.object_bytes && !takes_all {
+            break;
+        }
+        let bytes = waiting.saturating_mul(2).clamp(SIZES.block_bytes, SIZES.object_bytes);
+        let memory = Arc::clone(&broker.tier.upload_memory).acquire_many_owned(bytes as u32);
+        let memory = tokio::time::timeout(MEMORY_TIMEOUT, memory)
+            .await
+            .map_err(|_| "no memory for the upload")?;
+        while let Some(put) = puts.try_join_next() {
+            put.map_err(|error: tokio::task::JoinError| error.to_string())??;
+        }
+        let mut builder = ObjectBuilder::new(pointer.end);
+        if count == 0 && !gap.is_empty() {
+            builder.push(placeholders(gap.clone(), LeaderEpoch(pointer.last_epoch.max(0))));
+        }
+        let Some((builder, aborted)) = read(broker, partition, builder, end, bytes).await? else {
+            break;
+        };
+        let random = broker.env.rng.u64();
+        let named = TierObject {
+            cluster_id: broker.cluster_id.into(),
+            generation: pointer.generation + 1,
+            catalog,
+            random,
+            ..Default::default()
+        };
+        let earlier = last
+            .map(|(object, trailer)| earlier_after(&object, &trailer, pointer.log_start, SIZES));
+        let (object, trailer, chunks) = builder.finish(named, aborted, earlier.unwrap_or_default());
+        let store = Arc::clone(&broker.tier.store);
+        puts.spawn(async move {
+            let _memory = memory;
+            store.put_records(&names::object(tp, &object), chunks).await.map_err(|cause| cause.text)
+        });
+        pointer = with_object(&pointer, object, log.epoch_at(Offset(object.end - 1)).0);
+        (last, count) = (Some((object, Arc::new(trailer))), count + 1);
+    }
+    while !mutations::commit_pointer_before_upload()
+        && let Some(put) = puts.join_next().await
+    {
+        put.map_err(|error| error.to_string())??;
+    }
+    // A compaction that began before the hold can have removed tombstones and markers meanwhile.
+    if is_backup && log.position().purged.end > purged_end.max(from) {
+        return Err("the log was compacted during the upload".to_owned());
+    }
+    if count == 0 && pointer.end < end.0 {
+        return Err("no whole batch is below the last stable offset".to_owned());
+    }
+    last.into_iter()
+        .for_each(|(object, trailer)| broker.tier.objects.remember(tp, &object, trailer));
+    // After a part of the records, the rest stays due.
+    let is_complete = pointer.end >= end.0;
+    let uploaded_ms =
+        if is_complete || !takes_all { broker.env.clock.wall().0 } else { pointer.uploaded_ms };
+    replace(broker, partition, TierPointer { uploaded_ms, ..pointer }).await?;
+    if is_complete || count < OBJECTS_PER_POINTER {
+        led.state.lock().waiting_since = Some(began);
+    }
+    // DeleteRecords can have replaced the pointer meanwhile, and its offsets are no gap.
+    if !gap.is_empty()
+        && partition
+            .tier()
+            .is_some_and(|now| now.newest == pointer.newest && now.log_start < gap.end)
+    {
+        report_gap(broker, led, gap);
+    }
+    Ok(())
+}
+
+/// Adds blocks of about `bytes` in total. Also returns the aborted transactions; `None` for an empty object.
+async fn read(
+    broker: &Broker,
+    partition: &Partition,
+    mut builder: ObjectBuilder,
+    end: Offset,
+    bytes: usize,
+) -> Result<Option<(ObjectBuilder, Vec<Aborted>)>, String> {
+    let (log, first) = (&partition.log, Offset(builder.offsets().end));
+    let mut has_transactions = false;
+    while builder.offsets().end < end.0 {
+        let (from, left) =
+            (Offset(builder.offsets().end), bytes.saturating_sub(builder.bytes() as usize));
+        let limit = ReadLimit { max_bytes: SIZES.block_bytes.min(left), end, at_least_one: true };
+        let (fetched, _) =
+            broker.reader.read(log, from, limit).await.map_err(|error| error.to_string())?;
+        if fetched.chunks.is_empty() || (fetched.bytes > left && from > first) {
+            break;
+        }
+        has_transactions |= fetched.has_transactions();
+        let add = move || {
+            builder.push(fetched.chunks.concat().into());
+            builder
+        };
+        builder = broker.reader.run(add).await;
+    }
+    let (log, end) = (Arc::clone(log), Offset(builder.offsets().end));
+    let lookup = move || {
+        if has_transactions { log.aborted_transactions(first, end) } else { Ok(Vec::new()) }
+    };
+    let aborted = broker.reader.run(lookup).await.map_err(|error| error.to_string())?;
+    let aborted = aborted.iter().map(|one| Aborted {
+        producer_id: one.producer_id.0,
+        first: one.first_offset.0,
+        last: one.last_offset.0,
+    });
+    Ok((builder.bytes() > 0).then(|| (builder, aborted.collect())))
+}
+
+fn placeholders(offsets: std::ops::Range<i64>, epoch: LeaderEpoch) -> Bytes {
+    let mut block = BytesMut::new();
+    for first in offsets.clone().step_by(1 << 31) {
+        let delta = i32::try_from(offsets.end - first - 1).unwrap_or(i32::MAX);
+        block.extend_from_slice(&placeholder(Offset(first), delta, epoch));
+    }
+    block.freeze()
+}
+
+fn report_gap(broker: &Broker, led: &LeaderTier, gap: std::ops::Range<i64>) {
+    let Partition { topic, tp, .. } = &*led.partition;
+    let text = format!(
+        "The offsets {} to {} of {topic}-{} were not uploaded, and its leader does not have them.",
+        gap.start,
+        gap.end - 1,
+        tp.partition
+    );
+    tracing::error!("{text}");
+    led.state.lock().cause = Some((CauseKind::Gap.because(&text), broker.env.clock.monotonic()));
+    let event = Event { about: vec![format!("topic/{topic}")], severity: Severity::Bad, text };
+    broker.monitoring.event_log.add(broker.env.clock.wall(), event);
+}

@@ -1,0 +1,179 @@
+//! `chronik tier`: topics in an object store, and the restore of a cluster from it.
+//!
+//! **Invariant:** every text that can come from the store is printed without its control characters.
+
+mod restore;
+mod status;
+
+use std::fmt::Write as _;
+
+use chronik_admin::tier::{self, Cause, Status};
+use chronik_client::{Client, Topics};
+use clap::{Args, Subcommand};
+use clap_complete::ArgValueCandidates;
+
+use crate::{
+    completion,
+    context::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+    progress::ProgressLine,
+    records::highlight::printable,
+    schema::plain,
+    topic::require,
+    units::{bytes, plural},
+};
+
+/// A command for tiered storage and backup.
+#[derive(Debug, Subcommand)]
+pub enum TierCommand {
+    /// Show the local, remote and pending bytes of topics, and each fault; `-f wide` adds the partitions
+    Status(Selection),
+    /// List the catalogs in the store, from which a cluster can be restored
+    Catalogs {
+        /// All catalogs of this cluster [default: the newest one of each cluster]
+        cluster_id: Option<String>,
+    },
+    /// Check that the objects of topics exist and are intact
+    Verify {
+        /// The topics.
+        #[command(flatten)]
+        selection: Selection,
+        /// Download all objects and check their CRCs, not only their trailers
+        #[arg(long)]
+        deep: bool,
+    },
+    /// Fill this empty cluster with the topics, groups, schemas and rights of another one in the store
+    Restore(restore::RestoreArgs),
+    /// Make this cluster the owner of all objects under its ID; it then deletes those that it does not know
+    Claim {
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
+    },
+}
+
+/// The topics of a command.
+#[derive(Args, Debug)]
+pub struct Selection {
+    /// Only these topics
+    #[arg(value_name = "TOPIC", add = ArgValueCandidates::new(completion::topics))]
+    topics: Vec<String>,
+}
+
+impl Selection {
+    /// Fails unless each named topic is in the store.
+    async fn read(&self, client: &Client) -> Result<Status> {
+        let names: Vec<_> = self.topics.iter().map(String::as_str).collect();
+        require(client, &names).await?;
+        let status = tier::status(client, Some(&*names).filter(|names| !names.is_empty())).await?;
+        match names.iter().find(|name| !status.topics.iter().any(|topic| topic.name == **name)) {
+            None => Ok(status),
+            Some(name) => Err(Failure::new(
+                Exit::NotFound,
+                format!("topic {name} is not in the object store"),
+            )
+            .help(format!(
+                "`chronik config set topic/{name} remote.storage.enable=true` tiers it."
+            ))),
+        }
+    }
+}
+
+pub(crate) async fn run(context: &Context, command: &TierCommand) -> Result<()> {
+    let client = &context.client().await?;
+    let result = match command {
+        TierCommand::Status(selection) => status::run(context, client, selection).await,
+        TierCommand::Catalogs { cluster_id } => {
+            status::catalogs(context, client, cluster_id.as_deref()).await
+        }
+        TierCommand::Verify { selection, deep } => verify(context, client, selection, *deep).await,
+        TierCommand::Restore(args) => restore::run(context, client, args).await,
+        TierCommand::Claim { yes } => claim(context, client, *yes).await,
+    };
+    result.map_err(|failure| Failure { message: plain(&failure.message), ..failure })
+}
+
+async fn verify(
+    context: &Context,
+    client: &Client,
+    selection: &Selection,
+    is_deep: bool,
+) -> Result<()> {
+    let status = selection.read(client).await?;
+    require_store(&status)?;
+    let result = {
+        let progress = ProgressLine::counting(context, "Checking", "partitions");
+        let show = |done, total| progress.set(done as u64, total as u64);
+        tier::verify(client, &status.topics, is_deep, show).await?
+    };
+    context.output.object(&result, || {
+        let objects = plural(usize::try_from(result.objects).unwrap_or(0), "object");
+        let (size, partitions) = (bytes(result.bytes), plural(result.partitions, "partition"));
+        let part = if is_deep { "all bytes" } else { "the trailers" };
+        let faults = match result.faults.as_slice() {
+            [] => "No fault.\n".to_owned(),
+            faults => causes(faults, usize::MAX),
+        };
+        format!("Checked {part} of {objects} ({size}) in {partitions}.\n{faults}")
+    })?;
+    match result.faults.len() {
+        0 => Ok(()),
+        faults => Err(Failure::other(format!("the store has {}", plural(faults, "fault")))),
+    }
+}
+
+async fn claim(context: &Context, client: &Client, is_confirmed: bool) -> Result<()> {
+    let status = tier::status(client, Some(&[])).await?;
+    let (url, id) = (line(require_store(&status)?), own_id(client).await?);
+    let effect = format!(
+        "Make this cluster the owner of the objects under its ID {id} in {url}.\n\
+         After remote.log.delete.delay.ms, it deletes all of them that it does not know. This cannot be undone.\n\
+         Any other cluster with this ID stops its uploads, and loses the records that only it has uploaded.\n\
+         If this is a new cluster with the ID of a lost one, this deletes the backup: give it another cluster.id,\n\
+         and use `chronik tier restore` instead."
+    );
+    context.confirm_loss(&effect, "claim", is_confirmed)?;
+    tier::claim(client).await?;
+    context.output.message(&format!(
+        "This cluster owns the objects under {id} in {url}, and will delete those that it does not know.\n"
+    ))
+}
+
+async fn own_id(client: &Client) -> Result<String> {
+    Ok(client.metadata(Topics::None).await?.cluster_id.unwrap_or_default())
+}
+
+/// The URL of the store.
+fn require_store(status: &Status) -> Result<&str> {
+    status.url.as_deref().ok_or_else(|| {
+        Failure::other("the cluster has no object store")
+            .help("Set remote.log.storage.url on all nodes.")
+    })
+}
+
+/// One line without control characters.
+fn line(text: &str) -> String {
+    printable(text.as_bytes())
+}
+
+/// At most `limit` of the adjacent causes with the same remedy, followed by it.
+fn causes(causes: &[Cause], limit: usize) -> String {
+    let mut text = String::new();
+    for same in causes.chunk_by(|a, b| a.remedy == b.remedy) {
+        for cause in same.iter().take(limit) {
+            let place = match (&cause.topic, cause.partition, cause.node) {
+                (Some(topic), Some(partition), _) => format!("{topic}-{partition}: "),
+                (Some(topic), None, _) => format!("{topic}: "),
+                (None, _, Some(node)) => format!("Node {node}: "),
+                (None, _, None) => String::new(),
+            };
+            let _ = writeln!(text, "{}", line(&(place + &cause.text)));
+        }
+        if let others @ 1.. = same.len().saturating_sub(limit) {
+            let _ = writeln!(text, "The same for {others} more.");
+        }
+        text.extend(same.first().map(|cause| format!("  {}\n", line(&cause.remedy))));
+    }
+    text
+}

@@ -1,0 +1,142 @@
+//! `chronik tier restore`.
+
+use std::time::Duration;
+
+use chronik_admin::{
+    Error,
+    mirrors::check::listed,
+    tier::{self, RestorePlan},
+};
+use chronik_client::Client;
+use chronik_types::Timestamp;
+use clap::Args;
+
+use super::{
+    causes, line,
+    status::{CAUSES_MAX, name},
+};
+use crate::{
+    context::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+    position::Moment,
+    progress::ProgressLine,
+    units::{duration, plural},
+};
+
+const POLL: Duration = Duration::from_millis(200);
+/// The time for which the cluster can be unreachable during a restore.
+const OUTAGE_MAX: Duration = Duration::from_secs(60);
+const CONTINUES: &str =
+    "A restore that has begun continues in the cluster. `chronik tier status` shows its progress.";
+
+/// Arguments of `tier restore`.
+#[derive(Args, Debug)]
+pub struct RestoreArgs {
+    /// The lost cluster; `chronik tier catalogs` lists the IDs
+    cluster_id: String,
+    /// Take the newest catalog up to this time, such as 15m, 14:05 or 2026-01-31T08:00Z [default: the newest]
+    #[arg(long, value_name = "TIME")]
+    at: Option<Moment>,
+    /// Stop the uploads of the old cluster, and delete its objects when this cluster does not need them
+    #[arg(long)]
+    take_over: bool,
+    /// Only show what would be restored
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+}
+
+pub(super) async fn run(context: &Context, client: &Client, args: &RestoreArgs) -> Result<()> {
+    let RestoreArgs { cluster_id, take_over, .. } = args;
+    let at = args.at.as_ref().map(|moment| moment.resolve(context.now()));
+    let plan = tier::restore(client, cluster_id, at, *take_over, true).await?;
+    let effect = effect(context, &plan, *take_over);
+    if args.dry_run {
+        return context.output.object(&plan, || format!("{effect}\nNothing was changed.\n"));
+    }
+    context.confirm_loss(&effect, "restore", args.yes)?;
+    if args.yes {
+        context.output.note(&effect);
+    }
+    // An old cluster that still runs can have written a newer catalog than the confirmed one.
+    let at = Some(Timestamp(plan.catalog.time_ms));
+    let plan = tier::restore(client, cluster_id, at, *take_over, false).await?;
+    let result = tokio::select! {
+        result = wait(context, client, &plan) => result,
+        _ = tokio::signal::ctrl_c() => Err(Failure::other("interrupted")),
+    };
+    result.map_err(|failure| Failure::new(Exit::Partial, failure.message).help(CONTINUES))?;
+    context.output.object(&plan, || {
+        format!("Restored {}. Start the clients with the address of this cluster.\n", size(&plan))
+    })
+}
+
+fn size(plan: &RestorePlan) -> String {
+    let number = |number: i32, noun| plural(usize::try_from(number).unwrap_or(0), noun);
+    format!("{} with {}", number(plan.topics, "topic"), number(plan.partitions, "partition"))
+}
+
+fn effect(context: &Context, plan: &RestorePlan, takes_over: bool) -> String {
+    let age = duration(context.now().millis_since(Timestamp(plan.catalog.time_ms)).max(0));
+    let (size, catalog) = (size(plan), name(context, &plan.catalog));
+    let empty = match plan.empty_topics.as_slice() {
+        [] => String::new(),
+        topics => {
+            format!("Without records in the store, and thus empty: {}.\n", line(&listed(topics)))
+        }
+    };
+    let ownership = match takes_over {
+        true => {
+            "--take-over stops the uploads of the old cluster if it still runs. After remote.log.delete.delay.ms, this\n\
+             cluster deletes the old catalogs and all objects of the old cluster that it does not use, including those\n\
+             that were uploaded after this catalog. This cannot be undone."
+        }
+        false => {
+            "This cluster reads the objects of the old one, and never deletes them. If the old cluster still runs, it can\n\
+             delete them later. If it is lost for good, add --take-over."
+        }
+    };
+    format!(
+        "Restore {size} from {catalog}, which is {age} old.\n{empty}\
+         Everything after the catalog is lost, and so are records and group offsets that were not uploaded before it\n\
+         (up to remote.log.upload.interval.ms, 15 min by default). A transaction at the cut can be incomplete.\n\
+         Mirrors are not restored.\n{ownership}"
+    )
+}
+
+/// Waits until all brokers accept writes, and reports what delays this.
+async fn wait(context: &Context, client: &Client, plan: &RestorePlan) -> Result<()> {
+    let progress = ProgressLine::counting(context, "Restoring", "partitions");
+    let total = u64::try_from(plan.partitions).unwrap_or(0);
+    let clock = &context.env.clock;
+    let (mut contact, mut shown) = (clock.monotonic(), Vec::new());
+    loop {
+        match tier::status(client, Some(&[])).await {
+            Ok(status) => {
+                contact = clock.monotonic();
+                if let Some(restore) = &status.restore {
+                    if restore.is_done() {
+                        return Ok(());
+                    }
+                    let left = u64::try_from(restore.partitions_left).unwrap_or(0);
+                    progress.set(total.saturating_sub(left), total);
+                }
+                // The texts can change with each attempt.
+                let mut kinds: Vec<_> = status.causes.iter().map(|one| one.kind.clone()).collect();
+                kinds.dedup();
+                if !kinds.is_empty() && kinds != shown {
+                    context.output.note(causes(&status.causes, CAUSES_MAX).trim_end());
+                    shown = kinds;
+                }
+            }
+            Err(error)
+                if (error.is_retriable() || matches!(error, Error::Unreachable(_)))
+                    && clock.monotonic().since(contact) < OUTAGE_MAX => {}
+            Err(error) => return Err(error.into()),
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}

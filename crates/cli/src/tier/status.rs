@@ -1,0 +1,141 @@
+//! `chronik tier status` and `chronik tier catalogs`.
+
+use std::fmt::Write as _;
+
+use chronik_admin::tier::{self, Catalog, Partition, Restore, Status, Topic};
+use chronik_client::Client;
+use chronik_types::Timestamp;
+use serde::Serialize;
+
+use super::{Selection, causes, line, own_id, require_store};
+use crate::{
+    columns::{Align, Cell, Column, table},
+    context::Context,
+    failure::Result,
+    output::Format,
+    position::TimeFormat,
+    units::{bytes, duration, plural},
+};
+
+/// Limit of the causes with one remedy, without `-f wide`.
+pub(super) const CAUSES_MAX: usize = 5;
+
+const fn left<R>(title: &'static str, cell: fn(&R) -> Cell) -> Column<R> {
+    Column { title, align: Align::Left, cell }
+}
+
+const fn right<R>(title: &'static str, cell: fn(&R) -> Cell) -> Column<R> {
+    Column { title, align: Align::Right, cell }
+}
+
+const TOPICS: [Column<Topic>; 6] = [
+    left("TOPIC", |one| line(&one.name).into()),
+    left("MODE", |one| one.usage.mode.as_str().into()),
+    right("PARTITIONS", |one| one.partition_count.to_string().into()),
+    right("LOCAL", |one| Cell::known(one.usage.local_bytes.map(bytes))),
+    right("REMOTE", |one| Cell::known(one.usage.remote_bytes.map(bytes))),
+    right("PENDING", |one| Cell::known(one.usage.pending_bytes.map(bytes))),
+];
+
+const PARTITIONS: [Column<(String, Partition)>; 10] = [
+    left("PARTITION", |(topic, one)| format!("{topic}-{}", one.index).into()),
+    right("LEADER", |(_, one)| one.leader.to_string().into()),
+    right("START", |(_, one)| one.log_start.to_string().into()),
+    right("LOCAL START", |(_, one)| one.local_start.to_string().into()),
+    right("TIER END", |(_, one)| one.tier_end.to_string().into()),
+    right("END", |(_, one)| one.log_end.to_string().into()),
+    right("LOCAL", |(_, one)| bytes(one.local_bytes).into()),
+    right("REMOTE", |(_, one)| bytes(one.remote_bytes).into()),
+    right("PENDING", |(_, one)| bytes(one.pending_bytes).into()),
+    right("WAITING", |(_, one)| duration(one.pending_ms).into()),
+];
+
+#[derive(Serialize)]
+struct CatalogRow {
+    #[serde(flatten)]
+    catalog: Catalog,
+    is_this_cluster: bool,
+    #[serde(skip)]
+    time: String,
+}
+
+const CATALOGS: [Column<CatalogRow>; 4] = [
+    left("CLUSTER", |one| line(&one.catalog.cluster_id).into()),
+    right("CATALOG", |one| one.catalog.number.to_string().into()),
+    left("TIME", |one| one.time.as_str().into()),
+    left("THIS CLUSTER", |one| Cell::known(one.is_this_cluster.then_some("yes"))),
+];
+
+pub(super) async fn run(context: &Context, client: &Client, selection: &Selection) -> Result<()> {
+    let status = selection.read(client).await?;
+    context.output.object(&status, || text(context, &status))
+}
+
+fn text(context: &Context, status: &Status) -> String {
+    let (is_wide, width) = (context.output.format == Format::Wide, context.output.width());
+    let age = |time| duration(context.now().millis_since(Timestamp(time)).max(0));
+    let catalog = match status.newest_catalog_ms {
+        Some(time) => format!("the newest catalog is {} old", age(time)),
+        None => "no catalog of this cluster is known".to_owned(),
+    };
+    let backup = if status.backup { "with" } else { "without" };
+    let mut text = match &status.url {
+        Some(url) => format!("{}, {backup} backup; {catalog}\n", line(url)),
+        None => "No object store. remote.log.storage.url enables tiered storage.\n".to_owned(),
+    };
+    text.extend(status.restore.as_ref().map(|one| restore(context, one)));
+    if !status.topics.is_empty() {
+        let _ = write!(text, "\n{}", table(&TOPICS, &status.topics, width));
+    } else if status.url.is_some() {
+        text += "No topic is tiered. `chronik config set topic/NAME remote.storage.enable=true` tiers one.\n";
+    }
+    if is_wide && !status.topics.is_empty() {
+        let rows = status.topics.iter().flat_map(|topic| {
+            topic.partitions.iter().map(|partition| (line(&topic.name), *partition))
+        });
+        let _ = write!(text, "\n{}", table(&PARTITIONS, &rows.collect::<Vec<_>>(), width));
+    }
+    if !status.causes.is_empty() {
+        let limit = if is_wide { usize::MAX } else { CAUSES_MAX };
+        let _ = write!(text, "\n{}", causes(&status.causes, limit));
+    }
+    text
+}
+
+fn restore(context: &Context, restore: &Restore) -> String {
+    let source = name(context, &restore.catalog);
+    if restore.is_done() {
+        return format!("Restored from {source}.\n");
+    }
+    let partitions = plural(usize::try_from(restore.partitions_left).unwrap_or(0), "partition");
+    let (state, size) = (&restore.state, bytes(restore.bytes_left));
+    format!("The restore from {source} is {state}: {partitions} ({size}) left.\n")
+}
+
+/// `catalog 7 of cluster … (14:05:00.000 UTC)`.
+pub(super) fn name(context: &Context, catalog: &Catalog) -> String {
+    let time = TimeFormat::new(context.now()).format(Timestamp(catalog.time_ms));
+    format!("catalog {} of cluster {} ({time})", catalog.number, line(&catalog.cluster_id))
+}
+
+pub(super) async fn catalogs(
+    context: &Context,
+    client: &Client,
+    cluster_id: Option<&str>,
+) -> Result<()> {
+    require_store(&tier::status(client, Some(&[])).await?)?;
+    let (own, times) = (own_id(client).await?, TimeFormat::new(context.now()));
+    let row = |catalog: Catalog| CatalogRow {
+        is_this_cluster: catalog.cluster_id == own,
+        time: times.format(Timestamp(catalog.time_ms)),
+        catalog,
+    };
+    let rows: Vec<_> = tier::catalogs(client, cluster_id).await?.into_iter().map(row).collect();
+    if rows.is_empty() {
+        context.output.note(match cluster_id {
+            Some(_) => "No catalog of this cluster. `chronik tier catalogs` shows all clusters.",
+            None => "The store has no catalog. Check remote.log.storage.url.",
+        });
+    }
+    context.output.rows(&CATALOGS, &rows)
+}

@@ -1,0 +1,167 @@
+//! AlterTier: pointers, catalogs and the steps of a restore. Only brokers send it.
+//!
+//! **Invariants**
+//! - Only the leader of a partition changes its pointer, so the image that makes a broker leader has the final tier.
+//! - The log start offset of a tiered partition and the generation of any pointer never decrease.
+//! - Each change can be repeated after an unknown outcome.
+//!
+//! **Not here:** the settings of topics (`tiers`), the objects (`chronik-tier`).
+
+mod restore;
+#[cfg(test)]
+pub(crate) mod tests;
+
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::{
+    Change, TierCatalog, TierKind, TierPointer, TierRestore, TierState,
+};
+use chronik_tier::{catalog, with_start};
+use chronik_types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId, TopicPartition};
+
+pub use self::restore::{RestoredPartitions, check_empty};
+use crate::broker_lifecycle::check_epoch;
+use crate::error::ApiError;
+use crate::metadata_update::MetadataUpdate;
+use crate::mutations;
+use crate::options::Options;
+use crate::tiers::{allows_tier, check_tier_level};
+
+/// A change by a broker.
+#[derive(Clone, Debug)]
+pub struct AlterTier {
+    /// The broker.
+    pub broker_id: BrokerId,
+    /// The epoch of its incarnation. A sole replica keeps its leader epoch after a restart.
+    pub broker_epoch: BrokerEpoch,
+    /// The change.
+    pub change: TierChange,
+}
+
+/// The kinds of changes. One that is outdated has no effect and no error: the image tells the outcome.
+#[derive(Clone, Debug)]
+pub enum TierChange {
+    /// Changes pointers.
+    Pointers(Vec<PointerUpdate>),
+    /// Adds a catalog with the next number.
+    Catalog(TierCatalog),
+    /// Removes the catalogs before this number.
+    Forget(u64),
+    /// Overrules the catalogs of other clusters up to this number.
+    Claim(u64),
+    /// Begins a restore in an empty cluster.
+    BeginRestore(Box<TierRestore>),
+    /// Creates topics and partitions of the catalog.
+    Restore(Vec<RestoredPartitions>),
+    /// All topics of the catalog exist.
+    EndCreation,
+    /// The groups in these partitions of `__consumer_offsets` are within the restored ends.
+    Settle(Vec<PartitionId>),
+}
+
+/// A change of a pointer by the leader of its partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PointerUpdate {
+    /// The partition.
+    pub tp: TopicPartition,
+    /// The epoch of the leader.
+    pub leader_epoch: LeaderEpoch,
+    /// The change.
+    pub change: PointerChange,
+}
+
+/// The content of a [`PointerUpdate`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PointerChange {
+    /// The pointer of the next generation.
+    Replace(Box<TierPointer>),
+    /// Advances the log start offset of a tiered partition, whatever its generation.
+    Start(Offset),
+}
+
+pub(super) fn handle(
+    options: &Options,
+    update: &mut MetadataUpdate,
+    seed: u64,
+    request: AlterTier,
+) -> Result<(), ApiError> {
+    check_tier_level(update.image())?;
+    if !mutations::accept_pointer_of_old_incarnation() {
+        check_epoch(update.image(), request.broker_id, request.broker_epoch)?;
+    }
+    match request.change {
+        TierChange::Pointers(updates) => {
+            for one in updates {
+                let changed = changed_pointer(update.image(), request.broker_id, one);
+                update.push_all(changed.map(Box::new).map(Change::TierPointer));
+            }
+        }
+        TierChange::Catalog(new) if new.number == catalog::next_number(update.image()) => {
+            update.push(Change::TierCatalog(new));
+        }
+        TierChange::Catalog(_) => {}
+        TierChange::Forget(base) if update.image().catalog(base).is_some() => {
+            change_state(update, |state| state.first_catalog = base);
+        }
+        TierChange::Forget(_) => {}
+        TierChange::Claim(number) => {
+            change_state(update, |state| state.claimed = state.claimed.max(number))
+        }
+        TierChange::BeginRestore(new) => restore::begin(update, *new)?,
+        TierChange::Restore(parts) => restore::create(options, update, seed, parts)?,
+        TierChange::EndCreation => restore::end_creation(update),
+        TierChange::Settle(shards) => restore::settle(update, &shards),
+    }
+    restore::end_if_complete(update);
+    Ok(())
+}
+
+fn change_state(update: &mut MetadataUpdate, change: impl FnOnce(&mut TierState)) {
+    let mut state = update.image().tier_state().clone();
+    change(&mut state);
+    if state != *update.image().tier_state() {
+        update.push(Change::TierState(Box::new(state)));
+    }
+}
+
+fn changed_pointer(
+    image: &MetadataImage,
+    sender: BrokerId,
+    update: PointerUpdate,
+) -> Option<TierPointer> {
+    let PointerUpdate { tp, leader_epoch, change } = update;
+    let state = image.partition(tp)?;
+    if (state.leader, state.leader_epoch) != (sender, leader_epoch)
+        && !mutations::accept_pointer_of_old_leader()
+    {
+        return None;
+    }
+    let old = image.pointer(tp);
+    let generation = old.map_or(0, |old| old.generation).checked_add(1)?;
+    let tier = old.filter(|old| old.kind() == TierKind::Tiered);
+    let new = match (change, tier) {
+        (PointerChange::Replace(new), _)
+            if new.tp() != tp || TierKind::try_from(new.kind).is_err() =>
+        {
+            return None;
+        }
+        (PointerChange::Replace(new), _)
+            if new.generation != generation && !mutations::ignore_pointer_generation() =>
+        {
+            return None;
+        }
+        (PointerChange::Replace(new), Some(old)) if new.kind() == TierKind::Tiered => {
+            with_start(&new, old.log_start)
+        }
+        (PointerChange::Replace(_), Some(_)) => return None,
+        (PointerChange::Replace(new), None) => *new,
+        (PointerChange::Start(start), Some(old)) if start.0 <= old.log_start => return None,
+        (PointerChange::Start(start), Some(old)) if start.0 < old.end => with_start(old, start.0),
+        // A running upload does not continue the new end.
+        (PointerChange::Start(start), _) => {
+            TierPointer::empty(tp, TierKind::Tiered, generation, start.0)
+        }
+    };
+    let is_allowed =
+        new.kind() != TierKind::Tiered || tier.is_some() || allows_tier(image.topic(tp.topic_id)?);
+    is_allowed.then_some(new)
+}

@@ -1,0 +1,119 @@
+//! Effects of tiered storage on the requests of clients: the settings of topics, and their creation during a restore.
+//!
+//! **Invariant:** a topic loses its tier only by an explicit request to delete the objects.
+//!
+//! **Not here:** pointers and the restore itself (`handlers::alter_tier`).
+
+use chronik_config_keys::{ConfigMap, TopicConfig, split_list};
+use chronik_metadata::record::{Change, ClearTier, RestoreState};
+use chronik_metadata::{ConfigResource, MetadataImage, Topic};
+use chronik_types::ErrorCode;
+use chronik_types::internal_topics::is_internal_log;
+
+use crate::error::ApiError;
+use crate::features::{RECORD_VERSION, TIER_LEVEL};
+use crate::internal_topics::is_internal;
+use crate::metadata_update::MetadataUpdate;
+use crate::options::Options;
+
+const ENABLE: &str = "remote.storage.enable";
+
+/// Checks that all nodes know tiered storage.
+///
+/// # Errors
+/// The remedy.
+pub fn check_tier_level(image: &MetadataImage) -> Result<(), ApiError> {
+    if image.feature(RECORD_VERSION) >= Some(TIER_LEVEL) {
+        return Ok(());
+    }
+    let message = format!(
+        "Tiered storage requires {RECORD_VERSION} {TIER_LEVEL}; upgrade all nodes, and run \
+         `chronik cluster finish-upgrade`."
+    );
+    Err(ApiError::new(ErrorCode::UnsupportedVersion, message))
+}
+
+fn is_enabled(configs: &ConfigMap) -> Option<bool> {
+    configs.get(ENABLE).map(|value| value.trim().eq_ignore_ascii_case("true"))
+}
+
+fn is_compacted(configs: &ConfigMap) -> bool {
+    configs
+        .get("cleanup.policy")
+        .is_some_and(|list| split_list(list).iter().any(|policy| policy == "compact"))
+}
+
+/// Whether the own settings of a topic allow it to get a tier. The defaults are those of its leaders.
+pub(crate) fn allows_tier(topic: &Topic) -> bool {
+    is_enabled(&topic.configs) != Some(false) && !is_compacted(&topic.configs)
+}
+
+fn invalid(message: impl Into<String>) -> ApiError {
+    ApiError::new(ErrorCode::InvalidConfig, message.into())
+}
+
+fn check_enabled(image: &MetadataImage, name: &str, configs: &ConfigMap) -> Result<(), ApiError> {
+    if is_enabled(configs) != Some(true) {
+        return Ok(());
+    }
+    check_tier_level(image)
+        .map_err(|error| ApiError { code: ErrorCode::InvalidConfig, ..error })?;
+    match is_internal(name) {
+        true => Err(invalid(format!(
+            "The internal topic {name} cannot be tiered. Use remote.log.backup.enable."
+        ))),
+        false => Ok(()),
+    }
+}
+
+/// Checks a topic that a client creates.
+pub(crate) fn check_new_topic(
+    image: &MetadataImage,
+    name: &str,
+    configs: &ConfigMap,
+) -> Result<(), ApiError> {
+    let is_creating =
+        image.running_restore().is_some_and(|restore| restore.state() == RestoreState::Creating);
+    if is_creating && !is_internal_log(name) {
+        let message = "A restore creates the topics of this cluster; `chronik tier status` shows its progress.";
+        return Err(ApiError::new(ErrorCode::LeaderNotAvailable, message));
+    }
+    check_enabled(image, name, configs)
+}
+
+/// Checks the new configuration of a resource, and gives up the objects of a topic if it requests that.
+pub(crate) fn change_configs(
+    options: &Options,
+    update: &mut MetadataUpdate,
+    resource: &ConfigResource,
+    configs: &ConfigMap,
+) -> Result<(), ApiError> {
+    let (image, ConfigResource::Topic(name)) = (update.image(), resource) else { return Ok(()) };
+    let Some(topic) = image.topic_named(name) else { return Ok(()) };
+    check_enabled(image, name, configs)?;
+    let (has_tier, was_enabled) =
+        (image.has_tier(topic.id), is_enabled(&topic.configs) == Some(true));
+    if !has_tier && !was_enabled {
+        return Ok(());
+    }
+    let new = options.with_layers(image, configs, |layers| TopicConfig::resolve(&layers));
+    // A changed default of the brokers only ends the uploads.
+    let disables = !new.remote_storage_enable && (was_enabled || is_enabled(configs).is_some());
+    if disables && !new.remote_log_delete_on_disable {
+        return Err(invalid(
+            "It is invalid to disable remote storage without deleting remote data. If you want to keep the remote data \
+             and turn to read only, please set `remote.storage.enable=true,remote.log.copy.disable=true`. If you want to \
+             disable remote storage and delete all remote data, please set \
+             `remote.storage.enable=false,remote.log.delete.on.disable=true`.",
+        ));
+    }
+    if has_tier && disables {
+        update.push(Change::ClearTier(ClearTier { topic_id: topic.id.into() }));
+    } else if has_tier && is_compacted(configs) {
+        return Err(invalid(format!(
+            "The topic {name} has records in the object store, which cannot be compacted. To keep only the local records, \
+             set remote.storage.enable=false and remote.log.delete.on.disable=true first."
+        )));
+    }
+    Ok(())
+}

@@ -1,0 +1,111 @@
+//! Object store: a bucket or a directory with immutable objects.
+//!
+//! **Invariants**
+//! - A call makes one attempt. Its caller has the deadlines and the retries, so that simulations run them.
+//! - A write that has failed, or whose future was dropped, can still take effect at any later time.
+//! - A listing can omit objects, and [`StoreErrorKind::NotFound`] can also mean a missing bucket.
+
+#[cfg(not(chronik_sim))]
+mod causes;
+#[cfg(not(chronik_sim))]
+mod directory;
+mod location;
+#[cfg(not(chronik_sim))]
+mod real;
+#[cfg(not(chronik_sim))]
+mod s3;
+mod sim;
+
+use std::future::Future;
+use std::ops::Range;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+pub use self::location::{Bucket, Credentials, StoreLocation};
+pub use self::sim::{SimStore, StoreFaults};
+
+/// The result of a call.
+pub type StoreFuture<'s, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send + 's>>;
+
+/// See the module. Names consist of ASCII letters, digits, `-` and `_`, with `/` between their parts.
+pub trait ObjectStore: Send + Sync {
+    /// Stores the chunks as one object, durably.
+    fn put<'s>(&'s self, name: &'s str, chunks: Vec<Bytes>) -> StoreFuture<'s, ()>;
+
+    /// Reads an object, or a part of it. The result can be shorter than the range.
+    fn get<'s>(&'s self, name: &'s str, range: Option<Range<u64>>) -> StoreFuture<'s, Bytes>;
+
+    /// One page of the objects in a folder and its subfolders. The name of a folder does not end with `/`.
+    fn list<'s>(&'s self, folder: &'s str, token: Option<&'s str>) -> StoreFuture<'s, Page>;
+
+    /// The folders at the top level.
+    fn folders(&self) -> StoreFuture<'_, Vec<String>>;
+
+    /// Deletes an object. It need not exist.
+    fn delete<'s>(&'s self, name: &'s str) -> StoreFuture<'s, ()>;
+}
+
+/// A part of a listing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Page {
+    /// Whole names, in ascending order.
+    pub names: Vec<String>,
+    /// The token for the next page; `None` after the last one.
+    pub next: Option<String>,
+}
+
+/// A call has failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoreError {
+    /// The kind.
+    pub kind: StoreErrorKind,
+    /// The cause for an operator, in one line without secrets.
+    pub message: String,
+}
+
+/// The kind of a [`StoreError`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StoreErrorKind {
+    /// The object does not exist, or is shorter than the start of the range.
+    NotFound,
+    /// The key is wrong, or lacks a permission.
+    Denied,
+    /// The store asks for fewer requests (429 or 503).
+    Throttled,
+    /// Anything else, such as an unreachable endpoint, a wrong region or a missing bucket.
+    Other,
+}
+
+impl std::fmt::Display for StoreError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.message)
+    }
+}
+
+impl std::error::Error for StoreError {}
+
+/// Prepares a client of a real store, without contacting it. Dropping the future of a call cancels the call.
+///
+/// # Errors
+/// The endpoint or the proxy is invalid, or the machine has no trusted certificates.
+#[cfg(not(chronik_sim))]
+pub fn open(location: &StoreLocation) -> Result<Arc<dyn ObjectStore>, StoreError> {
+    real::open(location)
+}
+
+/// A simulation uses a [`SimStore`] instead.
+///
+/// # Errors
+/// Always.
+#[cfg(chronik_sim)]
+pub fn open(_: &StoreLocation) -> Result<Arc<dyn ObjectStore>, StoreError> {
+    let message = "a simulation has no real store".to_owned();
+    Err(StoreError { kind: StoreErrorKind::Other, message })
+}
+
+/// The beginning of all names in a folder.
+fn prefix_of(folder: &str) -> String {
+    if folder.is_empty() { String::new() } else { format!("{folder}/") }
+}

@@ -1,0 +1,93 @@
+//! The causes in errors of the client library. Its errors for responses are private, so their texts are parsed.
+
+use std::error::Error;
+
+use object_store::client::{HttpError, HttpErrorKind};
+
+use super::StoreErrorKind::{self, Denied, NotFound, Other, Throttled};
+
+const LINE_CHARS_MAX: usize = 600;
+
+fn chain<'e>(error: &'e (dyn Error + 'static)) -> impl Iterator<Item = &'e (dyn Error + 'static)> {
+    std::iter::successors(Some(error), |&error| error.source())
+}
+
+/// The first cause of this type.
+pub(super) fn find<'e, T: Error + 'static>(error: &'e (dyn Error + 'static)) -> Option<&'e T> {
+    chain(error).find_map(|cause| cause.downcast_ref())
+}
+
+/// The text of the last cause.
+pub(super) fn innermost(error: &(dyn Error + 'static)) -> String {
+    chain(error).last().map(ToString::to_string).unwrap_or_default()
+}
+
+/// A text of a server as one line of limited length.
+pub(super) fn one_line(text: &str) -> String {
+    let words = text.split(|c: char| c.is_whitespace() || c.is_control());
+    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+    words.join(" ").chars().take(LINE_CHARS_MAX).collect()
+}
+
+/// The kind and the description of a failed request to `server`.
+pub(super) fn of_request(error: &object_store::Error, server: &str) -> (StoreErrorKind, String) {
+    let cause = innermost(error);
+    if let Some(response) = cause.strip_prefix("Server returned non-2xx status code: ") {
+        let (status, body) = response.split_once(": ").unwrap_or((response, ""));
+        return of_response(status, body);
+    }
+    let text = match find::<HttpError>(error).map(HttpError::kind) {
+        Some(HttpErrorKind::Timeout) => format!("{server} does not respond in time"),
+        Some(HttpErrorKind::Connect) => format!("cannot connect to {server}: {cause}"),
+        Some(_) => format!("the request to {server} has failed: {cause}"),
+        None if cause.starts_with("Received redirect without LOCATION") => {
+            format!("{WRONG_REGION} (HTTP redirect)")
+        }
+        None => format!("unexpected response of {server}: {cause}"),
+    };
+    (Other, text)
+}
+
+const WRONG_REGION: &str = "the bucket is in another region; correct remote.log.storage.region";
+
+/// Only code and message of the body are shown, because its other elements can repeat the token of a session.
+fn of_response(status: &str, body: &str) -> (StoreErrorKind, String) {
+    let code = element(body, "Code");
+    let number = status.split(' ').next().unwrap_or_default();
+    let (kind, cause) = match (code.as_deref().unwrap_or_default(), number) {
+        ("NoSuchBucket", _) => {
+            (Other, "the bucket does not exist; create it, or correct remote.log.storage.url")
+        }
+        ("InvalidAccessKeyId", _) => (Denied, "the access key is unknown"),
+        ("SignatureDoesNotMatch", _) => (Denied, "the secret key is wrong"),
+        ("ExpiredToken" | "InvalidToken" | "InvalidIdentityToken", _) => {
+            (Denied, "the token is not valid")
+        }
+        ("AuthorizationHeaderMalformed" | "InvalidRegion", _) => (Other, WRONG_REGION),
+        ("RequestTimeTooSkewed", _) => (Other, "the clocks of this node and of the store differ"),
+        (_, "401" | "403") => (Denied, "the credentials lack a permission"),
+        (_, "404") => (NotFound, "not found"),
+        (_, "416") => (NotFound, "the object is too short"),
+        (_, "429" | "503") => (Throttled, "the server is overloaded or unavailable"),
+        _ => (Other, "the server has refused the request"),
+    };
+    let details = [Some(format!("HTTP {status}")), code, element(body, "Message")];
+    let details: Vec<_> = details.into_iter().flatten().collect();
+    (kind, format!("{cause} ({})", details.join(": ")))
+}
+
+/// The text of the first XML element with this name.
+fn element(xml: &str, name: &str) -> Option<String> {
+    let (_, rest) = xml.split_once(&format!("<{name}>"))?;
+    let (text, _) = rest.split_once('<')?;
+    let entities = [
+        ("&apos;", "'"),
+        ("&#39;", "'"),
+        ("&quot;", "\""),
+        ("&#34;", "\""),
+        ("&lt;", "<"),
+        ("&gt;", ">"),
+        ("&amp;", "&"),
+    ];
+    Some(entities.iter().fold(text.to_owned(), |text, (from, to)| text.replace(from, to)))
+}

@@ -1,0 +1,51 @@
+//! AlterTier API (private): restores a cluster from the object store, claims the store, and verifies its objects.
+
+use std::borrow::Cow;
+
+use crate::codec::messages;
+use crate::messages::{DescribedCatalog, TierCause};
+
+messages! {
+    api AlterTier: AlterTierRequest<'a> => AlterTierResponse<'r>;
+
+    /// One action. The constants name its fields.
+    struct AlterTierRequest<'a> {
+        action: i8;
+        validate_only: bool;
+        cluster_id: Cow<'a, str>;
+        at_ms: i64, default -1;
+        takes_over: bool;
+        topic: Cow<'a, str>;
+        partition: i32;
+        from: i64;
+        is_deep: bool;
+    }
+
+    /// For a restore, the catalog and its content; `empty_topics` have no records in the store, because they were neither
+    /// tiered nor backed up. For a verification, the checked objects, their faults, and the offset for the next request,
+    /// which is -1 at the end.
+    struct AlterTierResponse<'a> {
+        throttle_time_ms: i32;
+        error_code: i16;
+        error_message: Option<Cow<'a, str>>;
+        catalog: Option<DescribedCatalog<'a>>;
+        topics: i32;
+        partitions: i32;
+        empty_topics: Vec<Cow<'a, str>>;
+        objects: i64;
+        bytes: i64;
+        faults: Vec<TierCause<'a>>;
+        next: i64, default -1;
+    }
+}
+
+impl AlterTierRequest<'_> {
+    /// Begins to fill this empty cluster from the newest catalog of `cluster_id`, or the newest one up to `at_ms`, with or
+    /// without `takes_over`. A repeated request succeeds and changes nothing. With `validate_only`, only describes it.
+    pub const RESTORE: i8 = 1;
+    /// Makes this cluster the owner of the objects under its ID, which stops any other cluster with this ID.
+    pub const CLAIM: i8 = 2;
+    /// Checks the objects of `topic` and `partition` from the offset `from` on, for a few seconds: their trailers, and with
+    /// `is_deep` all their bytes.
+    pub const VERIFY: i8 = 3;
+}

@@ -1,0 +1,137 @@
+//! Checks of the store itself, past its faults: the catalogs from the base on, and objects that no catalog reaches.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use chronik_env::store::SimStore;
+use chronik_metadata::record::{TierCatalog, TierPointer};
+use chronik_protocol::codec::Records;
+use chronik_protocol::messages::{AbortedTransaction, FetchPartitionData};
+use chronik_tier::catalog::Catalog;
+use chronik_tier::{Objects, Trailer, names};
+use chronik_types::{TopicPartition, Uuid};
+
+use super::Tier;
+use crate::checkers::Checked;
+use crate::simulation::history::log::Log;
+use crate::simulation::trace;
+use crate::simulation::workload::log_reader::append;
+
+/// The ID of the only cluster in the store, if it has a catalog.
+pub fn cluster_id(store: &SimStore) -> Option<Uuid> {
+    store.names().iter().find_map(|name| name.split_once("/catalogs/")?.0.parse().ok())
+}
+
+/// The cluster ID and the catalogs, the oldest first.
+fn listed(store: &SimStore) -> Option<(Uuid, Vec<TierCatalog>)> {
+    let (cluster, all) = (cluster_id(store)?, store.names());
+    Some((cluster, all.iter().filter_map(|name| names::parse_catalog(cluster, name)).collect()))
+}
+
+/// Checks again and again that the catalogs from the base on can be restored.
+pub async fn watch(tier: Rc<Tier>) {
+    loop {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let Some((cluster, catalogs)) = listed(&tier.store) else { continue };
+        let limit = tier.latest_wall() - tier.times().delete_delay.as_millis() as i64;
+        let base = catalogs.iter().rposition(|catalog| catalog.time_ms <= limit);
+        for catalog in &catalogs[base.unwrap_or(0)..] {
+            trace::check(reachable(&tier, cluster, catalog).map(drop));
+        }
+    }
+}
+
+/// Whether the store has only recent catalogs, one from after `since_ms`, and the objects that this one reaches.
+pub fn is_collected(tier: &Tier, since_ms: i64) -> Checked {
+    let (cluster, catalogs) = listed(&tier.store).ok_or("the store has no catalog")?;
+    let (oldest, newest) = (catalogs[0], catalogs[catalogs.len() - 1]);
+    let delay_ms = tier.times().delete_delay.as_millis() as i64;
+    if newest.time_ms <= since_ms || oldest.time_ms < since_ms - delay_ms {
+        return Err(format!("the catalogs are {oldest:?} to {newest:?}, after {since_ms}"));
+    }
+    let (reachable, data) = (reachable(tier, cluster, &newest)?, names::data(cluster));
+    match tier
+        .store
+        .names()
+        .iter()
+        .find(|name| name.starts_with(&data) && !reachable.contains(*name))
+    {
+        Some(name) => Err(format!("the unreachable object {name} remains after {newest:?}")),
+        None => Ok(()),
+    }
+}
+
+/// Checks the objects of a catalog, and returns their names.
+fn reachable(
+    tier: &Tier,
+    cluster: Uuid,
+    catalog: &TierCatalog,
+) -> Result<BTreeSet<String>, String> {
+    let bytes = tier.store.object(&names::catalog(cluster, catalog)).expect("is listed");
+    let image = Catalog::read(&bytes)?.image;
+    let mut found = BTreeSet::new();
+    for pointer in image.pointers() {
+        let checked = check_pointer(tier, pointer, &mut found);
+        checked
+            .map_err(|what| format!("catalog {} of {}: {what}", catalog.number, pointer.tp()))?;
+    }
+    Ok(found)
+}
+
+fn check_pointer(tier: &Tier, pointer: &TierPointer, found: &mut BTreeSet<String>) -> Checked {
+    let (mut objects, mut next) = (Objects::new(pointer, 0), pointer.log_start);
+    while let Some(object) = objects.first() {
+        let name = names::object(pointer.tp(), &object);
+        let bytes = tier.store.object(&name).ok_or_else(|| format!("{name} is missing"))?;
+        let (blocks, rest) = (
+            bytes.slice(..object.trailer_position as usize),
+            &bytes[object.trailer_position as usize..],
+        );
+        let trailer = || Trailer::read(&object, rest).map_err(|damage| format!("{name}: {damage}"));
+        if object.is_list {
+            objects.expand(&trailer()?);
+            continue;
+        }
+        if object.first > next || (object.first < next && next > pointer.log_start) {
+            return Err(format!("{name} begins at {} instead of {next}", object.first));
+        }
+        if tier.checked.borrow_mut().insert(name.clone()) {
+            check_records(tier, (pointer.tp(), &name), &blocks, &trailer()?);
+        }
+        found.insert(name);
+        next = object.end;
+        objects.skip();
+    }
+    if next == pointer.end {
+        Ok(())
+    } else {
+        Err(format!("the objects end at {next}: {pointer:?}"))
+    }
+}
+
+fn check_records(
+    tier: &Tier,
+    (tp, name): (TopicPartition, &str),
+    blocks: &Bytes,
+    trailer: &Trailer,
+) {
+    trace::count("objects");
+    // The records of internal topics have no tokens.
+    if !tier.history(tp).topics.borrow().contains_key(&tp.topic_id.0) {
+        return;
+    }
+    let aborted = trailer.aborted.iter().map(|aborted| AbortedTransaction {
+        producer_id: aborted.producer_id,
+        first_offset: aborted.first,
+    });
+    let data = FetchPartitionData {
+        records: Records::Borrowed(blocks),
+        aborted_transactions: Some(aborted.collect()),
+        ..FetchPartitionData::default()
+    };
+    let mut log = Log::default();
+    append(&mut log, &data);
+    tier.observe(name, tp, &log, i64::MAX);
+}

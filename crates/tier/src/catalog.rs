@@ -1,0 +1,130 @@
+//! Catalogs: their content, the owner of a cluster ID in the store, and the objects that a catalog proves to be garbage.
+
+use std::time::Duration;
+
+use bytes::{BufMut as _, Bytes};
+use chronik_config_keys::ConfigMap;
+use chronik_metadata::record::{Change, RemoveMirror, TierCatalog};
+use chronik_metadata::{MetadataImage, snapshot};
+use chronik_types::NewerFormat;
+use prost::Message as _;
+
+use crate::mutations;
+use crate::names::ObjectName;
+use crate::object::Damage;
+
+const MAGIC: [u8; 7] = *b"CHRCATL";
+const FORMAT: u8 = 1;
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+struct Header {
+    #[prost(btree_map = "string, string", tag = "1")]
+    defaults: ConfigMap,
+}
+
+/// The content of a catalog.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Catalog {
+    /// The values of the topic keys for a topic that sets none, on the broker that has written the catalog.
+    pub defaults: ConfigMap,
+    /// The image.
+    pub image: MetadataImage,
+}
+
+impl Catalog {
+    /// Encodes the catalog without the mirrors, which have the credentials of other clusters.
+    #[must_use]
+    pub fn write(&self) -> Vec<Bytes> {
+        let mut image = self.image.clone();
+        for mirror in self.image.mirrors() {
+            let removal =
+                Change::RemoveMirror(RemoveMirror { name: mirror.definition.name.clone() });
+            // Cannot fail, because the mirror exists.
+            let _ = image.replay(&removal.into());
+        }
+        let header = Header { defaults: self.defaults.clone() }.encode_to_vec();
+        let mut head = [&MAGIC[..], &[FORMAT]].concat();
+        head.put_u32_le(u32::try_from(header.len()).unwrap_or(u32::MAX));
+        head.put_u32_le(crc_fast::crc32_iscsi(&header));
+        head.extend(header);
+        std::iter::once(head.into()).chain(snapshot::write(&image)).collect()
+    }
+
+    /// Checks and decodes a catalog.
+    ///
+    /// # Errors
+    /// The reason, which follows "because".
+    pub fn read(bytes: &Bytes) -> Result<Self, String> {
+        let (defaults, rest) = read_header(bytes).map_err(|damage| damage.to_string())?;
+        let image =
+            snapshot::read([bytes.slice_ref(rest)]).map_err(|error| format!("the {error}"))?;
+        Ok(Self { defaults, image })
+    }
+}
+
+fn read_header(bytes: &[u8]) -> Result<(ConfigMap, &[u8]), Damage> {
+    let (format, rest) =
+        bytes.strip_prefix(&MAGIC).and_then(<[u8]>::split_first).ok_or(Damage::Malformed)?;
+    NewerFormat::check("the catalog", (*format).into(), FORMAT.into())?;
+    let (length, rest) = rest.split_first_chunk().ok_or(Damage::Short)?;
+    let (crc, rest) = rest.split_first_chunk().ok_or(Damage::Short)?;
+    let (header, rest) =
+        rest.split_at_checked(u32::from_le_bytes(*length) as usize).ok_or(Damage::Short)?;
+    if crc_fast::crc32_iscsi(header) != u32::from_le_bytes(*crc) {
+        return Err(Damage::Checksum);
+    }
+    Ok((Header::decode(header).map_err(|_| Damage::Malformed)?.defaults, rest))
+}
+
+/// Whether the cluster of this image has written the catalog, and has not deleted it.
+#[must_use]
+pub fn is_own(image: &MetadataImage, catalog: &TierCatalog) -> bool {
+    image.catalog(catalog.number) == Some(catalog)
+}
+
+/// The newest listed catalog that another cluster with the same ID has written after the base of this one.
+#[must_use]
+pub fn foreign<'l>(image: &MetadataImage, listed: &'l [TierCatalog]) -> Option<&'l TierCatalog> {
+    let state = image.tier_state();
+    let counts = |catalog: &&TierCatalog| {
+        catalog.number >= state.first_catalog && catalog.number > state.claimed
+    };
+    let foreign = listed.iter().filter(counts).filter(|catalog| !is_own(image, catalog));
+    foreign.filter(|_| !mutations::ignore_foreign_catalog()).max()
+}
+
+/// The number of the next catalog.
+#[must_use]
+pub fn next_number(image: &MetadataImage) -> u64 {
+    let last = image.catalogs().next_back().map_or(0, |last| last.number);
+    last.max(image.tier_state().claimed).saturating_add(1)
+}
+
+/// The base for the collector, if it is time to collect: the newest own catalog that is older than `delay`.
+#[must_use]
+pub fn due_base(
+    image: &MetadataImage,
+    listed: &[TierCatalog],
+    now_ms: i64,
+    delay: Duration,
+) -> Option<TierCatalog> {
+    let delay_ms = i64::try_from(delay.as_millis()).unwrap_or(i64::MAX);
+    let old = listed
+        .iter()
+        .filter(|one| is_own(image, one) && now_ms.saturating_sub(one.time_ms) > delay_ms);
+    let (base, first) = (old.max()?, image.catalogs().next()?);
+    (base.time_ms.abs_diff(first.time_ms) >= delay_ms.unsigned_abs() / 4).then_some(*base)
+}
+
+/// Whether no pointer after the base with this image and number can add the object. It is garbage unless the pointer
+/// in the base reaches it.
+#[must_use]
+pub fn is_decided(base: &MetadataImage, number: u64, name: &ObjectName) -> bool {
+    match base.topic(name.tp.topic_id) {
+        Some(_) => {
+            name.generation <= base.pointer(name.tp).map_or(0, |pointer| pointer.generation)
+                || mutations::collect_later_generation()
+        }
+        None => name.catalog < number || mutations::collect_new_topic(),
+    }
+}

@@ -1,0 +1,81 @@
+//! Causes: why records are not uploaded, read or restored, with the remedy.
+
+/// Texts contain messages of the store.
+const TEXT_CHARS_MAX: usize = 600;
+
+/// The kind of a [`Cause`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs, reason = "see the remedies")]
+pub enum CauseKind {
+    NoStore,
+    StoreFailed,
+    Denied,
+    NoCatalog,
+    ForeignCatalog,
+    DamagedObject,
+    Gap,
+    Behind,
+    RestoreFailed,
+}
+
+impl CauseKind {
+    /// The name in responses, which never changes, and what an operator can do.
+    #[must_use]
+    pub fn describe(self) -> (&'static str, &'static str) {
+        match self {
+            Self::NoStore => (
+                "no_store",
+                "Set remote.log.storage.url on this node as on the others, and restart it.",
+            ),
+            Self::StoreFailed => (
+                "store_failed",
+                "Check the store, and the URL, endpoint and region of this node with `chronik doctor`. Records stay on \
+                 disk until they are uploaded or expire.",
+            ),
+            Self::Denied => {
+                ("denied", "Check the key of this node and its permissions with `chronik doctor`.")
+            }
+            Self::NoCatalog => (
+                "no_catalog",
+                "Give all nodes the remote.log.storage.url that the cluster has used so far; a directory must be shared. \
+                 If its content is lost, run `chronik tier claim`.",
+            ),
+            Self::ForeignCatalog => (
+                "foreign_catalog",
+                "Stop the other cluster, such as one that was started from copied disks, and run `chronik tier claim` in \
+                 the one that stays. To restore a lost cluster, start an empty one with another cluster ID instead.",
+            ),
+            Self::DamagedObject => (
+                "damaged_object",
+                "Put the object back, for example from an earlier version in the bucket, or give up the records before its \
+                 end with DeleteRecords. `chronik tier verify --deep` checks all objects.",
+            ),
+            Self::Gap => (
+                "gap",
+                "These records are lost, unless they had expired. Consumers skip their offsets.",
+            ),
+            Self::Behind => (
+                "behind",
+                "Check the store, remote.log.manager.copy.max.bytes.per.second, and whether a transaction hangs: only \
+                 decided records are uploaded.",
+            ),
+            Self::RestoreFailed => {
+                ("restore_failed", "The restore continues by itself when this cause has ended.")
+            }
+        }
+    }
+
+    /// A cause of this kind.
+    pub fn because(self, text: impl AsRef<str>) -> Cause {
+        Cause { kind: self, text: text.as_ref().chars().take(TEXT_CHARS_MAX).collect() }
+    }
+}
+
+/// See the module.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Cause {
+    /// The kind.
+    pub kind: CauseKind,
+    /// One or two sentences.
+    pub text: String,
+}

@@ -1,0 +1,33 @@
+//! Formats and decisions of tiered storage and backup. Pure: no I/O, no clock, no randomness.
+//!
+//! ```text
+//! pointer ─► newest object ─► its trailer lists earlier objects, and lists of them ─► blocks of batches
+//! catalog: the image, with all pointers
+//! ```
+//!
+//! **Invariants**
+//! - The objects of a pointer have all offsets from its log start to its end, each once.
+//! - An object can enter a tier only with the pointer of its generation, and no name is used twice.
+//! - No byte of the store is used before a checksum has confirmed it.
+//!
+//! **Not here:** the records (`chronik-metadata`), their fencing (`chronik-controller`), requests to the store
+//! (`chronik-broker`). `docs/formats/tier.md` describes the formats.
+
+mod backoff;
+pub mod catalog;
+mod cause;
+mod index;
+mod mutations;
+pub mod names;
+mod object;
+mod pointer;
+mod retention;
+#[cfg(test)]
+mod tests;
+
+pub use backoff::Backoff;
+pub use cause::{Cause, CauseKind};
+pub use index::{Objects, earlier_after};
+pub use object::{Aborted, Block, Damage, ObjectBuilder, Sizes, Trailer};
+pub use pointer::{LocalLog, continues, has_gap, must_copy_again, with_object, with_start};
+pub use retention::{Retention, Trimmed};

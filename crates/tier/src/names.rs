@@ -1,0 +1,81 @@
+//! Names in the store. Each begins with the ID of the cluster that has written it.
+
+use chronik_metadata::record::{TierCatalog, TierObject};
+use chronik_types::{TopicId, TopicPartition, Uuid};
+
+/// The parts of the name of an object with records, after its cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ObjectName {
+    /// The partition.
+    pub tp: TopicPartition,
+    /// See [`TierObject::generation`].
+    pub generation: u64,
+    /// See [`TierObject::catalog`].
+    pub catalog: u64,
+    /// See [`TierObject::random`].
+    pub random: u64,
+}
+
+impl ObjectName {
+    /// The name of an object of this partition.
+    #[must_use]
+    pub fn of(tp: TopicPartition, object: &TierObject) -> Self {
+        Self { tp, generation: object.generation, catalog: object.catalog, random: object.random }
+    }
+
+    /// The whole name.
+    #[must_use]
+    pub fn under(&self, cluster: Uuid) -> String {
+        let Self { tp: TopicPartition { topic_id, partition }, generation, catalog, random } = self;
+        format!("{}/{topic_id}/{partition}/{generation}-{catalog}-{random:016x}", data(cluster))
+    }
+
+    /// `None` for a name that no broker writes under this cluster.
+    #[must_use]
+    pub fn parse(cluster: Uuid, name: &str) -> Option<Self> {
+        let mut parts = name.rsplit('/');
+        let (generation, catalog, random) = numbers(parts.next()?)?;
+        let partition = parts.next()?.parse().ok()?;
+        let tp = TopicPartition { topic_id: TopicId(parts.next()?.parse().ok()?), partition };
+        Some(Self { tp, generation, catalog, random })
+            .filter(|parsed| parsed.under(cluster) == name)
+    }
+}
+
+fn numbers<T: std::str::FromStr>(name: &str) -> Option<(u64, T, u64)> {
+    let (first, rest) = name.split_once('-')?;
+    let (second, random) = rest.rsplit_once('-')?;
+    Some((first.parse().ok()?, second.parse().ok()?, u64::from_str_radix(random, 16).ok()?))
+}
+
+/// The whole name of an object of this partition.
+#[must_use]
+pub fn object(tp: TopicPartition, object: &TierObject) -> String {
+    ObjectName::of(tp, object).under(object.cluster_id.into())
+}
+
+/// The folder of the objects with records.
+#[must_use]
+pub fn data(cluster: Uuid) -> String {
+    format!("{cluster}/data")
+}
+
+/// The folder of the catalogs.
+#[must_use]
+pub fn catalogs(cluster: Uuid) -> String {
+    format!("{cluster}/catalogs")
+}
+
+/// The name of a catalog.
+#[must_use]
+pub fn catalog(cluster: Uuid, catalog: &TierCatalog) -> String {
+    let TierCatalog { number, time_ms, random } = catalog;
+    format!("{}/{number:012}-{time_ms}-{random:016x}", catalogs(cluster))
+}
+
+/// `None` for a name that is not that of a catalog of this cluster.
+#[must_use]
+pub fn parse_catalog(cluster: Uuid, name: &str) -> Option<TierCatalog> {
+    let (number, time_ms, random) = numbers(name.rsplit('/').next()?)?;
+    Some(TierCatalog { number, time_ms, random }).filter(|parsed| catalog(cluster, parsed) == name)
+}

@@ -1,0 +1,254 @@
+//! Tests of the formats and decisions, and of the mutations that they detect.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::{self, Change, TierCatalog, TierKind, TierObject, TierPointer};
+use chronik_protocol::batch::BatchBuilder;
+use chronik_types::mutations::is_detected_by;
+use chronik_types::{Monotonic, Offset, Timestamp, TopicId, TopicPartition, Uuid};
+use proptest::prelude::*;
+
+use super::catalog::{Catalog, due_base, foreign, is_decided};
+use super::names::ObjectName;
+use super::*;
+
+const SIZES: Sizes = Sizes { object_bytes: 1_000, block_bytes: 100, list_len: 3 };
+const TP: TopicPartition = TopicPartition { topic_id: TopicId(Uuid([1; 16])), partition: 0 };
+const CLUSTER: Uuid = Uuid([7; 16]);
+
+/// An object with one record.
+fn object(offset: i64, time: i64, earlier: Vec<TierObject>) -> (TierObject, Trailer, Bytes) {
+    let mut batch = BatchBuilder::new().base_offset(Offset(offset));
+    batch.append(Timestamp(time), None, Some(b"value"), &[]).unwrap();
+    let mut builder = ObjectBuilder::new(offset);
+    builder.push(batch.build().unwrap().freeze());
+    let named =
+        TierObject { cluster_id: CLUSTER.into(), random: offset as u64, ..Default::default() };
+    let aborted = vec![Aborted { producer_id: 5, first: offset, last: offset + 9 }];
+    let (object, trailer, chunks) = builder.finish(named, aborted, earlier);
+    (object, trailer, chunks.concat().into())
+}
+
+fn image(changes: impl IntoIterator<Item = Change>) -> MetadataImage {
+    let topic_id = TP.topic_id.into();
+    let partitions = record::AddPartitions {
+        topic_id,
+        replication_factor: 1,
+        replicas: vec![1],
+        ..Default::default()
+    };
+    let topic = [
+        Change::Topic(record::Topic { topic_id, name: "t".into() }),
+        Change::AddPartitions(partitions),
+    ];
+    let mut image = MetadataImage::default();
+    topic.into_iter().chain(changes).for_each(|change| image.replay(&change.into()).unwrap());
+    image
+}
+
+fn catalog(number: u64, random: u64) -> TierCatalog {
+    TierCatalog { number, time_ms: number as i64 * 1_000, random }
+}
+
+#[test]
+fn an_object_matches_its_golden_file_and_each_damaged_byte_is_detected() {
+    let (object, trailer, bytes) = object(8, 3, vec![object(7, 2, Vec::new()).0]);
+    assert_eq!(trailer.aborted.len(), 1);
+    chronik_golden::check("tier/object-1", "object", &bytes);
+    let read = |bytes: Bytes| {
+        let at = bytes.len().min(Trailer::span(&object).start as usize);
+        assert_eq!(Trailer::read(&object, &bytes[at..])?, trailer);
+        Block::split(&trailer.blocks, bytes)
+    };
+    assert_eq!(read(bytes.clone()), Ok(vec![bytes.slice(..object.bytes as usize)]));
+    for position in 0..bytes.len() {
+        let mut damaged = bytes.to_vec();
+        damaged[position] ^= 1;
+        assert_eq!(read(damaged.into()), Err(Damage::Checksum));
+        assert_eq!(read(bytes.slice(..position)), Err(Damage::Short));
+    }
+}
+
+#[test]
+fn a_catalog_matches_its_golden_file_and_has_no_mirrors() {
+    let pointer =
+        with_object(&TierPointer::empty(TP, TierKind::Tiered, 1, 7), object(7, 2, Vec::new()).0, 4);
+    let changes = [Change::TierPointer(Box::new(pointer)), Change::TierCatalog(catalog(1, 2))];
+    let mirror = Change::Mirror(Box::new(record::Mirror {
+        sealed_source: b"secret".into(),
+        ..Default::default()
+    }));
+    let plain = Catalog {
+        defaults: [("retention.ms".into(), "-1".into())].into(),
+        image: image(changes.clone()),
+    };
+    let written =
+        Catalog { image: image(changes.into_iter().chain([mirror])), ..plain.clone() }.write();
+    let bytes = Bytes::from(written.concat());
+    chronik_golden::check("tier/catalog-1", "catalog", &bytes);
+    assert_eq!(Catalog::read(&bytes).as_ref(), Ok(&plain));
+    for position in 0..bytes.len() {
+        assert!(Catalog::read(&bytes.slice(..position)).is_err());
+    }
+}
+
+#[test]
+fn only_names_that_brokers_write_are_parsed() {
+    let name = ObjectName { tp: TP, generation: 3, catalog: 4, random: 255 };
+    let whole = "BwcHBwcHBwcHBwcHBwcHBw/data/AQEBAQEBAQEBAQEBAQEBAQ/0/3-4-00000000000000ff";
+    assert_eq!(
+        (name.under(CLUSTER).as_str(), ObjectName::parse(CLUSTER, whole)),
+        (whole, Some(name))
+    );
+    for other in
+        [format!("{whole}.bak"), whole.replace("/3-", "/03-"), whole.replace("data", "data/old")]
+    {
+        assert_eq!(ObjectName::parse(CLUSTER, &other), None);
+    }
+    let whole = "BwcHBwcHBwcHBwcHBwcHBw/catalogs/000000000002-2000-0000000000000009";
+    assert_eq!(names::parse_catalog(CLUSTER, whole), Some(catalog(2, 9)));
+    assert_eq!(names::parse_catalog(Uuid::ZERO, whole), None);
+}
+
+/// A tier with the objects 0 to 9, whose last record has epoch 4, and a log that continues it.
+fn tier_and_log() -> (TierPointer, LocalLog) {
+    let pointer =
+        with_object(&TierPointer::empty(TP, TierKind::Tiered, 1, 0), object(9, 2, Vec::new()).0, 4);
+    (pointer, LocalLog { start: 5, end: 12, epoch_before_tier_end: 4, purged_end: 10, bytes: 0 })
+}
+
+#[test]
+fn a_log_continues_a_tier_if_it_has_its_last_record_or_starts_after_it() {
+    let (pointer, log) = tier_and_log();
+    assert!(continues(&pointer, &log));
+    assert!(!continues(&pointer, &LocalLog { end: 9, ..log }));
+    assert!(!continues(&pointer, &LocalLog { epoch_before_tier_end: 3, ..log }));
+    assert!(continues(&pointer, &LocalLog { start: 10, epoch_before_tier_end: -1, ..log }));
+    assert!(!continues(&with_start(&pointer, 13), &log));
+}
+
+#[test]
+fn a_backup_begins_again_if_it_would_lack_tombstones_or_is_too_large() {
+    let (pointer, log) = tier_and_log();
+    assert!(!must_copy_again(&pointer, &log, SIZES));
+    assert!(must_copy_again(&pointer, &LocalLog { purged_end: 11, ..log }, SIZES));
+    assert!(must_copy_again(&TierPointer { bytes: 1_001, ..pointer }, &log, SIZES));
+}
+
+#[test]
+fn the_base_decides_only_about_earlier_objects() {
+    let base = image([Change::TierPointer(Box::new(TierPointer::empty(TP, TierKind::Off, 5, 0)))]);
+    let other = TopicPartition { topic_id: TopicId(Uuid([2; 16])), partition: 0 };
+    let decided = |tp, generation, catalog| {
+        is_decided(&base, 8, &ObjectName { tp, generation, catalog, random: 0 })
+    };
+    assert!(decided(TP, 5, 9) && !decided(TP, 6, 1));
+    assert!(decided(other, 9, 7) && !decided(other, 1, 8));
+}
+
+#[test]
+fn a_catalog_of_a_clone_is_foreign_until_a_claim_or_the_next_base() {
+    let own = [1, 2, 3].map(|number| catalog(number, 1));
+    let state = |first_catalog, claimed| {
+        let state = Change::TierState(Box::new(record::TierState {
+            first_catalog,
+            claimed,
+            restore: None,
+        }));
+        image(own.map(Change::TierCatalog).into_iter().chain([state]))
+    };
+    let listed = [own[0], own[1], catalog(2, 9), own[2]];
+    assert_eq!(foreign(&state(0, 0), &own), None);
+    assert_eq!(foreign(&state(2, 1), &listed), Some(&listed[2]));
+    assert_eq!((foreign(&state(0, 2), &listed), foreign(&state(3, 0), &listed)), (None, None));
+    let base = |first, now_ms| due_base(&state(first, 0), &listed, now_ms, Duration::from_secs(4));
+    assert_eq!([base(0, 5_500), base(0, 6_500), base(2, 6_500)], [None, Some(own[1]), None]);
+}
+
+#[test]
+fn throttled_requests_share_one_growing_pause() {
+    let (mut backoff, at) = (Backoff::default(), |ms| Monotonic(Duration::from_millis(ms)));
+    [0, 1, 2, 100].into_iter().for_each(|ms| backoff.on_throttled(at(ms)));
+    assert_eq!(backoff.wait(at(100), 0), Duration::from_millis(200));
+    assert_eq!(backoff.wait(at(300), 0), Duration::ZERO);
+}
+
+proptest! {
+    /// Each step uploads an object with a timestamp, and can delete records or apply retention.
+    #[test]
+    fn lists_and_retention_agree_with_a_plain_list(
+        steps in prop::collection::vec((0..100i64, 0..20u8, 0..100i64), 1..60),
+    ) {
+        let mut pointer = TierPointer::empty(TP, TierKind::Tiered, 0, 0);
+        let (mut trailers, mut plain) = (BTreeMap::<u64, Trailer>::new(), Vec::<TierObject>::new());
+        for (time, action, value) in steps {
+            let earlier = pointer.newest.map(|last| earlier_after(&last, &trailers[&last.random], pointer.log_start, SIZES));
+            let (object, trailer, _) = object(pointer.end, time, earlier.unwrap_or_default());
+            trailers.insert(object.random, trailer);
+            plain.push(object);
+            pointer = with_object(&pointer, object, 0);
+            if action == 0 {
+                pointer = with_start(&pointer, (pointer.log_start + value % 4).min(pointer.end));
+                plain.retain(|object| object.end > pointer.log_start);
+            } else if action < 4 {
+                let (ms, bytes) = if action == 1 { (-1, value * 20) } else { (value, -1) };
+                let retention = Retention { ms, bytes, now_ms: 100, later_bytes: 30 };
+                let (before, mut objects) = (pointer.clone(), Objects::new(&pointer, 0));
+                pointer = loop {
+                    match retention.trim(&before, &mut objects) {
+                        Trimmed::Done(trimmed) => break *trimmed,
+                        Trimmed::Expand(list) => objects.expand(&trailers[&list.random]),
+                    }
+                };
+                let size = |objects: &[TierObject]| objects.iter().map(|object| object.bytes).sum::<u64>();
+                while plain.first().is_some_and(|first| match action {
+                    1 => size(&plain[1..]) + 30 >= bytes as u64,
+                    _ => 100 - first.max_timestamp > ms,
+                }) {
+                    plain.remove(0);
+                }
+                prop_assert_eq!((pointer.bytes, pointer.oldest), (size(&plain), plain.first().copied()));
+                prop_assert!(pointer == before || retention.is_due(&before));
+                prop_assert!(plain.is_empty() || !retention.empties(&before));
+            }
+            let (mut objects, mut found, mut reads) = (Objects::new(&pointer, value / 2), Vec::new(), 0);
+            while let Some(first) = objects.first() {
+                if first.is_list {
+                    reads += usize::from(found.is_empty());
+                    objects.expand(&trailers[&first.random]);
+                } else {
+                    found.push(first);
+                    objects.skip();
+                }
+            }
+            prop_assert!(reads <= 2);
+            prop_assert_eq!(found, plain.iter().filter(|one| one.end > value / 2).copied().collect::<Vec<_>>());
+        }
+    }
+}
+
+#[test]
+fn every_mutation_is_detected_by_a_test() {
+    let detected_by: [(&str, fn()); 7] = [
+        (
+            "only_aborted_with_marker",
+            an_object_matches_its_golden_file_and_each_damaged_byte_is_detected,
+        ),
+        ("skip_block_crc", an_object_matches_its_golden_file_and_each_damaged_byte_is_detected),
+        (
+            "skip_tier_comparison",
+            a_log_continues_a_tier_if_it_has_its_last_record_or_starts_after_it,
+        ),
+        ("collect_later_generation", the_base_decides_only_about_earlier_objects),
+        ("collect_new_topic", the_base_decides_only_about_earlier_objects),
+        ("ignore_foreign_catalog", a_catalog_of_a_clone_is_foreign_until_a_claim_or_the_next_base),
+        ("ignore_purged_end", a_backup_begins_again_if_it_would_lack_tombstones_or_is_too_large),
+    ];
+    assert_eq!(mutations::ALL.len(), detected_by.len());
+    for (mutation, test) in detected_by {
+        assert!(is_detected_by(mutation, test), "mutation {mutation} is not detected");
+    }
+}
