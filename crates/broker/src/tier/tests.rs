@@ -280,6 +280,15 @@ pub(crate) async fn a_transaction_is_uploaded_when_it_is_decided() {
 }
 
 #[tokio::test]
+async fn uploads_advance_if_the_store_is_slower_than_the_wait_for_memory() {
+    let test = Test::start(&[1], NEVER, &[]).await;
+    test.store.set_faults(StoreFaults { latency: 40 * OFTEN, ..StoreFaults::default() });
+    test.append().await;
+    test.upload().await;
+    test.cluster.stop().await;
+}
+
+#[tokio::test]
 async fn a_leader_with_a_new_disk_continues_after_the_tier() {
     let mut test = Test::start(&[1], NEVER, &[]).await;
     let uploaded = test.upload().await;

@@ -23,8 +23,8 @@ use crate::{Broker, mutations};
 
 /// Limit of the objects that one pointer adds to a tier. A backup is consistent only as a whole, and has none.
 const OBJECTS_PER_POINTER: usize = 16;
-/// The maximum wait for memory, so that a store that hangs does not delay retention for long.
-const MEMORY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The maximum wait of a tier for memory, so that a store that hangs does not delay its retention for long.
+const MEMORY_TIMEOUT: Duration = Duration::from_millis(if cfg!(test) { 50 } else { 30_000 });
 
 /// An upload that is due.
 struct Plan {
@@ -109,9 +109,13 @@ pub(super) async fn run(broker: &Arc<Broker>, led: &LeaderTier) -> Result<(), St
         }
         let bytes = waiting.saturating_mul(2).clamp(SIZES.block_bytes, SIZES.object_bytes);
         let memory = Arc::clone(&broker.tier.upload_memory).acquire_many_owned(bytes as u32);
-        let memory = tokio::time::timeout(MEMORY_TIMEOUT, memory)
-            .await
-            .map_err(|_| "no memory for the upload")?;
+        let memory = if is_backup {
+            Ok(memory.await)
+        } else {
+            tokio::time::timeout(MEMORY_TIMEOUT, memory).await
+        };
+        // The objects so far are committed. Otherwise a slow store would receive them again and again.
+        let Ok(memory) = memory else { break };
         while let Some(put) = puts.try_join_next() {
             put.map_err(|error: tokio::task::JoinError| error.to_string())??;
         }
@@ -151,7 +155,7 @@ pub(super) async fn run(broker: &Arc<Broker>, led: &LeaderTier) -> Result<(), St
         return Err("the log was compacted during the upload".to_owned());
     }
     if count == 0 && pointer.end < end.0 {
-        return Err("no whole batch is below the last stable offset".to_owned());
+        return Err("no memory, or no whole batch below the last stable offset".to_owned());
     }
     last.into_iter()
         .for_each(|(object, trailer)| broker.tier.objects.remember(tp, &object, trailer));
@@ -160,7 +164,8 @@ pub(super) async fn run(broker: &Arc<Broker>, led: &LeaderTier) -> Result<(), St
     let uploaded_ms =
         if is_complete || !takes_all { broker.env.clock.wall().0 } else { pointer.uploaded_ms };
     replace(broker, partition, TierPointer { uploaded_ms, ..pointer }).await?;
-    if is_complete || count < OBJECTS_PER_POINTER {
+    let rest = log.bytes_between(Offset(pointer.end), end);
+    if is_complete || (!takes_all && rest < SIZES.object_bytes as u64) {
         led.state.lock().waiting_since = Some(began);
     }
     // DeleteRecords can have replaced the pointer meanwhile, and its offsets are no gap.
