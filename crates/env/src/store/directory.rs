@@ -42,8 +42,8 @@ impl Directory {
     fn failure(&self, verb: &str, name: &str, error: &(dyn Error + 'static)) -> StoreError {
         let cause = causes::innermost(error);
         let io_kind = causes::find::<io::Error>(error).map(io::Error::kind);
-        let is_missing = io_kind == Some(io::ErrorKind::NotFound)
-            || cause.starts_with("Requested range starting at");
+        let is_missing =
+            io_kind == Some(io::ErrorKind::NotFound) || cause.contains(" range starting at ");
         let kind = match io_kind {
             Some(io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem) => {
                 StoreErrorKind::Denied
