@@ -79,7 +79,7 @@ impl Test {
         let partition = broker.partitions.by_id(self.tp).unwrap();
         let end = (0..100)
             .map(|_| append_to(broker, &partition, batch("a record", 8)).unwrap())
-            .last()
+            .max()
             .unwrap();
         replicated(broker, self.tp, end).await;
         end
