@@ -165,7 +165,7 @@ impl Cache {
         else {
             return self.search(&mut state, pointer, from.0).map(TierRead::Pending);
         };
-        slot.used_at = now;
+        (slot.used_at, slot.is_consumed) = (now, false);
         let range = match slot.content.clone() {
             Content::Loading(download) => return Ok(TierRead::Pending(download)),
             Content::Ready(range) => range,
@@ -193,6 +193,16 @@ impl Cache {
                 TierRead::Pending(download) => download.notify(&latch),
             }
             latch.opened().await;
+        }
+    }
+
+    /// Lets other downloads have the memory of the range with this offset, although it was not read to its end.
+    pub(super) fn release(&self, tp: TopicPartition, offset: Offset) {
+        let mut state = self.state.lock();
+        if let Some((_, slot)) = state.slots.range_mut((tp, offset.0 + 1)..=(tp, i64::MAX)).next()
+            && matches!(slot.content, Content::Ready(_))
+        {
+            slot.is_consumed = true;
         }
     }
 

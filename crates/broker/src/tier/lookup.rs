@@ -43,6 +43,8 @@ pub(crate) async fn find(
                     .await
                     .map_err(error_code)?
                     .fetched;
+                // Otherwise a search in many partitions would wait for the ranges of the first ones to expire.
+                broker.tier.cache.release(tp, from);
                 from = if read.chunks.is_empty() { Offset(block.end) } else { read.next_offset };
                 let search = move |bytes_max| {
                     for (header, batch) in
