@@ -645,7 +645,9 @@ test("a rebalance shows its plan and its progress, and is cancelled", async () =
   const { page, errors } = await openPage(browser, cluster.url);
   await cluster.run(["topic", "create", "uneven", "-p", "6", "-r", "1", "-c", "min.insync.replicas=1"]);
   await cluster.run(["partition", "move", "uneven", "--to", "1"]);
-  await cluster.run(["produce", "uneven"], `${"x".repeat(100_000)}\n`.repeat(300));
+  // Whichever partitions the plan selects, they are too large to move before the cancellation.
+  for (const partition of "012345")
+    await cluster.run(["produce", "uneven", "--partition", partition], `${"x".repeat(100_000)}\n`.repeat(100));
   await page.goto("/nodes");
   await page.getByRole("button", { name: "Rebalance" }).click({ timeout: WAIT_MS });
   await page.getByText(/The plan copies \d+ replicas/).waitFor({ timeout: WAIT_MS });
@@ -657,7 +659,10 @@ test("a rebalance shows its plan and its progress, and is cancelled", async () =
   await page.getByRole("button", { name: "Cancel moves" }).click();
   await complete(page, { fields: {}, command: /^chronik cluster rebalance --cancel/, action: "Cancel all moves" });
   await page.getByRole("progressbar").waitFor({ state: "detached", timeout: WAIT_MS });
-  assert.doesNotMatch(await cluster.run(["topic", "describe", "uneven"]), /throttled/);
+  // The throttle is removed after the moves have ended, and each node learns of that at its own time.
+  const deadline = Date.now() + WAIT_MS;
+  while (/throttled/.test(await cluster.run(["topic", "describe", "uneven"]))) assert.ok(Date.now() < deadline, "the throttle remains");
+  await page.getByRole("dialog").waitFor({ state: "hidden", timeout: WAIT_MS });
   await cluster.run(["topic", "delete", "uneven", "--yes"]);
   assert.deepEqual(errors, []);
   await page.context().close();

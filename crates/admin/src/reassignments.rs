@@ -103,7 +103,7 @@ pub async fn start(client: &Client, moves: &[Reassignment]) -> Result<Results> {
 }
 
 /// Cancels reassignments, except those whose only in-sync replicas are new ones. The cluster would remove these if the
-/// topic allows unclean elections.
+/// topic allows unclean elections. Moves that have already ended have no result.
 ///
 /// # Errors
 /// See [`chronik_client::Error`].
@@ -114,6 +114,10 @@ pub async fn cancel(client: &Client, moves: &[Reassignment]) -> Result<Results> 
             .is_some_and(|state| !one.from.iter().any(|id| state.in_sync.contains(id)))
     });
     let mut results = alter(client, safe.iter().map(|one| (&one.name, None)).collect()).await?;
+    // A move can end after it was listed.
+    results.retain(|(_, result)| {
+        !result.as_ref().is_err_and(|it| it.code == ErrorCode::NoReassignmentInProgress)
+    });
     let message = "none of its former replicas is in sync, so a cancellation could lose records";
     let rejection =
         Rejection { code: ErrorCode::InvalidReplicaAssignment, message: Some(message.to_owned()) };

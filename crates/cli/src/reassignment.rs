@@ -251,11 +251,10 @@ pub(crate) async fn cancel(
         return report(context, &format!("{}Would cancel {count}.", plan(moves)));
     }
     context.confirm_change(&format!("Cancel {count}."), yes)?;
-    let failures = failures(reassignments::cancel(client, moves).await?);
-    report(
-        context,
-        &format!("Cancelled {}.", plural(moves.len().saturating_sub(failures.len()), "move")),
-    )?;
+    let results = reassignments::cancel(client, moves).await?;
+    let cancelled = results.iter().filter(|(_, result)| result.is_ok()).count();
+    let failures = failures(results);
+    report(context, &format!("Cancelled {}.", plural(cancelled, "move")))?;
     throttle::clear(client).await.map_err(|error| Failure::from(error).after_changes(true))?;
     Failure::summary(failures, moves.len())
 }
