@@ -2,16 +2,13 @@
 //!
 //! ```text
 //! read ─┬─► tail (memory)
-//!       └─► segment ─► [clients: memory budget, read-ahead] ─► blocking pool
+//!       └─► segment ─► [clients: memory budget] ─► blocking pool
 //! below the local start ─► remote ─► cache of the tier
 //! ```
 
 pub(crate) mod isolation;
 mod memory;
-mod read_ahead;
 pub(crate) mod remote;
-#[cfg(test)]
-mod tests;
 pub(crate) mod timestamp;
 
 use std::sync::Arc;
@@ -21,7 +18,6 @@ use chronik_types::Offset;
 use tokio::sync::Semaphore;
 
 use crate::reader::memory::FetchMemory;
-use crate::reader::read_ahead::ReadAhead;
 
 /// Maximum number of concurrent segment reads. More reads would only queue at the disk and hold buffers.
 const SEGMENT_READS_MAX: usize = 16;
@@ -31,7 +27,6 @@ const SEGMENT_READS_MAX: usize = 16;
 pub(crate) struct LogReader {
     segments: SegmentReads,
     memory: FetchMemory,
-    read_ahead: ReadAhead,
 }
 
 /// The place from which records were read.
@@ -62,19 +57,11 @@ impl LogReader {
         from: Offset,
         limit: ReadLimit,
     ) -> Result<(FetchedBatches, Source), ReadError> {
-        let run = async |read| match self.read_ahead.take(&read).await {
-            Some(fetched) => Ok(fetched),
-            None => self.segments.read(read).await,
-        };
+        let run = async |read| self.segments.read(read).await;
         Ok(match log.read(from, limit)? {
             LogRead::Memory(fetched) => (fetched, Source::Memory),
             LogRead::Segment(read) => (self.memory.read(read, run).await?, Source::Segment),
         })
-    }
-
-    /// Starts to read the records that a client will request next.
-    pub fn read_ahead(&self, log: &Arc<Log>, from: Offset, limit: ReadLimit) {
-        self.read_ahead.start(&self.segments, log, from, limit);
     }
 
     /// Runs a function that reads the files of a log on the blocking pool.
@@ -84,12 +71,11 @@ impl LogReader {
 }
 
 /// Runs reads on the blocking pool, at most [`SEGMENT_READS_MAX`] at a time.
-#[derive(Clone)]
-struct SegmentReads(Arc<Semaphore>);
+struct SegmentReads(Semaphore);
 
 impl Default for SegmentReads {
     fn default() -> Self {
-        Self(Arc::new(Semaphore::new(SEGMENT_READS_MAX)))
+        Self(Semaphore::new(SEGMENT_READS_MAX))
     }
 }
 

@@ -43,12 +43,6 @@ pub(crate) trait Platform: Sync {
     /// The flag of `open` for direct I/O. Fails as a filesystem without direct I/O does, with `InvalidInput`.
     fn direct_flag(&self) -> io::Result<i32>;
 
-    /// Opens an open file again, for direct reads. Its name can belong to another file by now.
-    fn reopen_direct(&self, file: &File) -> io::Result<File>;
-
-    /// Whether a byte is in the page cache, if that is known. The end of the file counts as cached.
-    fn is_cached(&self, file: &File, position: u64) -> Option<bool>;
-
     /// See [`DiskFile::drop_cache`](crate::DiskFile::drop_cache).
     fn drop_cache(&self, file: &File) -> io::Result<()>;
 

@@ -11,7 +11,7 @@
 //! **Not here:** the offsets that a client may read (`broker`), lookups by timestamp (`lookup`).
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use chronik_protocol::batch::{BatchHeader, batches, placeholder};
@@ -100,32 +100,8 @@ pub enum LogRead {
 #[derive(Debug)]
 pub struct SegmentRead {
     log: Arc<Log>,
-    key: ReadKey,
-}
-
-/// Describes a [`SegmentRead`] without keeping its log open.
-#[derive(Clone, Debug)]
-pub struct ReadKey {
-    /// Identifies the log.
-    generation: Arc<AtomicU64>,
-    /// The generation when the read was created.
-    read_generation: u64,
     from: Offset,
     limit: ReadLimit,
-}
-
-impl ReadKey {
-    /// Whether batches that this read has returned are also a valid result of a later read.
-    #[must_use]
-    pub fn can_replace(&self, later: &SegmentRead) -> bool {
-        let later = &later.key;
-        Arc::ptr_eq(&self.generation, &later.generation)
-            && self.read_generation == later.read_generation
-            && self.from == later.from
-            && self.limit.max_bytes == later.limit.max_bytes
-            && self.limit.end <= later.limit.end
-            && (later.limit.at_least_one || !self.limit.at_least_one)
-    }
 }
 
 /// Maximum number of attempts that fail although the log has not changed.
@@ -161,21 +137,15 @@ pub(crate) fn retry_changed<T>(
 }
 
 impl SegmentRead {
-    /// The description of this read.
-    #[must_use]
-    pub fn key(&self) -> ReadKey {
-        self.key.clone()
-    }
-
     /// The limit of the size, which one batch can exceed.
     #[must_use]
     pub fn max_bytes(&self) -> usize {
-        self.key.limit.max_bytes
+        self.limit.max_bytes
     }
 
     /// Lowers the limit of the size.
     pub fn limit_to(&mut self, bytes: usize) {
-        self.key.limit.max_bytes = self.max_bytes().min(bytes);
+        self.limit.max_bytes = self.max_bytes().min(bytes);
     }
 
     /// Reads the batches. Blocks.
@@ -183,7 +153,7 @@ impl SegmentRead {
     /// # Errors
     /// See [`ReadError`].
     pub fn run(self) -> Result<FetchedBatches, ReadError> {
-        retry_changed(&self.log, || self.log.read_segments(self.key.from, &self.key.limit))
+        retry_changed(&self.log, || self.log.read_segments(self.from, &self.limit))
     }
 }
 
@@ -214,10 +184,7 @@ impl Log {
         if written.tail.first().is_some_and(|first| first <= from) {
             return Ok(LogRead::Memory(written.tail.read(from, &limit)));
         }
-        let generation = Arc::clone(&written.generation);
-        let read_generation = generation.load(Ordering::Acquire);
-        let key = ReadKey { generation, read_generation, from, limit };
-        Ok(LogRead::Segment(SegmentRead { log: Arc::clone(self), key }))
+        Ok(LogRead::Segment(SegmentRead { log: Arc::clone(self), from, limit }))
     }
 
     /// Makes one attempt to read from segments, or from the tail if the segments end before `from`.

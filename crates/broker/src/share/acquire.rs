@@ -107,12 +107,6 @@ impl ReadBatches {
         let (fetched, source, mut aborted) =
             match broker.reader.read_for_client(log, from, limit).await {
                 Ok((fetched, source)) => {
-                    if source == Source::Segment
-                        && fetched.bytes > 0
-                        && limit.max_bytes == READ_BYTES_MAX
-                    {
-                        broker.reader.read_ahead(log, fetched.next_offset, limit);
-                    }
                     let aborted =
                         isolation.aborted_transactions(broker, log, from, &fetched).await?;
                     (fetched, source, aborted)

@@ -1,17 +1,16 @@
 //! Implementation for Linux.
 
-use std::fs::{File, OpenOptions};
-use std::io::{self, IoSliceMut};
+use std::fs::File;
+use std::io;
 use std::num::NonZeroU64;
 use std::ops::Range;
-use std::os::fd::{AsRawFd as _, BorrowedFd, OwnedFd};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::fd::{BorrowedFd, OwnedFd};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use rustix::event::{EventfdFlags, PollFd, PollFlags, eventfd, poll};
 use rustix::fs::{Advice, OFlags, fadvise};
-use rustix::io::{Errno, ReadWriteFlags, preadv2};
+use rustix::io::Errno;
 use rustix::process::{DumpableBehavior, Resource, set_dumpable_behavior, setpriority_process};
 use rustix::time::{
     Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create,
@@ -36,19 +35,6 @@ impl Platform for Linux {
 
     fn direct_flag(&self) -> io::Result<i32> {
         Ok(OFlags::DIRECT.bits().cast_signed())
-    }
-
-    fn reopen_direct(&self, file: &File) -> io::Result<File> {
-        let path = format!("/proc/self/fd/{}", file.as_raw_fd());
-        OpenOptions::new().read(true).custom_flags(self.direct_flag()?).open(path)
-    }
-
-    fn is_cached(&self, file: &File, position: u64) -> Option<bool> {
-        match preadv2(file, &mut [IoSliceMut::new(&mut [0])], position, ReadWriteFlags::NOWAIT) {
-            Ok(_) => Some(true),
-            Err(Errno::AGAIN) => Some(false),
-            Err(_) => None,
-        }
     }
 
     fn drop_cache(&self, file: &File) -> io::Result<()> {

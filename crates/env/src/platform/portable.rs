@@ -35,14 +35,6 @@ impl Platform for Portable {
         Err(io::Error::new(ErrorKind::InvalidInput, "direct I/O is used only on Linux"))
     }
 
-    fn reopen_direct(&self, _: &File) -> io::Result<File> {
-        Err(ErrorKind::Unsupported.into())
-    }
-
-    fn is_cached(&self, _: &File, _: u64) -> Option<bool> {
-        None
-    }
-
     fn drop_cache(&self, _: &File) -> io::Result<()> {
         Ok(())
     }

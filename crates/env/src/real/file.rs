@@ -10,7 +10,6 @@ use parking_lot::Mutex;
 use rustix::buffer::spare_capacity;
 
 use super::direct::AlignedWriter;
-use super::uncached::UncachedReads;
 use crate::{DiskFile, platform};
 
 /// Maximum number of slices in one vectored write on Linux and macOS.
@@ -20,12 +19,11 @@ pub struct RealFile {
     file: File,
     /// Copies slices to an aligned buffer, if the file was opened for direct I/O.
     direct: Option<Mutex<AlignedWriter>>,
-    uncached: UncachedReads,
 }
 
 impl RealFile {
     pub fn new(file: File, direct: bool) -> Self {
-        Self { file, direct: direct.then(Mutex::default), uncached: UncachedReads::default() }
+        Self { file, direct: direct.then(Mutex::default) }
     }
 
     /// One vectored write, repeated when a signal interrupts it.
@@ -58,9 +56,6 @@ impl DiskFile for RealFile {
 
     /// Does not fill the buffer with zeros first, which takes as long as a read from the page cache.
     fn read_bytes(&self, len: usize, position: u64) -> io::Result<Bytes> {
-        if let Some(bytes) = self.uncached.read(platform::current(), &self.file, len, position) {
-            return Ok(bytes);
-        }
         let mut bytes = Vec::with_capacity(len);
         while bytes.len() < len {
             let at = position.saturating_add(bytes.len() as u64);

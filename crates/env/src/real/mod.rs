@@ -2,7 +2,6 @@
 
 mod direct;
 mod file;
-mod uncached;
 mod whole_file;
 
 use std::fs::{self, File, OpenOptions};

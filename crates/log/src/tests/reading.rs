@@ -57,19 +57,3 @@ fn a_read_returns_all_batches_that_fit_and_reads_little_of_the_next() {
         }
     }
 }
-
-#[test]
-fn a_read_replaces_only_later_reads_that_can_have_its_result() {
-    let (test, other) = (flushed(&[1, 1, 1]), flushed(&[1, 1, 1]));
-    let limit = ReadLimit { max_bytes: 1_000, end: Offset(2), at_least_one: false };
-    let key = segment_read(&test, 0, limit).key();
-    let replaces = |from, limit| key.can_replace(&segment_read(&test, from, limit));
-    assert!(replaces(0, limit));
-    assert!(replaces(0, ReadLimit { end: Offset(3), at_least_one: true, ..limit }));
-    assert!(!replaces(1, limit));
-    assert!(!replaces(0, ReadLimit { end: Offset(1), ..limit }));
-    assert!(!replaces(0, ReadLimit { max_bytes: 999, ..limit }));
-    assert!(!key.can_replace(&segment_read(&other, 0, limit)));
-    test.log.truncate(Offset(1)).unwrap();
-    assert!(!replaces(0, limit));
-}

@@ -429,10 +429,6 @@ async fn read_into(
         }
         at = fetched.next_offset;
     };
-    let end = fetched.next_offset;
-    if result.is_from_segment && fetched.bytes > 0 {
-        broker.reader.read_ahead(&partition.log, end, limit);
-    }
     result.aborted = isolation.aborted_transactions(broker, &partition.log, from, &fetched).await?;
     result.set_records(broker, fetched);
     Ok(())
