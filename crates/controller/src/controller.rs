@@ -331,4 +331,6 @@ fn add_to_batch(
 }
 
 #[cfg(test)]
+mod scale_tests;
+#[cfg(test)]
 mod tests;

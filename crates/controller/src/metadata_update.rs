@@ -1,7 +1,12 @@
 //! Records of a request, collected while its handler runs.
 
-use chronik_metadata::record::Change;
+use chronik_metadata::record::{Change, PartitionChangesBuilder};
 use chronik_metadata::{MetadataImage, MetadataRecord};
+
+use crate::features::{PACKED_LEVEL, RECORD_VERSION};
+
+/// This many consecutive changes of partitions have records of their own, which operators can read.
+const SEPARATE_CHANGES_MAX: usize = 4;
 
 /// An image and the records that have changed it. Each record is replayed when it is added: later checks
 /// see its effect, and a record that cannot be replayed is never proposed.
@@ -9,12 +14,14 @@ use chronik_metadata::{MetadataImage, MetadataRecord};
 pub(crate) struct MetadataUpdate {
     image: MetadataImage,
     records: Vec<MetadataRecord>,
+    /// The changes after `records`.
+    packed: Option<PartitionChangesBuilder>,
 }
 
 impl MetadataUpdate {
     /// Starts with `image`, which changes in place if there is no other reference to it.
     pub(crate) fn new(image: MetadataImage) -> Self {
-        Self { image, records: Vec::new() }
+        Self { image, records: Vec::new(), packed: None }
     }
 
     /// The image with all records so far.
@@ -31,7 +38,30 @@ impl MetadataUpdate {
             replayed.is_ok(),
             "the controller created a record that cannot be replayed: {replayed:?}"
         );
-        self.records.push(record);
+        match record.change {
+            Some(Change::PartitionChange(change))
+                if self.packed.is_some() || self.should_pack() =>
+            {
+                self.packed.get_or_insert_default().push(change);
+            }
+            _ => {
+                self.end_packing();
+                self.records.push(record);
+            }
+        }
+    }
+
+    fn should_pack(&self) -> bool {
+        let is_change = |it: &MetadataRecord| matches!(it.change, Some(Change::PartitionChange(_)));
+        let last = self.records.last_chunk::<SEPARATE_CHANGES_MAX>();
+        last.is_some_and(|last| last.iter().all(is_change))
+            && self.image.feature(RECORD_VERSION) >= Some(PACKED_LEVEL)
+    }
+
+    fn end_packing(&mut self) {
+        if let Some(packed) = self.packed.take() {
+            self.records.push(Change::PartitionChanges(packed.build()).into());
+        }
     }
 
     /// Adds all changes, in order.
@@ -39,7 +69,8 @@ impl MetadataUpdate {
         changes.into_iter().for_each(|change| self.push(change));
     }
 
-    pub(crate) fn into_parts(self) -> (MetadataImage, Vec<MetadataRecord>) {
+    pub(crate) fn into_parts(mut self) -> (MetadataImage, Vec<MetadataRecord>) {
+        self.end_packing();
         (self.image, self.records)
     }
 }

@@ -5,7 +5,12 @@ use chronik_metadata::record::{AddPartitions, Change, WireUuid};
 use chronik_types::{BrokerId, ErrorCode};
 
 use crate::error::ApiError;
+use crate::internal_topics::is_internal;
 use crate::placement::Placement;
+
+/// The maximum number of partitions in a cluster. Each node has all of them in memory, and the failure of a
+/// broker changes all of its partitions in one entry of the metadata log.
+pub(crate) const CLUSTER_PARTITIONS_MAX: usize = 2_000_000;
 
 /// Validated new partitions of one topic. Each has the same number of replicas, at least one of them
 /// active.
@@ -31,6 +36,19 @@ impl NewPartitions {
     pub(crate) fn len(&self) -> usize {
         let factor = usize::try_from(self.replication_factor).unwrap_or(0);
         self.replicas.len().checked_div(factor).unwrap_or(0)
+    }
+
+    /// Checks the limit of the cluster. Internal topics can exceed it, so that groups and transactions work.
+    pub(crate) fn check_limit(&self, image: &MetadataImage, topic: &str) -> Result<(), ApiError> {
+        let (existing, new) = (image.partition_count(), self.len());
+        if existing.saturating_add(new) <= CLUSTER_PARTITIONS_MAX || is_internal(topic) {
+            return Ok(());
+        }
+        let message = format!(
+            "The cluster has {existing} partitions, and {new} more would exceed its limit of \
+             {CLUSTER_PARTITIONS_MAX}. Delete unused topics, or use another cluster."
+        );
+        Err(ApiError::new(ErrorCode::PolicyViolation, message))
     }
 
     /// The record that creates the partitions, numbered from `first_partition`.

@@ -109,11 +109,21 @@ impl Options {
 
     /// Whether records of `topic` are acknowledged before they are synced (`write.caching`).
     pub(crate) fn has_write_caching(&self, image: &MetadataImage, topic: &Topic) -> bool {
-        let effective = self.with_layers(image, &topic.configs, |layers| {
-            let key = topic_key("write.caching")?;
-            key.parse(layers.topic_value(key).value.as_deref()?).ok()
-        });
+        let effective = self.topic_value(image, topic, "write.caching");
         effective == Some(Value::Bool(true)) && !is_internal(&topic.name) && !is_managed(topic)
+    }
+
+    /// The effective value of a topic key.
+    pub(crate) fn topic_value(
+        &self,
+        image: &MetadataImage,
+        topic: &Topic,
+        name: &str,
+    ) -> Option<Value> {
+        self.with_layers(image, &topic.configs, |layers| {
+            let key = topic_key(name)?;
+            key.parse(layers.topic_value(key).value.as_deref()?).ok()
+        })
     }
 
     fn value(&self, name: &str) -> Option<Value> {

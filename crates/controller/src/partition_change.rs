@@ -14,11 +14,12 @@
 //!   still send records.
 //! - A record contains only the fields that change; no record is created if nothing changes.
 
-use chronik_config_keys::TopicConfig;
+use chronik_config_keys::Value;
 use chronik_metadata::record::{BrokerIds, DirectoryIds, PartitionChange};
 use chronik_metadata::{MetadataImage, Partition, Topic};
 use chronik_types::{BrokerId, PartitionId};
 
+use crate::config_rules::MIN_INSYNC_REPLICAS;
 use crate::options::Options;
 
 /// The feature that enables eligible leader replicas.
@@ -45,11 +46,14 @@ pub(crate) struct TopicRules {
 
 impl TopicRules {
     pub(crate) fn of(options: &Options, image: &MetadataImage, topic: &Topic) -> Self {
-        let config =
-            options.with_layers(image, &topic.configs, |layers| TopicConfig::resolve(&layers));
+        let min_isr = match options.topic_value(image, topic, MIN_INSYNC_REPLICAS) {
+            Some(Value::Number(number)) => usize::try_from(number).unwrap_or(1),
+            _ => 1,
+        };
+        let unclean = options.topic_value(image, topic, "unclean.leader.election.enable");
         Self {
-            min_insync_replicas: usize::try_from(config.min_insync_replicas).unwrap_or(1),
-            unclean_election: config.unclean_leader_election_enable,
+            min_insync_replicas: min_isr,
+            unclean_election: unclean == Some(Value::Bool(true)),
             elr: image.feature(ELR_FEATURE).is_some_and(|level| level > 0),
         }
     }

@@ -1,7 +1,7 @@
 //! Size limit of a request, in bytes of metadata.
 //!
 //! The records of requests that are handled together form one entry of the metadata log, which every
-//! node writes, syncs and applies as a whole, and a journal write is limited to half a journal file. An
+//! node writes, syncs and applies as a whole, and a journal write is limited to a quarter of the journal. An
 //! entry beyond that limit would stop each new leader in turn, so a request that could create one is
 //! rejected before it is handled. Kafka limits the number of records instead (10,000), which says little
 //! about their size.

@@ -7,6 +7,7 @@
 //! Fields that can be -1 for "none" use zigzag encoding (`sint32`), so that -1 takes one byte.
 
 mod mirror;
+mod partition_changes;
 mod tier;
 
 use std::fmt;
@@ -19,6 +20,7 @@ pub use mirror::{
     FinalOffset, Halt, Marked, Mirror, MirrorMark, MirrorState, MirroredPartition, MirroredTopic,
     RemoveMirror,
 };
+pub use partition_changes::{PartitionChanges, PartitionChangesBuilder};
 pub use tier::{
     ClearTier, RestoreState, TakenOver, TierCatalog, TierKind, TierObject, TierPointer,
     TierRestore, TierState,
@@ -81,7 +83,7 @@ pub struct MetadataRecord {
     /// The change; `None` if this version does not know the record type.
     #[prost(
         oneof = "Change",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34"
     )]
     pub change: Option<Change>,
 }
@@ -194,6 +196,9 @@ pub enum Change {
     /// Sets the state of the cluster in the object store.
     #[prost(message, boxed, tag = "33")]
     TierState(Box<TierState>),
+    /// Changes fields of many partitions.
+    #[prost(message, tag = "34")]
+    PartitionChanges(PartitionChanges),
 }
 
 /// A UUID.

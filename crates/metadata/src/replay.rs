@@ -123,7 +123,10 @@ impl MetadataImage {
             Change::Topic(record) => self.replay_topic(record)?,
             Change::Partition(record) => self.replay_partition(record)?,
             Change::AddPartitions(record) => self.replay_add_partitions(record)?,
-            Change::PartitionChange(record) => self.replay_partition_change(record)?,
+            Change::PartitionChange(record) => {
+                self.change_partition(record.topic_id.into(), record.partition, record)?;
+            }
+            Change::PartitionChanges(record) => self.replay_partition_changes(record)?,
             Change::RemoveTopic(record) => self.replay_remove_topic(record.topic_id.into())?,
             Change::Config(record) => self.replay_config(record)?,
             Change::ProducerIds(record) => {
@@ -276,18 +279,32 @@ impl MetadataImage {
         Ok(())
     }
 
-    fn replay_partition_change(
+    fn replay_partition_changes(
         &mut self,
+        record: &record::PartitionChanges,
+    ) -> Result<(), ReplayError> {
+        let changes = record.unpack().ok_or(ReplayError::MalformedList("partition changes"))?;
+        let mut next = self.clone();
+        for (id, partition, change) in changes {
+            next.change_partition(id.into(), partition, change)?;
+        }
+        *self = next;
+        Ok(())
+    }
+
+    fn change_partition(
+        &mut self,
+        id: TopicId,
+        partition: i32,
         change: &record::PartitionChange,
     ) -> Result<(), ReplayError> {
-        let id = change.topic_id.into();
-        let no_such = ReplayError::NoSuchPartition { id, partition: change.partition };
+        let no_such = ReplayError::NoSuchPartition { id, partition };
         let partitions = &mut self.existing_topic(id)?.partitions;
-        let changed = partitions.get(change.partition).ok_or(no_such)?.changed(change);
+        let changed = partitions.get(partition).ok_or(no_such)?.changed(change);
         if changed.replicas.is_empty() {
             return Err(ReplayError::MalformedList("replicas"));
         }
-        partitions.replace(change.partition, changed);
+        partitions.replace(partition, changed);
         Ok(())
     }
 

@@ -102,6 +102,9 @@ fn describe(change: &Change, image: &MetadataImage) -> String {
         Change::PartitionChange(one) => {
             format!("Changed {}-{}: {}", topic(one.topic_id), one.partition, changed_fields(one))
         }
+        Change::PartitionChanges(all) => {
+            format!("Changed further partitions: {}", all.positions.len())
+        }
         Change::RemoveTopic(one) => format!("Deleted the topic with ID {}", topic(one.topic_id)),
         Change::Config(one) => {
             let resource =

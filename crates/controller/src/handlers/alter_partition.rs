@@ -1,7 +1,9 @@
 //! AlterPartition: validates and records the in-sync sets that partition leaders propose.
 
+use std::collections::BTreeMap;
+
 use chronik_metadata::record::{Change, PartitionChange};
-use chronik_metadata::{BrokerList, MetadataImage, Partition, Topic};
+use chronik_metadata::{BrokerList, MetadataImage, Partition};
 use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, PartitionId, TopicId};
 
 use crate::broker_lifecycle::check_epoch;
@@ -72,27 +74,31 @@ pub(super) fn handle(
     request: AlterPartition,
 ) -> Result<Vec<AlterPartitionResult>, ApiError> {
     check_epoch(update.image(), request.broker_id, request.broker_epoch)?;
+    let mut rules = BTreeMap::new();
     let results = request.partitions.iter().map(|data| AlterPartitionResult {
         topic_id: data.topic_id,
         partition: data.partition,
-        result: alter_one(options, update, request.broker_id, data).map_err(ApiError::bare),
+        result: alter_one(options, &mut rules, update, request.broker_id, data)
+            .map_err(ApiError::bare),
     });
     Ok(results.collect())
 }
 
 fn alter_one(
     options: &Options,
+    rules: &mut BTreeMap<TopicId, TopicRules>,
     update: &mut MetadataUpdate,
     leader: BrokerId,
     data: &AlterPartitionData,
 ) -> Result<PartitionState, ErrorCode> {
-    let image = update.image().clone();
+    // A clone would make each change copy a part of the image.
+    let image = update.image();
     let topic = image.topic(data.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
     let partition =
         topic.partitions.get(data.partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    check(&image, partition, leader, data)?;
+    check(image, partition, leader, data)?;
     let is_acceptable = |replica| image.is_active(replica);
-    let rules = TopicRules::of(options, &image, topic);
+    let rules = *rules.entry(topic.id).or_insert_with(|| TopicRules::of(options, image, topic));
     let isr: Vec<_> = data.new_isr.iter().map(|(id, _)| *id).collect();
     let unchanged_isr = PartitionChange {
         topic_id: topic.id.into(),
@@ -114,15 +120,11 @@ fn alter_one(
     if other_leader {
         return Err(ErrorCode::NewLeaderElected);
     }
-    state(update.image(), topic, data).ok_or(ErrorCode::UnknownTopicOrPartition)
+    state(update.image(), data).ok_or(ErrorCode::UnknownTopicOrPartition)
 }
 
-fn state(
-    image: &MetadataImage,
-    topic: &Topic,
-    data: &AlterPartitionData,
-) -> Option<PartitionState> {
-    let partition = image.topic(topic.id)?.partitions.get(data.partition)?;
+fn state(image: &MetadataImage, data: &AlterPartitionData) -> Option<PartitionState> {
+    let partition = image.topic(data.topic_id)?.partitions.get(data.partition)?;
     Some(PartitionState {
         leader: partition.leader,
         leader_epoch: partition.leader_epoch,

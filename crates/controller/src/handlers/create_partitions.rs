@@ -126,6 +126,7 @@ fn add_partitions(
             place_partitions(update.image(), seed, current_count, additional, factor)?
         }
     };
+    new.check_limit(update.image(), &topic.name)?;
     update.push(new.into_change(existing.id.into(), current_count_i32, 0));
     Ok(())
 }

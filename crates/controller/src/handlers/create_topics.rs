@@ -167,6 +167,7 @@ pub(super) fn create_topic(
     tiers::check_new_topic(update.image(), &topic.name, &configs)?;
     let new = partitions(options, update.image(), seed, topic)?;
     schema_topic::check_configs(update.image(), &topic.name, new.len(), &configs)?;
+    new.check_limit(update.image(), &topic.name)?;
     quota.use_for(new.len())?;
     let topic_id = topic.topic_id.into();
     update.push(Change::Topic(TopicRecord { topic_id, name: topic.name.clone() }));

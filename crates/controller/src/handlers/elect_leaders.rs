@@ -75,7 +75,7 @@ fn elect(
     election: ElectionType,
 ) -> Result<(), ApiError> {
     let unknown = |message| ApiError::new(ErrorCode::UnknownTopicOrPartition, message);
-    let image = update.image().clone();
+    let image = update.image();
     let topic =
         image.topic_named(name).ok_or_else(|| unknown(format!("No such topic as {name}")))?;
     let partition = topic
@@ -91,7 +91,7 @@ fn elect(
         return Err(ApiError::new(ErrorCode::ElectionNotNeeded, message));
     }
     let is_acceptable = |replica| image.is_active(replica);
-    let rules = TopicRules::of(options, &image, topic);
+    let rules = TopicRules::of(options, image, topic);
     let change = PartitionChangeBuilder::new(partition, rules, &is_acceptable)
         .election(match election {
             ElectionType::Preferred => Election::Preferred,

@@ -168,7 +168,7 @@ fn every_record_type_has_a_golden_sample() {
         let mut empty = Vec::new();
         prost::encoding::message::encode(tag, &NoOp {}, &mut empty);
         let is_known = MetadataRecord::decode(&*empty).map_or(true, |it| it.change.is_some());
-        assert_eq!(is_known, tag <= 33, "record {tag} needs a new level and its golden file");
+        assert_eq!(is_known, tag <= 34, "record {tag} needs a new level and its golden file");
     }
 }
 
@@ -351,4 +351,14 @@ fn level_8_matches_its_golden_file() {
     ] {
         check_batch(8, sample, change, vec![]);
     }
+}
+
+#[test]
+fn level_9_matches_its_golden_file() {
+    let mut builder = PartitionChangesBuilder::default();
+    for (topic, partition, leader) in [(1, 5, 2), (1, 7, 3), (2, 0, 2)] {
+        let (topic_id, leader) = (id(topic), Some(leader));
+        builder.push(PartitionChange { topic_id, partition, leader, ..Default::default() });
+    }
+    check_batch(9, "record 34", Change::PartitionChanges(builder.build()), vec![]);
 }

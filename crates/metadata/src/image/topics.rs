@@ -115,6 +115,13 @@ impl Partitions {
             }
             more.push(next);
         }
+        // A snapshot appends one partition at a time, so the list must not be copied for each.
+        if more.is_empty() && !open.is_empty() {
+            if let Some(last) = Arc::make_mut(&mut self.chunks).last_mut() {
+                *last = first;
+            }
+            return;
+        }
         self.chunks = whole.iter().cloned().chain(std::iter::once(first)).chain(more).collect();
     }
 }

@@ -108,6 +108,7 @@ impl TopicCreation<'_, '_> {
                 copied.partitions - first,
                 factor,
             )?;
+            new.check_limit(update.image(), &topic.name)?;
             update.push(new.into_change(topic.id.into(), first, epoch_above(copied.leader_epoch)));
         }
         let resource = ConfigResource::Topic(topic.name.clone());

@@ -1,0 +1,65 @@
+//! Tests of clusters with many partitions.
+
+use chronik_metadata::encode_batch;
+use chronik_metadata::record::{AddPartitions, Change};
+use chronik_types::internal_topics::CONSUMER_OFFSETS;
+use chronik_types::{BrokerId, ErrorCode};
+
+use crate::features::{PACKED_LEVEL, RECORD_VERSION};
+use crate::handlers::{CreatePartitions, CreatePartitionsTopic, CreateTopics};
+use crate::new_partitions::CLUSTER_PARTITIONS_MAX;
+use crate::testing::{Cluster, id, topic};
+use crate::{FeatureUpdate, Request, UpdateFeatures};
+
+#[test]
+fn a_failover_takes_few_bytes_for_each_partition_after_the_upgrade() {
+    let fail_over = |level| {
+        let mut cluster = Cluster::new_cluster_of(3);
+        let updates = vec![FeatureUpdate { name: RECORD_VERSION.into(), level, upgrade_type: 2 }];
+        let request = UpdateFeatures { updates, validate_only: false };
+        cluster.commit_request(Request::UpdateFeatures(request));
+        for n in 1..=3 {
+            cluster.create(topic(n, &format!("t{n}"), 1_000, 3)).unwrap();
+        }
+        assert!(cluster.controller.on_broker_crash(cluster.now, BrokerId(2), cluster.now));
+        let batch = cluster.controller.next_batch().unwrap();
+        cluster.apply(&batch);
+        let is_packed = batch.changes().any(|(it, _)| matches!(it, Change::PartitionChanges(_)));
+        assert_eq!(is_packed, level == PACKED_LEVEL);
+        (encode_batch(&batch).len(), cluster.committed.topics().cloned().collect::<Vec<_>>())
+    };
+    let (bytes, topics) = fail_over(PACKED_LEVEL);
+    assert!(bytes < 3 * 3_000, "{bytes}");
+    assert_eq!(topics, fail_over(PACKED_LEVEL - 1).1);
+}
+
+#[test]
+fn only_internal_topics_exceed_the_limit_of_partitions() {
+    let mut cluster = Cluster::of(1);
+    cluster.create(topic(1, "large", 1, 1)).unwrap();
+    let mut image = cluster.committed.clone();
+    let added = AddPartitions {
+        topic_id: id(1).into(),
+        first_partition: 1,
+        replication_factor: 1,
+        replicas: vec![1; CLUSTER_PARTITIONS_MAX - 2],
+        ..Default::default()
+    };
+    image.replay(&Change::AddPartitions(added).into()).unwrap();
+    cluster.controller.activate(cluster.now, 9, image);
+    let mut is_refused = |request| {
+        let text = format!("{:?}", cluster.handle(request).response);
+        text.contains(&format!("{:?}", ErrorCode::PolicyViolation))
+    };
+    let create = |n, name, count| {
+        let topics = vec![topic(n, name, count, 1)];
+        Request::CreateTopics(CreateTopics { topics, ..Default::default() })
+    };
+    assert!(is_refused(create(2, "last", 2)));
+    assert!(!is_refused(create(2, "last", 1)));
+    let topics = vec![CreatePartitionsTopic { name: "last".into(), count: 2, assignments: None }];
+    let extend = CreatePartitions { topics, validate_only: false, client: None };
+    assert!(is_refused(Request::CreatePartitions(extend)));
+    assert!(!is_refused(create(3, CONSUMER_OFFSETS, 50)));
+    assert_eq!(cluster.controller.speculative().partition_count(), CLUSTER_PARTITIONS_MAX + 50);
+}
