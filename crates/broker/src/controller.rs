@@ -24,7 +24,6 @@
 pub(crate) mod active;
 pub(crate) mod auto_create;
 pub(crate) mod client;
-mod crash_detector;
 pub(crate) mod forwarding;
 pub(crate) mod pending_responses;
 pub(crate) mod quorum_relay;
@@ -46,7 +45,6 @@ use tokio::task::JoinHandle;
 pub(crate) use client::{ControllerError, ControllerHandle, RETRY_BACKOFF, code_of};
 
 use crate::controller::active::{ActiveController, Deactivation};
-use crate::controller::crash_detector::CrashDetector;
 use crate::controller::forwarding::{AuthorizedRequest, ForwardOutcome};
 use crate::monitoring::metrics::ClusterMetrics;
 use crate::mutations;
@@ -73,13 +71,8 @@ pub(crate) fn start(
 ) -> (ControllerHandle, JoinHandle<()>) {
     let (sender, queue) = mpsc::channel(QUEUE_MAX);
     let (acknowledged, acknowledged_receiver) = watch::channel(None);
-    let handle = ControllerHandle::new(
-        env.clone(),
-        metadata.clone(),
-        peers.clone(),
-        sender,
-        acknowledged_receiver,
-    );
+    let handle =
+        ControllerHandle::new(env.clone(), metadata.clone(), peers, sender, acknowledged_receiver);
     let lease = options.election.election_timeout_max;
     let runtime = ControllerRuntime {
         controller: Controller::new(options.controller(), metadata.image()),
@@ -91,7 +84,6 @@ pub(crate) fn start(
         acknowledged,
         backlog_age_max: options.cluster.leader_ack_max_lag.min(lease),
         metrics,
-        peers,
         logged_epoch: None,
     };
     (handle, tokio::spawn(runtime.run()))
@@ -130,7 +122,6 @@ struct ControllerRuntime {
     /// The maximum age of the oldest unreplicated entry; above it, the leader gate is closed.
     backlog_age_max: Duration,
     metrics: ClusterMetrics,
-    peers: Peers,
     /// The last epoch for which "became leader" was logged.
     logged_epoch: Option<LeaderEpoch>,
 }
@@ -140,8 +131,7 @@ impl ControllerRuntime {
         loop {
             let Some(leadership) = self.wait_for_activation().await else { return };
             self.activate(leadership);
-            let crash_detector = CrashDetector::new(self.env.clone(), self.peers.clone());
-            let active = ActiveController::new(leadership, self.metadata.lease(), crash_detector);
+            let active = ActiveController::new(leadership, &self.metadata);
             let reason = active.run(&mut self).await;
             self.controller.deactivate();
             self.publish_acknowledged();

@@ -72,7 +72,7 @@ impl LostBrokers {
 }
 
 /// Confluent's clients for Python, Go and .NET have names of their own.
-fn is_librdkafka(client: &ClientSoftware) -> bool {
+pub(crate) fn is_librdkafka(client: &ClientSoftware) -> bool {
     client.name.contains("rdkafka") || client.name.starts_with("confluent-kafka")
 }
 

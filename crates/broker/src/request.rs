@@ -4,6 +4,7 @@ pub(crate) mod connection_dispatcher;
 pub(crate) mod context;
 pub(crate) mod error;
 pub(crate) mod handler;
+mod pending_failover;
 pub(crate) mod phase_timer;
 pub(crate) mod processing_time;
 pub(crate) mod quotas;

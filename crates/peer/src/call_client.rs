@@ -17,6 +17,7 @@ use crate::{
     connection::{ConnectionError, FramedConnection},
     dialer::Dialer,
     frame::FrameType,
+    suspects::Symptom,
 };
 
 /// Limit of the bytes taken from the queue for one write.
@@ -43,6 +44,7 @@ pub(crate) async fn run(queue: Arc<CallQueue>, dialer: Arc<Dialer>) {
         let identity_changed = dialer.local.identity.wait_for_change(&connected.local);
         let reason = run_connection(&queue, connection, identity_changed).await;
         let (node, channel) = (dialer.node, dialer.channel);
+        dialer.local.suspects.add(node, Symptom::Disconnected);
         tracing::info!(%node, ?channel, reason, "disconnected from node");
     }
     queue.connection_failed(CallError::NotSent("the connection is not needed any more".to_owned()));

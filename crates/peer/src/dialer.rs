@@ -17,7 +17,7 @@ use crate::{
     hello_codec::ServerHello,
     mutations,
     reconnect_backoff::ReconnectBackoff,
-    refused_nodes::RefusedNodes,
+    suspects::{Suspects, Symptom},
 };
 
 /// Why a connection could not be opened.
@@ -67,7 +67,7 @@ pub(crate) struct OutboundConnection {
 pub(crate) struct LocalNode {
     pub identity: Arc<IdentityCell>,
     pub options: Options,
-    pub refused: RefusedNodes,
+    pub suspects: Suspects,
     pub first_release: FirstReleaseDetector,
     /// The lowest protocol version of new connections. It only increases.
     pub version_min: AtomicU32,
@@ -173,7 +173,7 @@ impl Dialer {
             Err(error) => error,
         };
         if error.is_connection_refused() {
-            self.local.refused.add(node);
+            self.local.suspects.add(node, Symptom::Refused);
         }
         let Options { backoff_min, backoff_max, .. } = self.local.options;
         let now = self.clock.monotonic();

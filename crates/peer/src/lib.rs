@@ -37,6 +37,7 @@ mod call_queue;
 mod call_server;
 mod cluster_secret;
 mod connection;
+mod crash_detector;
 mod dialer;
 mod error;
 mod first_release;
@@ -56,19 +57,20 @@ mod mutations;
 mod options;
 mod peers;
 mod reconnect_backoff;
-mod refused_nodes;
 mod release;
 mod secure_channel;
 mod service;
 mod stream;
 mod stream_driver;
 mod stream_queues;
+mod suspects;
 
 #[cfg(test)]
 mod tests;
 
 pub use authentication::{Authentication, TlsClient};
 pub use cluster_secret::ClusterSecret;
+pub use crash_detector::{Suspicion, Suspicions, detect_crashes};
 pub use error::{
     CallError, HandshakeRejection, OpenError, RejectionCode, StreamClosed, TrySendError,
 };

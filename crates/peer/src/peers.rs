@@ -30,10 +30,9 @@ use crate::{
     frame::{EncodedFrame, FrameType},
     handshake::{HandshakeError, HandshakePeer},
     hello_codec::ServerHello,
-    inbound,
-    refused_nodes::RefusedNodes,
-    stream_driver,
+    inbound, stream_driver,
     stream_queues::StreamQueues,
+    suspects::{Suspects, Symptom},
 };
 
 /// Address of a node's internal listener.
@@ -83,7 +82,7 @@ impl Peers {
             local: Arc::new(LocalNode {
                 identity,
                 options,
-                refused: RefusedNodes::default(),
+                suspects: Suspects::default(),
                 first_release: FirstReleaseDetector::default(),
                 version_min: VERSIONS.min.into(),
                 declared_lost: watch::Sender::default(),
@@ -280,10 +279,8 @@ impl Peers {
         Ok(connected.map_err(|error| DialError::new(&target, error))?.peer)
     }
 
-    /// Waits until a node refuses a connection, which a node without a process does. Each refusal is
-    /// returned to one caller.
-    pub async fn connection_refused(&self) -> BrokerId {
-        self.inner.local.refused.next().await
+    pub(crate) fn suspects(&self) -> &Suspects {
+        &self.inner.local.suspects
     }
 
     /// Whether the address of `node` accepts TCP connections; `None` if that is unknown after
@@ -407,6 +404,7 @@ impl InboundConnection {
     pub async fn serve(self, draining: impl Future<Output = ()> + Send) {
         let Self { local_node, local, peer, service } = self;
         let (node, channel) = (peer.hello.identity.node_id, peer.hello.channel);
+        let purpose = peer.hello.purpose;
         let draining_or_replaced = async {
             tokio::select! {
                 biased;
@@ -417,6 +415,10 @@ impl InboundConnection {
         let served = inbound::serve(peer, &*service, &local_node.options, draining_or_replaced);
         if let Err(error) = served.await {
             tracing::debug!(%node, ?channel, %error, "node disconnected");
+        }
+        // Other nodes also connect for a single call.
+        if purpose == ConnectionPurpose::Stream {
+            local_node.suspects.add(node, Symptom::Disconnected);
         }
     }
 }

@@ -19,6 +19,7 @@ mod entry_codec;
 pub mod fuzzing;
 mod inbound;
 mod join;
+mod leader_crash;
 mod lease;
 mod log_reader;
 mod log_store;

@@ -14,7 +14,7 @@ use chronik_env::Env;
 use chronik_journal::WriteClass;
 use chronik_log::{LogConfig, LogListener, Storage};
 use chronik_metadata::{MetadataBatch, MetadataImage};
-use chronik_peer::{Message, Peers};
+use chronik_peer::{Message, Peers, Suspicions, detect_crashes};
 use chronik_types::internal_topics::METADATA_TOPIC;
 use chronik_types::{BrokerId, LeaderEpoch, Monotonic, Offset, TopicPartition, Uuid};
 use openraft::Raft;
@@ -145,6 +145,7 @@ pub struct MetadataNode {
     pub(crate) cluster_id: Uuid,
     pub(crate) voters: Arc<Vec<BrokerId>>,
     pub(crate) peers: Peers,
+    suspicions: Suspicions,
     /// Start time of this node. Its acknowledgements from an earlier run are older.
     pub(crate) started: Monotonic,
     /// Whether this directory had a leader before this start. That leader can still hold a lease.
@@ -187,6 +188,7 @@ impl MetadataNode {
         let lease_monitor = LeaseMonitor::new(raft.clone(), id, lease_time);
         let lease = lease_monitor.clone().watch();
         let node = Self {
+            suspicions: detect_crashes(options.peers.clone(), Arc::clone(&env.clock)),
             env,
             raft,
             store,
@@ -208,6 +210,7 @@ impl MetadataNode {
         node.initialize_or_elect(options.decision.role).await?;
         node.spawn_address_updates();
         node.spawn_join_task();
+        node.spawn_crash_elections();
         Ok(node)
     }
 
@@ -304,6 +307,12 @@ impl MetadataNode {
             Ok(now) => *now,
             Err(_) => Lease { held: false, ..seen },
         }
+    }
+
+    /// Watches the other nodes whose process may have ended.
+    #[must_use]
+    pub fn suspicions(&self) -> Suspicions {
+        self.suspicions.clone()
     }
 
     /// The number of elections and leader changes since the start.

@@ -44,6 +44,11 @@ impl PreviousLeaderTracker {
         }
     }
 
+    /// Whether a request from a leader has arrived after `since`.
+    pub fn has_contact_after(&self, since: Monotonic) -> bool {
+        self.0.lock().leader.is_some_and(|leader| leader.last_contact > since)
+    }
+
     /// Returns the previous leader when this node becomes leader in `term`; `None` on later calls
     /// in that term.
     pub fn take_previous_leader(&self, term: u64) -> Option<PreviousLeader> {

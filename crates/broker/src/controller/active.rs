@@ -6,14 +6,14 @@
 use std::collections::VecDeque;
 
 use chronik_controller::{Durability, LeaderGate, Release, Response};
-use chronik_raft::{Leadership, Lease, ProposeError};
+use chronik_peer::Suspicions;
+use chronik_raft::{Leadership, Lease, MetadataNode, ProposeError};
 use chronik_types::{Monotonic, Offset};
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesOrdered;
 use futures_util::{FutureExt, StreamExt};
 use tokio::sync::watch;
 
-use crate::controller::crash_detector::{CrashDetector, CrashedBroker};
 use crate::controller::forwarding::ForwardOutcome;
 use crate::controller::pending_responses::PendingResponses;
 use crate::controller::request_batcher::RequestBatcher;
@@ -36,7 +36,7 @@ pub(super) enum Deactivation {
 pub(super) struct ActiveController {
     leadership: Leadership,
     lease: watch::Receiver<Lease>,
-    crash_detector: CrashDetector,
+    suspicions: Suspicions,
     /// Whether this node has the leader lease, without which it must not propose.
     has_lease: bool,
     /// Syncs of the proposals on this node.
@@ -65,20 +65,19 @@ enum Event {
     Request(QueuedRequest),
     BatchDeadline,
     ControllerDeadline,
-    BrokerCrashed(CrashedBroker),
+    SuspicionsChanged,
     Stopped,
 }
 
 impl ActiveController {
-    pub fn new(
-        leadership: Leadership,
-        lease: watch::Receiver<Lease>,
-        crash_detector: CrashDetector,
-    ) -> Self {
+    pub fn new(leadership: Leadership, metadata: &MetadataNode) -> Self {
+        let mut suspicions = metadata.suspicions();
+        // The crash of the previous leader is already known.
+        suspicions.mark_changed();
         Self {
             leadership,
-            lease,
-            crash_detector,
+            lease: metadata.lease(),
+            suspicions,
             has_lease: true,
             synced: FuturesOrdered::new(),
             applied: FuturesOrdered::new(),
@@ -116,12 +115,18 @@ impl ActiveController {
                 Event::ControllerDeadline => {
                     runtime.controller.on_deadline(runtime.env.clock.monotonic());
                 }
-                Event::BrokerCrashed(CrashedBroker { id, since }) => {
-                    let now = runtime.env.clock.monotonic();
-                    if runtime.controller.on_broker_crash(now, id, since) {
-                        tracing::info!(broker = %id, "broker refuses connections; fencing it");
-                    }
-                }
+                Event::SuspicionsChanged => self.fence_crashed(runtime),
+            }
+        }
+    }
+
+    fn fence_crashed(&self, runtime: &mut ControllerRuntime) {
+        let suspicions = self.suspicions.borrow().clone();
+        for (id, suspicion) in suspicions {
+            if let Some(since) = suspicion.refusing_since
+                && runtime.controller.on_broker_crash(runtime.env.clock.monotonic(), id, since)
+            {
+                tracing::info!(broker = %id, "broker refuses connections; fencing it");
             }
         }
     }
@@ -157,9 +162,7 @@ impl ActiveController {
             }
             () = tokio::time::sleep(controller_timer.unwrap_or_default()),
                 if controller_timer.is_some() => Event::ControllerDeadline,
-            crashed = self.crash_detector.next(), if self.has_lease => {
-                Event::BrokerCrashed(crashed)
-            }
+            Ok(()) = self.suspicions.changed(), if self.has_lease => Event::SuspicionsChanged,
         }
     }
 

@@ -141,11 +141,13 @@ async fn failed_calls_are_limited_by_the_backoff() {
 }
 
 #[tokio::test]
-async fn a_refused_connection_is_reported() {
+async fn a_node_counts_as_crashed_while_it_refuses_connections() {
     let one = TestNode::start(1).await;
     let two = TestNode::start(2).await;
+    let mut suspicions = crate::detect_crashes(one.peers.clone(), chronik_env::Env::real().clock);
     one.peers.set_address(two.id(), unused_address().await);
-    let (call, refused) = tokio::join!(one.call(&two, ECHO), one.peers.connection_refused());
-    assert!(call.is_err());
-    assert_eq!(refused, two.id());
+    assert!(one.call(&two, ECHO).await.is_err());
+    let crashed = suspicions.wait_for(|all| all.values().any(|it| it.refusing_since.is_some()));
+    assert_eq!(crashed.await.unwrap()[&two.id()].disconnected_at, None);
+    suspicions.wait_for(|all| all.is_empty()).await.unwrap();
 }

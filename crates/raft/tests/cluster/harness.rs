@@ -84,6 +84,7 @@ pub struct Host {
     pub address: SocketAddr,
     pub voters: Vec<Voter>,
     pub snapshots: SnapshotSettings,
+    pub timeouts: ElectionTimeouts,
     /// Replaced by [`Host::replace_disk`].
     pub disk: SimDisk,
     pub directory: DirectoryId,
@@ -128,7 +129,7 @@ impl Host {
         };
         let (address, snapshots, cluster) =
             (self.address, self.snapshots, Arc::clone(&self.cluster));
-        runtime.spawn(run(env, options, address, snapshots, cluster, sender));
+        runtime.spawn(run(env, options, address, snapshots, self.timeouts, cluster, sender));
         self.running = Some(RunningNode { runtime, node });
     }
 
@@ -170,6 +171,7 @@ async fn run(
     options: BootstrapOptions,
     address: SocketAddr,
     snapshots: SnapshotSettings,
+    timeouts: ElectionTimeouts,
     cluster: Arc<Mutex<Option<Uuid>>>,
     sender: watch::Sender<Option<MetadataNode>>,
 ) {
@@ -213,7 +215,7 @@ async fn run(
         node_id,
         member: Member { directory, endpoint: address.to_string(), promotable },
         snapshot_dir: PathBuf::from("/snapshots"),
-        timeouts: ElectionTimeouts::default(),
+        timeouts,
         snapshots,
         voters,
         decision,
@@ -284,6 +286,7 @@ impl Cluster {
             address,
             voters: configured.clone(),
             snapshots,
+            timeouts: ElectionTimeouts::default(),
             disk: SimDisk::new(rng.u64()),
             directory: DirectoryId(rng.uuid()),
             cluster: Arc::default(),

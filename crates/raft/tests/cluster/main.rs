@@ -41,6 +41,26 @@ fn a_new_leader_is_elected_after_a_leader_failure() {
 }
 
 #[test]
+fn a_crashed_leader_is_replaced_without_an_election_timeout() {
+    for voters in [3, 5] {
+        let mut cluster = Cluster::new(1, voters, 1);
+        for host in cluster.hosts.iter_mut().skip(1) {
+            host.timeouts.election_timeout_min = Duration::from_secs(3_600);
+            host.timeouts.election_timeout_max = Duration::from_secs(7_200);
+        }
+        cluster.hosts.iter_mut().for_each(harness::Host::start);
+        let last = cluster.run(Proposer::new(cluster.leader()).propose_and_apply(10));
+        // One after the other, as long as a majority remains.
+        for _ in 0..voters / 2 {
+            cluster.wait_until_caught_up();
+            let old = cluster.leader_id();
+            cluster.host(old).power_cut();
+            assert!(cluster.leader().committed().borrow().end() > last);
+        }
+    }
+}
+
+#[test]
 fn an_applied_entry_survives_a_power_cut_of_all_nodes() {
     let mut cluster = Cluster::started(2, 3, 0);
     let mut proposer = Proposer::new(cluster.leader());

@@ -37,6 +37,8 @@ pub enum Fault {
     SlowLink { from: Vec<Host>, to: Vec<Host>, millis: u64 },
     /// The machine refuses new connections of other nodes, or accepts them again.
     RefuseConnections { node: NodeId, refuses: bool },
+    /// These faults happen only if the node leads the metadata quorum.
+    IfLeader { node: NodeId, faults: Vec<Fault> },
     /// Restart with an empty disk.
     Wipe { node: NodeId },
 }
@@ -194,6 +196,22 @@ pub fn script(rng: &Rng, ids: Range<NodeId>, clients: u64, chaos: Duration) -> S
         }
         let end = at + between(rng, 100, 8_000);
         script.push((millis(end), Fault::RefuseConnections { node, refuses: false }));
+    });
+    class("refuse at the leader", &mut |rng, at, script| {
+        if nodes < 3 || rng.chance(0.5) {
+            return;
+        }
+        // A proxy before a live leader fails. The others elect while the leader still has its lease and its clients.
+        let (healed, end) = (at + between(rng, 50, 600), at + between(rng, 2_500, 4_000));
+        for node in ids.clone() {
+            let others = ids.clone().filter(|other| *other != node).map(Host::Node);
+            let (from, to): (Vec<_>, _) = (others.collect(), vec![Host::Node(node)]);
+            let loss = Fault::NetworkPartition { from: from.clone(), to: to.clone(), both: false };
+            let faults = vec![Fault::RefuseConnections { node, refuses: true }, loss];
+            script.push((millis(at), Fault::IfLeader { node, faults }));
+            script.push((millis(healed), Fault::HealNetwork { from, to }));
+            script.push((millis(end), Fault::RefuseConnections { node, refuses: false }));
+        }
     });
     // At most once: acknowledged records are on at least two disks.
     let wipe = rng.fork("wipe");

@@ -55,6 +55,15 @@ pub fn set_second_cluster(hosts: Vec<String>) {
     TRACE.with_borrow_mut(|trace| trace.second_cluster = hosts);
 }
 
+/// Whether this host was the last one to lead its metadata quorum.
+pub fn is_last_leader(host: &str) -> bool {
+    TRACE.with_borrow(|trace| {
+        let is_second = trace.second_cluster.iter().any(|other| other == host);
+        let last = trace.leaders.range(..=(is_second, i64::MAX)).next_back();
+        last.is_some_and(|(_, leader)| leader == host)
+    })
+}
+
 /// Sets the simulated time.
 pub fn set_now(millis: u64) {
     TRACE.with_borrow_mut(|trace| trace.now = millis);
@@ -221,6 +230,7 @@ impl<S: Subscriber + for<'s> LookupSpan<'s>> Layer<S> for Events {
         match message.as_str() {
             "became leader" => became_leader(&host, epoch.unwrap_or_default()),
             "broker refuses connections; fencing it" => count("refusals"),
+            "the leader of the metadata quorum refuses connections" => count("leader_refusals"),
             _ => {}
         }
     }

@@ -303,6 +303,11 @@ impl World<'_> {
                     set_connection_fault(&host_name(node), fault);
                 }
             }
+            Fault::IfLeader { node, faults } => {
+                if trace::is_last_leader(&host_name(node)) {
+                    faults.into_iter().for_each(|fault| self.apply(fault));
+                }
+            }
             Fault::Wipe { node } => {
                 self.crash(node, CrashKind::PowerCut);
                 let machine = self.machine(node);

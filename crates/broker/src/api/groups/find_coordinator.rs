@@ -26,6 +26,7 @@ pub(crate) async fn handle<'r>(
     ctx: &RequestContext,
     request: FindCoordinatorRequest<'r>,
 ) -> FindCoordinatorResponse<'r> {
+    ctx.await_pending_failover().await;
     if ctx.version >= BATCH_FROM {
         let mut coordinators = Vec::with_capacity(request.coordinator_keys.len());
         for key in request.coordinator_keys {

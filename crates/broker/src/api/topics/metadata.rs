@@ -44,6 +44,7 @@ pub(crate) async fn handle<'r>(
     {
         return topic_ids_not_supported(topics);
     }
+    ctx.await_pending_failover().await;
     let view = TopicView::of(broker);
     let all = match &request.topics {
         None => true,
@@ -51,7 +52,12 @@ pub(crate) async fn handle<'r>(
         Some(topics) => topics.is_empty() && ctx.version == 0,
     };
     let topics = if all {
-        view.topics().topics_by_name().map(|topic| present(broker, ctx, &view, topic)).collect()
+        let mut topics = Vec::new();
+        for topic in view.topics().topics_by_name() {
+            topics.push(present(broker, ctx, &view, topic));
+            tokio::task::coop::consume_budget().await;
+        }
+        topics
     } else {
         let requested = request.topics.unwrap_or_default();
         let create = request.allow_auto_topic_creation && broker.options.auto_create_topics;
