@@ -13,6 +13,8 @@ chronik_types::define_mutations! {
     activate_early;
     /// A broker serves followers of partitions that an earlier incarnation led.
     lead_unregistered;
+    /// A leader ignores the replicas that it has proposed while the partition was idle.
+    forget_idle_additions;
     /// A fetch that has waited for records returns them although the right to read was revoked.
     keep_rights_of_waiting_fetches;
     /// A client has the rights of the user that its client ID names.
@@ -150,6 +152,12 @@ mod tests {
                 tests::the_collector_deletes_only_what_the_base_proves_to_be_garbage,
             ),
         ]);
+    }
+
+    #[test]
+    fn mutations_of_idle_partitions_are_detected() {
+        let test = crate::replication::tests::the_first_record_waits_for_a_replica_that_was_proposed_before_it;
+        assert_detected(&[("forget_idle_additions", test)]);
     }
 
     #[test]

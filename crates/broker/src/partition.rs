@@ -254,11 +254,6 @@ impl Partition {
         self.is_replicated.load(Ordering::Acquire)
     }
 
-    /// Whether this broker leads the partition and has followers for it.
-    pub fn is_replicated_leader(&self) -> bool {
-        self.is_leader() && self.is_replicated()
-    }
-
     /// Whether fewer replicas are in sync than `min.insync.replicas` requires.
     pub fn is_under_min_isr(&self) -> bool {
         self.is_replicated() && self.read_leader(LeaderPartition::is_under_min_isr).unwrap_or(false)
@@ -281,22 +276,6 @@ impl Partition {
         let woken = state.waiters.close();
         drop(state);
         woken.iter().for_each(|latch| latch.count_down());
-    }
-
-    /// Ends the term of a leader with an empty log and keeps its followers subscribed. Returns `false` if
-    /// the leader has no followers, or requests wait for its offsets.
-    pub fn end_idle(&self) -> bool {
-        let mut ended = self.ended.write();
-        let mut state = self.state.lock();
-        let State { role, waiters } = &mut *state;
-        let RoleState::Leader(leader) = role else { return false };
-        if *ended || !waiters.is_empty() {
-            return false;
-        }
-        leader.end_idle();
-        waiters.close();
-        *ended = true;
-        true
     }
 
     pub fn has_ended(&self) -> bool {

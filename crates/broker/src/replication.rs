@@ -35,17 +35,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_env::Clock;
-use chronik_metadata::MetadataImage;
+use chronik_metadata::Partition as PartitionState;
 use chronik_peer::Peers;
 use chronik_types::{BrokerId, TopicPartition};
 use tokio::sync::watch;
+use tokio::task::coop::consume_budget;
 
 use crate::Broker;
 use crate::replication::follower::LeaderLinks;
 use crate::replication::leader::LeaderRuntime;
-use crate::replication::leader::alter_partition;
-use crate::replication::leader::follower_session::FollowerSession;
 use crate::replication::leader::leader_partition::LeaderPartition;
+use crate::replication::leader::{alter_partition, idle_partitions};
 
 pub(crate) use crate::replication::leader::serve::serve;
 
@@ -71,51 +71,60 @@ impl Replication {
 
     /// Runs the tasks of the leader side for as long as the broker runs.
     pub async fn run(broker: Arc<Broker>) {
-        tokio::join!(check_lag(&broker), alter_partition::run(&broker));
+        tokio::join!(
+            check_lag(&broker),
+            alter_partition::run(&broker),
+            idle_partitions::run(&broker)
+        );
     }
 
     /// Retries the subscriptions that wait for the committed image, once it has caught up after a start:
     /// earlier changes of the image are not reported to the sessions.
-    pub fn image_followed(broker: &Broker) {
+    pub async fn image_followed(broker: &Broker) {
         for session in broker.replication.leader.sessions() {
             session.image_followed();
             if broker.committed.borrow().image.accepts_records(session.follower) {
-                Self::follower_active(broker, session.follower);
+                Self::follower_active(broker, session.follower).await;
             }
         }
     }
 
-    /// Notifies the sessions and links of a partition that changed in the committed image. `old_leader`
-    /// led it before the change.
-    pub fn image_changed(broker: &Arc<Broker>, tp: TopicPartition, old_leader: Option<BrokerId>) {
-        for session in broker.replication.leader.sessions() {
-            let is_missing = is_missing(&broker.committed.borrow().image, &session, tp);
-            session.image_changed(tp, is_missing);
+    /// Notifies the sessions and links of a partition that changed in the committed image.
+    pub fn image_changed(
+        broker: &Arc<Broker>,
+        tp: TopicPartition,
+        old: Option<&PartitionState>,
+        new: Option<&PartitionState>,
+    ) {
+        let has_same_roles = old.zip(new).is_some_and(|(old, new)| {
+            (old.leader, old.leader_epoch) == (new.leader, new.leader_epoch)
+                && old.replicas == new.replicas
+        });
+        if !has_same_roles {
+            for session in broker.replication.leader.sessions() {
+                session.image_changed(tp);
+            }
+            LeaderLinks::image_changed(broker, tp, old, new);
         }
-        LeaderLinks::image_changed(broker, tp, old_leader);
     }
 
     /// Handles a follower that is active again in the committed image: partitions that miss it in their
     /// in-sync sets can propose to add it, even without new records.
-    pub fn follower_active(broker: &Broker, follower: BrokerId) {
-        let Some(session) = broker.replication.leader.session(follower) else { return };
-        let image = broker.committed.borrow().image.clone();
-        for tp in session.active(|tp| is_missing(&image, &session, tp)) {
+    pub async fn follower_active(broker: &Broker, follower: BrokerId) {
+        let runtime = &broker.replication.leader;
+        let Some(session) = runtime.session(follower) else { return };
+        for tp in session.open_partitions() {
             if let Some(partition) = broker.partitions.opened(tp) {
                 partition.update_leader(LeaderPartition::on_follower_active);
             }
+            consume_budget().await;
         }
+        let image = broker.committed.borrow().image.clone();
+        runtime.idle_additions.check(image.topics().map(|topic| topic.id));
     }
 }
 
-/// Whether a follower is active and has space, but is not in the in-sync set of a partition.
-fn is_missing(image: &MetadataImage, session: &FollowerSession, tp: TopicPartition) -> bool {
-    image.accepts_records(session.follower)
-        && image.partition(tp).is_some_and(|state| !state.isr.contains(&session.follower))
-}
-
-/// Proposes to remove lagging followers from in-sync sets, and closes idle partitions, when their timers
-/// expire.
+/// Proposes to remove lagging followers from in-sync sets when their timers expire.
 async fn check_lag(broker: &Broker) {
     let runtime = &broker.replication.leader;
     loop {
@@ -123,7 +132,7 @@ async fn check_lag(broker: &Broker) {
             if let Some(partition) = broker.partitions.opened(tp) {
                 partition.update_leader(LeaderPartition::on_deadline);
             }
-            broker.partitions.close_if_idle(tp);
+            consume_budget().await;
         }
     }
 }

@@ -104,6 +104,9 @@ impl Leader {
         };
         leader.set_replicas(init.partition.replicas);
         leader.set_isr(now, init.partition.isr.isr);
+        for follower in &mut leader.followers {
+            follower.addition_uncertain = init.proposed.contains(&follower.id);
+        }
         let effects = leader.update(now);
         (leader, effects)
     }

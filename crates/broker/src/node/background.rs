@@ -9,11 +9,12 @@ use chronik_config::ConnectionLimits;
 use chronik_config_keys::ConfigMap;
 use chronik_coordinator::TopicChanges;
 use chronik_log::{LogError, Storage};
-use chronik_metadata::{MetadataDelta, MetadataImage};
+use chronik_metadata::{MetadataDelta, MetadataImage, TopicDelta};
 use chronik_raft::CommittedImage;
 use chronik_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use chronik_types::{BrokerId, TopicPartition};
 use tokio::sync::watch;
+use tokio::task::coop::consume_budget;
 
 use crate::Broker;
 use crate::coordinator::MarkerSender;
@@ -146,8 +147,8 @@ async fn follow_image(
     broker.quotas.apply(seen.quotas());
     apply_broker_configs(&broker, &seen);
     orphaned.retire(&broker).await;
-    LeaderLinks::follow_all(&broker, &seen);
-    Replication::image_followed(&broker);
+    LeaderLinks::follow_all(&broker, &seen).await;
+    Replication::image_followed(&broker).await;
     while committed.changed().await.is_ok() {
         let image = committed.borrow_and_update().image.clone();
         if lost_quorum::ends_this_run(&broker, &seen, &image) {
@@ -169,8 +170,8 @@ async fn follow_image(
             if !seen.is_active(*id) && image.is_active(*id) {
                 tracing::info!(broker = %id, "broker unfenced");
             }
-            if !seen.accepts_records(*id) && image.accepts_records(*id) {
-                Replication::follower_active(&broker, *id);
+            if image.accepts_records(*id) {
+                Replication::follower_active(&broker, *id).await;
             }
         }
         seen = image;
@@ -181,39 +182,39 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
     for topic in &changes.created {
         tracing::debug!("Applied CreateTopic('{}') to state machine", topic.name);
     }
-    let me = broker.options.node_id;
     for topic in &changes.deleted {
         for (partition, state) in topic.partitions.iter() {
             let tp = TopicPartition { topic_id: topic.id, partition };
             delete(broker, tp).await;
-            Replication::image_changed(broker, tp, Some(state.leader));
+            Replication::image_changed(broker, tp, Some(state), None);
+            consume_budget().await;
         }
         broker.partitions.forget(topic.id);
     }
     for topic in &changes.created {
-        for (partition, _) in topic.partitions.iter() {
+        for (partition, state) in topic.partitions.iter() {
             let tp = TopicPartition { topic_id: topic.id, partition };
-            Replication::image_changed(broker, tp, None);
+            Replication::image_changed(broker, tp, None, Some(state));
+            consume_budget().await;
         }
     }
+    // Clients wait for the open partitions. The others can be a million.
+    let mut closed = Vec::new();
     for topic in &changes.changed {
         for &partition in &topic.partitions {
-            let tp = TopicPartition { topic_id: topic.new.id, partition };
-            let before = topic.old.partitions.get(partition);
-            let had_replica = before.is_some_and(|state| state.replicas.contains(&me));
-            if !broker.partitions.apply_image(tp) && had_replica {
-                delete(broker, tp).await;
+            match broker.partitions.opened(TopicPartition { topic_id: topic.new.id, partition }) {
+                Some(_) => apply_change(broker, topic, partition, true).await,
+                None => closed.push((topic, partition)),
             }
-            notify_coordinator(broker, &topic.new.name, tp);
-            let old_leader = before.map(|state| state.leader);
-            let leader = topic.new.partitions.get(partition).map(|state| state.leader);
-            if let (Some(from), Some(to)) = (old_leader, leader)
-                && from != to
-            {
-                tracing::debug!(%tp, %from, %to, "partition leader elected");
-            }
-            Replication::image_changed(broker, tp, old_leader);
+            consume_budget().await;
         }
+    }
+    for (topic, partition) in closed {
+        apply_change(broker, topic, partition, false).await;
+        consume_budget().await;
+    }
+    broker.replication.leader.idle_additions.check(changes.changed.iter().map(|it| it.new.id));
+    for topic in &changes.changed {
         let has_new_state = topic.old.mirror_state() != topic.new.mirror_state();
         for (partition, _) in topic.new.partitions.iter().take_while(|_| has_new_state) {
             broker.partitions.apply_image(TopicPartition { topic_id: topic.new.id, partition });
@@ -236,6 +237,25 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
     if !changes.configs.is_empty() || changes.features {
         broker.partitions.reconfigure_all(image);
     }
+}
+
+/// Applies the change of one partition. If it was not open, it opens with the change.
+async fn apply_change(broker: &Arc<Broker>, topic: &TopicDelta, partition: i32, was_open: bool) {
+    let tp = TopicPartition { topic_id: topic.new.id, partition };
+    let (old, new) = (topic.old.partitions.get(partition), topic.new.partitions.get(partition));
+    let [had_replica, has_replica] = [old, new]
+        .map(|state| state.is_some_and(|state| state.replicas.contains(&broker.options.node_id)));
+    if (was_open || had_replica && !has_replica)
+        && !broker.partitions.apply_image(tp)
+        && had_replica
+    {
+        delete(broker, tp).await;
+    }
+    notify_coordinator(broker, &topic.new.name, tp);
+    if let Some((old, new)) = old.zip(new).filter(|(old, new)| old.leader != new.leader) {
+        tracing::debug!(%tp, from = %old.leader, to = %new.leader, "partition leader elected");
+    }
+    Replication::image_changed(broker, tp, old, new);
 }
 
 /// Lets the coordinator of an internal topic load or resign the shard of a partition.

@@ -104,6 +104,7 @@ impl OffsetWaiters {
     }
 
     /// Whether no requests wait.
+    #[cfg(test)]
     pub fn is_empty(&self) -> bool {
         let is_abandoned = |waiter: &Waiter| waiter.latch.strong_count() == 0;
         let queues = [&self.durable, &self.replicated, &self.stable];

@@ -11,13 +11,12 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use chronik_controller::is_internal;
 use chronik_journal::WriteClass;
 use chronik_log::{LogError, LogListener, Storage};
 use chronik_metadata::record::MirrorState;
-use chronik_metadata::{MetadataImage, Partition as PartitionState, Topic};
+use chronik_metadata::{MetadataImage, Topic};
 use chronik_types::internal_topics::is_internal_log;
 use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, TopicId, TopicPartition};
 use parking_lot::{Mutex, RwLock};
@@ -45,9 +44,6 @@ pub(crate) struct Partitions {
 }
 
 type OpenPartitions = HashMap<TopicPartition, Arc<Partition>>;
-
-/// The wait before a partition with an empty log is checked again, if it could not be closed.
-const IDLE_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 impl Partitions {
     pub fn new(
@@ -189,6 +185,12 @@ impl Partitions {
         Ok(partition)
     }
 
+    /// The committed image. Each role term that has not started yet starts with it or with a later one.
+    pub fn image_of_next_terms(&self) -> MetadataImage {
+        let _no_term_starts = self.open.read();
+        self.committed.borrow().image.clone()
+    }
+
     /// The partition, if it is open.
     pub fn opened(&self, tp: TopicPartition) -> Option<Arc<Partition>> {
         self.open.read().get(&tp).cloned()
@@ -261,53 +263,11 @@ impl Partitions {
             && current.conflict_with(state.pointer.as_deref()).is_none()
         {
             current.apply(&state, &self.leader_runtime);
-            self.close_idle(&mut open, &current, &state.state);
         } else {
             current.end();
             let _ = self.start_term(&mut open, current.next_term(role), &state);
         }
         true
-    }
-
-    /// Closes a partition that was opened only to add a follower to the in-sync set: when that set is
-    /// complete, an empty log needs no state besides the subscriptions, which the sessions keep. A
-    /// partition that is in use is checked again later.
-    fn close_idle(
-        &self,
-        open: &mut OpenPartitions,
-        partition: &Arc<Partition>,
-        state: &PartitionState,
-    ) {
-        let tp = partition.tp;
-        let is_full = state.isr.len() >= state.replicas.len();
-        if !is_full || !partition.is_replicated_leader() || self.storage.is_written(tp) {
-            return;
-        }
-        // The table and the caller have one reference each. While the table is locked, no other can be
-        // created.
-        let is_unused = Arc::strong_count(partition) == 2;
-        if !is_unused {
-            let at = self.leader_runtime.clock.monotonic().after(IDLE_RETRY_INTERVAL);
-            self.leader_runtime.timers.add(at, tp);
-        } else if partition.end_idle() {
-            open.remove(&tp);
-            if let Err(error) = self.storage.delete_log(tp) {
-                tracing::debug!(%tp, %error, "empty log could not be closed");
-            }
-        }
-    }
-
-    /// Closes a partition if its log is empty and it is not in use.
-    pub fn close_if_idle(&self, tp: TopicPartition) {
-        if self.storage.is_written(tp) {
-            return;
-        }
-        let mut open = self.open.write();
-        if let Some(partition) = open.get(&tp).cloned()
-            && let Some((CommittedState { state, .. }, _)) = self.state(tp)
-        {
-            self.close_idle(&mut open, &partition, &state);
-        }
     }
 
     /// The partition in the committed image, and this broker's role in it.

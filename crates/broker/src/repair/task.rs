@@ -268,7 +268,8 @@ fn resume(broker: &Arc<Broker>, tp: TopicPartition, topic: &str) {
     if broker.partitions.opened(tp).is_none() {
         return;
     }
-    Replication::image_changed(broker, tp, None);
+    let image = broker.committed.borrow().image.clone();
+    Replication::image_changed(broker, tp, None, image.partition(tp));
     crate::node::background::notify_coordinator(broker, topic, tp);
 }
 

@@ -7,15 +7,16 @@
 //!
 //! **Not here:** the streams of a link (`link`).
 
+pub(crate) mod catch_up_pace;
 pub(crate) mod follower_partition;
 pub(crate) mod leader_stream;
 pub(crate) mod link;
 pub(crate) mod link_inbox;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use chronik_metadata::MetadataImage;
+use chronik_metadata::{MetadataImage, Partition as PartitionState};
 use chronik_peer::Peers;
 use chronik_types::{BrokerId, TopicPartition};
 use parking_lot::Mutex;
@@ -41,35 +42,26 @@ impl LeaderLinks {
 
     /// Starts to follow all partitions of `image` in which this broker is a follower.
     /// [`LeaderLinks::image_changed`] processes later changes.
-    pub fn follow_all(broker: &Arc<Broker>, image: &MetadataImage) {
-        let me = broker.options.node_id;
-        let mut by_leader: BTreeMap<BrokerId, BTreeSet<TopicPartition>> = BTreeMap::new();
-        for (topic, partition, state) in image.partitions() {
-            if let Some(leader) = remote_leader(Role::of(state, me)) {
+    pub async fn follow_all(broker: &Arc<Broker>, image: &MetadataImage) {
+        for topic in image.topics() {
+            for (partition, state) in topic.partitions.iter() {
                 let tp = TopicPartition { topic_id: topic.id, partition };
-                by_leader.entry(leader).or_default().insert(tp);
+                Self::image_changed(broker, tp, None, Some(state));
             }
-        }
-        for (leader, partitions) in by_leader {
-            Self::link(broker, leader).on_changed(partitions);
+            tokio::task::coop::consume_budget().await;
         }
     }
 
     /// Notifies the links to the old and the new leader of a partition whose state changed.
-    pub fn image_changed(broker: &Arc<Broker>, tp: TopicPartition, old_leader: Option<BrokerId>) {
-        let this = &broker.replication.links;
-        let role = {
-            let committed = broker.committed.borrow();
-            committed.image.partition(tp).and_then(|state| Role::of(state, this.me))
-        };
-        let leader = remote_leader(role);
-        if let Some(old) = old_leader.filter(|old| leader != Some(*old)) {
-            let link = this.links.lock().get(&old).cloned();
-            if let Some(link) = link {
-                link.on_changed([tp]);
-            }
-        }
-        if let Some(leader) = leader {
+    pub fn image_changed(
+        broker: &Arc<Broker>,
+        tp: TopicPartition,
+        old: Option<&PartitionState>,
+        new: Option<&PartitionState>,
+    ) {
+        let me = broker.replication.links.me;
+        let [old, new] = [old, new].map(|state| remote_leader(Role::of(state?, me)));
+        for leader in old.filter(|_| old != new).into_iter().chain(new) {
             Self::link(broker, leader).on_changed([tp]);
         }
     }

@@ -2,6 +2,8 @@
 
 pub(crate) mod alter_partition;
 pub(crate) mod follower_session;
+pub(crate) mod idle_additions;
+pub(crate) mod idle_partitions;
 pub(crate) mod isr_changes;
 pub(crate) mod lag_timers;
 pub(crate) mod leader_partition;
@@ -20,6 +22,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::replication::leader::follower_session::FollowerSession;
+use crate::replication::leader::idle_additions::IdleAdditions;
 use crate::replication::leader::isr_changes::IsrChanges;
 use crate::replication::leader::lag_timers::LagTimers;
 
@@ -32,6 +35,7 @@ pub(crate) struct LeaderRuntime {
     pub clock: Arc<dyn Clock>,
     pub timers: LagTimers,
     pub isr_changes: IsrChanges,
+    pub idle_additions: IdleAdditions,
     /// Notified when the log start offset of a follower has advanced.
     pub follower_starts: Notify,
     /// One session per follower.
@@ -46,6 +50,7 @@ impl LeaderRuntime {
             clock,
             timers: LagTimers::default(),
             isr_changes: IsrChanges::default(),
+            idle_additions: IdleAdditions::default(),
             follower_starts: Notify::new(),
             sessions: Mutex::default(),
         }

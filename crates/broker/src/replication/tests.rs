@@ -269,14 +269,34 @@ async fn restarted_replica_rejoins_the_in_sync_sets_of_idle_partitions() {
     cluster.start_node(2).await;
     eventually("full in-sync sets", || full(&cluster)).await;
     for id in [1, 2, 3] {
-        // Only the metadata log stays open.
-        let is_closed = || cluster.broker(id).storage.stats().open_logs == 1;
-        eventually("idle partitions are closed", is_closed).await;
+        assert_eq!(cluster.broker(id).storage.stats().open_logs, 1, "only the metadata log");
     }
     let tp = TopicPartition { topic_id, partition: 7 };
     let end = append(cluster.broker(1), tp, "awake").unwrap();
     replicated(cluster.broker(1), tp, end).await;
     logs_agree(&cluster, tp, &[1, 2, 3], end).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+pub(crate) async fn the_first_record_waits_for_a_replica_that_was_proposed_before_it() {
+    let mut cluster = Cluster::start(2, LONG_LAG).await;
+    let tp = first(cluster.create_topic("idle", 1, &[1, 2]));
+    cluster.fence(2);
+    cluster.controller.disconnect(1);
+    cluster.unfence(2);
+    let (leader, epoch) = (cluster.broker(1).clone(), cluster.state(tp).partition_epoch);
+    let runtime = &leader.replication.leader;
+    eventually("a proposal", || !runtime.idle_additions.proposed(tp, epoch).is_empty()).await;
+    cluster.power_cut(2).await;
+    eventually("no session", || runtime.session(BrokerId(2)).is_none()).await;
+    let end = append(&leader, tp, "first").unwrap();
+    let partition = leader.partitions.by_id(tp).unwrap();
+    eventually("durable on the leader", || partition.log.durable_end() == end).await;
+    partition.update_leader(|leader| leader.on_durable(end));
+    assert_eq!(partition.log.high_watermark(), Offset::ZERO);
+    cluster.start_node(2).await;
+    replicated(&leader, tp, end).await;
     cluster.stop().await;
 }
 

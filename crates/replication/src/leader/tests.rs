@@ -31,6 +31,7 @@ fn unread() -> Offset {
 fn leader(isr: &[BrokerId]) -> Leader {
     let partition = PartitionView { replicas: &REPLICAS, isr: isr_view(isr, 0) };
     let init = LeaderInit {
+        proposed: &[],
         broker_id: LEADER,
         partition,
         min_isr: 2,

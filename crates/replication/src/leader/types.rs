@@ -22,6 +22,8 @@ pub struct LeaderInit<'a> {
     pub log: LogPosition,
     /// The last high watermark of this replica.
     pub high_watermark: Offset,
+    /// Replicas that this broker has already proposed in this partition epoch, while the partition was idle.
+    pub proposed: &'a [BrokerId],
 }
 
 /// The committed state of a partition.

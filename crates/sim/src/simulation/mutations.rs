@@ -53,6 +53,7 @@ table! {
     keep_epochs_after_restart: "a restarted broker keeps its leaderships in the same leader epochs";
     keep_isr_without_data: "a broker whose disk was replaced stays in in-sync sets";
     fence_on_stale_sessions: "brokers are fenced although the controller could not receive heartbeats";
+    forget_idle_additions: "a leader ignores the replicas that it has proposed while the partition was idle";
     stop_refusing_brokers: "a broker that refuses connections stays fenced until it restarts";
     accept_stale_epochs: "an in-sync set is accepted in any epoch";
     acknowledge_before_quorum: "topic changes are acknowledged before a quorum has them";

@@ -7,7 +7,7 @@ use chronik_replication::{
     Follower, FollowerUpdate, LeaderWatermarks, LogPosition, PartitionAck, PartitionData,
     PartitionSubscribe, SubscribeOutcome, SubscribeResponse, SubscriptionId, SubscriptionIds,
 };
-use chronik_types::{LeaderEpoch, TopicPartition};
+use chronik_types::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::Broker;
 use crate::partition::role::Role;
@@ -30,6 +30,8 @@ pub(crate) struct FollowerPartition {
 pub(crate) struct OpenReplica {
     pub partition: Arc<Partition>,
     pub follower: Follower,
+    /// The high watermark of the leader at the first records of the subscription.
+    pub backlog_end: Option<Offset>,
 }
 
 impl FollowerPartition {
@@ -47,6 +49,7 @@ impl FollowerPartition {
         self.subscription = Some(subscription);
         match &mut self.replica {
             Some(replica) => {
+                replica.backlog_end = None;
                 let log = log_position(&replica.partition.log);
                 replica.follower.subscribe(subscription, log)
             }
@@ -120,7 +123,7 @@ impl OpenReplica {
         let (position, high_watermark) =
             (log_position(&partition.log), partition.log.high_watermark());
         let follower = Follower::new(partition.tp, epoch, position, high_watermark);
-        Self { partition, follower }
+        Self { partition, follower, backlog_end: None }
     }
 
     /// Processes the leader's response to a subscription.
@@ -160,6 +163,12 @@ impl OpenReplica {
             return None;
         }
         self.acknowledge()
+    }
+
+    /// Whether records below `end` are in the log, and will become durable.
+    pub fn awaits_sync(&self, end: Offset) -> bool {
+        let log = &self.partition.log;
+        !self.partition.has_ended() && log.durable_end() < end.min(log.end())
     }
 
     /// The acknowledgement of records that became durable, or of a new log start offset, if any.

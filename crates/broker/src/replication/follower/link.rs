@@ -13,7 +13,7 @@
 mod image;
 mod incoming;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,16 +26,20 @@ use chronik_types::{BrokerEpoch, Monotonic, TopicPartition};
 
 use crate::Broker;
 use crate::replication::codec::{from_leader, to_leader};
+use crate::replication::follower::catch_up_pace::CatchUpPace;
 use crate::replication::follower::follower_partition::FollowerPartition;
 use crate::replication::follower::leader_stream::{LeaderStream, Received};
-use crate::replication::follower::link_inbox::LinkInbox;
+use crate::replication::follower::link_inbox::{LinkInbox, take_front};
 
 /// The maximum number of bytes in flight on the live stream.
 const LIVE_WINDOW: u64 = 8 << 20;
 /// The maximum number of bytes in flight on the catch-up stream.
 const CATCH_UP_WINDOW: u64 = 4 << 20;
-/// The maximum number of partitions in one subscription message.
-const SUBSCRIPTIONS_MAX: usize = 2_000;
+/// The maximum number of partitions in one step of changes or subscriptions. Records and acknowledgements wait
+/// for such a step.
+const PARTITIONS_AT_ONCE: usize = 500;
+/// The pause after a full subscription message, so that no queue of them forms at the leader.
+const STEP_PAUSE: Duration = Duration::from_millis(1);
 /// The minimum interval between subscription messages for partitions without records, so that topics that
 /// are created in quick succession share a message.
 const SUBSCRIBE_INTERVAL: Duration = Duration::from_millis(5);
@@ -54,6 +58,7 @@ pub(super) struct Link {
     partitions: BTreeMap<TopicPartition, FollowerPartition>,
     /// Partitions to subscribe again after an error.
     retries: BTreeSet<(Monotonic, TopicPartition)>,
+    pace: CatchUpPace,
 }
 
 /// The reason why a session with a leader ended.
@@ -84,8 +89,8 @@ struct Outgoing {
     live: StreamSender,
     catch_up: StreamSender,
     acks: AckBatch,
-    to_subscribe: Vec<TopicPartition>,
-    /// When partitions without records may be subscribed again; see [`SUBSCRIBE_INTERVAL`].
+    to_subscribe: VecDeque<TopicPartition>,
+    /// The time of the next subscription message; see [`SUBSCRIBE_INTERVAL`] and [`STEP_PAUSE`].
     subscribe_after: Monotonic,
     to_unsubscribe: Vec<PartitionUnsubscribe>,
     to_pause: Vec<PartitionPause>,
@@ -102,7 +107,7 @@ impl Link {
     pub fn new(broker: Arc<Broker>, inbox: Arc<LinkInbox>) -> Self {
         let ids = SubscriptionIds::starting_at(broker.env.rng.u64());
         let (partitions, retries) = (BTreeMap::new(), BTreeSet::new());
-        Self { broker, inbox, ids, partitions, retries }
+        Self { broker, inbox, ids, partitions, retries, pace: CatchUpPace::default() }
     }
 
     /// Runs the link for as long as the broker runs.
@@ -198,7 +203,7 @@ impl Link {
             live: live.sender,
             catch_up: catch_up.sender,
             acks: AckBatch::default(),
-            to_subscribe: self.partitions.keys().copied().collect(),
+            to_subscribe: self.with_log(true).chain(self.with_log(false)).collect(),
             subscribe_after: broker.env.clock.monotonic(),
             to_unsubscribe: Vec::new(),
             to_pause: Vec::new(),
@@ -206,24 +211,36 @@ impl Link {
         let (leader, partitions) = (self.inbox.leader, self.partitions.len());
         tracing::info!(%leader, partitions, "connected to a leader");
         loop {
+            if self.inbox.has_changed() {
+                let changes = self.apply_changes().await;
+                out.to_subscribe.extend(changes.to_subscribe);
+                out.to_unsubscribe.extend(changes.to_unsubscribe);
+            }
             self.send_pending(&mut out).await?;
             if self.partitions.is_empty() {
                 return Ok(());
             }
             let next_retry = self.retries.first().map(|(at, _)| *at);
             let next_subscribe = (!out.to_subscribe.is_empty()).then_some(out.subscribe_after);
-            let timer = next_retry.into_iter().chain(next_subscribe).min();
+            let paused_until = self.pace.paused_until(broker.env.clock.monotonic(), |tp, end| {
+                let replica = self.partitions.get(&tp).and_then(|it| it.replica.as_ref());
+                replica.is_some_and(|replica| replica.awaits_sync(end))
+            });
+            let timer = next_retry.into_iter().chain(next_subscribe).chain(paused_until).min();
             let event = tokio::select! {
                 biased;
                 () = self.inbox.woken() => Event::Inbox,
                 received = live_in.next(&broker.storage) => Event::Live(received),
-                received = catch_up_in.next(&broker.storage) => Event::CatchUp(received),
+                received = catch_up_in.next(&broker.storage), if paused_until.is_none() => {
+                    Event::CatchUp(received)
+                }
                 () = sleep_until(&broker, timer) => Event::Timer,
+                () = tokio::task::yield_now(), if self.inbox.has_changed() => continue,
             };
             match event {
                 // The controller refuses in-sync sets with the earlier epoch.
                 Event::Inbox if self.registration() != epoch => return Err(SessionEnd::Registered),
-                Event::Inbox => self.process_inbox(&mut out).await,
+                Event::Inbox => self.acknowledge(&mut out),
                 Event::Live(received) => {
                     self.process(StreamKind::Live, received, &mut live_in, &mut out).await?;
                 }
@@ -248,41 +265,41 @@ impl Link {
             out.live.send(to_leader(&paused)).await?;
         }
         let now = self.broker.env.clock.monotonic();
-        let is_due = now >= out.subscribe_after || self.any_open(&out.to_subscribe);
+        let is_due = now >= out.subscribe_after || self.are_urgent(&out.to_subscribe);
         if !out.to_subscribe.is_empty() && is_due {
-            out.subscribe_after = now.after(SUBSCRIBE_INTERVAL);
-            let partitions = std::mem::take(&mut out.to_subscribe);
-            for chunk in partitions.chunks(SUBSCRIPTIONS_MAX) {
-                let subscribe =
-                    |tp: &_| Some(self.partitions.get_mut(tp)?.subscribe(*tp, &mut self.ids));
-                let requests: Vec<_> = chunk.iter().filter_map(subscribe).collect();
-                out.live.send(to_leader(&ToLeader::Subscribe(requests))).await?;
-            }
+            let partitions = take_front(&mut out.to_subscribe, PARTITIONS_AT_ONCE);
+            let is_full = partitions.len() == PARTITIONS_AT_ONCE;
+            out.subscribe_after = now.after(if is_full { STEP_PAUSE } else { SUBSCRIBE_INTERVAL });
+            let subscribe = |tp| Some(self.partitions.get_mut(&tp)?.subscribe(tp, &mut self.ids));
+            let requests: Vec<_> = partitions.into_iter().filter_map(subscribe).collect();
+            out.live.send(to_leader(&ToLeader::Subscribe(requests))).await?;
         }
         Ok(())
     }
 
-    /// Whether one of these partitions has a log.
-    fn any_open(&self, partitions: &[TopicPartition]) -> bool {
+    /// Whether these partitions are few, and one of them has a log.
+    fn are_urgent(&self, partitions: &VecDeque<TopicPartition>) -> bool {
         let replica = |tp| self.partitions.get(tp)?.replica.as_ref();
-        partitions.iter().any(|tp| replica(tp).is_some())
+        partitions.len() < PARTITIONS_AT_ONCE && partitions.iter().any(|tp| replica(tp).is_some())
     }
 
-    async fn process_inbox(&mut self, out: &mut Outgoing) {
-        let pending = self.inbox.take();
-        for tp in pending.durable {
+    /// The partitions that have a log, or those that have none.
+    fn with_log(&self, has_log: bool) -> impl Iterator<Item = TopicPartition> {
+        let selected =
+            self.partitions.iter().filter(move |(_, it)| it.replica.is_some() == has_log);
+        selected.map(|(tp, _)| *tp)
+    }
+
+    fn acknowledge(&mut self, out: &mut Outgoing) {
+        for tp in self.inbox.take_durable() {
             let replica = self.partitions.get_mut(&tp).and_then(|p| p.replica.as_mut());
             out.acks.extend(replica.and_then(|replica| replica.acknowledge()));
-        }
-        if !pending.changed.is_empty() {
-            let changes = self.apply_changes(pending.changed).await;
-            out.to_subscribe.extend(changes.to_subscribe);
-            out.to_unsubscribe.extend(changes.to_unsubscribe);
         }
     }
 
     fn unsubscribe_all(&mut self) {
         self.retries.clear();
+        self.pace = CatchUpPace::default();
         for partition in self.partitions.values_mut() {
             partition.unsubscribe();
         }
@@ -303,7 +320,7 @@ impl Link {
         while self.retries.first().is_some_and(|(at, _)| *at <= now) {
             let Some((_, tp)) = self.retries.pop_first() else { return };
             if self.partitions.get(&tp).is_some_and(|partition| partition.subscription.is_none()) {
-                out.to_subscribe.push(tp);
+                out.to_subscribe.push_back(tp);
             }
         }
     }

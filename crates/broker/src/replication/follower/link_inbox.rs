@@ -3,7 +3,7 @@
 //! **Invariants**: an inbox contains partitions, not events. When the link empties the inbox, it reads
 //! the current committed image and the current logs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 use chronik_types::{BrokerId, TopicPartition};
 use parking_lot::Mutex;
@@ -18,11 +18,11 @@ pub(crate) struct LinkInbox {
 
 /// The partitions that were added since the link last emptied its inbox.
 #[derive(Default)]
-pub(crate) struct PendingPartitions {
-    /// The partitions that changed in the committed image.
-    pub changed: BTreeSet<TopicPartition>,
+struct PendingPartitions {
+    /// The partitions that changed in the committed image, the urgent ones first.
+    changed: VecDeque<TopicPartition>,
     /// The partitions whose durable end offsets advanced.
-    pub durable: BTreeSet<TopicPartition>,
+    durable: BTreeSet<TopicPartition>,
 }
 
 impl LinkInbox {
@@ -42,12 +42,26 @@ impl LinkInbox {
         self.wake.notify_one();
     }
 
-    pub fn take(&self) -> PendingPartitions {
-        std::mem::take(&mut *self.pending.lock())
+    pub fn take_durable(&self) -> BTreeSet<TopicPartition> {
+        std::mem::take(&mut self.pending.lock().durable)
+    }
+
+    pub fn has_changed(&self) -> bool {
+        !self.pending.lock().changed.is_empty()
+    }
+
+    /// Removes and returns up to `max` changed partitions.
+    pub fn take_changed(&self, max: usize) -> BTreeSet<TopicPartition> {
+        take_front(&mut self.pending.lock().changed, max).into_iter().collect()
     }
 
     /// Waits until partitions were added.
     pub async fn woken(&self) {
         self.wake.notified().await;
     }
+}
+
+/// Removes and returns up to `max` elements. A queue that becomes empty releases its memory.
+pub(super) fn take_front<T>(queue: &mut VecDeque<T>, max: usize) -> VecDeque<T> {
+    if queue.len() <= max { std::mem::take(queue) } else { queue.drain(..max).collect() }
 }

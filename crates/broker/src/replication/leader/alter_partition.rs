@@ -21,7 +21,7 @@ use crate::Broker;
 use crate::controller::ControllerError;
 use crate::replication::leader::leader_partition::LeaderPartition;
 
-const TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Sends the queued proposals, one request at a time.
 pub(crate) async fn run(broker: &Broker) {

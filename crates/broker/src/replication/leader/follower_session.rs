@@ -19,8 +19,8 @@ use std::time::Duration;
 
 use chronik_env::Clock;
 use chronik_replication::{
-    Credit, EndedSubscription, LogPosition, Outbox, OutboxSlot, PartitionSubscribe,
-    PartitionSubscribeResponse, PendingSend, StreamKind, SubscribeResponse, SubscriptionId,
+    Credit, EndedSubscription, Outbox, OutboxSlot, PartitionSubscribe, PartitionSubscribeResponse,
+    PendingSend, StreamKind, SubscribeResponse, SubscriptionId,
 };
 use chronik_types::{
     BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Monotonic, Offset, TopicPartition,
@@ -118,6 +118,7 @@ impl FollowerSession {
         &self,
         request: &PartitionSubscribe,
         response: SubscribeResponse,
+        stream: StreamKind,
     ) -> Option<OutboxSlot> {
         let mut state = self.state.lock();
         if state.closed {
@@ -126,8 +127,7 @@ impl FollowerSession {
         let PartitionSubscribe { tp, leader_epoch, subscription, log } = *request;
         state.idle.remove(&tp);
         state.control.responses.push(response_to(request, response));
-        let slot =
-            state.outbox.subscribe(tp, leader_epoch, subscription, log.end, StreamKind::Live);
+        let slot = state.outbox.subscribe(tp, leader_epoch, subscription, log.end, stream);
         self.live.notify_one();
         Some(slot)
     }
@@ -142,17 +142,9 @@ impl FollowerSession {
         self.live.notify_one();
     }
 
-    /// Makes a subscription idle, because the empty log of its partition is closed.
-    pub fn keep_idle(
-        &self,
-        tp: TopicPartition,
-        leader_epoch: LeaderEpoch,
-        subscription: SubscriptionId,
-    ) {
-        let mut state = self.state.lock();
-        if state.outbox.unsubscribe(tp, subscription) {
-            state.idle.insert(tp, IdleSubscription { leader_epoch, subscription });
-        }
+    /// Whether there is an idle subscription to a partition in this leader epoch.
+    pub fn is_idle(&self, tp: TopicPartition, epoch: LeaderEpoch) -> bool {
+        self.state.lock().idle.get(&tp).is_some_and(|idle| idle.leader_epoch == epoch)
     }
 
     /// Removes the idle subscription to a partition, because its log is opened. `None` if there is no
@@ -167,13 +159,9 @@ impl FollowerSession {
         self.state.lock().waiting.insert(request.tp, *request);
     }
 
-    /// The partition changed in the committed image. `is_missing`: the follower is active, but not in the
-    /// in-sync set.
-    pub fn image_changed(&self, tp: TopicPartition, is_missing: bool) {
+    /// The leader epoch or the replicas of the partition changed in the committed image.
+    pub fn image_changed(&self, tp: TopicPartition) {
         let mut state = self.state.lock();
-        if is_missing {
-            self.retry_idle(&mut state, tp);
-        }
         if let Some(request) = state.waiting.remove(&tp) {
             state.retrying.push(request);
             self.retry.notify_one();
@@ -214,27 +202,9 @@ impl FollowerSession {
         }
     }
 
-    /// The follower is active again. Of the partitions whose in-sync sets do not contain it
-    /// (`is_missing`), retries the idle subscriptions and returns the others.
-    pub fn active(&self, is_missing: impl Fn(TopicPartition) -> bool) -> Vec<TopicPartition> {
-        let mut state = self.state.lock();
-        let idle: Vec<_> = state.idle.keys().copied().filter(|tp| is_missing(*tp)).collect();
-        for tp in idle {
-            self.retry_idle(&mut state, tp);
-        }
-        let with_log = state.outbox.subscriptions().map(|(tp, _)| tp);
-        with_log.filter(|tp| is_missing(*tp)).collect()
-    }
-
-    /// Subscribes again to a partition without records, which opens it: only an open partition can
-    /// propose the follower for its in-sync set.
-    fn retry_idle(&self, state: &mut SessionState, tp: TopicPartition) {
-        if let Some(idle) = state.idle.get(&tp) {
-            let IdleSubscription { leader_epoch, subscription } = *idle;
-            let log = LogPosition::EMPTY;
-            state.retrying.push(PartitionSubscribe { tp, leader_epoch, subscription, log });
-            self.retry.notify_one();
-        }
+    /// The partitions of the subscriptions that are not idle.
+    pub fn open_partitions(&self) -> Vec<TopicPartition> {
+        self.state.lock().outbox.subscriptions().map(|(tp, _)| tp).collect()
     }
 
     /// Everything below `durable` is durable on the follower.

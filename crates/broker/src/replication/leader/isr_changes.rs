@@ -7,8 +7,8 @@ use chronik_types::TopicPartition;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// The maximum number of partitions in one AlterPartition request.
-const PARTITIONS_MAX: usize = 2_000;
+/// The maximum number of partitions in one AlterPartition request. Each node applies it without a pause.
+pub(super) const PARTITIONS_MAX: usize = 500;
 
 /// See the module.
 #[derive(Default)]

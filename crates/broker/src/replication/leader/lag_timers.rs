@@ -1,8 +1,7 @@
 //! Lag timers: the deadlines of all partitions that this broker leads, in one ordered set.
 //!
 //! **Invariants**
-//! - A partition has a deadline only if it has a lagging follower, a proposal to retry or an empty log to
-//!   close.
+//! - A partition has a deadline only if it has a lagging follower or a proposal to retry.
 //! - An obsolete deadline is not removed; it has no effect when it expires. So a busy partition needs one
 //!   timer per `replica.lag.time.max.ms`, not one per record.
 

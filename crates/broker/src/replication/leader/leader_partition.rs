@@ -27,7 +27,7 @@ use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, Monotonic, Offset, TopicPa
 
 use crate::replication::leader::LeaderRuntime;
 use crate::replication::leader::follower_session::FollowerSession;
-use crate::replication::log_position::log_position;
+use crate::replication::log_position::{is_far_behind, log_position};
 
 /// See the module.
 pub(crate) struct LeaderPartition {
@@ -71,6 +71,7 @@ impl LeaderPartition {
         min_isr: usize,
         log: &Log,
     ) -> (Self, Option<Offset>) {
+        let proposed = runtime.idle_additions.proposed(tp, state.partition_epoch);
         let init = LeaderInit {
             broker_id: runtime.me,
             partition: view(state),
@@ -78,6 +79,7 @@ impl LeaderPartition {
             replica_lag_time_max: runtime.replica_lag_time_max,
             log: log_position(log),
             high_watermark: log.high_watermark(),
+            proposed: if crate::mutations::forget_idle_additions() { &[] } else { &proposed },
         };
         let (leader, effects) = Leader::new(runtime.clock.monotonic(), &init);
         let runtime = Arc::clone(runtime);
@@ -150,7 +152,12 @@ impl LeaderPartition {
             return self.run(effects).or(advanced);
         }
         let subscription = request.subscription;
-        let Some(slot) = session.accept(request, response) else {
+        let stream = if is_far_behind(log, request.log.end) {
+            StreamKind::CatchUp
+        } else {
+            StreamKind::Live
+        };
+        let Some(slot) = session.accept(request, response, stream) else {
             // The session was closed meanwhile.
             let high_watermark = self.run(effects);
             return self.on_unsubscribed(from, subscription).or(high_watermark).or(advanced);
@@ -264,14 +271,6 @@ impl LeaderPartition {
     pub fn end(&mut self) {
         for subscriber in std::mem::take(&mut self.subscribers) {
             subscriber.session.end(self.tp, subscriber.subscription, ErrorCode::FencedLeaderEpoch);
-        }
-    }
-
-    /// Makes all subscriptions idle: the sessions keep them while the empty log is closed.
-    pub fn end_idle(&mut self) {
-        let epoch = self.leader.leader_epoch();
-        for subscriber in std::mem::take(&mut self.subscribers) {
-            subscriber.session.keep_idle(self.tp, epoch, subscriber.subscription);
         }
     }
 

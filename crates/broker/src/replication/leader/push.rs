@@ -21,6 +21,7 @@ use crate::partition::Partition;
 use crate::reader::Source;
 use crate::replication::codec::to_follower;
 use crate::replication::leader::follower_session::FollowerSession;
+use crate::replication::log_position::is_far_behind;
 
 /// The maximum size of the records in one message, unless its first batch is larger.
 const MESSAGE_BYTES: u64 = 1 << 20;
@@ -110,7 +111,7 @@ pub(crate) fn live_data(broker: &Broker, session: &Arc<FollowerSession>) -> Opti
     message.build()
 }
 
-/// The next message of the catch-up stream: records of one partition, from segments.
+/// The next message of the catch-up stream: old records of one partition.
 pub(crate) async fn catch_up_data(
     broker: &Broker,
     session: &Arc<FollowerSession>,
@@ -123,7 +124,7 @@ pub(crate) async fn catch_up_data(
         }
         let limit = limit(&partition, credit.min(MESSAGE_BYTES), true);
         let read = match broker.reader.read(&partition.log, pending.from, limit).await {
-            Ok((_, Source::Memory)) => {
+            Ok((_, Source::Memory)) if !is_far_behind(&partition.log, pending.from) => {
                 partition.read_leader(|leader| {
                     leader.switch_stream(session, &pending, StreamKind::Live)
                 });

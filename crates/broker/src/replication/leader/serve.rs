@@ -154,6 +154,7 @@ async fn receive_live(
                         let log = &partition.log;
                         partition.update_leader(|leader| leader.on_ack(session, ack, log));
                     }
+                    tokio::task::coop::consume_budget().await;
                 }
             }
             Ok(ToLeader::Subscribe(requests)) => {

@@ -12,6 +12,7 @@
 
 use std::sync::Arc;
 
+use chronik_metadata::Partition as PartitionState;
 use chronik_replication::{LeaderWatermarks, PartitionSubscribe, SubscribeResponse};
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
@@ -33,6 +34,7 @@ pub(crate) async fn subscribe(
         if !respond(broker, session, request) {
             unopened.push(*request);
         }
+        tokio::task::coop::consume_budget().await;
     }
     for requests in unopened.chunks(OPENED_AT_ONCE) {
         let partitions: Vec<TopicPartition> = requests.iter().map(|request| request.tp).collect();
@@ -57,7 +59,7 @@ enum ImageCheck {
     /// The subscription is for an earlier leader epoch or for another leader.
     Refused(ErrorCode),
     /// This broker leads the partition in this epoch.
-    Valid { in_sync: bool },
+    Valid,
 }
 
 /// Responds to a subscription, or queues it until the image changes. Returns `false` if the partition
@@ -67,14 +69,14 @@ fn respond(
     session: &Arc<FollowerSession>,
     request: &PartitionSubscribe,
 ) -> bool {
-    let in_sync = match check(broker, session, request) {
+    match check(broker, session, request) {
         ImageCheck::ImageBehind => {
             let (tp, epoch) = (request.tp, request.leader_epoch);
             tracing::debug!(%tp, %epoch, follower = %session.follower, "subscription waits for metadata");
             session.wait_for_image(request);
             // The image may have changed between the check and `wait_for_image`.
             if !matches!(check(broker, session, request), ImageCheck::ImageBehind) {
-                session.image_changed(request.tp, false);
+                session.image_changed(request.tp);
             }
             return true;
         }
@@ -82,21 +84,25 @@ fn respond(
             session.respond(request, SubscribeResponse::Refused(code));
             return true;
         }
-        ImageCheck::Valid { in_sync } => in_sync,
-    };
+        ImageCheck::Valid => {}
+    }
     if let Some(partition) = open_partition(broker, request.tp, request.leader_epoch) {
         pass_to_partition(session, &partition, request);
         return true;
     }
     let log = &request.log;
     let is_empty = log.end == Offset::ZERO && log.last_epoch == LeaderEpoch::NONE;
-    // Only an open partition can propose to add the follower to the in-sync set.
     let has_objects = broker.committed.borrow().image.pointer(request.tp).is_some();
-    if !is_empty || !in_sync || has_objects || broker.storage.is_written(request.tp) {
+    if !is_empty || has_objects || broker.storage.is_written(request.tp) {
         return false;
     }
     let accepted = LeaderWatermarks { high_watermark: Offset::ZERO, log_start: Offset::ZERO };
     session.accept_idle(request, SubscribeResponse::Accepted(accepted));
+    // The image is read after the subscription is stored, so that no removal from the set is missed.
+    let is_missing = |state: &PartitionState| !state.isr.contains(&session.follower);
+    if broker.committed.borrow().image.partition(request.tp).is_some_and(is_missing) {
+        broker.replication.leader.idle_additions.check([request.tp.topic_id]);
+    }
     // A concurrent open of the partition also calls `take_idle`. Only one of the two calls returns the
     // subscription.
     if let Some(partition) = broker.partitions.opened(request.tp)
@@ -123,7 +129,7 @@ fn check(broker: &Broker, session: &FollowerSession, request: &PartitionSubscrib
     } else if state.leader != broker.options.node_id {
         ImageCheck::Refused(ErrorCode::NotLeaderOrFollower)
     } else {
-        ImageCheck::Valid { in_sync: state.isr.contains(&session.follower) }
+        ImageCheck::Valid
     }
 }
 

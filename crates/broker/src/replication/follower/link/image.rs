@@ -1,6 +1,5 @@
 //! Committed image changes: the subscriptions that a link starts and ends.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +8,7 @@ use chronik_types::{LeaderEpoch, TopicPartition};
 
 use crate::partition::role::Role;
 use crate::replication::follower::follower_partition::{FollowerPartition, OpenReplica};
-use crate::replication::follower::link::Link;
+use crate::replication::follower::link::{Link, PARTITIONS_AT_ONCE};
 
 /// The maximum number of logs that one blocking task opens.
 const OPENED_AT_ONCE: usize = 64;
@@ -26,18 +25,17 @@ pub(super) struct SubscriptionChanges {
 impl Link {
     /// Applies the changes in the inbox while there is no session.
     pub(super) async fn apply_image(&mut self) {
-        let pending = self.inbox.take();
-        self.apply_changes(pending.changed).await;
+        while self.inbox.has_changed() {
+            self.apply_changes().await;
+            tokio::task::yield_now().await;
+        }
     }
 
-    /// Applies the committed image to these partitions.
-    pub(super) async fn apply_changes(
-        &mut self,
-        changed: BTreeSet<TopicPartition>,
-    ) -> SubscriptionChanges {
+    /// Applies the committed image to the next changed partitions of the inbox.
+    pub(super) async fn apply_changes(&mut self) -> SubscriptionChanges {
         let mut changes = SubscriptionChanges::default();
         let mut written = Vec::new();
-        for tp in changed {
+        for tp in self.inbox.take_changed(PARTITIONS_AT_ONCE) {
             let epoch = match self.role(tp) {
                 Some(Role::Follower { leader, epoch }) if leader == self.inbox.leader => epoch,
                 _ => {

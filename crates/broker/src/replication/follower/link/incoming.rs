@@ -33,7 +33,7 @@ impl Link {
             Received::Data { data, body, permit } => {
                 let bytes = body.len() as u64;
                 self.start_at_first_batches(&data).await;
-                self.append_all(data, body, permit, out)?;
+                self.append_all(kind, data, body, permit, out)?;
                 if let Some(granted) = stream.window.on_consumed(bytes) {
                     let sender = match kind {
                         StreamKind::Live => &mut out.live,
@@ -66,6 +66,7 @@ impl Link {
 
     fn append_all(
         &mut self,
+        kind: StreamKind,
         data: DataHeader,
         body: Bytes,
         permit: Result<AppendPermit, AdmitError>,
@@ -84,7 +85,7 @@ impl Link {
             }
         };
         for (part, batches) in parts {
-            self.append(&part, batches, &mut permit, out);
+            self.append(kind, &part, batches, &mut permit, out);
         }
         Ok(())
     }
@@ -92,6 +93,7 @@ impl Link {
     /// Appends the records of one partition.
     fn append(
         &mut self,
+        kind: StreamKind,
         part: &PartitionData,
         batches: Bytes,
         permit: &mut AppendPermit,
@@ -124,6 +126,10 @@ impl Link {
                 broker.monitoring.metrics.traffic.replicated(&replica.partition.topic, bytes);
                 out.to_pause.extend(pause(broker, &replica.partition, part.subscription, bytes));
                 let position = log_position(&replica.partition.log);
+                let backlog_end = *replica.backlog_end.get_or_insert(part.high_watermark);
+                if kind == StreamKind::CatchUp && part.base_offset < backlog_end {
+                    self.pace.on_appended(broker.env.clock.monotonic(), tp, position.end, bytes);
+                }
                 let update = replica.follower.on_appended(part, position);
                 out.acks.extend(replica.apply(update));
             }
@@ -146,6 +152,7 @@ impl Link {
                 for response in responses {
                     self.on_subscribed(response.tp, response.subscription, &response.response, out)
                         .await;
+                    tokio::task::coop::consume_budget().await;
                 }
             }
             ToFollower::Watermarks(watermarks) => {
@@ -245,7 +252,7 @@ impl Link {
         let partition = self.partitions.get_mut(&tp);
         let Some(replica) = partition.and_then(|p| p.replica.as_mut()) else { return };
         match replica.truncate(truncation).await {
-            Ok(()) => out.to_subscribe.push(tp),
+            Ok(()) => out.to_subscribe.push_front(tp),
             Err(error) => {
                 tracing::warn!(%tp, %error, "log could not be truncated");
                 self.retry_later(tp, out);

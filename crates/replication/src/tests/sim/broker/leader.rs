@@ -23,6 +23,7 @@ impl Broker {
         let (leader, effects) = Leader::new(
             now,
             &LeaderInit {
+                proposed: &[],
                 broker_id: self.id,
                 partition: state.partition_view(),
                 min_isr,
