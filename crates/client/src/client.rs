@@ -5,7 +5,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use chronik_env::Env;
 use chronik_protocol::{
     codec::{Request, Versioned},
-    messages::{MetadataRequest, MetadataRequestTopic},
+    messages::{MetadataRequest, MetadataRequestTopic, MetadataResponse},
 };
 use chronik_security::sasl::ClientCredentials;
 use chronik_types::HostPort;
@@ -253,7 +253,7 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn metadata(&self, topics: Topics<'_>) -> Result<Metadata, Error> {
-        Ok(self.metadata_with_epochs(topics).await?.0)
+        Ok(self.metadata_with(topics, |_| ()).await?.0)
     }
 
     /// The same, with the leader epoch of each partition.
@@ -264,6 +264,14 @@ impl Client {
         &self,
         topics: Topics<'_>,
     ) -> Result<(Metadata, LeaderEpochs), Error> {
+        self.metadata_with(topics, LeaderEpochs::new).await
+    }
+
+    async fn metadata_with<T>(
+        &self,
+        topics: Topics<'_>,
+        extract: fn(&MetadataResponse<'_>) -> T,
+    ) -> Result<(Metadata, T), Error> {
         let named = |name: &&str| MetadataRequestTopic {
             name: Some((*name).to_owned().into()),
             ..Default::default()
@@ -280,7 +288,8 @@ impl Client {
         };
         let reply = self.call(&request).await?;
         let response = reply.decode()?;
-        let metadata = Metadata::new(&response);
+        let extracted = extract(&response);
+        let metadata = Metadata::new(response);
         self.set_known(&metadata.brokers);
         let mut known = self.cluster.known.lock();
         known.controller = metadata.controller;
@@ -289,7 +298,7 @@ impl Client {
             known.leaders.insert(Arc::clone(&topic.name), leaders.collect());
         }
         drop(known);
-        Ok((metadata, LeaderEpochs::new(&response)))
+        Ok((metadata, extracted))
     }
 
     /// Uses another address than the advertised one, for a broker that advertises an address for other machines.

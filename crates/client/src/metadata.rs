@@ -91,7 +91,7 @@ impl Partition {
 }
 
 impl Metadata {
-    pub(crate) fn new(response: &MetadataResponse<'_>) -> Self {
+    pub(crate) fn new(response: MetadataResponse<'_>) -> Self {
         let broker = |broker: &chronik_protocol::messages::MetadataResponseBroker<'_>| Broker {
             id: broker.node_id,
             address: HostPort {
@@ -102,7 +102,7 @@ impl Metadata {
         };
         let mut brokers: Vec<_> = response.brokers.iter().map(broker).collect();
         brokers.sort_by_key(|broker| broker.id);
-        let mut topics: Vec<_> = response.topics.iter().map(topic).collect();
+        let mut topics: Vec<_> = response.topics.into_iter().map(topic).collect();
         topics.sort_by(|a, b| a.name.cmp(&b.name));
         Self {
             cluster_id: response.cluster_id.as_ref().map(ToString::to_string),
@@ -148,14 +148,15 @@ impl LeaderEpochs {
     }
 }
 
-fn topic(topic: &MetadataResponseTopic<'_>) -> Topic {
-    let partition = |partition: &MetadataResponsePartition| Partition {
+fn topic(topic: MetadataResponseTopic<'_>) -> Topic {
+    let partition = |partition: MetadataResponsePartition| Partition {
         index: partition.partition_index,
         leader: Some(partition.leader_id).filter(|leader| *leader >= 0),
-        replicas: partition.replica_nodes.clone(),
-        in_sync: partition.isr_nodes.clone(),
+        replicas: partition.replica_nodes,
+        in_sync: partition.isr_nodes,
     };
-    let mut partitions: Vec<_> = topic.partitions.iter().map(partition).collect();
+    let mut partitions: Vec<_> = topic.partitions.into_iter().map(partition).collect();
+    partitions.shrink_to_fit();
     partitions.sort_by_key(|partition| partition.index);
     Topic {
         name: topic.name.as_deref().unwrap_or_default().into(),

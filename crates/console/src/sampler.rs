@@ -179,8 +179,9 @@ impl Sampler {
         let has_details = with_details
             || self.now() >= self.next_details
             || self.snapshot.topics.iter().any(is_new);
+        drop(old);
         self.read_ends(&all).await;
-        if !old.has_groups {
+        if !self.snapshot.has_groups {
             self.summarize(&all);
             publish(&self.snapshot);
         }
@@ -262,40 +263,41 @@ impl Sampler {
     /// Requests the ends of the partitions of these topics from their leaders, each in parts.
     async fn read_ends(&mut self, topics: &[usize]) {
         let now = self.now();
-        let mut by_leader: BTreeMap<i32, Vec<PartitionName>> = BTreeMap::new();
-        for topic in topics.iter().filter_map(|position| self.snapshot.topics.get(*position)) {
+        let table = &self.snapshot.topics;
+        let mut by_leader: BTreeMap<i32, Vec<(&TopicState, i32)>> = BTreeMap::new();
+        for topic in topics.iter().filter_map(|position| table.get(*position)) {
             for partition in &topic.topic.partitions {
                 if let Some(leader) = partition.leader {
-                    let name = PartitionName::new(topic.name().clone(), partition.index);
-                    by_leader.entry(leader).or_default().push(name);
+                    by_leader.entry(leader).or_default().push((topic, partition.index));
                 }
             }
         }
-        let reads = by_leader.into_iter().map(|(leader, partitions)| {
-            let client = self.client.clone();
-            async move {
-                let mut found = Vec::new();
+        let ends = parking_lot::Mutex::new(PartitionValues::default());
+        let mut reads = Vec::new();
+        for (leader, partitions) in by_leader {
+            let (client, ends) = (&self.client, &ends);
+            reads.push(async move {
                 for part in partitions.chunks(PARTITIONS_AT_ONCE) {
-                    let part = part.iter().map(|name| (name.clone(), Position::End)).collect();
+                    let names =
+                        part.iter().map(|(of, at)| PartitionName::new(of.name().clone(), *at));
+                    let part = names.map(|name| (name, Position::End)).collect();
                     let request = client.list_offsets(part, Isolation::ReadUncommitted);
-                    match timeout(LEADER_TIMEOUT, request).await {
-                        Ok(Ok(ends)) => found.extend(ends),
-                        _ => return (found, Some((leader, partitions.len()))),
-                    }
+                    let Ok(Ok(found)) = timeout(LEADER_TIMEOUT, request).await else {
+                        return Some((leader, partitions.len()));
+                    };
+                    let known =
+                        found.into_iter().filter_map(|(name, end)| Some((name, end.ok()??.offset)));
+                    ends.lock().add(table, &known.collect::<Vec<_>>());
                 }
-                (found, None)
-            }
-        });
-        let mut ends = PartitionValues::default();
-        for (found, failed) in join_all(reads).await {
-            let known = found.into_iter().filter_map(|(name, end)| Some((name, end.ok()??.offset)));
-            ends.add(&self.snapshot.topics, &known.collect::<Vec<_>>());
-            if let Some((leader, partitions)) = failed {
-                let text = format!(
-                    "Node {leader} does not respond. Its {partitions} partitions are missing."
-                );
-                self.snapshot.missing.push(text);
-            }
+                None
+            });
+        }
+        let failed = join_all(reads).await;
+        let mut ends = ends.into_inner();
+        for (leader, partitions) in failed.into_iter().flatten() {
+            let text =
+                format!("Node {leader} does not respond. Its {partitions} partitions are missing.");
+            self.snapshot.missing.push(text);
         }
         for position in topics {
             self.snapshot.topics.update(*position, |topic| topic.set_ends(ends.take(topic), now));

@@ -104,10 +104,13 @@ async fn metrics(State(admin): State<Admin>) -> Response {
         None => return not_now(),
     };
     measured.await;
-    let mut body = String::new();
-    let encoded = text::encode(&mut body, &registry.lock());
-    match encoded {
-        Ok(()) => {
+    // Some metrics visit all partitions.
+    let encoded = chronik_env::blocking(move || {
+        let mut body = String::new();
+        text::encode(&mut body, &registry.lock()).map(|()| body)
+    });
+    match encoded.await {
+        Ok(body) => {
             let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
             ([(CONTENT_TYPE, kind)], body).into_response()
         }

@@ -314,9 +314,13 @@ impl ClusterWatch {
             broker.monitoring.event_log.add(at, Event { about, severity: Severity::Info, text });
         }
         let lag_time_max = broker.options.cluster.replica_lag_time_max;
-        let events = metadata_changes::events(&before.image, &image, lag_time_max);
+        let last_batch = before.image.last_batch();
+        let events = chronik_env::blocking(move || {
+            metadata_changes::events(&before.image, &image, lag_time_max)
+        })
+        .await;
         let subjects = events.iter().flat_map(|(_, subjects)| subjects.clone()).collect();
-        let authors = Authors::new(subjects, before.image.last_batch());
+        let authors = Authors::new(subjects, last_batch);
         let authors = authors.read(&broker.metadata, before.end..end).await;
         for (mut event, subjects) in events {
             if let Some(names) = authors.as_ref().and_then(|authors| authors.names(&subjects)) {

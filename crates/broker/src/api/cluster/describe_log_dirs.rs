@@ -13,6 +13,9 @@ use chronik_types::{ErrorCode, TopicPartition};
 use crate::Broker;
 use crate::request::context::RequestContext;
 
+/// The requested partitions, by topic.
+type Named = BTreeMap<String, BTreeSet<i32>>;
+
 /// Handles DescribeLogDirs.
 pub(crate) async fn handle(
     ctx: &RequestContext,
@@ -22,8 +25,17 @@ pub(crate) async fn handle(
     if request.damage_action != 0 {
         return super::check_logs::handle(broker, &request);
     }
+    let named = request.topics.map(|topics| {
+        let mut named = Named::new();
+        for requested in topics {
+            named.entry(requested.topic.into_owned()).or_default().extend(requested.partitions);
+        }
+        named
+    });
+    let own = Arc::clone(broker);
+    let sizes = chronik_env::blocking(move || sizes(&own, named)).await;
     let mut results = Vec::with_capacity(broker.options.log_dirs.len());
-    for (dir, topics) in broker.options.log_dirs.iter().zip(sizes(broker, &request)) {
+    for (dir, topics) in broker.options.log_dirs.iter().zip(sizes) {
         let (total_bytes, usable_bytes) = space(broker, dir).await;
         results.push(DescribeLogDirsResult {
             error_code: ErrorCode::None.code(),
@@ -37,26 +49,19 @@ pub(crate) async fn handle(
     DescribeLogDirsResponse { results, ..Default::default() }
 }
 
-/// The requested partitions of this broker in each directory, ordered by name.
-fn sizes(
-    broker: &Broker,
-    request: &DescribeLogDirsRequest<'_>,
-) -> Vec<Vec<DescribeLogDirsTopic<'static>>> {
+/// The requested partitions of this broker in each directory, ordered by name. Reads directories.
+fn sizes(broker: &Broker, named: Option<Named>) -> Vec<Vec<DescribeLogDirsTopic<'static>>> {
     let image = broker.committed.borrow().image.clone();
     let mut by_dir = vec![Vec::new(); broker.options.log_dirs.len()];
-    match &request.topics {
+    match named {
         None => {
             for topic in image.topics_by_name() {
                 add(broker, &mut by_dir, topic, topic.partitions.iter().map(|(index, _)| index));
             }
         }
-        Some(topics) => {
-            let mut named: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
-            for requested in topics {
-                named.entry(&requested.topic).or_default().extend(&requested.partitions);
-            }
+        Some(named) => {
             for (name, indexes) in named {
-                let Some(topic) = image.topic_named(name) else { continue };
+                let Some(topic) = image.topic_named(&name) else { continue };
                 add(broker, &mut by_dir, topic, indexes.into_iter());
             }
         }

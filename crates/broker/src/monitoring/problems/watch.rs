@@ -206,24 +206,27 @@ impl Checker {
             (committed.image.clone(), committed.end())
         };
         let min_isr = MinIsr::new(&image, me, &broker.options.static_configs);
-        if self.in_sync.is_none_or(|(known, _)| known != end) {
-            self.uneven = balance::uneven(&image, &min_isr);
-        }
-        let is_in_sync = match self.in_sync {
-            Some((known, is_in_sync)) if known == end => is_in_sync,
-            _ => partitions::are_in_sync(&image),
-        };
-        self.in_sync = Some((end, is_in_sync));
-        let problems = diagnose(&Evidence {
-            now: clock.wall(),
-            observer: me,
-            contacts: &contacts,
-            voters: &voters,
-            image: &image,
-            is_in_sync,
-            uneven: self.uneven.as_ref(),
-            min_isr: &min_isr,
+        let known = self.in_sync.filter(|(known, _)| *known == end);
+        let (known, now) = (known.map(|(_, it)| (it, self.uneven.clone())), clock.wall());
+        // This can visit all partitions.
+        let diagnosis = chronik_env::blocking(move || {
+            let (is_in_sync, uneven) = known.unwrap_or_else(|| {
+                (partitions::are_in_sync(&image), balance::uneven(&image, &min_isr))
+            });
+            let problems = diagnose(&Evidence {
+                now,
+                observer: me,
+                contacts: &contacts,
+                voters: &voters,
+                image: &image,
+                is_in_sync,
+                uneven: uneven.as_ref(),
+                min_isr: &min_isr,
+            });
+            (problems, is_in_sync, uneven)
         });
+        let (problems, is_in_sync, uneven) = diagnosis.await;
+        (self.in_sync, self.uneven) = (Some((end, is_in_sync)), uneven);
         Outcome { began, reached, silent, lease_holder, problems, writes_events }
     }
 
