@@ -35,8 +35,7 @@ def main():
     parser.add_argument("old")
     parser.add_argument("new")
     arguments = parser.parse_args()
-    if "CHRONIK_BIN" not in os.environ:
-        rig.build()
+    rig.build()
     base = pathlib.Path(tempfile.mkdtemp(prefix="chronik-bench-", dir=arguments.dir))
     loads = [(f"{rate:,} records/s", at_rate, [rate]) for rate in RATES]
     loads += [(f"{producers} producers, {in_flight} in flight", closed_loop, [producers, in_flight]) for producers, in_flight in LOADS]

@@ -40,13 +40,13 @@ AT_REST_FOR_S = 0.5
 class Cluster:
     """Three nodes with separate data directories."""
 
-    def __init__(self, directory, overrides=()):
+    def __init__(self, directory, overrides=(), program=rig.SERVER):
         self.dir = pathlib.Path(directory)
         controllers = [free_port() for _ in range(3)]
         voters = ",".join(f"{id}@127.0.0.1:{port}" for id, port in enumerate(controllers, 1))
         self.nodes = {}
         for id, controller in enumerate(controllers, 1):
-            node = Broker(self.dir / f"node{id}")
+            node = Broker(self.dir / f"node{id}", program=program)
             node.overrides += [
                 f"node.id={id}",
                 f"listeners=PLAINTEXT://127.0.0.1:{node.port},CONTROLLER://127.0.0.1:{controller}",
@@ -113,13 +113,13 @@ class Cluster:
         spent = sum(node.cpu_seconds() for node in self.nodes.values()) - spent
         return 100 * spent / (time.monotonic() - begin)
 
-    def await_in_sync(self):
+    def await_in_sync(self, every_s=0.1):
         """Waits until all replicas are in sync."""
         deadline = time.monotonic() + SETTLE_DEADLINE_S
         while any(node.metric("chronik_under_replicated_partitions") for node in self.nodes.values()):
             if time.monotonic() > deadline:
                 sys.exit(f"replicas are not in sync after {SETTLE_DEADLINE_S} s; see {self.dir}")
-            time.sleep(0.1)
+            time.sleep(every_s)
 
 
 def topics(table, cluster, floor, quick):

@@ -5,7 +5,10 @@ from dataclasses import dataclass
 
 import charts
 import rig
+from delay import DELAYS_MS
+from failover import PRODUCERS
 from load import PERCENTILES
+from real_clients import NAMES as CLIENTS
 from report import cell, number, spread, table, write_blocks
 
 NAMES = {"chronik": "Chronik", "kafka": "Kafka"}
@@ -13,6 +16,11 @@ COLORS = {"chronik": "blue", "kafka": "orange"}
 NODE_TITLES = {1: "One node", 3: "Three nodes"}
 # Start of the chart, relative to the failure.
 FAILOVER_FROM_S = -2
+FAILOVERS = {"failover": "a partition leader", "controller_failover": "a leader that is also the controller"}
+
+
+def is_quiet(load_average, steal_percent):
+    return load_average <= 0.5 and steal_percent <= 5
 
 
 @dataclass(frozen=True)
@@ -72,12 +80,18 @@ ROWS = [
     Row("latency at {rate} records/s, p50, ms", "latency", percentile(50), is_in_readme=True),
     Row("the same, p99, ms", "latency", percentile(99), is_in_readme=True),
     Row("the same, p99.9, ms", "latency", percentile(99.9)),
-    Row("p99 as a multiple of the p99 of the chain of threads", "latency", p99_by_chain, is_in_readme=True),
+    Row("p99 as a multiple of the p99 of the chain of threads", "latency", p99_by_chain),
     Row("CPU per record at {rate} records/s, µs", "latency", field("cpu_us")),
     Row("records written per second, as many as possible", "throughput", field("records_per_second"), is_in_readme=True),
     Row("CPU per record meanwhile, µs", "throughput", field("cpu_us")),
     Row("bytes written to disk per produced byte", "throughput", field("written")),
     Row("resident memory after this load, MB", "throughput", field("memory_mb"), is_in_readme=True),
+    Row("`kafka-producer-perf-test`, records/s", "client_throughput", field("java"), is_in_readme=True),
+    Row("librdkafka, records/s", "client_throughput", field("librdkafka"), is_in_readme=True),
+    *(
+        Row(f"{name}: latency at {{rate}} records/s, p{rank}, ms", "client_latency", field(f"{client}_p{rank}"))
+        for client, name in CLIENTS.items() for rank in (50, 99)
+    ),
     Row("records read per second", "consume", field("records_per_second"), is_per_target=False),
     Row("large topic: bytes written to disk per produced byte", "volume", field("written"), is_per_target=False),
     Row("large topic: resident memory after writing, MB", "volume", field("memory_mb"), is_per_target=False),
@@ -87,7 +101,6 @@ ROWS = [
     Row("transactions per second, 100 producers", "transactions", field("per_second"), is_per_target=False),
     Row("resident memory before the load, MB", "idle", field("memory_mb"), is_per_target=False),
     Row("start on empty directories until ready, s", "idle", field("ready_s"), is_per_target=False),
-    Row("interruption of writes after `kill -9` of a leader, s", "failover", field("interruption_s"), is_per_target=False, is_in_readme=True),
 ]
 
 
@@ -96,7 +109,7 @@ class Results:
 
     def __init__(self, data):
         self.data = data
-        self.nodes = sorted({run["nodes"] for run in data["runs"]})
+        self.nodes = sorted({run["nodes"] for run in data["runs"] if any(row.part in run for row in ROWS)})
 
     def values(self, nodes, part, system, get, key=None):
         """The values of all rounds. `key` selects a target of the system."""
@@ -109,9 +122,35 @@ class Results:
     def has(self, part):
         return any(part in run for run in self.data["runs"])
 
+    def steal(self):
+        return [one["steal_percent"] for run in self.data["runs"] for part in ("latency", "throughput") for one in run.get(part, {}).values()]
+
+    def conditions(self):
+        data, steal = self.data["machine"], max(self.steal(), default=0)
+        text = f"{data['cores']} × {data['cpu']}, {data['memory_gb']} GB, {data['filesystem']}; Apache Kafka {data['kafka']}."
+        if is_quiet(data["load"], steal):
+            return f"{text} The machine was quiet."
+        return f"{text} **The machine was not quiet:** load average {data['load']:.1f} at the start, and up to {steal:.0f} % of the CPU time withheld by the host."
+
+    def cluster_tables(self):
+        """The tables of failovers and delays, by name."""
+        def cells(part, get):
+            return [cell(self.values(3, part, system, get)) for system in NAMES]
+
+        tables = {}
+        if self.has("controller_failover"):
+            rows = [[what, name, *cells(part, field(client))] for part, what in FAILOVERS.items() for client, name in PRODUCERS.items()]
+            tables["failovers"] = table(["three nodes: seconds without writes after `kill -9` of", "client", *NAMES.values()], rows)
+        if self.has("delay"):
+            rows = [[f"{ms} ms: {rank}, ms", *cells("delay", lambda one: one[str(ms)][rank])] for ms in DELAYS_MS for rank in ("p50", "p99")]
+            longest = DELAYS_MS[-1]
+            trips = cells("delay", lambda one: (one[str(longest)]["p50"] - one["0"]["p50"]) / (2 * longest))
+            rows.append([f"round trips that {longest} ms add to the p50", *trips])
+            tables["delay"] = table(["delay in each direction", *(target.label for target in TARGETS if target.is_default)], rows)
+        return tables
+
     def machine_table(self):
         data = self.data["machine"]
-        loads = [result for run in self.data["runs"] for part in ("latency", "throughput") for result in run.get(part, {}).values()]
         latencies = [result for run in self.data["runs"] for result in run.get("latency", {}).values()]
         chain = [
             [f"chain of eight threads and one fdatasync at 1,000/s, {name}", f"{cell([one[f'chain_{name}_ms'] for one in latencies])} ms"]
@@ -120,13 +159,14 @@ class Results:
         return table(["", ""], [
             ["machine", f"{data['cores']} × {data['cpu']}, {data['memory_gb']} GB, Linux {data['kernel']}"],
             ["file system", data["filesystem"]],
-            ["versions", f"Chronik {data['chronik']}; Apache Kafka {data['kafka']}, Java {data['java']}"],
+            ["versions", f"Chronik {data['chronik']}, {data.get('build', 'profile `dist`')}; Apache Kafka {data['kafka']}, Java {data['java']}"],
+            ["clients", f"Java {data['kafka']}, librdkafka {data.get('librdkafka', 'not used')}"],
             ["date, rounds", f"{data['date']}, {self.data['rounds']}"],
             ["write of 4 KiB with fdatasync, p50", f"{number(data['sync_us'])} µs"],
             ["round trip of 1 KiB on the loopback network, p50", f"{number(data['round_trip_us'])} µs"],
             *chain,
             ["load average before the start", number(data["load"])],
-            ["CPU time withheld by the host (steal)", f"{cell([one['steal_percent'] for one in loads])} %"],
+            ["CPU time withheld by the host (steal)", f"{cell(self.steal())} %"],
         ])
 
     def table(self, nodes, rows=ROWS):
@@ -198,9 +238,10 @@ class Results:
 
     def write_report(self, directory):
         images = write_charts(self.charts(), directory, "")
-        sections = ["# Chronik and Apache Kafka", self.machine_table()]
+        sections = ["# Chronik and Apache Kafka", self.conditions(), self.machine_table()]
         for nodes in self.nodes:
             sections += [f"## {NODE_TITLES[nodes]}", self.table(nodes)]
+        sections += self.cluster_tables().values()
         sections += ["Medians of the rounds, with minimum and maximum. `docs/performance.md` explains the measurements.", *images.values()]
         (directory / "report.md").write_text("\n\n".join(sections) + "\n")
 
@@ -208,10 +249,10 @@ class Results:
         """Writes the tables and charts of README.md and docs/performance.md."""
         figures = self.charts()
         images = write_charts(figures, rig.ROOT / "docs/performance", "performance/")
-        tables = {f"nodes-{nodes}": self.table(nodes) for nodes in self.nodes}
-        write_blocks("docs/performance.md", {"machine": self.machine_table()} | tables | images)
-        short = self.table(self.nodes[-1], [row for row in ROWS if row.is_in_readme])
-        write_blocks("README.md", {"comparison": short + "\n\n" + image("latency", figures, "docs/performance/")})
+        tables = {f"nodes-{nodes}": self.table(nodes) for nodes in self.nodes} | self.cluster_tables()
+        write_blocks("docs/performance.md", {"machine": self.conditions() + "\n\n" + self.machine_table()} | tables | images)
+        short = self.table(min(self.nodes, default=1), [row for row in ROWS if row.is_in_readme])
+        write_blocks("README.md", {"comparison": self.conditions() + "\n\n" + short} | self.cluster_tables())
 
 
 def write_charts(figures, directory, prefix):

@@ -222,10 +222,7 @@ def main() -> None:
     if min(options.rounds, options.seconds, options.scale) <= 0:
         parser.error("--rounds, --seconds and --scale must be above 0")
     run = Run(options.only or PARTS, options.system or list(NAMES), options.rounds, options.seconds, options.scale)
-    is_built = load.CHRONIK != rig.SERVER
-    if is_built:
-        rig.BENCH = load.CHRONIK.with_name(rig.BENCH.name)
-    load.prepare(options.dir, is_built)
+    load.prepare(options.dir)
     # Kafka has an open file for each partition.
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))

@@ -25,11 +25,10 @@ RECORD_BYTES = 1000
 PERCENTILES = [50, 75, 90, 95, 97.5, 99, 99.5, 99.75, 99.9]
 
 
-def prepare(directory, is_built=False):
+def prepare(directory):
     """Installs Kafka and builds Chronik. Brokers will have their data in `directory`."""
     subprocess.run([KAFKA_SH, "install"], check=True)
-    if not is_built and CHRONIK.is_relative_to(rig.ROOT / "target"):
-        rig.build()
+    rig.build()
     tempfile.tempdir = str(directory)
 
 
@@ -47,8 +46,8 @@ def read_samples(path):
 class Cluster:
     """One or three nodes on empty directories, and their resources. `properties` are those of the clients."""
 
-    def __init__(self, system, nodes, settings=None, properties=None):
-        node_type = {"chronik": ChronikNode, "kafka": KafkaNode}[system]
+    def __init__(self, system, nodes, settings=None, properties=None, node_type=None):
+        node_type = node_type or {"chronik": ChronikNode, "kafka": KafkaNode}[system]
         self.system = system
         self.properties = [word for key, value in (properties or {}).items() for word in ("-X", f"{key}={value}")]
         self.broker = Broker(node_type, nodes, DEFAULTS | (settings or {}))

@@ -185,7 +185,7 @@ def main() -> None:
     parser.add_argument("--isolated", action="store_true", help=argparse.SUPPRESS)
     options, table = parser.parse_args(), rig.Table()
     if not options.isolated:
-        load.prepare(tempfile.gettempdir(), is_built=load.CHRONIK != rig.SERVER)
+        load.prepare(tempfile.gettempdir())
         install_python()
         programs.install_mirror_maker()
         os.execvp(ISOLATE[0], [*ISOLATE, str(PYTHON), "-B", *sys.argv, "--isolated"])

@@ -24,7 +24,7 @@ RATE = 2_000
 def node(folder: pathlib.Path, number: int, voters: dict[int, int]) -> rig.Broker:
     """`voters` has the port of each controller."""
     (folder / str(number)).mkdir()
-    broker = rig.Broker(folder / str(number), program=os.environ.get("CHRONIK_BIN", rig.SERVER))
+    broker = rig.Broker(folder / str(number))
     addresses = ",".join(f"{voter}@127.0.0.1:{port}" for voter, port in voters.items())
     broker.overrides += [f"node.id={number}", f"controller.quorum.voters={addresses}", "controller.listener.names=CONTROLLER", "worker.threads=1"]
     if number in voters:
@@ -82,8 +82,7 @@ def main() -> None:
     parser.add_argument("--throttle-mb", type=int, default=20)
     parser.add_argument("--seconds", type=int, default=10, help="of each load")
     options, table = parser.parse_args(), rig.Table()
-    if "CHRONIK_BIN" not in os.environ:
-        rig.build()
+    rig.build()
     with tempfile.TemporaryDirectory() as folder:
         try:
             measure(table, pathlib.Path(folder), options)

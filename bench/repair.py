@@ -26,7 +26,7 @@ def create(folder: pathlib.Path) -> list[rig.Broker]:
     nodes = []
     for number, port in ports.items():
         (folder / str(number)).mkdir()
-        node = rig.Broker(folder / str(number), program=os.environ.get("CHRONIK_BIN", rig.SERVER))
+        node = rig.Broker(folder / str(number))
         node.overrides += [
             f"node.id={number}", f"controller.quorum.voters={voters}", "controller.listener.names=CONTROLLER",
             f"listeners=PLAINTEXT://{node.address},CONTROLLER://127.0.0.1:{port}", "memory.unflushed.bytes=16777216", "memory.cached.bytes=0",
@@ -92,8 +92,7 @@ def main() -> None:
     parser.add_argument("--replicas", type=int, choices=(2, 3), default=3)
     parser.add_argument("--seconds", type=int, default=10, help="of each load")
     options, table = parser.parse_args(), rig.Table()
-    if "CHRONIK_BIN" not in os.environ:
-        rig.build()
+    rig.build()
     with tempfile.TemporaryDirectory() as folder:
         try:
             measure(table, create(pathlib.Path(folder)), options)

@@ -13,14 +13,18 @@ import time
 import urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-SERVER = ROOT / "target/dist/chronik"
-BENCH = ROOT / "target/dist/chronik-bench"
+BUILT = ROOT / "target/dist/chronik"
+# CHRONIK_BIN selects another program, with chronik-bench beside it.
+SERVER = pathlib.Path(os.environ.get("CHRONIK_BIN", BUILT)).absolute()
+BENCH = next((path for path in [SERVER.with_name("chronik-bench")] if path.exists()), BUILT.with_name("chronik-bench"))
 TICKS = os.sysconf("SC_CLK_TCK")
 STALL_US = 10_000
 STARTED = []
 
 
 def build():
+    if SERVER != BUILT:
+        return
     command = ["cargo", "build", "--quiet", "--profile", "dist", "--bin", "chronik", "--bin", "chronik-bench"]
     subprocess.run([*command, "-p", "chronik-server", "-p", "chronik-bench"], cwd=ROOT, check=True)
 
@@ -31,9 +35,9 @@ def free_port():
         return s.getsockname()[1]
 
 
-def resident_mb(pid):
+def resident_mb(pid, field="VmRSS"):
     text = pathlib.Path(f"/proc/{pid}/status").read_text()
-    return int(re.search(r"VmRSS:\s+(\d+)", text)[1]) / 1024
+    return int(re.search(rf"{field}:\s+(\d+)", text)[1]) / 1024
 
 
 def cpu_seconds(pid):
@@ -97,8 +101,8 @@ class Broker:
         self.process.send_signal(signal.SIGTERM)
         self.process.wait(60)
 
-    def rss(self):
-        return resident_mb(self.process.pid)
+    def rss(self, field="VmRSS"):
+        return resident_mb(self.process.pid, field)
 
     def cpu_seconds(self):
         return cpu_seconds(self.process.pid)
@@ -133,7 +137,7 @@ def produce(port, producers, seconds, in_flight=1, size=1024):
 
 
 def client(broker, *words):
-    command = [os.environ.get("CHRONIK_BIN", SERVER), "-b", broker.address, "-f", "json", *map(str, words)]
+    command = [SERVER, "-b", broker.address, "-f", "json", *map(str, words)]
     return subprocess.run(command, capture_output=True, check=True).stdout
 
 

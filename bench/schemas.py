@@ -7,7 +7,6 @@ Builds the `dist` binaries, unless CHRONIK_BIN names a program with `chronik-ben
 import argparse
 import http.client
 import json
-import os
 import struct
 import tempfile
 import time
@@ -38,7 +37,7 @@ class Node:
     def __init__(self, folder: Path) -> None:
         self.folder, self.port = folder, rig.free_port()
         self.address = f"127.0.0.1:{self.port}"
-        self.broker = rig.Broker(folder, [f"schema.registry.listener={self.address}"], os.environ.get("CHRONIK_BIN", rig.SERVER))
+        self.broker = rig.Broker(folder, [f"schema.registry.listener={self.address}"])
         self.broker.start()
 
     def call(self, path: str, body: object = None) -> int:
@@ -182,10 +181,7 @@ def main() -> None:
     options = parser.parse_args()
     if min(options.rounds, options.seconds, options.scale) <= 0:
         parser.error("--rounds, --seconds and --scale must be above 0")
-    if program := os.environ.get("CHRONIK_BIN"):
-        rig.BENCH = Path(program).with_name(rig.BENCH.name)
-    else:
-        rig.build()
+    rig.build()
     run = Run(options.dir, options.rounds, options.seconds, options.scale)
     try:
         for part in options.only or PARTS:

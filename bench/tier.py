@@ -183,7 +183,7 @@ def main() -> None:
     parser.add_argument("--store-cores", type=int, default=0, help="cores that only MinIO and the proxy use")
     options, table = parser.parse_args(), rig.Table()
     launcher.enter_python_with_clients()
-    if load.CHRONIK == rig.SERVER and not store.is_isolated():
+    if load.CHRONIK == rig.BUILT and not store.is_isolated():
         rig.build()
     store.install()
     store.isolate()

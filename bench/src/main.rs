@@ -12,6 +12,7 @@ mod consume;
 mod consumer_group;
 mod controller;
 mod coordinators;
+mod each_partition;
 mod failed;
 mod failover;
 mod floors;
@@ -111,6 +112,8 @@ enum Command {
         #[command(flatten)]
         records: keyed::Records,
     },
+    /// Write one record to each partition of existing topics.
+    EachPartition(each_partition::Load),
     /// Measure the schema registry, or produce requests that are validated.
     Schemas(schemas::Load),
     /// Measure a share group on one node.
@@ -238,6 +241,7 @@ async fn run(command: Command) -> Result<(), Failed> {
         Command::Keyed { bootstrap, topic, records } => {
             keyed::run(bootstrap, &topic, records).await
         }
+        Command::EachPartition(load) => each_partition::run(load).await,
         Command::Schemas(load) => schemas::run(load).await,
         Command::Queue { bootstrap, command } => queue::run(bootstrap, command).await,
         Command::LargeGroup { bootstrap, load } => large_group::run(bootstrap, load).await,

@@ -48,6 +48,7 @@ class Node(Process):
 
     # Java exits with 128 + SIGTERM.
     clean_exits = (0,)
+    host = "127.0.0.1"
 
     def __init__(self, directory, number, ports, settings):
         super().__init__(directory)
@@ -56,7 +57,7 @@ class Node(Process):
 
     @property
     def address(self):
-        return f"127.0.0.1:{self.port}"
+        return f"{self.host}:{self.port}"
 
     def await_clean_exit(self):
         if (code := self.await_exit(STOP_TIMEOUT_S)) not in self.clean_exits:
@@ -72,9 +73,9 @@ class ChronikNode(Node):
         if len(nodes) > 1:
             self.settings |= {
                 "node.id": self.number,
-                "controller.quorum.voters": ",".join(f"{node.number}@127.0.0.1:{node.controller_port}" for node in nodes),
+                "controller.quorum.voters": ",".join(f"{node.number}@{node.host}:{node.controller_port}" for node in nodes),
                 "controller.listener.names": "CONTROLLER",
-                "listeners": f"PLAINTEXT://{self.address},CONTROLLER://127.0.0.1:{self.controller_port}",
+                "listeners": f"PLAINTEXT://{self.address},CONTROLLER://{self.host}:{self.controller_port}",
             }
 
     def arguments(self):
@@ -88,7 +89,7 @@ class KafkaNode(Node):
 
     def join(self, nodes):
         """Formats the storage of this node as a part of its cluster."""
-        controllers = [f"127.0.0.1:{node.controller_port}" for node in nodes]
+        controllers = [f"{node.host}:{node.controller_port}" for node in nodes]
         directories = [urlsafe_b64encode(uuid.UUID(int=1 << 64 | node.port).bytes).decode().rstrip("=") for node in nodes]
         cluster = urlsafe_b64encode(uuid.UUID(int=nodes[0].port).bytes).decode().rstrip("=")
         voters = zip(nodes, controllers, directories)

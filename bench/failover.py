@@ -1,0 +1,60 @@
+"""The interruption that producers see after `kill -9` of the leader of their partition."""
+
+import sys
+import time
+from typing import Any
+
+import load
+from real_clients import Producer
+from runner.common import await_state
+
+# librdkafka behaves differently if it has no connection to another broker.
+PRODUCERS = {"java": "Java, one partition", "librdkafka": "librdkafka, six partitions", "librdkafka_single": "librdkafka, one partition"}
+PARTITIONS = 6
+RATE = 100
+KILL_AFTER_S = 3
+# The producers then wait for all their records, however long that takes.
+SEND_AFTER_KILL_S = 4
+
+
+def measure(cluster: load.Cluster) -> dict[str, Any]:
+    """Kills a node that is not the active controller, starts it again, and kills the controller."""
+    result, node = kill_a_leader(cluster, is_controller=False)
+    cluster.broker.nodes[node - 1].start()
+    return {"failover": result, "controller_failover": kill_a_leader(cluster, is_controller=True)[0]}
+
+
+def kill_a_leader(cluster: load.Cluster, is_controller: bool) -> tuple[dict[str, Any], int]:
+    single, leader = find_topic(cluster, is_controller)
+    topic = f"spread-{is_controller}"
+    await_state("three replicas in sync", lambda: len(cluster.run("partition", "list", single)[0]["in_sync"]) == 3, 120, every_s=0.2)
+    cluster.create_topic(topic, PARTITIONS)
+    loads = {"java": ("java", single), "librdkafka": ("librdkafka", topic), "librdkafka_single": ("librdkafka", single)}
+    seconds = KILL_AFTER_S + SEND_AFTER_KILL_S
+    producers = {name: Producer(client, cluster.broker.bootstrap, target, RATE, seconds) for name, (client, target) in loads.items()}
+    time.sleep(KILL_AFTER_S)
+    if (cluster.run("cluster", "status")["leader"] == leader) != is_controller:
+        sys.exit(f"{cluster.system}: the controller has changed by itself; the machine is overloaded")
+    killed = time.time()
+    cluster.broker.nodes[leader - 1].kill()
+    result: dict[str, Any] = {}
+    slowest: dict[float, float] = {}
+    for name, producer in producers.items():
+        samples = [(planned - killed, latency) for planned, latency in producer.samples()]
+        # The records in flight belong to the interruption.
+        result[name] = max(latency for planned, latency in samples if planned > -0.1) / 1000
+        for planned, latency in samples:
+            slowest[round(planned, 1)] = max(latency, slowest.get(round(planned, 1), 0))
+    return result | {"interruption_s": max(result.values()), "slowest": sorted(slowest.items())}, leader
+
+
+def find_topic(cluster: load.Cluster, is_controller: bool) -> tuple[str, int]:
+    """Creates topics with one partition, until one has the wanted leader."""
+    controller = cluster.run("cluster", "status")["leader"]
+    for number in range(50):
+        topic = f"failover-{is_controller}-{number}"
+        cluster.create_topic(topic, 1)
+        leader = cluster.run("partition", "list", topic)[0]["leader"]
+        if (leader == controller) == is_controller:
+            return topic, leader
+    sys.exit(f"{cluster.system}: new partitions are not spread over the nodes")

@@ -1,0 +1,63 @@
+"""librdkafka's producer with its default settings. `bench/real_clients.py` describes the arguments and the output."""
+
+import sys
+import time
+from functools import partial
+
+from confluent_kafka import Producer  # type: ignore[import-not-found]
+
+VALUE = bytes(1000)
+
+
+def fail(error: object, _: object) -> None:
+    if error:
+        sys.exit(f"a record failed: {error}")
+
+
+def at_rate(producer: Producer, topic: str, rate: int, seconds: int) -> None:
+    lines = []
+
+    def delivered(planned: float, error: object, message: object) -> None:
+        fail(error, message)
+        lines.append(f"{planned},{(time.time() - planned) * 1000}")
+
+    begin = time.time()
+    for number in range(rate * seconds):
+        planned = begin + number / rate
+        while (left := planned - time.time()) > 0:
+            # poll waits only for whole milliseconds.
+            if not producer.poll(left) and left < 0.001:
+                time.sleep(left)
+        producer.produce(topic, VALUE, on_delivery=partial(delivered, planned))
+    producer.flush()
+    print("\n".join(lines))
+
+
+def at_full_rate(producer: Producer, topic: str, seconds: int) -> None:
+    begin, count = time.monotonic(), 0
+    while time.monotonic() < begin + seconds:
+        try:
+            for _ in range(1000):
+                producer.produce(topic, VALUE)
+                count += 1
+            producer.poll(0)
+        except BufferError:
+            producer.poll(0.001)
+    producer.flush()
+    print(count / (time.monotonic() - begin))
+
+
+def main(bootstrap: str, topic: str, rate: str, seconds: str) -> None:
+    # At the full rate, a call into Python for each record would be the limit.
+    producer = Producer({"bootstrap.servers": bootstrap, "on_delivery": fail, "delivery.report.only.error": rate == "0"})
+    producer.produce(topic, VALUE)
+    producer.flush()
+    print("ready", flush=True)
+    if rate == "0":
+        at_full_rate(producer, topic, int(seconds))
+    else:
+        at_rate(producer, topic, int(rate), int(seconds))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
