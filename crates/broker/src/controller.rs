@@ -35,7 +35,7 @@ use chronik_config::BootstrapUser;
 use chronik_controller::{Bootstrap, Context, Controller, Request, ScramChange, initial_features};
 use chronik_env::Env;
 use chronik_metadata::MetadataImage;
-use chronik_peer::Peers;
+use chronik_peer::{Peers, Suspicions};
 use chronik_raft::{Leadership, MetadataNode};
 use chronik_security::sasl::{ScramCredential, base_36, salt_password};
 use chronik_types::{LeaderEpoch, Uuid};
@@ -76,6 +76,7 @@ pub(crate) fn start(
     let lease = options.election.election_timeout_max;
     let runtime = ControllerRuntime {
         controller: Controller::new(options.controller(), metadata.image()),
+        suspicions: metadata.suspicions(),
         env,
         metadata,
         cluster_id,
@@ -122,6 +123,9 @@ struct ControllerRuntime {
     /// The maximum age of the oldest unreplicated entry; above it, the leader gate is closed.
     backlog_age_max: Duration,
     metrics: ClusterMetrics,
+    /// Each change is seen once: an activation finds the crash of the previous leader, but does not
+    /// repeat the fencing whose rejection has caused it.
+    suspicions: Suspicions,
     /// The last epoch for which "became leader" was logged.
     logged_epoch: Option<LeaderEpoch>,
 }
@@ -131,7 +135,7 @@ impl ControllerRuntime {
         loop {
             let Some(leadership) = self.wait_for_activation().await else { return };
             self.activate(leadership);
-            let active = ActiveController::new(leadership, &self.metadata);
+            let active = ActiveController::new(leadership, self.metadata.lease());
             let reason = active.run(&mut self).await;
             self.controller.deactivate();
             self.publish_acknowledged();

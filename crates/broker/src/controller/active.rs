@@ -6,8 +6,7 @@
 use std::collections::VecDeque;
 
 use chronik_controller::{Durability, LeaderGate, Release, Response};
-use chronik_peer::Suspicions;
-use chronik_raft::{Leadership, Lease, MetadataNode, ProposeError};
+use chronik_raft::{Leadership, Lease, ProposeError};
 use chronik_types::{Monotonic, Offset};
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesOrdered;
@@ -36,7 +35,6 @@ pub(super) enum Deactivation {
 pub(super) struct ActiveController {
     leadership: Leadership,
     lease: watch::Receiver<Lease>,
-    suspicions: Suspicions,
     /// Whether this node has the leader lease, without which it must not propose.
     has_lease: bool,
     /// Syncs of the proposals on this node.
@@ -70,14 +68,10 @@ enum Event {
 }
 
 impl ActiveController {
-    pub fn new(leadership: Leadership, metadata: &MetadataNode) -> Self {
-        let mut suspicions = metadata.suspicions();
-        // The crash of the previous leader is already known.
-        suspicions.mark_changed();
+    pub fn new(leadership: Leadership, lease: watch::Receiver<Lease>) -> Self {
         Self {
             leadership,
-            lease: metadata.lease(),
-            suspicions,
+            lease,
             has_lease: true,
             synced: FuturesOrdered::new(),
             applied: FuturesOrdered::new(),
@@ -115,13 +109,13 @@ impl ActiveController {
                 Event::ControllerDeadline => {
                     runtime.controller.on_deadline(runtime.env.clock.monotonic());
                 }
-                Event::SuspicionsChanged => self.fence_crashed(runtime),
+                Event::SuspicionsChanged => Self::fence_crashed(runtime),
             }
         }
     }
 
-    fn fence_crashed(&self, runtime: &mut ControllerRuntime) {
-        let suspicions = self.suspicions.borrow().clone();
+    fn fence_crashed(runtime: &mut ControllerRuntime) {
+        let suspicions = runtime.suspicions.borrow().clone();
         for (id, suspicion) in suspicions {
             if let Some(since) = suspicion.refusing_since
                 && runtime.controller.on_broker_crash(runtime.env.clock.monotonic(), id, since)
@@ -162,7 +156,7 @@ impl ActiveController {
             }
             () = tokio::time::sleep(controller_timer.unwrap_or_default()),
                 if controller_timer.is_some() => Event::ControllerDeadline,
-            Ok(()) = self.suspicions.changed(), if self.has_lease => Event::SuspicionsChanged,
+            Ok(()) = runtime.suspicions.changed(), if self.has_lease => Event::SuspicionsChanged,
         }
     }
 

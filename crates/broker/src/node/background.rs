@@ -245,10 +245,8 @@ async fn apply_change(broker: &Arc<Broker>, topic: &TopicDelta, partition: i32, 
     let (old, new) = (topic.old.partitions.get(partition), topic.new.partitions.get(partition));
     let [had_replica, has_replica] = [old, new]
         .map(|state| state.is_some_and(|state| state.replicas.contains(&broker.options.node_id)));
-    if (was_open || had_replica && !has_replica)
-        && !broker.partitions.apply_image(tp)
-        && had_replica
-    {
+    let concerns_table = was_open || (had_replica && !has_replica);
+    if concerns_table && !broker.partitions.apply_image(tp) && had_replica {
         delete(broker, tp).await;
     }
     notify_coordinator(broker, &topic.new.name, tp);
