@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import charts
 import rig
-from delay import DELAYS_MS
+from delay import DELAYS_MS, IN_FLIGHT
 from failover import PRODUCERS
 from load import PERCENTILES
 from real_clients import NAMES as CLIENTS
@@ -142,11 +142,11 @@ class Results:
             rows = [[what, name, *cells(part, field(client))] for part, what in FAILOVERS.items() for client, name in PRODUCERS.items()]
             tables["failovers"] = table(["three nodes: seconds without writes after `kill -9` of", "client", *NAMES.values()], rows)
         if self.has("delay"):
-            rows = [[f"{ms} ms: {rank}, ms", *cells("delay", lambda one: one[str(ms)][rank])] for ms in DELAYS_MS for rank in ("p50", "p99")]
-            longest = DELAYS_MS[-1]
-            trips = cells("delay", lambda one: (one[str(longest)]["p50"] - one["0"]["p50"]) / (2 * longest))
-            rows.append([f"round trips that {longest} ms add to the p50", *trips])
-            tables["delay"] = table(["delay in each direction", *(target.label for target in TARGETS if target.is_default)], rows)
+            rows, longest = [], DELAYS_MS[-1]
+            for count in map(str, IN_FLIGHT):
+                rows += [[count, f"p50 with {ms} ms, ms", *cells("delay", lambda one: one[str(ms)][count])] for ms in DELAYS_MS]
+                rows.append([count, f"the last in round trips of {2 * longest} ms", *cells("delay", lambda one: one[str(longest)][count] / (2 * longest))])
+            tables["delay"] = table(["requests in flight", "delay in each direction", *(target.label for target in TARGETS if target.is_default)], rows)
         return tables
 
     def machine_table(self):

@@ -23,7 +23,8 @@ from runner.process import WITH_PARENT
 
 # In each direction.
 DELAYS_MS = [0, 1, 10]
-RATE = 200
+# Five is the limit of idempotent producers.
+IN_FLIGHT = [1, 5]
 NETWORK, CLIENT = "10.78.0", 254
 TUNSETIFF, IFF_TUN_WITHOUT_INFO = 0x400454CA, 0x1001
 # The last byte of the destination in an IPv4 header.
@@ -92,11 +93,15 @@ def node_type(system: str, network: Network) -> type:
 def main(system: str, seconds: str) -> None:
     network, result = Network(), {}
     with load.Cluster(system, 3, node_type=node_type(system, network)) as cluster:
-        cluster.create_topic("delay", 1)
-        cluster.load("produce", "delay", 2 * int(seconds), "--rate", 10 * RATE)
+
+        def p50_ms(in_flight: int, duration: int) -> float:
+            options = ["--replication-factor", 3, "--acks", -1, "--in-flight", in_flight, "--seconds", duration, "--warmup", 0]
+            return rig.number(rig.bench("produce", "--bootstrap", cluster.broker.nodes[0].address, *options), r"p50 ([\d.,]+)") / 1000
+
+        p50_ms(max(IN_FLIGHT), 3 * int(seconds))
         for delay in DELAYS_MS:
             network.delay_s = delay / 1000
-            result[delay] = cluster.load("produce", "delay", int(seconds), "--rate", RATE, warm_up=1)["latency_ms"]
+            result[delay] = {in_flight: p50_ms(in_flight, int(seconds)) for in_flight in IN_FLIGHT}
     print(json.dumps(result))
 
 

@@ -75,7 +75,7 @@ def main() -> None:
     parser.add_argument("--only", choices=["refill", "rejoin"])
     parser.add_argument("--gb", type=float, default=2)
     parser.add_argument("--partitions", type=int, default=30_000)
-    parser.add_argument("--seconds", type=int, default=20, help="of the load, which must outlast the recovery")
+    parser.add_argument("--seconds", type=int, default=40, help="of the load, which must outlast the recovery")
     options, table = parser.parse_args(), rig.Table()
     rig.build()
     try:
