@@ -32,6 +32,9 @@ pub const MIRRORS_LEVEL: i16 = 7;
 pub const TIER_LEVEL: i16 = 8;
 /// The level of [`RECORD_VERSION`] from which changes of many partitions share a record.
 pub const PACKED_LEVEL: i16 = 9;
+/// The level of [`RECORD_VERSION`] from which all nodes report their logs and stalled disks, and help other nodes whose
+/// links fail.
+pub const RECOVERY_LEVEL: i16 = 10;
 
 /// A feature that this version supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +55,7 @@ pub const FEATURES: &[SupportedFeature] = &[
     SupportedFeature { name: ELR_FEATURE, min: 0, max: 1, initial: 1 },
     // From level 2 on, producers let partition leaders add partitions to transactions (KIP-890).
     SupportedFeature { name: "transaction.version", min: 0, max: 2, initial: 2 },
-    SupportedFeature { name: RECORD_VERSION, min: 0, max: PACKED_LEVEL, initial: PACKED_LEVEL },
+    SupportedFeature { name: RECORD_VERSION, min: 0, max: RECOVERY_LEVEL, initial: RECOVERY_LEVEL },
     up_to(GroupFeature::ConsumerGroups),
     up_to(GroupFeature::DeadLetters),
     up_to(GroupFeature::StreamsGroups),

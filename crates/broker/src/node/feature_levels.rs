@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use chronik_controller::{
     ADDRESS_RANGES_LEVEL, CLUSTER_RANGE_LEVEL, FEATURES, JOURNAL_2_LEVEL, MIRRORS_LEVEL,
-    OPERATIONS_LEVEL, PACKED_LEVEL, RECORD_VERSION, SCHEMAS_LEVEL, TIER_LEVEL,
+    OPERATIONS_LEVEL, PACKED_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, SCHEMAS_LEVEL, TIER_LEVEL,
 };
 use chronik_env::Env;
 use chronik_metadata::{GroupFeature, MetadataImage};
@@ -68,7 +68,9 @@ impl FeatureFile {
     /// Refuses nodes that are too old for these levels. Nodes that are only controllers do not register, so the
     /// controller cannot refuse them.
     pub fn refuse_older_nodes(&self, peers: &Peers) {
-        if self.level(RECORD_VERSION) >= PACKED_LEVEL {
+        if self.level(RECORD_VERSION) >= RECOVERY_LEVEL {
+            peers.require_version(11);
+        } else if self.level(RECORD_VERSION) >= PACKED_LEVEL {
             peers.require_version(10);
         } else if self.level(RECORD_VERSION) >= TIER_LEVEL {
             peers.require_version(9);
