@@ -18,6 +18,12 @@ class Acknowledged:
     # The response of the schema registry for some paths, and the highest ID that it has assigned.
     registry_responses: dict[str, dict[str, object]] = field(default_factory=dict)
     highest_schema_id: int = 0
+    # The definition of the mirror with the state of each topic, and the topics that it still copies.
+    mirror: dict[str, object] = field(default_factory=dict)
+    mirrored: list[str] = field(default_factory=list)
+    # The ID under which the object store has the catalogs, and the topics that a restore from it brings back whole.
+    cluster_id: str = ""
+    restorable: list[str] = field(default_factory=list)
     # Transactional IDs.
     open_transactions: list[str] = field(default_factory=list)
     # For each user: the SCRAM mechanism and password, the topics that it may read, and its quotas.
@@ -34,6 +40,9 @@ class Acknowledged:
 
     def remove_topic(self, topic: str) -> None:
         del self.settings[topic], self.start_offsets[topic], self.records[topic]
+
+    def writable_topics(self) -> list[str]:
+        return [topic for topic in self.records if topic not in self.mirrored]
 
     def is_compacted(self, topic: str) -> bool:
         return self.settings[topic].get("cleanup.policy") == "compact"

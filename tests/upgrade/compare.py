@@ -6,6 +6,7 @@ from contextlib import closing
 
 import admin
 import groups
+import mirror
 import schemas
 from acknowledged import Acknowledged, compact, line
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
@@ -35,6 +36,8 @@ def compare(cluster: Cluster, state: Acknowledged) -> None:
     compare_group_offsets(cluster, state)
     if state.group_types:
         eventually(functools.partial(compare_groups, cluster.brokers[0], state))
+    if state.mirror:
+        eventually(lambda: expect("the mirror", mirror.describe(cluster.brokers[-1]), state.mirror))
     compare_logins(cluster.brokers[-1], state)
 
 

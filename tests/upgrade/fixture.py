@@ -1,10 +1,12 @@
-"""The files of a fixture: an archive of data directories, and what the nodes had acknowledged."""
+"""The files of a fixture: an archive of data directories and the object store, and what the nodes had acknowledged."""
 
 import json
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+import mirror
 import releases
+import tier
 from acknowledged import Acknowledged
 from nodes import Cluster
 from runner.common import command
@@ -27,13 +29,19 @@ class Fixture:
         """The metadata contains this address. Each fixture has its own, so that they can run at the same time."""
         return f"127.85.{releases.commits().index(self.commit) + 1}.{10 * self.size + self.killed}"
 
+    @property
+    def has_backup(self) -> bool:
+        """With a backup, all topics are in the object store. So half of the fixtures with a store have none."""
+        return not self.killed
+
     def save(self, cluster: Cluster, state: Acknowledged) -> None:
         # Without their zeros, the journals of all nodes fit into the window of the compression.
-        for path in cluster.folder.glob("*/data/journal/*.journal"):
+        for path in cluster.folder.glob("**/data/journal/*.journal"):
             command(["fallocate", "--dig-holes", path])
         (FOLDER / self.commit).mkdir(parents=True, exist_ok=True)
         options = ["--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner"]
-        folders = [node.data.relative_to(cluster.folder) for node in cluster.nodes]
+        paths = [*(node.data for node in cluster.nodes), *cluster.folder.glob(f"{mirror.FOLDER}/*/data"), *cluster.folder.glob(tier.FOLDER)]
+        folders = [path.relative_to(cluster.folder) for path in paths]
         command(["tar", *options, "-cJf", FOLDER / f"{self.name}.tar.xz", *folders], cwd=cluster.folder)
         (FOLDER / f"{self.name}.json").write_text(json.dumps(asdict(state), indent=1) + "\n")
 

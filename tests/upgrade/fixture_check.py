@@ -1,18 +1,22 @@
 """A program runs on a copy of a fixture."""
 
 import re
+import shutil
 from pathlib import Path
 
 import admin
 import groups
 import journal
+import mirror
+import releases
 import schemas
+import tier
 import versions
 from acknowledged import Acknowledged, offset_of
-from compare import compare
+from compare import compare, compare_committed_records, compare_group_offsets
 from fixture import Fixture
 from nodes import Cluster, Node
-from runner.common import Failure
+from runner.common import Failure, command
 from writer import TransactionWriter, Writer
 
 # While the nodes start one after the other, the first ones report the problems of an incomplete cluster.
@@ -21,11 +25,17 @@ CLUSTER_RANGES_START = 1 << 44
 
 
 def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = True) -> None:
-    with Cluster(folder, fixture.host, fixture.size, program) as cluster:
+    with Cluster(folder, fixture.host, fixture.size, program) as cluster, mirror.source_of(cluster, program) as source:
         state = fixture.load(cluster)
+        if state.restorable:
+            tier.check_only_in_store(cluster)
+            check_restore(fixture, state, program, folder)
+            tier.connect(cluster, fixture.has_backup)
         node = cluster.nodes[0]
         ends = {(topic, at): offset_of(lines[-1]) + 1 for topic, records in state.records.items() for at, lines in enumerate(records)}
         newest_files = [journal.entries(node, {})[-1].file for node in cluster.nodes]
+        if state.mirrored:
+            source.start()
         cluster.start()
         # A new producer aborts the open transaction, unless its timeout has done so.
         resumed = [TransactionWriter(cluster, state, name) for name in state.open_transactions]
@@ -37,12 +47,17 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
         state.add_topic("later", 1, {})
         writer = Writer(cluster, state)
         write_to_all_topics(writer)
+        mirror.write(cluster, source, state)
         # After `kill -9`, the next recovery is to replay entries of both programs.
         if not fixture.killed:
             cluster.flush()
         if finish:
             versions.finish(cluster)
-            schemas.check_writes(cluster, state, is_enabled=True)
+            schemas.check_writes(cluster, state)
+        mirror.write(cluster, source, state)
+        source.kill()
+        for topic in list(state.mirrored):
+            mirror.fail_over(cluster, state, topic)
         write_to_all_topics(writer)
         for transactions in resumed:
             transactions.commit("transactions", 2)
@@ -61,6 +76,20 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
         cluster.stop()
 
 
+def check_restore(fixture: Fixture, state: Acknowledged, program: Path, folder: Path) -> None:
+    """An empty node gets the records, and with a backup the offsets of groups, from a copy of the store."""
+    with Cluster(folder / "restored", fixture.host, 1, program) as cluster:
+        shutil.copytree(folder / tier.FOLDER, cluster.folder / tier.FOLDER)
+        tier.connect(cluster, has_backup=False)
+        cluster.start()
+        command([releases.program_under_test().with_name("chronik"), "-b", cluster.bootstrap, "tier", "restore", "--yes", "--", state.cluster_id])
+        restored = Acknowledged(state.settings, records={topic: state.records[topic] for topic in state.restorable})
+        compare_committed_records(cluster, restored)
+        if fixture.has_backup:
+            restored.group_offsets = {"readers": state.group_offsets["readers"]}
+            compare_group_offsets(cluster, restored)
+
+
 def check_new_producer_id(cluster: Cluster, state: Acknowledged, name: str) -> None:
     """After the upgrade, the next producer of a transactional ID gets a producer ID of the cluster range."""
     TransactionWriter(cluster, state, name).commit("transactions", 2)
@@ -70,7 +99,7 @@ def check_new_producer_id(cluster: Cluster, state: Acknowledged, name: str) -> N
 
 
 def write_to_all_topics(writer: Writer) -> None:
-    for topic in writer.state.records:
+    for topic in writer.state.writable_topics():
         writer.send(topic, 2)
     writer.flush()
     writer.note_delivered()

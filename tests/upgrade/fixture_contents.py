@@ -7,7 +7,9 @@ from pathlib import Path
 import admin
 import groups
 import journal
+import mirror
 import schemas
+import tier
 from acknowledged import offset_of
 from compare import OBSOLETE_SETTING, compare, initial_state
 from confluent_kafka import TopicPartition
@@ -18,7 +20,15 @@ from confluent_kafka.admin import (
     UserScramCredentialUpsertion,
 )
 from fixture import Fixture
-from nodes import POLL_S, TIMEOUT_S, Cluster, Node, has_registry, has_security
+from nodes import (
+    POLL_S,
+    TIMEOUT_S,
+    Cluster,
+    Node,
+    has_mirror_and_tier,
+    has_registry,
+    has_security,
+)
 from runner.common import Failure, await_state
 from writer import COMPACTED, TransactionWriter, Writer, client_settings, group_client
 
@@ -28,8 +38,8 @@ METADATA_CHANGES = 130
 
 
 class Contents:
-    def __init__(self, cluster: Cluster) -> None:
-        self.cluster, self.state, self.node = cluster, initial_state(cluster), cluster.nodes[0]
+    def __init__(self, cluster: Cluster, source: Cluster) -> None:
+        self.cluster, self.source, self.state, self.node = cluster, source, initial_state(cluster), cluster.nodes[0]
         self.transactions = admin.has_transactions(self.node)
 
     def create_topic(self, topic: str, partitions: int, settings: dict[str, str] | None = None) -> None:
@@ -74,13 +84,21 @@ class Contents:
         for kind in groups.HEARTBEATS:
             groups.join(self.cluster, self.state, kind)
 
+    def add_mirror_and_tier(self) -> None:
+        if not has_mirror_and_tier(self.node.program):
+            return
+        self.source.start()
+        mirror.create(self.cluster, self.source, self.state)
+        tier.add_topic(self.cluster, self.state)
+
     def write_records(self) -> None:
         """Writes to all topics, with all codecs, and in transactions."""
         for codec in CODECS:
             Writer(self.cluster, self.state, {"compression.type": codec, "linger.ms": 100}).write("codecs", 4)
         writer = Writer(self.cluster, self.state)
-        for topic in self.state.records:
+        for topic in self.state.writable_topics():
             writer.write(topic, 2)
+        mirror.write(self.cluster, self.source, self.state)
         self.commit_offset("readers", "codecs", len(self.state.records["codecs"][0]))
         if self.transactions:
             transactions = TransactionWriter(self.cluster, self.state, "payments")
@@ -115,6 +133,7 @@ class Contents:
             admin.configure(self.node, "", OBSOLETE_SETTING, "header")
         self.add_user("alice", ScramMechanism.SCRAM_SHA_256)
         self.commit_offset("idle", "codecs", 0)
+        self.add_mirror_and_tier()
         # A restart of three nodes changes the leaders, so the topics get different numbers of leader epochs.
         for number in (1, 2, 3):
             if number > 1:
@@ -155,10 +174,14 @@ class Contents:
             schemas.register_and_remove(self.node, self.state, "unflushed")
         self.write_records()
         compare(cluster, self.state)
+        if has_mirror_and_tier(self.node.program):
+            tier.await_catalog(cluster, self.state)
         if self.transactions:
             TransactionWriter(cluster, self.state, "unfinished").begin("transactions", 2)
             self.state.open_transactions.append("unfinished")
             Writer(cluster, self.state).write("transactions", 2)
+            # An upload ends before an open transaction.
+            self.state.restorable = [topic for topic in self.state.restorable if topic != "transactions"]
 
 
 def check_journals(cluster: Cluster, topic_names: dict[str, str]) -> None:
@@ -178,15 +201,18 @@ def check_journals(cluster: Cluster, topic_names: dict[str, str]) -> None:
 
 
 def write_fixture(fixture: Fixture, program: Path, folder: Path) -> None:
-    with Cluster(folder, fixture.host, fixture.size, program) as cluster:
+    with Cluster(folder, fixture.host, fixture.size, program) as cluster, mirror.source_of(cluster, program) as source:
+        if has_mirror_and_tier(program):
+            tier.connect(cluster, fixture.has_backup)
         cluster.start()
-        contents = Contents(cluster)
+        contents = Contents(cluster, source)
         contents.write()
         topic_names = admin.topic_names(cluster.nodes[0])
         if fixture.killed:
             cluster.kill()
         else:
             cluster.stop()
+        source.stop()
         # A single node has no followers, and its partitions stay in their first leader epoch.
         if fixture.size > 1:
             check_journals(cluster, topic_names)

@@ -8,6 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Self
 
 import admin
+import mirror
+import tier
 from acknowledged import Acknowledged
 from kafka import errors
 from nodes import POLL_S, TIMEOUT_S, Cluster
@@ -29,13 +31,13 @@ DONE_BEFORE = (errors.TopicAlreadyExistsError, errors.UnknownTopicOrPartitionErr
 class Load:
     """Runs inside its context. `state` is complete afterwards."""
 
-    def __init__(self, cluster: Cluster, state: Acknowledged) -> None:
+    def __init__(self, cluster: Cluster, source: Cluster, state: Acknowledged) -> None:
         self.cluster, self.state = cluster, state
         self.next_node = itertools.cycle(cluster.brokers)
         for topic, settings in TOPICS.items():
             self.request(admin.create_topic, topic, 3, settings)
             state.add_topic(topic, 3, settings)
-        self.writer = Writer(cluster, state)
+        self.writer, self.source_writer = Writer(cluster, state), Writer(source, state)
         self.transactions = TransactionWriter(cluster, state, "load")
         self.rounds = dict.fromkeys([self.write, self.transact, self.administer], 0)
         self.stopped = threading.Event()
@@ -71,7 +73,9 @@ class Load:
 
     def write(self, number: int) -> None:
         self.writer.send("compacted", 1, tombstones=number % 50 == 0)
+        self.writer.send(tier.TOPIC, 1)
         self.writer.write("records", 5)
+        self.source_writer.write(mirror.COPIED, 1)
 
     def transact(self, number: int) -> None:
         (self.transactions.abort if number % 3 == 1 else self.transactions.commit)("transactions", 2)

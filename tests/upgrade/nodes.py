@@ -8,7 +8,7 @@ from typing import Self
 
 import admin
 from runner.broker import REPLICATED
-from runner.common import Failure, await_state
+from runner.common import Failure, await_state, command
 from runner.process import Process
 
 TIMEOUT_S = 60
@@ -48,9 +48,20 @@ def has_security(program: Path) -> bool:
 
 
 @functools.cache
+def version_of(program: Path) -> str:
+    return command([program, "--version"]).split()[1]
+
+
+def is_at_least(program: Path, *version: int) -> bool:
+    return tuple(map(int, version_of(program).split(".")[:2])) >= version
+
+
 def has_registry(program: Path) -> bool:
-    version = subprocess.run([program, "--version"], check=True, capture_output=True, text=True).stdout.split()[1]
-    return [int(number) for number in version.split(".")[:2]] >= [0, 6]
+    return is_at_least(program, 0, 6)
+
+
+def has_mirror_and_tier(program: Path) -> bool:
+    return is_at_least(program, 0, 9)
 
 
 class Node(Process):
@@ -105,6 +116,7 @@ class Cluster:
         folder.mkdir(parents=True, exist_ok=True)
         self.folder, self.host = folder, host
         shared = {**SETTINGS, **(ALONE if size == 1 else REPLICATED), "min.insync.replicas": min(size, 2), **(settings or {})}
+        self.settings = shared
         self.nodes = [Node(folder, host, number, program, shared) for number in range(1, size + 1)]
         if size > 1:
             shared["controller.listener.names"] = "CONTROLLER"

@@ -2,35 +2,52 @@
 
 from pathlib import Path
 
+import groups
+import mirror
 import releases
 import schemas
+import tier
 import versions
-from compare import compare, initial_state
+from acknowledged import Acknowledged
+from compare import compare
+from fixture_contents import Contents
 from load import Load
-from nodes import Cluster, has_registry
+from nodes import Cluster
 from runner.common import Failure
+from writer import Writer
 
 ELECTIONS_MAX = 10
 
 
 def rolling(folder: Path, host: str, secret: bool) -> None:
     old, new = releases.program(releases.commits()[-1]), releases.program_under_test()
-    with Cluster(folder, host, 3, old, {"cluster.secret": "5e" * 32} if secret else {}) as cluster:
+    with Cluster(folder, host, 3, old, {"cluster.secret": "5e" * 32} if secret else {}) as cluster, mirror.source_of(cluster, old) as origin:
+        tier.connect(cluster, has_backup=secret)
         cluster.start()
-        state = initial_state(cluster)
-        with Load(cluster, state) as load:
+        state = use_all_features(Contents(cluster, origin))
+        with Load(cluster, origin, state) as load:
             load.await_rounds()
             for source, target in ((old, new), (new, old), (old, new)):
                 replace_all(cluster, load, source, target)
-                schemas.check_writes(cluster, state, is_enabled=has_registry(old))
+                schemas.check_writes(cluster, state)
             versions.check_report(cluster, finished=False)
             versions.finish(cluster)
-            schemas.check_writes(cluster, state, is_enabled=True)
+            schemas.check_writes(cluster, state)
             load.await_rounds()
         compare(cluster, state)
+        tier.await_catalog(cluster, state)
         cluster.stop()
         cluster.start()
         compare(cluster, state)
+
+
+def use_all_features(contents: Contents) -> Acknowledged:
+    contents.create_topic(groups.TOPIC, 1)
+    Writer(contents.cluster, contents.state).write(groups.TOPIC, 10)
+    contents.add_groups()
+    contents.add_mirror_and_tier()
+    schemas.write_contents(contents.node, contents.state)
+    return contents.state
 
 
 def replace_all(cluster: Cluster, load: Load, source: Path, target: Path) -> None:

@@ -1,4 +1,4 @@
-"""The schema registry: its contents in a fixture, and its feature level."""
+"""The schema registry: its contents in a fixture, and later writes."""
 
 import base64
 import json
@@ -7,11 +7,10 @@ import urllib.request
 from typing import Any
 
 from acknowledged import Acknowledged
-from nodes import POLL_S, TIMEOUT_S, Cluster, Node, has_registry
+from nodes import POLL_S, TIMEOUT_S, Cluster, Node
 from runner.common import Failure, await_state
 
 TOPIC = "_schemas"
-NOT_PERMITTED = 42205
 HEADERS = {"Authorization": f"Basic {base64.b64encode(b'admin:password').decode()}", "Content-Type": "application/json"}
 MONEY = {"type": "record", "name": "Money", "fields": [{"name": "cents", "type": "long"}]}
 ORDER = {"type": "record", "name": "Order", "fields": [{"name": "price", "type": "Money"}]}
@@ -86,12 +85,7 @@ def compare(node: Node, state: Acknowledged) -> None:
             raise Failure(f"GET {path} on node {node.number}: found {found}, expected {expected}")
 
 
-def check_writes(cluster: Cluster, state: Acknowledged, is_enabled: bool) -> None:
-    """Each node with a registry accepts a schema, or names the command that enables it."""
-    for node in (node for node in cluster.brokers if has_registry(node.program)):
-        if is_enabled:
-            register(node, state, f"after-{state.highest_schema_id}")
-            continue
-        refusal = call(node, "POST", "/subjects/early/versions", {"schema": '"int"'})
-        if refusal.get("error_code") != NOT_PERMITTED or "finish-upgrade" not in refusal["message"]:
-            raise Failure(f"node {node.number} before the end of the upgrade: {refusal}")
+def check_writes(cluster: Cluster, state: Acknowledged) -> None:
+    """Each node accepts a schema."""
+    for node in cluster.brokers:
+        register(node, state, f"after-{state.highest_schema_id}")

@@ -3,14 +3,13 @@
 import functools
 import json
 import subprocess
-from pathlib import Path
 from typing import Any
 
 import groups
 import releases
 from compare import eventually, expect
-from nodes import TIMEOUT_S, Cluster, Node
-from runner.common import Failure, command
+from nodes import TIMEOUT_S, Cluster, Node, version_of
+from runner.common import Failure
 
 CONDITION_NOT_MET = 10
 UNSUPPORTED_VERSION = 35
@@ -29,11 +28,6 @@ def chronik(node: Node, exit_code: int, *arguments: str) -> str:
     if done.returncode != exit_code:
         raise Failure(f"`cluster {arguments[0]}` on node {node.number} exited with {done.returncode}, not {exit_code}: {done.stdout}{done.stderr}")
     return done.stdout
-
-
-@functools.cache
-def version_of(program: Path) -> str:
-    return command([program, "--version"]).split()[1]
 
 
 def heartbeat_error(node: Node, feature: str) -> int:

@@ -1,0 +1,74 @@
+"""A mirror with a login, and its source: one node with an address of its own."""
+
+import contextlib
+import os
+from pathlib import Path
+
+import admin
+import groups
+import releases
+from acknowledged import Acknowledged, offset_of
+from confluent_kafka import TopicPartition
+from nodes import POLL_S, TIMEOUT_S, Cluster, Node
+from runner.common import await_state, command
+from writer import Writer, group_client
+
+FOLDER = "source"
+NAME = "standby"
+COPIED, FAILED_OVER = "mirrored", "failed-over"
+# The mirror would set the second key by itself, because the clusters have different defaults.
+TOPIC_SETTINGS = {"segment.ms": "10000", "max.message.bytes": "1000000"}
+DEFINITION = ["bootstrap", "source_cluster_id", "mechanism", "include", "exclude", "max_bytes_per_second", "copies_acls", "created_ms"]
+
+
+def source_of(cluster: Cluster, program: Path) -> Cluster:
+    network, _, number = cluster.host.rpartition(".")
+    return Cluster(cluster.folder / FOLDER, f"{network}.{int(number) + 100}", 1, program)
+
+
+def chronik(cluster: Cluster, *arguments: str) -> None:
+    """With profiles in the folder of the cluster."""
+    command([releases.program_under_test().with_name("chronik"), *arguments], env={**os.environ, "XDG_CONFIG_HOME": str(cluster.folder)})
+
+
+def describe(node: Node) -> dict[str, object]:
+    status = groups.chronik(node, "mirror", "status", NAME)
+    return {key: status[key] for key in DEFINITION} | {"topics": {topic["topic"]: topic["state"] for topic in status["topics"]}}
+
+
+def create(cluster: Cluster, source: Cluster, state: Acknowledged) -> None:
+    """Copies two topics, an ACL and the offset of a group, and fails one of the topics over."""
+    node, origin = cluster.nodes[0], source.nodes[0]
+    for topic in (COPIED, FAILED_OVER):
+        admin.create_topic(origin, topic, 1, TOPIC_SETTINGS)
+        state.add_topic(topic, 1, TOPIC_SETTINGS)
+        state.mirrored.append(topic)
+    admin.grant(origin, "carol", COPIED)
+    state.grants["carol"] = [COPIED]
+    with contextlib.closing(group_client(source, "copied")) as consumer:
+        consumer.commit(offsets=[TopicPartition(COPIED, 0, 1)], asynchronous=False)
+    state.group_offsets["copied"] = {COPIED: 1}
+
+    login = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=admin", "sasl.password=password"]
+    chronik(cluster, "profile", "set", FOLDER, "-b", f"{origin.host}:{origin.sasl_port}", *(f"--set={setting}" for setting in login))
+    chronik(cluster, "-b", node.address, "mirror", "create", NAME, "--from", FOLDER, "--exclude", "_schemas", "--max-rate", "50MB")
+    write(cluster, source, state)
+    fail_over(cluster, state, FAILED_OVER)
+
+
+def write(cluster: Cluster, source: Cluster, state: Acknowledged) -> None:
+    """Writes to the source, and waits until all replicas have the copy."""
+    for topic in state.mirrored:
+        Writer(source, state).write(topic, 2)
+        last = offset_of(state.records[topic][0][-1])
+
+        def is_copied(topic: str = topic, last: int = last) -> bool:
+            return all(topic in admin.topic_names(node).values() and admin.fetch(node, topic, 0, 0).high_watermark > last for node in cluster.brokers)
+
+        await_state(f"the copy of {topic}", is_copied, TIMEOUT_S, POLL_S)
+
+
+def fail_over(cluster: Cluster, state: Acknowledged, topic: str) -> None:
+    chronik(cluster, "-b", cluster.nodes[0].address, "mirror", "failover", NAME, topic, "--yes")
+    state.mirrored.remove(topic)
+    state.mirror = describe(cluster.nodes[0])
