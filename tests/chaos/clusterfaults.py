@@ -10,6 +10,7 @@ import argparse
 import signal
 import sys
 import time
+import urllib.request
 from pathlib import Path
 
 from brokers import Chronik
@@ -46,6 +47,9 @@ class Node(Chronik):
             "controller.quorum.voters": ",".join(f"{n}@10.77.0.{n}:{CONTROLLER_PORT}" for n in NODES),
         })
         return [*self.host.enter(), *super().arguments()]
+
+    def flush(self):
+        urllib.request.urlopen(f"http://{self.host.address}:{ADMIN_PORT}/flush", data=b"", timeout=60).close()
 
     def signal(self, number):
         self.process.send_signal(number)
@@ -105,7 +109,6 @@ class Cluster:
 
     def controller(self):
         """The active controller according to the metrics of the nodes; the first node if there is none."""
-        import urllib.request
         for node in self.nodes:
             try:
                 with urllib.request.urlopen(f"http://{node.host.address}:{ADMIN_PORT}/metrics", timeout=2) as response:

@@ -3,16 +3,15 @@
 import os
 import signal
 import time
-import urllib.request
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import SimpleNamespace
 
-from clusterfaults import ADMIN_PORT, DISK_MB, NODES, SETTINGS, Cluster, Node
+from clusterfaults import DISK_MB, NODES, SETTINGS, Cluster, Node
 from hosts import Host
 from powercut import SMALL_JOURNAL
-from rig import LoopDisk, Workspace, command
+from rig import LoopDisk, Workspace, await_state, command
 from syncfault import SyncFault
 
 FLOOR_BYTES = 256 << 20
@@ -68,6 +67,11 @@ class OutageCluster(Cluster):
 
     def chronik(self, *arguments: str) -> str:
         return command(cli(), "-b", self.first.bootstrap, "--timeout", "60s", *arguments)
+
+    def create_event_log(self, topic: str) -> None:
+        """A rebalance is the first event. The topic must have a record."""
+        self.chronik("consume", topic, "-g", "billing", "--from", "start", "-n", "1")
+        await_state("the event log", lambda: "group/billing" in command(cli(), "-b", self.first.bootstrap, "events", check=False), 60, 0.3)
 
     def leader_and_followers(self) -> tuple[Node, Node, Node]:
         leader = self.controller()
@@ -150,7 +154,7 @@ def damaged_log(cluster: OutageCluster) -> Steps:
     cluster.chronik("topic", "create", "single", "-p", "1", "-r", "1")
     cluster.chronik("partition", "move", "single:0", "--to", "3", "--yes")
     cluster.chronik("produce", "single", "lost")
-    urllib.request.urlopen(f"http://{cluster.third.host.address}:{ADMIN_PORT}/flush", data=b"", timeout=60).close()
+    cluster.third.flush()
     segment = cluster.third.disk.path / "data/single-0" / f"{0:020}.log"
     with segment.open("r+b") as file:
         file.seek(-2, os.SEEK_END)
@@ -223,7 +227,8 @@ def mixed_versions(cluster: OutageCluster) -> Steps:
 
     upgrade(cluster.first)
     upgrade(cluster.second)
-    yield Outage(cluster.first, "on nodes 1 and 2; an earlier one without health reports on node 3.", "mixed_versions", "ChronikMixedVersions", is_healthy=True)
+    previous = command(cluster.third.program, "--version").split()[1]
+    yield Outage(cluster.first, f"{previous} on node 3", "mixed_versions", "ChronikMixedVersions", is_healthy=True)
     upgrade(cluster.third)
 
 

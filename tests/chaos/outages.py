@@ -100,9 +100,7 @@ def run_row(name: str, options: argparse.Namespace) -> str:
             cluster.start()
             cluster.chronik("topic", "create", "orders", "-p", "3", "-r", "3")
             cluster.chronik("produce", "orders", "first")
-            # The rebalance creates the event log.
-            cluster.chronik("consume", "orders", "-g", "billing", "--from", "start", "-n", "1")
-            await_state("the event log", lambda: "group/billing" in places.run(cluster.first, "events").stdout, DEADLINE_S, 0.3)
+            cluster.create_event_log("orders")
             cluster.chronik("cluster", "health", "--wait", f"{DEADLINE_S}s")
             steps = row.steps(cluster)
             ready = time.monotonic()

@@ -65,6 +65,7 @@ def unmount_below(folder):
     found = False
     for device, where in reversed(list(mounts())):
         if folder in (where, *where.parents):
+            command("fsfreeze", "--unfreeze", where, check=False)
             command("umount", "--lazy", where, check=False)
             command("losetup", "--detach", device, check=False)  # normally `umount` detaches the device
             found = True
@@ -122,6 +123,19 @@ class LoopDisk:
             fcntl.ioctl(fd, FS_IOC_SHUTDOWN, struct.pack("I", NO_FLUSH))
         finally:
             os.close(fd)
+
+    def freeze(self):
+        """All writes wait until `thaw`."""
+        self.fsfreeze("--freeze", check=True)
+
+    def thaw(self):
+        self.fsfreeze("--unfreeze", check=False)
+
+    def fsfreeze(self, action, check):
+        # Otherwise the command would act on the filesystem of the machine.
+        if not self.path.is_mount():
+            raise Failure(f"{self.path} is not mounted")
+        command("fsfreeze", action, self.path, check=check)
 
     def remount(self):
         self.unmount()

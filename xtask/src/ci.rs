@@ -146,6 +146,7 @@ const SOAK: Lane = &[
     Stage::new("chaos-full", 180, "tests/chaos/run --full").needs(&["programs", "clients"]),
     Stage::new("outages-full", 90, "tests/chaos/outages.py --full")
         .needs(&["programs", "clients", "promtool"]),
+    Stage::new("half-dead", 30, "tests/chaos/half_dead.py").needs(&["programs", "clients"]),
     Stage::new("false-alarms", 90, "tests/chaos/false_alarms.py").needs(&["programs"]),
     Stage::new("transactions-long", 120, "tests/transactions/run --long").needs(&["clients"]),
     Stage::new("groups-long", 60, "tests/groups/run --long").needs(&["clients"]).isolated(),
