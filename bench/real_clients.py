@@ -1,26 +1,29 @@
-"""The Java client and librdkafka as producers, with their default settings.
+"""The Java client and librdkafka as producers, with their default settings unless others are given.
 
-The programs in `producers` take BOOTSTRAP TOPIC RATE SECONDS. They print `ready` after their first record, and at the end the planned Unix time and the
-latency in milliseconds of each further one. With a RATE of 0, librdkafka prints the records per second that it has reached.
+The programs in `producers` take BOOTSTRAP TOPIC RATE SECONDS [KEY=VALUE…]. They print `ready` after their first record, and continue at the end of their
+input. Finally they print the planned Unix time and the latency in milliseconds of each further record. With a RATE of 0, librdkafka prints the records
+per second that it has reached.
 """
 
 import re
 import subprocess
 import sys
+from collections.abc import Sequence
 
-import load
-import rig
-from runner.common import CACHE, HERE, command
+from runner.common import CACHE, HERE, REPOSITORY, command
+from runner.process import WITH_PARENT
 from runner.suites import install_python
 
 NAMES = {"java": "Java", "librdkafka": "librdkafka"}
-SOURCES = rig.ROOT / "bench/producers"
+SOURCES = REPOSITORY / "bench/producers"
 CLASSES = CACHE / "bench"
 JAVA = ["java", f"-Dlog4j2.configurationFile={HERE}/kafka/log4j2.properties", "-Dlog.level=OFF", "-cp", f"{CLASSES}:{CACHE}/kafka/lib/*"]
 PYTHON = str(CACHE / "python/bin/python")
 # At a low rate, the optimizing compiler would only take a core from the brokers.
 PROGRAMS = {"java": [*JAVA, "-XX:TieredStopAtLevel=1", "FixedRate"], "librdkafka": [PYTHON, str(SOURCES / "librdkafka.py")]}
 PERF_TEST_RECORDS_PER_S = 100_000
+# As in the programs.
+RECORD_BYTES = 1000
 
 
 def install() -> str:
@@ -33,11 +36,12 @@ def install() -> str:
 class Producer:
     """A producer that has written its first record."""
 
-    def __init__(self, client: str, bootstrap: str, topic: str, rate: int, seconds: int) -> None:
+    def __init__(
+        self, client: str, bootstrap: str, topic: str, rate: int, seconds: int, settings: Sequence[str] = (), stdin: int = subprocess.DEVNULL
+    ) -> None:
         self.client = client
-        arguments = [*PROGRAMS[client], bootstrap, topic, str(rate), str(seconds)]
-        self.process = subprocess.Popen(arguments, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-        rig.STARTED.append(self.process)
+        arguments = [*WITH_PARENT, *PROGRAMS[client], bootstrap, topic, str(rate), str(seconds), *settings]
+        self.process = subprocess.Popen(arguments, stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         if not self.process.stdout or self.process.stdout.readline() != "ready\n":
             sys.exit(f"the producer of {client} did not start: {self.output()}")
 
@@ -64,7 +68,7 @@ def latencies(bootstrap: str, topic: str, rate: int, seconds: int) -> dict[str, 
 def throughputs(bootstrap: str, topic: str, seconds: int) -> dict[str, float]:
     """The records per second of `kafka-producer-perf-test` and of librdkafka."""
     records = PERF_TEST_RECORDS_PER_S * seconds
-    options = ["--num-records", records, "--warmup-records", records // 3, "--record-size", load.RECORD_BYTES, "--throughput", -1]
+    options = ["--num-records", records, "--warmup-records", records // 3, "--record-size", RECORD_BYTES, "--throughput", -1]
     tool = [*JAVA, "-Duser.language=en", "org.apache.kafka.tools.ProducerPerformance"]
     out = command([*tool, "--bootstrap-server", bootstrap, "--topic", topic, *map(str, options)])
     steady = re.search(rf"^{records} records sent.*^\d+ steady state records sent, ([\d.]+) records/sec", out, re.MULTILINE | re.DOTALL)

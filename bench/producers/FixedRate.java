@@ -1,20 +1,26 @@
-import java.util.Map;
+import java.util.HashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.locks.LockSupport;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** The Java producer with its default settings. `bench/real_clients.py` describes the arguments and the output. */
+/** The Java producer. `bench/real_clients.py` describes the arguments and the output. */
 public final class FixedRate {
     public static void main(String[] arguments) throws Exception {
         var record = new ProducerRecord<byte[], byte[]>(arguments[1], new byte[1000]);
         long rate = Long.parseLong(arguments[2]), count = rate * Long.parseLong(arguments[3]);
         var samples = new ConcurrentLinkedQueue<double[]>();
-        Map<String, Object> settings = Map.of("bootstrap.servers", arguments[0]);
+        var settings = new HashMap<String, Object>();
+        settings.put("bootstrap.servers", arguments[0]);
+        for (int index = 4; index < arguments.length; index++) {
+            String[] setting = arguments[index].split("=", 2);
+            settings.put(setting[0], setting[1]);
+        }
         try (var producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer())) {
             producer.send(record).get();
             System.out.println("ready");
+            System.in.read();
             long begin = System.nanoTime();
             double beginUnix = System.currentTimeMillis() / 1e3;
             for (long number = 0; number < count; number++) {

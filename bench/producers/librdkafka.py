@@ -1,4 +1,4 @@
-"""librdkafka's producer with its default settings. `bench/real_clients.py` describes the arguments and the output."""
+"""librdkafka's producer. `bench/real_clients.py` describes the arguments and the output."""
 
 import sys
 import time
@@ -47,12 +47,14 @@ def at_full_rate(producer: Producer, topic: str, seconds: int) -> None:
     print(count / (time.monotonic() - begin))
 
 
-def main(bootstrap: str, topic: str, rate: str, seconds: str) -> None:
+def main(bootstrap: str, topic: str, rate: str, seconds: str, *settings: str) -> None:
+    chosen = dict(setting.split("=", 1) for setting in settings)
     # At the full rate, a call into Python for each record would be the limit.
-    producer = Producer({"bootstrap.servers": bootstrap, "on_delivery": fail, "delivery.report.only.error": rate == "0"})
+    producer = Producer({"bootstrap.servers": bootstrap, "on_delivery": fail, "delivery.report.only.error": rate == "0", **chosen})
     producer.produce(topic, VALUE)
     producer.flush()
     print("ready", flush=True)
+    sys.stdin.read()
     if rate == "0":
         at_full_rate(producer, topic, int(seconds))
     else:
