@@ -1,6 +1,6 @@
 //! `chronik topic delete`.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use chronik_admin::topics::delete_topics;
 use chronik_client::{Client, Isolation, Topic};
@@ -15,8 +15,11 @@ use crate::{
     extent::{self, Extent},
     failure::{Failure, Result},
     sizes,
-    units::bytes,
+    units::{bytes, plural},
 };
+
+/// The time limit of each lookup for the question before a deletion.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Arguments of `topic delete`.
 #[derive(Args, Debug)]
@@ -34,7 +37,9 @@ pub struct DeleteArgs {
 pub(super) async fn run(context: &Context, args: &DeleteArgs) -> Result<()> {
     let client = context.client().await?;
     let topics = args.topics.find(&client).await?;
-    let effects = effects(&client, &topics).await?;
+    // A deletion is the remedy for full disks, so it must not depend on leaders and coordinators.
+    let is_shown = args.dry_run || !args.yes;
+    let effects = if is_shown { effects(&client, &topics).await } else { String::new() };
     if args.dry_run {
         return context.output.message(&format!("{effects}\nNothing was deleted.\n"));
     }
@@ -59,27 +64,45 @@ pub(super) async fn run(context: &Context, args: &DeleteArgs) -> Result<()> {
     Failure::summary(failures, topics.len())
 }
 
-/// One sentence about the content of each topic and its readers.
-async fn effects(client: &Client, topics: &[Topic]) -> Result<String> {
-    let sizes = sizes::read(client).await?;
+/// One sentence about the content of each topic and its readers, as far as they can be found in time.
+async fn effects(client: &Client, topics: &[Topic]) -> String {
+    let sizes = in_time(sizes::read(client)).await.unwrap_or_default();
     let mut lines = Vec::new();
+    let mut has_coordinators = true;
     for topic in topics {
         let partitions = extent::partitions(topic);
-        let extents = extent::read(client, &partitions, Isolation::ReadUncommitted).await?;
-        let records: i64 = extents.into_values().map(Extent::records).sum();
-        let records = count_records(client, &topic.name, records).await;
+        let extents = extent::read(client, &partitions, Isolation::ReadUncommitted);
+        let extents = in_time(extents).await.unwrap_or_default();
+        let known: Vec<_> = extents.into_values().filter(|extent| extent.end.is_some()).collect();
+        let records = match partitions.len() - known.len() {
+            0 => {
+                count_records(client, &topic.name, known.into_iter().map(Extent::records).sum())
+                    .await
+            }
+            unknown => format!(
+                "an unknown number of records, because {} did not respond",
+                plural(unknown, "partition")
+            ),
+        };
         let size: Option<i64> = partitions.iter().map(|partition| sizes.get(partition)).sum();
         let size = size.map(|size| format!(" ({})", bytes(size))).unwrap_or_default();
-        let groups: BTreeSet<String> =
-            group_offsets(client, &topic.name).await?.into_keys().collect();
-        let readers = match groups.len() {
-            0 => String::new(),
-            1 => format!(" Group {} is reading it.", list(&groups)),
-            _ => format!(" Groups {} are reading it.", list(&groups)),
+        let offsets =
+            if has_coordinators { in_time(group_offsets(client, &topic.name)).await } else { None };
+        has_coordinators = offsets.is_some();
+        let readers = match offsets.map(|offsets| BTreeSet::from_iter(offsets.into_keys())) {
+            None => " It is unknown which groups are reading it.".to_owned(),
+            Some(groups) if groups.is_empty() => String::new(),
+            Some(groups) if groups.len() == 1 => format!(" Group {} is reading it.", list(&groups)),
+            Some(groups) => format!(" Groups {} are reading it.", list(&groups)),
         };
         lines.push(format!("Topic {} contains {records}{size}.{readers}", topic.name));
     }
-    Ok(lines.join("\n"))
+    lines.join("\n")
+}
+
+/// The result of a lookup; `None` if it fails or takes too long.
+async fn in_time<T, E>(lookup: impl Future<Output = Result<T, E>>) -> Option<T> {
+    tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await.ok()?.ok()
 }
 
 /// `a`, `a and b`, or `a, b and 5 others`.

@@ -95,9 +95,8 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
     });
     let mut listed: Vec<Listed> = listed.collect();
     let is_wide = args.sort.is_some() || context.output.needs(&SLOW_FIELDS);
-    if is_wide {
-        add_details(&client, &mut listed).await?;
-    }
+    // The sizes are needed when disks are full, and coordinators fail. So the list comes before the error.
+    let details = if is_wide { add_details(&client, &mut listed).await } else { Ok(()) };
     match args.sort {
         Some(Order::Size) => listed.sort_by_key(|row| std::cmp::Reverse(row.size_bytes)),
         Some(Order::Lag) => listed.sort_by_key(|row| std::cmp::Reverse(row.lag)),
@@ -108,13 +107,20 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
         context.output.note(&format!("No topic {what}. `chronik topic create NAME` creates one."));
     }
     let columns = if is_wide { COLUMNS.as_slice() } else { COLUMNS.split_at(QUICK).0 };
-    context.output.rows(columns, &listed)
+    context.output.rows(columns, &listed)?;
+    details
 }
 
 async fn add_details(client: &Client, listed: &mut [Listed]) -> Result<()> {
     let sizes = sizes::read(client).await?;
     let targets: Vec<Target> = listed.iter().map(|row| Target::Topic(row.topic.clone())).collect();
     let policies = settings::describe(client, &targets, Some(&["cleanup.policy"])).await?;
+    for (row, policy) in listed.iter_mut().zip(policies) {
+        let size = |index| sizes.get(&PartitionName::new(row.topic.as_str(), index));
+        row.size_bytes = (0..).take(row.partitions).map(size).sum();
+        row.cleanup_policy =
+            policy.ok().and_then(|settings| settings.into_iter().next()).and_then(|one| one.value);
+    }
     let committed = groups::positions_of_listed(client, &client.list_groups().await?).await?;
     let mut lags: HashMap<String, (usize, i64)> = HashMap::new();
     for partitions in lag::read(client, &committed).await?.values() {
@@ -128,11 +134,7 @@ async fn add_details(client: &Client, listed: &mut [Listed]) -> Result<()> {
             *total += lag;
         }
     }
-    for (row, policy) in listed.iter_mut().zip(policies) {
-        let size = |index| sizes.get(&PartitionName::new(row.topic.as_str(), index));
-        row.size_bytes = (0..).take(row.partitions).map(size).sum();
-        row.cleanup_policy =
-            policy.ok().and_then(|settings| settings.into_iter().next()).and_then(|one| one.value);
+    for row in listed {
         let (groups, lag) = lags.get(&row.topic).copied().unwrap_or_default();
         row.groups = Some(groups);
         row.lag = (groups > 0).then_some(lag);
