@@ -7,7 +7,7 @@ use std::{
     net::SocketAddr,
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicU8, AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering},
     },
     task::{Poll, Waker},
     time::Duration,
@@ -67,6 +67,8 @@ pub struct Connection {
     /// The time of [`Self::set_idle_timeout`] in milliseconds; 0 for none.
     idle_timeout_ms: AtomicU64,
     close_request: AtomicU8,
+    /// See [`Self::disconnect_client`].
+    disconnects_client: AtomicBool,
     /// The reason of the first close request.
     close_reason: OnceLock<CloseReason>,
     /// Waker of the connection task.
@@ -102,13 +104,14 @@ impl Connection {
             throttle_ms: AtomicU64::new(0),
             idle_timeout_ms: AtomicU64::new(0),
             close_request: AtomicU8::new(CloseRequest::None as u8),
+            disconnects_client: AtomicBool::new(false),
             close_reason: OnceLock::new(),
             waker: AtomicWaker::new(),
             service_waker: AtomicWaker::new(),
         }
     }
 
-    /// A connection without a socket, for tests of a [`Service`](crate::Service).
+    /// A connection without a socket, for requests that reach a [`Service`](crate::Service) in another way.
     #[must_use]
     pub fn detached(peer: SocketAddr, listener: ListenerInfo) -> Arc<Self> {
         Arc::new(Self::new(0, peer, Arc::new(listener), Timestamp::NONE))
@@ -179,6 +182,18 @@ impl Connection {
     /// The same for another reason than a shutdown.
     pub(crate) fn close_with(&self, reason: CloseReason) {
         self.request_close(CloseRequest::Close, reason);
+    }
+
+    /// Ends the connection of a client at once, without its responses. Unlike with [`Self::close`], a call in progress
+    /// is completed, and the connection of another node continues.
+    pub(crate) fn disconnect_client(&self) {
+        self.disconnects_client.store(true, Ordering::Release);
+        self.waker.wake();
+    }
+
+    /// Whether [`Self::disconnect_client`] was called.
+    pub(crate) fn disconnects_client(&self) -> bool {
+        self.disconnects_client.load(Ordering::Acquire)
     }
 
     /// Whether the connection was requested to close.

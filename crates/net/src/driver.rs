@@ -220,6 +220,12 @@ impl<'c, S: Service + ?Sized, Io: AsyncRead + AsyncWrite + Unpin> Driver<'c, S, 
                 return Poll::Ready(DriverExit::Closed(self.connection.close_reason()));
             }
         }
+        if self.connection.disconnects_client() {
+            self.drain(CloseReason::Service);
+            self.disconnect();
+            // The client must not wait for the call in progress. An error ends the connection, too.
+            let _ = Pin::new(&mut self.io).poll_shutdown(cx);
+        }
         let mut budget = REQUESTS_PER_POLL;
         loop {
             self.read_status = self.call_service(cx, &mut budget);

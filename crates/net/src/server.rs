@@ -258,8 +258,14 @@ impl Server {
             let accepting = listener.accept_loop(accept, |error| context.accept_failed(error));
             join(accepting, context.watch_stores(listener))
         }));
+        let disconnecting = async {
+            loop {
+                service.clients_must_leave().await;
+                context.connections.for_each(Connection::disconnect_client);
+            }
+        };
         tokio::select! {
-            _ = accepting => {}
+            _ = join(accepting, disconnecting) => {}
             () = shutdown => {}
         }
         drop(listeners);

@@ -46,6 +46,12 @@ pub trait Service: Send + Sync + 'static {
         let _ = connection;
     }
 
+    /// Completes when all clients must be disconnected, because their requests cannot succeed on this node. It is
+    /// then called again.
+    fn clients_must_leave(&self) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
+        Box::pin(std::future::pending())
+    }
+
     /// Takes over a connection of another node. The returned future authenticates the node, and its
     /// result serves the connection; `None` closes it. `already_read` contains all bytes received so far.
     /// Called only on listeners with [`ListenerOptions::internal`](crate::ListenerOptions::internal).
@@ -99,7 +105,7 @@ pub struct RequestFrame {
 }
 
 impl RequestFrame {
-    /// A frame without a reservation of request memory, for tests of a [`Service`].
+    /// A frame without a reservation of request memory, for a [detached](Connection::detached) connection.
     #[must_use]
     pub fn detached(bytes: BytesMut) -> Self {
         Self { bytes, permit: MemoryPermit::empty(), read_time: Duration::ZERO }

@@ -149,6 +149,17 @@ async fn close_does_not_wait_for_requests_in_flight() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_disconnected_client_waits_for_neither_a_response_nor_a_call() {
+    let mut connection = TestConnection::new(Options::default());
+    send(&mut connection.client, &[(Behavior::DeferredEcho, 1), (Behavior::BlockingEcho, 2)]).await;
+    connection.service.wait_for_calls(2).await;
+    connection.handle.disconnect_client();
+    assert_eq!(super::support::response(&mut connection.client).await, None);
+    connection.service.release(2);
+    connection.expect_closed(CloseReason::Service).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn task_yields_between_many_small_requests() {
     let mut connection = TestConnection::new(Options::default());
     let requests: Vec<_> = (0..2000).map(|id| (Behavior::Echo, id)).collect();
