@@ -67,6 +67,12 @@ chronik_types::define_mutations! {
     store_error_as_out_of_range;
     /// The collector takes the objects of a partition for garbage if it cannot read their list.
     collect_after_read_error;
+    /// A broker whose image cannot follow the controller neither requests to be fenced nor sends its clients away.
+    lead_with_outdated_image;
+    /// A follower that its leader cannot reach stays in sync for `replica.lag.time.max.ms`.
+    wait_for_unreachable_followers;
+    /// Calls between two brokers fail for as long as their link does.
+    take_no_detours;
 }
 
 #[cfg(test)]

@@ -41,11 +41,11 @@ use chronik_types::{BrokerId, TopicPartition};
 use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 
-use crate::Broker;
 use crate::replication::follower::LeaderLinks;
 use crate::replication::leader::LeaderRuntime;
 use crate::replication::leader::leader_partition::LeaderPartition;
 use crate::replication::leader::{alter_partition, idle_partitions};
+use crate::{Broker, mutations};
 
 pub(crate) use crate::replication::leader::serve::serve;
 
@@ -124,13 +124,24 @@ impl Replication {
     }
 }
 
-/// Proposes to remove lagging followers from in-sync sets when their timers expire.
+/// Proposes to remove lagging and unreachable followers from in-sync sets when their timers expire.
+///
+/// If no node reaches this one, it must not become the only in-sync replica. So a follower counts as unreachable only
+/// while this node is in contact with the quorum, and after the time in which a controller with that fault hands over.
 async fn check_lag(broker: &Broker) {
-    let runtime = &broker.replication.leader;
+    let (runtime, options) = (&broker.replication.leader, &broker.options);
+    let timeout = options.cluster.session_timeout + options.election.election_timeout_max;
     loop {
-        for tp in runtime.timers.due(&*runtime.clock).await {
+        let due = runtime.timers.due(&*runtime.clock).await;
+        let now = runtime.clock.monotonic();
+        let can_judge =
+            broker.metadata.has_leader_contact() && !mutations::wait_for_unreachable_followers();
+        let is_unreachable = |follower, lagging_since| {
+            can_judge && now.since(lagging_since) >= timeout && runtime.session(follower).is_none()
+        };
+        for tp in due {
             if let Some(partition) = broker.partitions.opened(tp) {
-                partition.update_leader(LeaderPartition::on_deadline);
+                partition.update_leader(|leader| leader.on_deadline(is_unreachable));
             }
             consume_budget().await;
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chronik_types::{BrokerId, Offset};
+use chronik_types::{BrokerId, Monotonic, Offset};
 use openraft::Instant as _;
 use openraft::async_runtime::watch::WatchReceiver as _;
 
@@ -70,6 +70,13 @@ impl MetadataNode {
         let effective = &metrics.membership_config;
         let done = effective.log_id() == metrics.committed_membership_config.log_id();
         !done || effective.membership().get_joint_config().len() > 1
+    }
+
+    /// Whether this node has the leader lease, or has received a request from a leader within the same time.
+    #[must_use]
+    pub fn has_leader_contact(&self) -> bool {
+        let since = Monotonic(self.env.clock.monotonic().0.saturating_sub(self.lease_time));
+        self.lease().borrow().held || self.previous_leader.has_contact_after(since)
     }
 
     /// The replication state of all followers; empty unless this node is the leader.

@@ -20,6 +20,9 @@ pub(crate) struct FollowerProgress {
     /// of its last subscription, and the start of its membership. `None` if it does not lag. Set only
     /// for members of the maximal in-sync set.
     pub(crate) lagging_since: Option<Monotonic>,
+    /// Whether the driver has found its broker unreachable. Set only for members of the committed in-sync set
+    /// without a subscription.
+    pub(crate) is_unreachable: bool,
 }
 
 /// A subscription that the leader accepted and that has not ended.
@@ -42,6 +45,7 @@ impl FollowerProgress {
             addition_uncertain: false,
             subscription: None,
             lagging_since: None,
+            is_unreachable: false,
         }
     }
 
@@ -49,6 +53,11 @@ impl FollowerProgress {
     /// committed.
     pub(crate) fn in_maximal_isr(&self) -> bool {
         self.in_committed_isr || self.addition_proposed || self.addition_uncertain
+    }
+
+    /// Whether it is in the committed in-sync set, but has no subscription.
+    pub(crate) fn is_unsubscribed_member(&self) -> bool {
+        self.in_committed_isr && self.subscription.is_none()
     }
 
     /// Everything below this offset was acknowledged; `None` without a subscription.

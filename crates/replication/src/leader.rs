@@ -185,6 +185,7 @@ impl Leader {
                 };
                 if let Some(follower) = self.followers.get_mut(at) {
                     follower.subscription = Some(accepted);
+                    follower.is_unreachable = false;
                 }
                 self.update_lag(now, at);
                 SubscribeResponse::Accepted(LeaderWatermarks {

@@ -52,6 +52,27 @@ impl Leader {
         self.update(now)
     }
 
+    /// Whether a member of the in-sync set has no subscription. The driver then calls
+    /// [`Leader::remove_unreachable`] regularly.
+    #[must_use]
+    pub fn has_unsubscribed_member(&self) -> bool {
+        self.followers.iter().any(FollowerProgress::is_unsubscribed_member)
+    }
+
+    /// As [`Leader::on_deadline`], and proposes the removal of members without a subscription that are unreachable,
+    /// however short their lag. `is_unreachable` gets a broker and the start of its lag.
+    pub fn remove_unreachable(
+        &mut self,
+        now: Monotonic,
+        is_unreachable: impl Fn(BrokerId, Monotonic) -> bool,
+    ) -> LeaderEffects {
+        for follower in &mut self.followers {
+            follower.is_unreachable = follower.is_unsubscribed_member()
+                && follower.lagging_since.is_some_and(|since| is_unreachable(follower.id, since));
+        }
+        self.on_deadline(now)
+    }
+
     /// Handles the outcome of the proposal in flight. Outcomes of proposals that this broker made in
     /// another leader epoch are ignored.
     pub fn on_proposal_outcome(
@@ -133,6 +154,7 @@ impl Leader {
             follower.in_committed_isr = isr.contains(&follower.id);
             follower.addition_proposed = false;
             follower.addition_uncertain = false;
+            follower.is_unreachable &= follower.in_committed_isr;
             if !follower.in_committed_isr || follower.is_caught_up_to(end) {
                 follower.lagging_since = None;
             } else {
@@ -190,11 +212,12 @@ impl Leader {
         }
     }
 
-    /// Whether a member has to leave the in-sync set: it lags for too long, or has lost records that it
-    /// acknowledged in an earlier subscription.
+    /// Whether a member has to leave the in-sync set: it lags for too long, is unreachable, or has lost records
+    /// that it acknowledged in an earlier subscription.
     fn is_out_of_sync(&self, follower: &FollowerProgress, now: Monotonic) -> bool {
         let lost_records = follower.durable().is_some_and(|durable| durable < self.high_watermark);
         lost_records
+            || follower.is_unreachable
             || follower
                 .lagging_since
                 .is_some_and(|since| since.after(self.replica_lag_time_max) <= now)

@@ -377,3 +377,19 @@ fn low_watermark_covers_live_followers() {
     assert!(leader.on_follower_start(BrokerId(2), two, Offset(5)));
     assert_eq!(leader.low_watermark(is_live), Some(Offset(4)));
 }
+
+#[test]
+fn an_unreachable_member_leaves_before_its_lag_is_too_long() {
+    let mut leader = leader(&REPLICAS);
+    let _ = subscribe(&mut leader, at(0), 2, 10);
+    assert!(leader.has_unsubscribed_member());
+    assert_eq!(leader.remove_unreachable(at(4), |_, since| since < at(0)).proposal, None);
+    let proposal = leader.remove_unreachable(at(4), |_, _| true).proposal.unwrap();
+    assert_eq!(proposal.new_isr.iter().map(|(id, _)| id.0).collect::<Vec<_>>(), [1, 2]);
+    // The follower returns before the proposal is accepted.
+    let refused = ProposalOutcome::Refused(ErrorCode::NotController);
+    let _ = leader.on_proposal_outcome(at(4), LeaderEpoch(5), refused);
+    let _ = subscribe(&mut leader, at(4), 3, 10);
+    assert!(!leader.has_unsubscribed_member());
+    assert_eq!(leader.on_deadline(at(9)).proposal, None);
+}

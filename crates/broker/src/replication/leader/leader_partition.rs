@@ -15,6 +15,7 @@
 //! [`LagTimers`]: crate::replication::leader::lag_timers::LagTimers
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use chronik_log::Log;
 use chronik_metadata::Partition as PartitionState;
@@ -28,6 +29,9 @@ use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, Monotonic, Offset, TopicPa
 use crate::replication::leader::LeaderRuntime;
 use crate::replication::leader::follower_session::FollowerSession;
 use crate::replication::log_position::{is_far_behind, log_position};
+
+/// The interval in which a partition checks whether its in-sync followers without a subscription are reachable.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// See the module.
 pub(crate) struct LeaderPartition {
@@ -238,10 +242,13 @@ impl LeaderPartition {
         self.run(effects)
     }
 
-    /// A timer of this partition expired.
-    pub fn on_deadline(&mut self) -> Option<Offset> {
+    /// A timer of this partition expired. See [`Leader::remove_unreachable`].
+    pub fn on_deadline(
+        &mut self,
+        is_unreachable: impl Fn(BrokerId, Monotonic) -> bool,
+    ) -> Option<Offset> {
         self.timer = None;
-        let effects = self.leader.on_deadline(self.now());
+        let effects = self.leader.remove_unreachable(self.now(), is_unreachable);
         self.run(effects)
     }
 
@@ -305,7 +312,8 @@ impl LeaderPartition {
         if let Some(proposal) = effects.proposal {
             self.runtime.isr_changes.propose(self.tp, proposal);
         }
-        if let Some(at) = self.leader.next_deadline()
+        let check = self.leader.has_unsubscribed_member().then(|| self.now().after(CHECK_INTERVAL));
+        if let Some(at) = self.leader.next_deadline().into_iter().chain(check).min()
             && self.timer.is_none_or(|timer| at < timer)
         {
             self.timer = Some(at);
