@@ -155,14 +155,7 @@ impl Cluster {
             Response::RegisterBroker(epoch) => epoch?,
             other => return Err(Failed(format!("{other:?}"))),
         };
-        let heartbeat = BrokerHeartbeat {
-            broker_id,
-            broker_epoch,
-            is_caught_up: true,
-            wants_fence: false,
-            wants_shutdown: false,
-            disk_full: false,
-        };
+        let heartbeat = BrokerHeartbeat::new(broker_id, broker_epoch);
         self.handle(Request::BrokerHeartbeat(heartbeat))?;
         self.propose();
         self.commit(0)

@@ -50,6 +50,15 @@ groups:
           description: >-
             Clients can neither read nor write these partitions. Start the nodes that have the replicas.
 
+      - alert: ChronikReplicasAwaited
+        expr: max by (job) (chronik_problems{kind="replicas_awaited"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: an election waits for replicas that can have more records"
+          description: >-
+            Start the nodes that `chronik cluster health` names. If they are lost, run `chronik partition elect --unclean`.
+
       - alert: ChronikWritesRejected
         expr: max by (job) (chronik_problems{kind="below_min_isr"}) > 0
         for: 1m
@@ -75,7 +84,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: a disk does not complete writes"
           description: >-
-            Check the disk and the kernel log of the machine. Stop the node if the disk does not recover.
+            Check the disk and the kernel log of the machine. Replace the disk if it does not recover.
 
       - alert: ChronikCertificateExpired
         expr: max by (job) (chronik_problems{kind="certificate_expired"}) > 0

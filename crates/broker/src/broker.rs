@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_controller::{RECORD_VERSION, RECOVERY_LEVEL};
 use chronik_coordinator::share_state::ShareStateConfig;
 use chronik_env::{Clock, Env};
 use chronik_journal::WriteClass;
@@ -17,7 +18,9 @@ use tokio::sync::{Semaphore, watch};
 
 use crate::authentication::scram_sessions::ScramSessions;
 use crate::authentication::token_keys::ProviderKeys;
+use crate::control::detour::Detours;
 use crate::controller::ControllerHandle;
+use crate::controller::unclean_recovery::UncleanRecovery;
 use crate::coordinator::{
     GroupCoordinator, MarkerSender, RunningClock, ShareCoordinator, TransactionCoordinator,
 };
@@ -27,7 +30,9 @@ use crate::mirror::Mirrors;
 use crate::monitoring::Monitoring;
 use crate::monitoring::metrics::Metrics;
 use crate::mutations;
+use crate::node::disk_watch::DiskWatch;
 use crate::node::options::Options;
+use crate::node::outdated_image::OutdatedImage;
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
 use crate::partition::offset_waiters::AckCondition;
@@ -61,6 +66,10 @@ pub(crate) struct Broker {
     pub partitions: Partitions,
     pub replication: Replication,
     pub controller: ControllerHandle,
+    pub unclean_recovery: UncleanRecovery,
+    pub outdated_image: OutdatedImage,
+    pub disk_watch: DiskWatch,
+    pub detours: Detours,
     pub groups: GroupCoordinator,
     /// Limits the threads that match subscription patterns.
     pub pattern_slots: Arc<Semaphore>,
@@ -138,6 +147,10 @@ impl Broker {
             share_leader: ShareLeader::new(&options, Arc::clone(&clock), stopped),
             partitions,
             replication,
+            unclean_recovery: UncleanRecovery::default(),
+            outdated_image: OutdatedImage::default(),
+            disk_watch: DiskWatch::default(),
+            detours: Detours::default(),
             pattern_slots: Arc::new(Semaphore::new(PATTERN_THREADS_MAX)),
             groups: GroupCoordinator::new(options.groups.clone(), Arc::clone(&clock)),
             share_state: ShareCoordinator::new(share_state, Arc::clone(&clock)),
@@ -174,6 +187,11 @@ impl Broker {
         let own = *self.controller.broker_epoch().borrow();
         let registered = image.broker(self.options.node_id).map(|broker| broker.epoch);
         own.is_some() && own == registered || mutations::lead_unregistered()
+    }
+
+    /// Whether all nodes support the messages of [`RECOVERY_LEVEL`].
+    pub fn has_recovery_level(&self) -> bool {
+        self.committed.borrow().image.feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL)
     }
 
     /// Whether this is the active broker with the lowest ID, which has the tasks that concern the whole cluster.

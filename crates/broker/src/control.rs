@@ -9,6 +9,7 @@
 //! **Not here:** the kinds of messages (`chronik_protocol::node_messages`), their meaning (their
 //! users), connections (`chronik-peer`).
 
+pub(crate) mod detour;
 mod protobuf;
 mod schema;
 #[cfg(test)]

@@ -28,6 +28,7 @@ pub(crate) mod forwarding;
 pub(crate) mod pending_responses;
 pub(crate) mod quorum_relay;
 pub(crate) mod request_batcher;
+pub(crate) mod unclean_recovery;
 
 use std::time::Duration;
 
@@ -83,6 +84,7 @@ pub(crate) fn start(
         bootstrap_users: options.bootstrap_users.clone(),
         queue,
         acknowledged,
+        lease_time: lease,
         backlog_age_max: options.cluster.leader_ack_max_lag.min(lease),
         metrics,
         logged_epoch: None,
@@ -120,6 +122,8 @@ struct ControllerRuntime {
     queue: mpsc::Receiver<QueuedRequest>,
     /// The image with acknowledged topic changes that are not committed yet, for clients of this node.
     acknowledged: watch::Sender<Option<MetadataImage>>,
+    /// The duration of the leader lease.
+    lease_time: Duration,
     /// The maximum age of the oldest unreplicated entry; above it, the leader gate is closed.
     backlog_age_max: Duration,
     metrics: ClusterMetrics,

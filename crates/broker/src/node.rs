@@ -11,10 +11,10 @@ pub(crate) mod background;
 pub(crate) mod broker_lifecycle;
 mod compaction;
 mod dir_moves;
+pub(crate) mod disk_watch;
 mod dynamic_config;
 pub(crate) mod feature_levels;
 pub(crate) mod flush_watch;
-mod full_disk;
 pub(crate) mod identity;
 pub(crate) mod incarnations;
 pub(crate) mod lost_quorum;
@@ -22,6 +22,8 @@ pub(crate) mod measurements;
 pub(crate) mod meta_properties;
 pub(crate) mod metadata_log;
 pub(crate) mod options;
+pub(crate) mod outdated_image;
+pub(crate) mod quorum_handover;
 pub(crate) mod releases;
 pub(crate) mod start;
 pub(crate) mod stopped;
@@ -85,8 +87,8 @@ impl Node {
         chronik_env::blocking(move || storage.flush_all()).await
     }
 
-    /// Whether the storage runs, the metadata quorum has a leader and, on a broker, the metadata image on
-    /// this node lists it as active.
+    /// Whether the storage runs and completes writes, the metadata quorum has a leader and, on a broker, the
+    /// metadata image on this node lists it as active and is not known to be outdated.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         let broker = &self.broker;
@@ -94,6 +96,8 @@ impl Node {
         let me = broker.options.node_id;
         let is_active = || broker.committed.borrow().image.is_active(me);
         !stopped
+            && !broker.disk_health().is_stalled()
+            && !broker.is_outdated()
             && broker.metadata.leadership().leader.is_some()
             && (!broker.options.cluster.roles.broker || is_active())
     }

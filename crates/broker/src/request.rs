@@ -1,5 +1,6 @@
 //! Path of a request: from the connection to its handler, and errors back to Kafka's codes.
 
+pub(crate) mod client_relay;
 pub(crate) mod connection_dispatcher;
 pub(crate) mod context;
 pub(crate) mod error;

@@ -363,14 +363,7 @@ impl Cluster {
     pub fn fence(&self, id: i32) {
         let id = BrokerId(id);
         let epoch = self.controller.image().broker(id).unwrap().epoch;
-        let beat = BrokerHeartbeat {
-            broker_id: id,
-            broker_epoch: epoch,
-            is_caught_up: true,
-            wants_fence: true,
-            wants_shutdown: false,
-            disk_full: false,
-        };
+        let beat = BrokerHeartbeat { wants_fence: true, ..BrokerHeartbeat::new(id, epoch) };
         let response = self.controller.handle(Request::BrokerHeartbeat(beat));
         assert!(matches!(response, Response::BrokerHeartbeat(Ok(_))), "{response:?}");
     }
@@ -463,14 +456,7 @@ impl Cluster {
 
 fn unfence(controller: &TestController, id: BrokerId) {
     let epoch = controller.image().broker(id).unwrap().epoch;
-    let beat = BrokerHeartbeat {
-        broker_id: id,
-        broker_epoch: epoch,
-        is_caught_up: true,
-        wants_fence: false,
-        wants_shutdown: false,
-        disk_full: false,
-    };
+    let beat = BrokerHeartbeat::new(id, epoch);
     let response = controller.handle(Request::BrokerHeartbeat(beat));
     assert!(matches!(response, Response::BrokerHeartbeat(Ok(_))), "{response:?}");
 }

@@ -1,5 +1,5 @@
 //! Leader balancing: moves leaderships back to preferred leaders (`auto.leader.rebalance.enable`) and
-//! elects leaders for partitions without one where unclean elections are enabled.
+//! elects leaders for partitions without one where any replica can be elected.
 
 use chronik_metadata::record::Change;
 
@@ -21,13 +21,15 @@ pub(crate) fn run_round(options: &Options, update: &mut MetadataUpdate) -> bool 
         for (number, partition) in topic.partitions.iter() {
             let election = if !partition.has_leader() {
                 Election::Unclean
-            } else if partition.leader != partition.preferred_leader() {
+            } else if partition.leader != partition.preferred_leader()
+                && image.broker(partition.preferred_leader()).is_some_and(|it| !it.disk_stalled)
+            {
                 Election::Preferred
             } else {
                 continue;
             };
             let rules = *rules.get_or_insert_with(|| TopicRules::of(options, &image, topic));
-            if election == Election::Unclean && !rules.unclean_election {
+            if election == Election::Unclean && !rules.elects_any_replica() {
                 continue;
             }
             let change = PartitionChangeBuilder::new(partition, rules, &is_acceptable)

@@ -18,10 +18,12 @@ use crate::proposals::Proposals;
 use crate::request::{Context, Request, Response};
 use crate::sessions::Sessions;
 use crate::topic_configs::TopicConfigs;
-use crate::{balance, broker_lifecycle, mutations, request_bytes};
+use crate::{balance, broker_lifecycle, disk_faults, mutations, request_bytes};
 
 /// Time between two rounds of leader balancing when one round was not enough.
 const REBALANCE_BACKOFF: Duration = Duration::from_millis(100);
+/// The time in which a controller suspects itself only once. If it is active again so soon, another one did no better.
+const SUSPICION_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A response and the condition for sending it.
 #[derive(Clone, Debug, PartialEq)]
@@ -57,6 +59,8 @@ pub struct Controller {
     /// The time of the next leader balancing; `None` if it is disabled.
     balance_at: Option<Monotonic>,
     auto_rebalance: AutoRebalance,
+    /// The last time at which [`Self::suspects_itself`] held.
+    suspected_at: Option<Monotonic>,
 }
 
 impl Controller {
@@ -75,6 +79,7 @@ impl Controller {
             mutation_quotas: MutationQuotas::new(&options),
             balance_at: None,
             auto_rebalance: AutoRebalance::default(),
+            suspected_at: None,
             options,
         }
     }
@@ -172,7 +177,7 @@ impl Controller {
     pub fn handle_with_author(
         &mut self,
         context: &Context,
-        request: Request,
+        mut request: Request,
         author: Option<(&str, Timestamp)>,
     ) -> Result<Outcome, NotActive> {
         let proposals = self.proposals.as_mut().ok_or(NotActive)?;
@@ -180,6 +185,13 @@ impl Controller {
         if let Some(response) = request_bytes::check(&request) {
             return Ok(Outcome { response, release: Release::Now });
         }
+        let heartbeat_of = match &mut request {
+            Request::BrokerHeartbeat(heartbeat) => {
+                disk_faults::defer_new_stall(&self.committed, heartbeat);
+                Some(heartbeat.broker_id)
+            }
+            _ => None,
+        };
         let durability = required(self.options.metadata_acks(&self.committed), &request);
         let validate_only = request.is_validate_only();
         // A request that can change the image gets the only reference to it, so that the image changes
@@ -208,11 +220,38 @@ impl Controller {
         }
         // A response without records depends on earlier proposals as well: "topic already exists" is
         // true only when the creation is committed.
-        let release = match proposals.last_uncommitted() {
+        // But a broker that stays active sends no heartbeat while it waits, so a slow commit would end its session.
+        let stays_active = |id| self.committed.is_active(id) && self.speculative.is_active(id);
+        let is_final = matches!(response, Response::BrokerHeartbeat(Ok(_)))
+            && heartbeat_of.is_some_and(stays_active);
+        let release = match proposals.last_uncommitted().filter(|_| !is_final) {
             None => Release::Now,
             Some(sequence) => Release::After { sequence, durability },
         };
         Ok(Outcome { response, release })
+    }
+
+    /// Whether a session has expired because of a fault of this node: most other brokers send no heartbeats, although
+    /// they are `responding` to the requests of this node. All sessions then restart, and the driver transfers the
+    /// leadership of the quorum. It calls this before [`Self::on_deadline`] if another voter could lead.
+    pub fn suspects_itself(&mut self, now: Monotonic, responding: &[BrokerId]) -> bool {
+        self.sessions.observe(now);
+        if self.sessions.expired(&self.speculative, now).is_empty()
+            || self.suspected_at.is_some_and(|at| now.since(at) < SUSPICION_INTERVAL)
+            || mutations::never_suspect_the_controller()
+        {
+            return false;
+        }
+        let unfenced = self.speculative.brokers().filter(|broker| !broker.fenced);
+        let others = unfenced.map(|broker| broker.id).filter(|id| *id != self.options.node_id);
+        let (unheard, rest): (Vec<_>, Vec<_>) =
+            others.partition(|id| self.sessions.is_silent(*id, now) && responding.contains(id));
+        let is_suspect = unheard.len() > rest.len();
+        if is_suspect {
+            self.suspected_at = Some(now);
+            self.sessions.restart(now);
+        }
+        is_suspect
     }
 
     /// Fences the brokers whose sessions have expired, and balances leaders and replicas when it is due. The

@@ -54,7 +54,7 @@ pub use create_topics::{
     ReplicaAssignment,
 };
 pub use delete_topics::{DeleteTopicResult, DeleteTopics, TopicReference};
-pub use elect_leaders::{ElectLeaderResult, ElectLeaders, ElectionType};
+pub use elect_leaders::{BestReplica, ElectLeaderResult, ElectLeaders, ElectionType};
 pub use register_broker::RegisterBroker;
 pub use transfer_leadership::TransferLeadership;
 pub use update_features::{FeatureUpdate, UpdateFeatures};

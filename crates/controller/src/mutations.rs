@@ -25,6 +25,12 @@ chronik_types::define_mutations! {
     accept_pointer_of_old_incarnation;
     /// A pointer is accepted with any generation.
     ignore_pointer_generation;
+    /// If no replica is known to be complete, the last leader is elected without a comparison of the logs.
+    elect_without_comparison;
+    /// A broker whose disk is stalled keeps its partitions.
+    ignore_stalled_disks;
+    /// A controller that receives no heartbeats fences all other brokers.
+    never_suspect_the_controller;
 }
 
 #[cfg(test)]
@@ -32,13 +38,25 @@ mod tests {
     use chronik_types::mutations::is_detected_by;
 
     use crate::handlers::{allocate_producer_ids, alter_mirror, alter_partition, alter_tier};
-    use crate::{broker_lifecycle, durability, sessions};
+    use crate::{broker_lifecycle, disk_faults, durability, sessions, unclean_recovery};
 
     #[test]
     fn every_mutation_is_detected_by_a_test() {
         let pointers =
             alter_tier::tests::a_pointer_needs_the_current_epochs_and_the_next_generation;
-        let detected_by: [(&str, fn()); 12] = [
+        let detected_by: [(&str, fn()); 15] = [
+            (
+                "elect_without_comparison",
+                unclean_recovery::tests::the_last_in_sync_replica_has_no_claim_after_the_loss_of_its_disk,
+            ),
+            (
+                "ignore_stalled_disks",
+                disk_faults::tests::a_stalled_broker_leaves_only_sets_that_stay_large_enough,
+            ),
+            (
+                "never_suspect_the_controller",
+                broker_lifecycle::tests::a_controller_that_hears_no_running_broker_suspects_itself_once,
+            ),
             ("accept_pointer_of_old_leader", pointers),
             ("accept_pointer_of_old_incarnation", pointers),
             ("ignore_pointer_generation", pointers),

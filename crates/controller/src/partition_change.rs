@@ -7,8 +7,10 @@
 //! **Invariants**
 //! - The leader (if any) is in the new in-sync set, and was in the old one or eligible, unless the
 //!   election was unclean.
-//! - The in-sync set becomes empty only with eligible leader replicas, which then hold every
-//!   acknowledged record. Without them the last member stays, even if its broker has failed.
+//! - Without eligible leader replicas, the last member of the in-sync set stays, even if its broker has failed,
+//!   unless it may have lost records.
+//! - If no replica is known to have every acknowledged record, and there are several, none is elected here
+//!   (`unclean_recovery`).
 //! - In-sync and eligible replicas are among the replicas.
 //! - Removing a replica increases the leader epoch, because the removed replica may be the leader and
 //!   still send records.
@@ -21,6 +23,7 @@ use chronik_types::{BrokerId, PartitionId};
 
 use crate::config_rules::MIN_INSYNC_REPLICAS;
 use crate::options::Options;
+use crate::unclean_recovery;
 
 /// The feature that enables eligible leader replicas.
 pub(crate) const ELR_FEATURE: &str = "eligible.leader.replicas.version";
@@ -42,6 +45,8 @@ pub(crate) struct TopicRules {
     pub(crate) min_insync_replicas: usize,
     pub(crate) unclean_election: bool,
     elr: bool,
+    /// Whether the logs of the replicas are compared before an unclean election.
+    compares_logs: bool,
 }
 
 impl TopicRules {
@@ -55,7 +60,18 @@ impl TopicRules {
             min_insync_replicas: min_isr,
             unclean_election: unclean == Some(Value::Bool(true)),
             elr: image.feature(ELR_FEATURE).is_some_and(|level| level > 0),
+            compares_logs: unclean_recovery::is_enabled(image),
         }
+    }
+
+    /// Whether any active replica is elected if none is in sync.
+    pub(crate) fn elects_any_replica(self) -> bool {
+        self.unclean_election && !self.compares_logs
+    }
+
+    /// Whether a partition with these replicas leaves an unclean election to `unclean_recovery`.
+    pub(crate) fn compares_logs_of(self, replicas: &[BrokerId]) -> bool {
+        self.compares_logs && replicas.len() > 1
     }
 }
 
@@ -80,7 +96,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         rules: TopicRules,
         is_acceptable: &'a dyn Fn(BrokerId) -> bool,
     ) -> Self {
-        let election = if rules.unclean_election { Election::Unclean } else { Election::Online };
+        let election =
+            if rules.elects_any_replica() { Election::Unclean } else { Election::Online };
         Self {
             partition,
             rules,
@@ -132,6 +149,15 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
+    /// Whether the members of the in-sync set that are `included` are enough for `acks=all`.
+    pub(crate) fn has_min_isr_of(&self, included: impl Fn(&BrokerId) -> bool) -> bool {
+        self.isr.iter().filter(|member| included(member)).count() >= self.min_isr()
+    }
+
+    fn min_isr(&self) -> usize {
+        self.rules.min_insync_replicas.min(self.replicas.len())
+    }
+
     /// The record of the change, if anything changes.
     pub(crate) fn build(mut self, topic: &Topic, number: PartitionId) -> Option<PartitionChange> {
         let partition = self.partition;
@@ -149,6 +175,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         if elected.unclean {
             self.isr = vec![elected.leader];
             self.recovering = true;
+            // They lack the records that the new leader acknowledges.
+            elr.clear();
         } else if elr.contains(&elected.leader) {
             // An eligible replica is elected only when no replica is in sync, and becomes the only
             // member.
@@ -156,8 +184,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
         elr.retain(|member| !self.isr.contains(member));
         self.change_replicas(&mut change);
-        let can_be_empty = self.rules.elr || !self.isr.is_empty();
-        if can_be_empty && self.isr != *partition.isr {
+        if !self.keeps_last_member() && self.isr != *partition.isr {
             change.isr = Some(ids(&self.isr));
         }
         if self.recovering != partition.recovering {
@@ -177,6 +204,17 @@ impl<'a> PartitionChangeBuilder<'a> {
             ..PartitionChange::default()
         };
         (change != unchanged).then_some(change)
+    }
+
+    /// Whether the in-sync set keeps the member whose removal would leave it empty.
+    fn keeps_last_member(&self) -> bool {
+        let is_complete = |member: &BrokerId| {
+            self.replicas.contains(member) && Some(*member) != self.lost_unclean
+        };
+        self.isr.is_empty()
+            && !self.rules.elr
+            && (self.partition.isr.iter().any(is_complete)
+                || !self.rules.compares_logs_of(&self.replicas))
     }
 
     /// Completes the current reassignment if all remaining replicas are in sync.
@@ -219,8 +257,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// `min.insync.replicas`, the high watermark does not advance, so the replicas that leave the set
     /// have every record below it.
     fn eligible_replicas(&self) -> Vec<BrokerId> {
-        let enough = self.rules.min_insync_replicas.min(self.replicas.len());
-        if !self.rules.elr || self.isr.len() >= enough {
+        if !self.rules.elr || self.isr.len() >= self.min_isr() {
             return Vec::new();
         }
         let mut eligible = self.partition.elr().to_vec();
@@ -267,8 +304,9 @@ impl<'a> PartitionChangeBuilder<'a> {
         if let Some(first) = self.replicas.iter().find(|replica| can_lead(replica)) {
             return clean(*first);
         }
-        // No replica is known to have every record; the last known leader is the best choice.
+        // No replica is known to have every record, and there is no other one to compare, or no way to do so.
         if self.rules.elr
+            && !self.rules.compares_logs_of(&self.replicas)
             && self.isr.is_empty()
             && elr.is_empty()
             && let [last] = last_known_elr(partition)

@@ -41,7 +41,7 @@ impl Placement {
         let has_space = image.brokers().any(|broker| broker.accepts_records());
         for broker in image.brokers().filter(|broker| !broker.in_controlled_shutdown) {
             let (active, avoided) = racks.entry(broker.rack.as_deref()).or_default();
-            let is_avoided = broker.fenced || (broker.disk_full && has_space);
+            let is_avoided = broker.fenced || (!broker.accepts_records() && has_space);
             if is_avoided { avoided } else { active }.push(broker.id);
         }
         let active = interleaved(racks.values().map(|(active, _)| active.as_slice()));

@@ -17,6 +17,7 @@ use crate::broker_lifecycle::fence;
 use crate::features::{OPERATIONS_LEVEL, RECORD_VERSION};
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
+use crate::unclean_recovery;
 
 /// More elections of one partition than a survivor can have missed. Epochs have room for 20,000 such steps.
 const LEADER_EPOCH_STEP: i32 = 100_000;
@@ -92,7 +93,9 @@ fn keep_survivors(
         list.retain(&survives);
     }
     let is_complete = !partition.isr.is_empty() || !partition.elr.is_empty();
-    if !is_complete {
+    let survivors = partition.replicas.iter().filter(|replica| survives(replica)).count();
+    let compares_logs = survivors > 1 && unclean_recovery::is_enabled(image);
+    if !is_complete && !compares_logs {
         // The last leader has the most records, and a replica that is being added the fewest.
         let candidates = partition.last_known_elr.iter().chain(&partition.replicas).copied();
         let best =

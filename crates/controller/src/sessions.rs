@@ -98,6 +98,11 @@ impl Sessions {
         unfenced.map(|broker| broker.id).filter(|id| is_expired(*id)).collect()
     }
 
+    /// Whether no request from the broker was received for half of the timeout.
+    pub(crate) fn is_silent(&self, id: BrokerId, now: Monotonic) -> bool {
+        now.since(self.last_contact(id)) >= self.timeout / 2
+    }
+
     /// The time of the next check: when the first session expires, and often enough to distinguish a
     /// pause of the controller from an idle time.
     pub(crate) fn next_deadline(&self, image: &MetadataImage) -> Monotonic {

@@ -153,14 +153,7 @@ impl Cluster {
 
     pub(crate) fn heartbeat(&self, broker: i32) -> BrokerHeartbeat {
         let id = BrokerId(broker);
-        BrokerHeartbeat {
-            broker_id: id,
-            broker_epoch: self.committed.broker(id).map_or(BrokerEpoch(-7), |b| b.epoch),
-            is_caught_up: true,
-            wants_fence: false,
-            wants_shutdown: false,
-            disk_full: false,
-        }
+        BrokerHeartbeat::new(id, self.committed.broker(id).map_or(BrokerEpoch(-7), |b| b.epoch))
     }
 
     pub(crate) fn send(

@@ -163,7 +163,7 @@ pub enum Change {
     /// Sets or removes a quota.
     #[prost(message, tag = "22")]
     ClientQuota(ClientQuota),
-    /// Sets whether a disk of a broker is full.
+    /// Sets whether a disk of a broker is full or stalled.
     #[prost(message, tag = "23")]
     BrokerDisk(BrokerDisk),
     /// Records a recovery from the loss of the quorum; written in snapshots only.
@@ -311,6 +311,9 @@ pub struct RegisterBroker {
     /// Whether a disk of the broker is full.
     #[prost(bool, tag = "12")]
     pub disk_full: bool,
+    /// Whether a disk of the broker does not complete writes, or has only just recovered.
+    #[prost(bool, tag = "13")]
+    pub disk_stalled: bool,
 }
 
 /// The state of the disks of a broker.
@@ -322,6 +325,9 @@ pub struct BrokerDisk {
     /// Whether one of them is full.
     #[prost(bool, tag = "2")]
     pub full: bool,
+    /// See [`RegisterBroker::disk_stalled`].
+    #[prost(bool, tag = "3")]
+    pub stalled: bool,
 }
 
 /// The recoveries from the loss of the quorum.

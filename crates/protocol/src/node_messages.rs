@@ -134,6 +134,22 @@ kinds! {
         DESCRIBE_MIRROR = 0x0290,
         /// The response. The payload is a `MirrorReport`.
         MIRROR = 0x0291,
+        /// A list of partitions without a leader, each with its leader epoch, from protocol version 11 on.
+        DESCRIBE_LOG_EXTENTS = 0x02A0,
+        /// The response, a `Result<LogExtents, ErrorCode>`.
+        LOG_EXTENTS = 0x02A1,
+        /// Asks whether the sender has lost its leaderships in the image of the receiver, from protocol version 11 on.
+        DESCRIBE_FENCING = 0x02A2,
+        /// The response, an optional `NewerImage`.
+        FENCING = 0x02A3,
+        /// A `ClientRequest` for metadata that a node with an outdated image has received, from protocol version 11 on.
+        CLIENT_REQUEST = 0x02A4,
+        /// The response. Its payload is the response for the client, or empty.
+        CLIENT_RESPONSE = 0x02A5,
+        /// A `Detour`: a call for a third node, from protocol version 11 on. The response is that of this node.
+        DETOUR = 0x02A6,
+        /// The response if the third node has not responded; the head is the reason.
+        DETOUR_FAILED = 0x02A7,
     }
 
     /// Messages between the leader and the followers of a partition: `0x03xx`.

@@ -9,6 +9,7 @@
     reason = "a test fails where a value is unexpected"
 )]
 
+mod best_copy;
 mod client;
 mod cluster;
 mod command_line;

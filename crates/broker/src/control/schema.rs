@@ -3,6 +3,7 @@
 //! **Invariant:** a tag is never reused, and never gets another type. A field or variant without a tag is
 //! a compile error.
 
+use chronik_controller::unclean_recovery::LogExtent;
 use chronik_controller::*;
 use chronik_coordinator::share_state::{
     InitialState, Open, Operation as StateOperation, Outcome as StateOutcome, Replace,
@@ -21,10 +22,14 @@ use chronik_types::{
 };
 
 use super::DecodeError;
+use super::detour::Detour;
 use super::protobuf::{Protobuf, Value, converted, delimited, last, messages, put_delimited};
 use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
+use crate::controller::unclean_recovery::logs::LogExtents;
 use crate::monitoring::lag::unread::{ReadPosition, Unread};
+use crate::node::outdated_image::NewerImage;
 use crate::repair::messages::{ReadIntact, ReplicaState};
+use crate::request::client_relay::ClientRequest;
 use crate::schema_registry::messages::{LogPrefix, ReadSchemas, SchemaBatches};
 use crate::transaction::messages::{
     AddPartitions, AddedPartitions, TransactionMarker, WriteMarkers, WrittenMarkers,
@@ -154,7 +159,7 @@ messages! {
     struct Bootstrap { 1 = cluster_id, 2 = features, 3 = users, 4 = unknown_user_key }
     struct BrokerHeartbeat {
         1 = broker_id, 2 = broker_epoch, 3 = is_caught_up, 4 = wants_fence, 5 = wants_shutdown,
-        6 = disk_full,
+        6 = disk_full, 7 = disk_stalled, 8 = disk_was_stalled,
     }
     struct BrokerHeartbeatReply { 1 = is_caught_up, 2 = is_fenced, 3 = should_shut_down }
     struct CreateAcls { 1 = acls }
@@ -174,7 +179,13 @@ messages! {
     struct TopicReference { 1 = name, 2 = topic_id }
     struct DeleteTopicResult { 1 = name, 2 = topic_id, 3 = result }
     enum ElectionType { 1 = Preferred, 2 = Unclean }
-    struct ElectLeaders { 1 = election, 2 = partitions }
+    struct ElectLeaders { 1 = election, 2 = partitions, 3 = best }
+    struct BestReplica { 1 = tp, 2 = leader_epoch, 3 = broker_id, 4 = broker_epoch }
+    struct LogExtents { 1 = broker_epoch, 2 = logs }
+    struct LogExtent { 1 = start, 2 = end, 3 = last_epoch }
+    struct NewerImage { 1 = end, 2 = serves_clients }
+    struct ClientRequest { 1 = listener, 2 = address, 3 = user }
+    struct Detour { 1 = to, 2 = kind, 3 = head, 4 = timeout_ms }
     struct ElectLeaderResult { 1 = topic, 2 = partition, 3 = result }
     struct RegisterBroker {
         1 = broker_id, 2 = cluster_id, 3 = incarnation, 4 = listeners, 5 = internal, 6 = rack,

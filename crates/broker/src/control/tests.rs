@@ -146,6 +146,9 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
     if version >= 9 {
         all.extend(tier_samples(version));
     }
+    if version >= 11 {
+        all.extend(recovery_samples(version));
+    }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
         let name = variant(&request);
@@ -272,6 +275,43 @@ fn tier_samples(version: u32) -> Vec<Sample> {
     requests.chain([sample(kind::FORWARDED, "AlterTier", &response, version)]).collect()
 }
 
+fn recovery_samples(version: u32) -> [Sample; 10] {
+    use chronik_controller::unclean_recovery::LogExtent;
+    use chronik_controller::{BestReplica, ElectLeaders, ElectionType};
+    use chronik_types::{LeaderEpoch, TopicId, TopicPartition, Uuid};
+
+    use crate::controller::unclean_recovery::logs::LogExtents;
+    use crate::node::outdated_image::NewerImage;
+    use crate::request::client_relay::ClientRequest;
+    let tp = TopicPartition { topic_id: TopicId(Uuid([7; 16])), partition: 1 };
+    let (leader_epoch, broker_id, broker_epoch) = (LeaderEpoch(2), BrokerId(3), BrokerEpoch(4));
+    let log = LogExtent { start: Offset(5), end: Offset(6), last_epoch: LeaderEpoch(7) };
+    let extents = LogExtents { broker_epoch, logs: vec![Some(log), None, Some(LogExtent::EMPTY)] };
+    let best = vec![BestReplica { tp, leader_epoch, broker_id, broker_epoch }];
+    let election = ElectLeaders { election: ElectionType::Unclean, partitions: None, best };
+    let stalled = BrokerHeartbeat { disk_stalled: true, disk_was_stalled: true, ..heartbeat() };
+    let forward = |name, request| {
+        let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
+        sample(kind::FORWARD, name, &request, version)
+    };
+    let text = str::to_owned;
+    let client = ClientRequest { listener: text("l"), address: text("a"), user: Some(text("u")) };
+    let detour = detour::Detour { to: broker_id, kind: 1, head: vec![2], timeout_ms: 4 };
+    let newer = NewerImage { end: Offset(8), serves_clients: true };
+    [
+        forward("ElectLeaders with best replicas", Request::ElectLeaders(election)),
+        forward("BrokerHeartbeat with a stalled disk", Request::BrokerHeartbeat(stalled)),
+        sample(kind::DESCRIBE_LOG_EXTENTS, "", &vec![(tp, leader_epoch)], version),
+        sample(kind::LOG_EXTENTS, "", &Ok::<_, ErrorCode>(extents), version),
+        sample(kind::DESCRIBE_FENCING, "", &(), version),
+        sample(kind::FENCING, "", &Some(newer), version),
+        sample(kind::CLIENT_REQUEST, "", &client, version),
+        sample(kind::CLIENT_RESPONSE, "", &(), version),
+        sample(kind::DETOUR, "", &detour, version),
+        sample(kind::DETOUR_FAILED, "", &text("reason"), version),
+    ]
+}
+
 #[test]
 fn every_message_matches_the_golden_file_of_each_version() {
     for version in ALL_VERSIONS {
@@ -351,14 +391,7 @@ struct LaterHead {
 }
 
 fn heartbeat() -> BrokerHeartbeat {
-    BrokerHeartbeat {
-        broker_id: BrokerId(-3),
-        broker_epoch: BrokerEpoch(300),
-        is_caught_up: true,
-        wants_fence: false,
-        wants_shutdown: false,
-        disk_full: false,
-    }
+    BrokerHeartbeat::new(BrokerId(-3), BrokerEpoch(300))
 }
 
 #[test]

@@ -34,9 +34,13 @@ use chronik_types::{
 };
 
 use super::DecodeError;
+use super::detour::Detour;
 use crate::controller::forwarding::{ForwardOutcome, ForwardedRequest};
+use crate::controller::unclean_recovery::logs::LogExtents;
 use crate::monitoring::lag::unread::{ReadPosition, Unread};
+use crate::node::outdated_image::NewerImage;
 use crate::repair::messages::{ReadIntact, ReplicaState};
+use crate::request::client_relay::ClientRequest;
 use crate::schema_registry::messages::{LogPrefix, ReadSchemas, SchemaBatches};
 use crate::transaction::messages::{
     AddPartitions, AddedPartitions, TransactionMarker, WriteMarkers, WrittenMarkers,
@@ -206,7 +210,7 @@ layouts! {
     struct AlterScramCredentials { changes, unknown_user_key }
     struct ScramChange { user, mechanism, credential }
     struct Bootstrap { cluster_id, features, users, unknown_user_key }
-    struct BrokerHeartbeat { broker_id, broker_epoch, is_caught_up, wants_fence, wants_shutdown; disk_full }
+    struct BrokerHeartbeat { broker_id, broker_epoch, is_caught_up, wants_fence, wants_shutdown; disk_full; disk_stalled; disk_was_stalled }
     struct BrokerHeartbeatReply { is_caught_up, is_fenced, should_shut_down }
     struct CreateAcls { acls }
     struct DeleteAcls { filters }
@@ -223,7 +227,7 @@ layouts! {
     struct TopicReference { name, topic_id }
     struct DeleteTopicResult { name, topic_id, result }
     enum ElectionType { 0 = Preferred, 1 = Unclean }
-    struct ElectLeaders { election, partitions }
+    struct ElectLeaders { election, partitions; best }
     struct ElectLeaderResult { topic, partition, result }
     struct RegisterBroker {
         broker_id, cluster_id, incarnation, listeners, internal, rack, directories, features,
@@ -285,6 +289,7 @@ macro_rules! later_versions {
 
 later_versions!(crate::QueueReport, StateRequest, StateOutcome);
 later_versions!(LogPrefix, ReadSchemas, SchemaBatches, AlterMirror, AlterTier);
+later_versions!(chronik_types::TopicPartition, LogExtents, NewerImage, ClientRequest, Detour);
 
 /// The number of fields of [`CreatedTopic`].
 const CREATED_TOPIC_FIELDS: u8 = 4;

@@ -17,6 +17,7 @@ use crate::controller::forwarding::ForwardOutcome;
 use crate::controller::pending_responses::PendingResponses;
 use crate::controller::request_batcher::RequestBatcher;
 use crate::controller::{ControllerRuntime, QueuedRequest};
+use crate::node::quorum_handover;
 
 /// The maximum number of entries that are proposed and not yet applied.
 const ENTRIES_IN_FLIGHT_MAX: usize = 64;
@@ -107,10 +108,30 @@ impl ActiveController {
                 Event::Request(request) => self.add_to_batch(runtime, request),
                 Event::BatchDeadline => {}
                 Event::ControllerDeadline => {
-                    runtime.controller.on_deadline(runtime.env.clock.monotonic());
+                    let now = runtime.env.clock.monotonic();
+                    Self::hand_over_if_suspect(runtime, now);
+                    runtime.controller.on_deadline(now);
                 }
                 Event::SuspicionsChanged => Self::fence_crashed(runtime),
             }
+        }
+    }
+
+    /// Transfers the leadership if the brokers do not reach this node, and the other voters can do without it.
+    fn hand_over_if_suspect(runtime: &mut ControllerRuntime, now: Monotonic) {
+        let mut followers = runtime.metadata.followers();
+        followers.retain(|one| one.last_contact.is_some_and(|ago| ago < runtime.lease_time));
+        let responding: Vec<_> = followers.iter().map(|follower| follower.node_id).collect();
+        let mut voters = runtime.metadata.members();
+        voters.retain(|member| member.voter);
+        let others = voters.iter().filter(|voter| responding.contains(&voter.node_id)).count();
+        if others * 2 > voters.len() && runtime.controller.suspects_itself(now, &responding) {
+            let fault = "running brokers do not reach this controller";
+            tracing::warn!("{fault}; check the firewall for its incoming connections");
+            let (metadata, deadline) = (runtime.metadata.clone(), now.after(runtime.lease_time));
+            tokio::spawn(
+                async move { quorum_handover::transfer(&metadata, fault, deadline).await },
+            );
         }
     }
 

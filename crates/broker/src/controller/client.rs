@@ -109,8 +109,7 @@ impl ControllerHandle {
         request: Request,
         deadline: Monotonic,
     ) -> Result<Response, ControllerError> {
-        let request = AuthorizedRequest { request, acls: None, principal: None };
-        self.send_authorized(request, deadline).await
+        Ok(self.send_for_offset(request, deadline).await?.0)
     }
 
     /// The same for a request of a client. Nothing is sent if the deadline has already passed, as with a timeout of 0.
@@ -122,6 +121,26 @@ impl ControllerHandle {
         request: AuthorizedRequest,
         deadline: Monotonic,
     ) -> Result<Response, ControllerError> {
+        Ok(self.send_until(request, deadline).await?.0)
+    }
+
+    /// As [`Self::send`]. Also returns the end of the controller's committed image at the time of the response.
+    ///
+    /// # Errors
+    /// If there is no response; the request may have been carried out.
+    pub async fn send_for_offset(
+        &self,
+        request: Request,
+        deadline: Monotonic,
+    ) -> Result<(Response, Offset), ControllerError> {
+        self.send_until(AuthorizedRequest { request, acls: None, principal: None }, deadline).await
+    }
+
+    async fn send_until(
+        &self,
+        request: AuthorizedRequest,
+        deadline: Monotonic,
+    ) -> Result<(Response, Offset), ControllerError> {
         let timeout = self.time_until(deadline);
         if timeout.is_zero() {
             return Err(ControllerError::TimedOut);
@@ -194,7 +213,7 @@ impl Inner {
         &self,
         request: AuthorizedRequest,
         deadline: Monotonic,
-    ) -> Result<Response, ControllerError> {
+    ) -> Result<(Response, Offset), ControllerError> {
         loop {
             let seen = self.metadata.leadership();
             let outcome = match seen.leader {
@@ -207,7 +226,7 @@ impl Inner {
                     if request.request.changes_client_metadata() {
                         self.wait_until_visible(visible_at).await?;
                     }
-                    return Ok(response);
+                    return Ok((response, visible_at));
                 }
                 ForwardOutcome::Unsupported => {
                     let reason =

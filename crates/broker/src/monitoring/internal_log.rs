@@ -67,7 +67,7 @@ pub(crate) async fn append(
     let leader = leader.ok_or(ErrorCode::LeaderNotAvailable)?;
     let (request, payload) = ((kind::APPEND, &topic.to_owned()), Some(batch.batch.freeze()));
     let deadline = broker.env.clock.monotonic().after(TIMEOUT);
-    let response = control::call(broker.controller.peers(), leader, request, payload, deadline);
+    let response = broker.call(leader, request, payload, deadline);
     let response = response.await.map_err(|_| ErrorCode::NetworkException)?;
     control::decode_response(kind::APPENDED, &response)
         .unwrap_or(Err(ErrorCode::UnknownServerError))

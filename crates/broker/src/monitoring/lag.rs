@@ -160,7 +160,7 @@ async fn call(
     }
     let deadline = broker.env.clock.monotonic().after(TIMEOUT);
     let request = (kind::DESCRIBE_UNREAD, request);
-    let response = control::call(broker.controller.peers(), leader, request, None, deadline).await;
+    let response = broker.call(leader, request, None, deadline).await;
     control::decode_response(kind::UNREAD, &response.ok()?).ok()
 }
 

@@ -17,6 +17,7 @@ use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 
 use crate::Broker;
+use crate::controller::unclean_recovery;
 use crate::coordinator::MarkerSender;
 use crate::coordinator::ShareCoordinator;
 use crate::monitoring::audit;
@@ -27,7 +28,7 @@ use crate::node::broker_lifecycle::Lifecycle;
 use crate::node::compaction::compact;
 use crate::node::dir_moves::move_logs;
 use crate::node::flush_watch::watch_flush;
-use crate::node::{full_disk, lost_quorum};
+use crate::node::{disk_watch, lost_quorum, outdated_image, quorum_handover};
 use crate::partition::journal_reclaim::open_blocking_logs;
 use crate::partition::orphaned_logs::OrphanedLogs;
 use crate::repair::Repairs;
@@ -45,12 +46,16 @@ pub(crate) fn spawn(
     tokio::spawn(until(stop.clone(), event_log::run(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), event_log::summarize(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), problems::watch::run(Arc::clone(broker))));
-    tokio::spawn(until(stop.clone(), full_disk::leave_quorum_leadership(Arc::clone(broker))));
+    tokio::spawn(until(stop.clone(), disk_watch::run(Arc::clone(broker))));
+    tokio::spawn(until(stop.clone(), quorum_handover::after_disk_faults(Arc::clone(broker))));
+    tokio::spawn(until(stop.clone(), unclean_recovery::run(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), metrics::measure(Arc::clone(broker))));
     if broker.options.cluster.roles.broker {
         tokio::spawn(until(stop.clone(), crate::tier::run(Arc::clone(broker))));
         tokio::spawn(until(stop.clone(), crate::mirror::run(Arc::clone(broker))));
-        tokio::spawn(until(stop.clone(), Arc::clone(lifecycle).maintain_registration()));
+        tokio::spawn(until(stop.clone(), outdated_image::run(Arc::clone(broker))));
+        let heartbeats = Arc::clone(lifecycle).maintain_registration(Arc::clone(broker));
+        tokio::spawn(until(stop.clone(), heartbeats));
     }
 }
 

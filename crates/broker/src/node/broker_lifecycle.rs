@@ -12,9 +12,10 @@
 //! - At the start, the broker waits for a quorum without a time limit.
 //! - A new controller gets a heartbeat immediately, because it has no sessions yet.
 //!
-//! **Not here:** controlled shutdown (`retirement`), the decisions of the controller (`broker_lifecycle` in
+//! **Not here:** regular heartbeats (`heartbeats`), controlled shutdown (`retirement`), the decisions of the controller (`broker_lifecycle` in
 //! `chronik-controller`).
 
+mod heartbeats;
 mod retirement;
 #[cfg(test)]
 mod tests;
@@ -29,8 +30,8 @@ use chronik_controller::{
 use chronik_env::Env;
 use chronik_log::{RecoveryReport, Storage};
 use chronik_metadata::{InternalEndpoint, Listener, StorageHealth};
-use chronik_raft::{Leadership, MetadataNode};
-use chronik_types::{BrokerEpoch, ErrorCode, Monotonic};
+use chronik_raft::MetadataNode;
+use chronik_types::{BrokerEpoch, ErrorCode, Monotonic, Offset};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -105,8 +106,8 @@ impl Lifecycle {
         let mut epoch = self.register(&mut progress).await?;
         self.caught_up(&mut progress).await?;
         loop {
-            match self.heartbeat(false).await {
-                Ok(reply) if !reply.is_fenced => {
+            match self.heartbeat(|plain| plain).await {
+                Ok((reply, _)) if !reply.is_fenced => {
                     // Without heartbeats, the broker can be fenced again before its image shows it as unfenced.
                     let interval = self.options.cluster.heartbeat_interval;
                     match tokio::time::timeout(interval, self.unfenced(epoch)).await {
@@ -222,85 +223,27 @@ impl Lifecycle {
         }
     }
 
-    /// Sends a heartbeat, which requests a controlled shutdown if `wants_shutdown` is set.
+    /// Sends a heartbeat with the changes of `edit`. Returns the response, and the end of the controller's image.
     async fn heartbeat(
         &self,
-        wants_shutdown: bool,
-    ) -> Result<BrokerHeartbeatReply, HeartbeatError> {
-        let epoch = *self.controller.broker_epoch().borrow();
-        let request = Request::BrokerHeartbeat(BrokerHeartbeat {
-            broker_id: self.options.node_id,
-            broker_epoch: epoch.ok_or(HeartbeatError::Stale)?,
-            is_caught_up: true,
-            wants_fence: false,
-            wants_shutdown,
+        edit: impl FnOnce(BrokerHeartbeat) -> BrokerHeartbeat,
+    ) -> Result<(BrokerHeartbeatReply, Offset), HeartbeatError> {
+        let epoch = (*self.controller.broker_epoch().borrow()).ok_or(HeartbeatError::Stale)?;
+        let request = Request::BrokerHeartbeat(edit(BrokerHeartbeat {
             // A controller of an earlier release rejects a request with this field.
             disk_full: self.storage.full_disk().is_some()
                 && self.metadata.image().feature(RECORD_VERSION) >= Some(OPERATIONS_LEVEL),
-        });
+            ..BrokerHeartbeat::new(self.options.node_id, epoch)
+        }));
         // After this time, the session of the broker has expired.
         let deadline = self.env.clock.monotonic().after(self.options.cluster.session_timeout);
-        match self.controller.send(request, deadline).await? {
-            Response::BrokerHeartbeat(Ok(reply)) => Ok(reply),
+        let (response, end) = self.controller.send_for_offset(request, deadline).await?;
+        match response {
+            Response::BrokerHeartbeat(Ok(reply)) => Ok((reply, end)),
             Response::BrokerHeartbeat(Err(error)) if is_stale(&error) => Err(HeartbeatError::Stale),
             Response::BrokerHeartbeat(Err(error)) => Err(HeartbeatError::Rejected(error)),
             _ => Err(HeartbeatError::Controller(ControllerError::TimedOut)),
         }
-    }
-
-    /// Sends heartbeats, and registers the broker again if necessary, until the controlled shutdown.
-    pub async fn maintain_registration(self: Arc<Self>) {
-        let mut retiring = self.retiring.subscribe();
-        tokio::select! {
-            biased;
-            _ = retiring.wait_for(|retiring| *retiring) => {}
-            () = self.send_heartbeats() => {}
-        }
-    }
-
-    async fn send_heartbeats(&self) {
-        let mut fenced = false;
-        let mut leadership = self.metadata.leadership();
-        loop {
-            leadership = self.next_heartbeat(leadership).await;
-            match self.heartbeat(false).await {
-                Ok(reply) => {
-                    if reply.is_fenced != fenced {
-                        fenced = reply.is_fenced;
-                        tracing::info!(fenced, "broker state changed");
-                    }
-                }
-                Err(HeartbeatError::Stale) => {
-                    tracing::warn!("stale broker epoch; registering again");
-                    if let Err(error) = self.join().await {
-                        tracing::error!(%error, "failed to register again; restart this broker");
-                    }
-                }
-                Err(error) => tracing::warn!(%error, "heartbeat failed"),
-            }
-        }
-    }
-
-    /// Waits until the next heartbeat is due: after the interval, or immediately for a new controller.
-    /// Returns the quorum leadership at that time.
-    async fn next_heartbeat(&self, last: Leadership) -> Leadership {
-        let new_controller = async {
-            let mut seen = last;
-            loop {
-                let now = self.metadata.leadership_changed(seen).await;
-                if now == seen {
-                    // The quorum on this node has stopped.
-                    return std::future::pending().await;
-                }
-                if now.leader.is_some() {
-                    return now;
-                }
-                seen = now;
-            }
-        };
-        let every = self.options.cluster.heartbeat_interval;
-        let found = tokio::time::timeout(every, new_controller).await;
-        found.unwrap_or_else(|_| self.metadata.leadership())
     }
 }
 

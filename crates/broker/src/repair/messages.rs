@@ -132,9 +132,8 @@ pub(super) async fn read(
     let TopicPartition { topic_id, partition } = tp;
     let request =
         ReadIntact { topic_id, partition, from: offsets.start, end: offsets.end, max_bytes };
-    let (peers, deadline) =
-        (broker.controller.peers(), broker.env.clock.monotonic().after(timeout));
-    let reply = control::call(peers, node, (kind::READ_INTACT, &request), None, deadline);
+    let deadline = broker.env.clock.monotonic().after(timeout);
+    let reply = broker.call(node, (kind::READ_INTACT, &request), None, deadline);
     let reply = reply.await.ok()?;
     let state: Result<ReplicaState, ErrorCode> =
         control::decode_response(kind::INTACT, &reply).ok()?;

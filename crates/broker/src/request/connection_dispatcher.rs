@@ -30,15 +30,16 @@ use chronik_security::Principal;
 use chronik_security::quota::Quota;
 use tokio::sync::watch;
 
-use crate::control::{self, kind};
+use crate::control::{self, detour, kind};
+use crate::controller::unclean_recovery;
 use crate::monitoring::audit::Kind;
 use crate::monitoring::internal_log;
 use crate::monitoring::lag::unread;
 use crate::monitoring::problems;
 use crate::node::options::Options;
-use crate::node::{lost_quorum, measurements};
+use crate::node::{lost_quorum, measurements, outdated_image};
 use crate::request::processing_time::measured;
-use crate::request::router;
+use crate::request::{client_relay, router};
 use crate::share::dead_letters;
 use crate::transaction::markers;
 use crate::{Broker, replication};
@@ -166,6 +167,12 @@ impl Inner {
             kind::READ_SCHEMAS | kind::APPEND_SCHEMAS => {
                 crate::schema_registry::messages::handle(&broker, &request).await
             }
+            kind::DESCRIBE_LOG_EXTENTS => unclean_recovery::logs::handle(&broker, &request).await,
+            kind::DESCRIBE_FENCING => {
+                Some(outdated_image::describe(&broker, from.node_id, version))
+            }
+            kind::CLIENT_REQUEST => client_relay::handle(&broker, &request).await,
+            kind::DETOUR => detour::handle(&broker, &request).await,
             kind::APPEND => internal_log::handle(&broker, &request).await,
             _ => None,
         }
@@ -210,6 +217,15 @@ impl Service for ConnectionDispatcher {
         if let Some(broker) = self.inner.serving.get() {
             broker.share_leader.close_connection(broker, connection.id);
         }
+    }
+
+    fn clients_must_leave(&self) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
+        Box::pin(async move {
+            match self.inner.serving().await {
+                Some(broker) => broker.outdated_image.begins().await,
+                None => std::future::pending().await,
+            }
+        })
     }
 
     fn internal_connection(

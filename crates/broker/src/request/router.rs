@@ -17,6 +17,7 @@ use crate::Broker;
 use crate::api;
 use crate::api::authentication::{login_frames, sasl_authenticate};
 use crate::authorization::LastDenial;
+use crate::request::client_relay;
 use crate::request::context::RequestContext;
 use crate::request::handler::{HandlerOutput, accept, authorize, close, respond};
 use crate::request::phase_timer::PhaseTimer;
@@ -144,6 +145,12 @@ pub(crate) async fn route(
         FrameKind::Rejected => return ServiceResponse::CloseConnection,
     }
     match parse_header(broker, conn, &frame.bytes, received) {
+        Some(Header::Supported(ctx, _))
+            if broker.is_outdated() && !client_relay::is_local(ctx.api_key) =>
+        {
+            let relayed = Box::pin(client_relay::relay(&ctx, frame.bytes.freeze())).await;
+            relayed.unwrap_or_else(|| close(&ctx))
+        }
         Some(Header::Supported(mut ctx, body)) => {
             ctx.phase_timer = PhaseTimer::start(&ctx, &frame);
             ctx.count_usage(|usage| {

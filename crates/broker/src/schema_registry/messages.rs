@@ -134,7 +134,7 @@ impl Source {
     ) -> Result<Message, ErrorCode> {
         let leader = self.leader.ok_or(ErrorCode::LeaderNotAvailable)?;
         let deadline = broker.env.clock.monotonic().after(TIMEOUT);
-        let response = control::call(broker.controller.peers(), leader, request, payload, deadline);
+        let response = broker.call(leader, request, payload, deadline);
         response.await.map_err(|_| ErrorCode::NetworkException)
     }
 }

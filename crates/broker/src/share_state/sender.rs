@@ -115,7 +115,7 @@ async fn call(
 ) -> Option<Vec<Response>> {
     let deadline = broker.env.clock.monotonic().after(super::TIMEOUT);
     let request = (kind::SHARE_STATE, &requests);
-    let response = control::call(broker.controller.peers(), node, request, None, deadline).await;
+    let response = broker.call(node, request, None, deadline).await;
     let response = response.inspect_err(
         |error| tracing::debug!(broker = %node, %error, "no response to share state operations"),
     );

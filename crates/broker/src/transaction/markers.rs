@@ -105,8 +105,7 @@ pub(crate) async fn send(
     let timeout = deadline.since(broker.env.clock.monotonic()) / 2;
     let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
     let request = (kind::WRITE_MARKERS, &WriteMarkers { markers, timeout_ms });
-    let peers = broker.controller.peers();
-    let response = control::call(peers, node, request, None, deadline).await?;
+    let response = broker.call(node, request, None, deadline).await?;
     match control::decode_response::<WrittenMarkers>(kind::WRITTEN_MARKERS, &response) {
         Ok(written) if written.results.len() == count => Ok(written.results),
         _ => Err(CallError::Unknown("the response is malformed".to_owned())),

@@ -105,8 +105,7 @@ async fn ask(
         return tokio::time::timeout(left, answer).await.unwrap_or(Err(unavailable));
     }
     let question = (kind::ADD_PARTITIONS, &request);
-    let peers = broker.controller.peers();
-    let answer = control::call(peers, coordinator, question, None, deadline).await;
+    let answer = broker.call(coordinator, question, None, deadline).await;
     let answer = answer.map_err(|error| {
         tracing::debug!(coordinator = coordinator.0, %error, "no answer from the transaction coordinator");
         unavailable

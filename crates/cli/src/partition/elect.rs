@@ -17,7 +17,7 @@ pub struct ElectArgs {
     /// Only these topics or partitions
     #[arg(value_name = "TOPIC[:PARTITION]")]
     topics: Vec<TopicPart>,
-    /// Elect any replica for partitions without a leader; records can be lost
+    /// Elect the best running replica for partitions without a leader; records can be lost
     #[arg(long)]
     unclean: bool,
     /// Only show which leaders would change

@@ -4,7 +4,7 @@ use chronik_types::{DirectoryId, Uuid};
 use super::*;
 use crate::handlers::*;
 use crate::request::{Request, Response};
-use crate::testing::{Cluster, directory, error_of, topic};
+use crate::testing::{Cluster, brokers, directory, error_of, topic};
 
 #[test]
 fn a_broker_is_fenced_until_it_has_caught_up() {
@@ -271,4 +271,32 @@ pub(crate) fn a_broker_that_refuses_connections_is_fenced_until_its_next_heartbe
     assert_eq!(cluster.leader_state(partition), (1, 1, vec![1]));
     cluster.send_heartbeat(2);
     assert!(cluster.committed.is_active(BrokerId(2)));
+}
+
+/// Lets a session expire while only `alive` send heartbeats. Returns whether the controller suspects itself.
+fn expire_sessions(cluster: &mut Cluster, alive: &[i32], responding: &[i32]) -> bool {
+    cluster.pass(8, alive);
+    cluster.now = cluster.now.after(std::time::Duration::from_secs(1));
+    let is_suspect = cluster.controller.suspects_itself(cluster.now, &brokers(responding));
+    cluster.controller.on_deadline(cluster.now);
+    cluster.commit();
+    is_suspect
+}
+
+#[test]
+pub(crate) fn a_controller_that_hears_no_running_broker_suspects_itself_once() {
+    let mut cluster = Cluster::of(3);
+    assert!(expire_sessions(&mut cluster, &[1], &[2, 3]));
+    assert!(cluster.committed.brokers().all(|broker| broker.is_active()));
+    assert!(!expire_sessions(&mut cluster, &[1], &[2, 3]));
+    assert!(!cluster.committed.is_active(BrokerId(2)));
+}
+
+#[test]
+fn a_single_silent_broker_or_one_that_does_not_respond_is_fenced() {
+    for (alive, responding) in [(&[1, 2][..], &[2, 3][..]), (&[1], &[2])] {
+        let mut cluster = Cluster::of(3);
+        assert!(!expire_sessions(&mut cluster, alive, responding));
+        assert!(!cluster.committed.is_active(BrokerId(3)));
+    }
 }

@@ -396,6 +396,7 @@ fn requests() -> impl Strategy<Value = Request> {
         1 => any::<bool>().prop_map(|unclean| Request::ElectLeaders(ElectLeaders {
             election: if unclean { ElectionType::Unclean } else { ElectionType::Preferred },
             partitions: None,
+            best: Vec::new(),
         })),
         1 => (1i32..5, 0i64..4).prop_map(|(broker, epoch)| {
             let (broker_id, broker_epoch) = (BrokerId(broker), BrokerEpoch(epoch));
@@ -519,12 +520,9 @@ impl DelayedCluster {
         let Some(registered) = self.cluster.controller.speculative().broker(id) else { return };
         let broker_epoch = registered.epoch;
         self.cluster.handle(Request::BrokerHeartbeat(BrokerHeartbeat {
-            broker_id: id,
-            broker_epoch,
-            is_caught_up: true,
             wants_fence,
             wants_shutdown,
-            disk_full: false,
+            ..BrokerHeartbeat::new(id, broker_epoch)
         }));
     }
 

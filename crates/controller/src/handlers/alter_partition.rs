@@ -178,7 +178,7 @@ fn check(
             .broker(*id)
             .is_some_and(|broker| broker.is_active() && (epoch.0 == -1 || broker.epoch == *epoch))
     };
-    // A broker with a full disk would hold back the high watermark.
+    // A broker with a full or stalled disk would hold back the high watermark.
     let has_space = |id: &BrokerId| partition.isr.contains(id) || image.accepts_records(*id);
     if !data.new_isr.iter().all(is_eligible) || !members.iter().all(has_space) {
         return Err(ErrorCode::IneligibleReplica);

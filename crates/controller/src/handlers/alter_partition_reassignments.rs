@@ -145,6 +145,7 @@ impl Reassignment<'_> {
         if isr.is_empty() {
             let rules = TopicRules::of(self.options, self.image, self.topic);
             match replicas.first() {
+                Some(_) if rules.unclean_election && rules.compares_logs_of(&replicas) => {}
                 Some(first) if rules.unclean_election => isr.push(*first),
                 _ => {
                     let message = format!(

@@ -5,8 +5,8 @@ use chronik_metadata::record::{BrokerIdAndEpoch, Change};
 use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, Monotonic};
 
 use crate::broker_lifecycle::{check_epoch, fence, move_leaderships_away, unfence};
+use crate::disk_faults;
 use crate::error::ApiError;
-use crate::full_disk;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::sessions::Sessions;
@@ -18,7 +18,7 @@ pub struct BrokerHeartbeat {
     pub broker_id: BrokerId,
     /// The epoch of its registration.
     pub broker_epoch: BrokerEpoch,
-    /// Whether the metadata image of the broker includes its registration, so that it can be unfenced.
+    /// Whether the metadata image of the broker is current, so that it can be unfenced.
     pub is_caught_up: bool,
     /// Whether the broker requests to be, or stay, fenced.
     pub wants_fence: bool,
@@ -26,6 +26,27 @@ pub struct BrokerHeartbeat {
     pub wants_shutdown: bool,
     /// Whether a disk of the broker is full. Set from [`crate::OPERATIONS_LEVEL`] on.
     pub disk_full: bool,
+    /// Whether a disk of the broker does not complete writes. Set from [`crate::RECOVERY_LEVEL`] on.
+    pub disk_stalled: bool,
+    /// Whether such a stall has ended only recently, so that the broker should not get partitions yet.
+    pub disk_was_stalled: bool,
+}
+
+impl BrokerHeartbeat {
+    /// The heartbeat of a broker that has caught up, requests nothing and has working disks.
+    #[must_use]
+    pub fn new(broker_id: BrokerId, broker_epoch: BrokerEpoch) -> Self {
+        Self {
+            broker_id,
+            broker_epoch,
+            is_caught_up: true,
+            wants_fence: false,
+            wants_shutdown: false,
+            disk_full: false,
+            disk_stalled: false,
+            disk_was_stalled: false,
+        }
+    }
 }
 
 /// Response to a heartbeat.
@@ -75,7 +96,7 @@ pub(super) fn handle(
     } else if request.wants_fence {
         fence(options, update, id);
     }
-    full_disk::apply(options, update, id, request.disk_full);
+    disk_faults::apply(options, update, &request);
     let is_fenced = update.image().broker(id).is_none_or(|broker| broker.fenced);
     Ok(BrokerHeartbeatReply { is_caught_up: request.is_caught_up, is_fenced, should_shut_down })
 }

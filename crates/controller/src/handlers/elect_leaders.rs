@@ -1,7 +1,9 @@
 //! ElectLeaders: preferred and unclean leader elections on request.
 
+use std::collections::BTreeMap;
+
 use chronik_metadata::record::Change;
-use chronik_types::{ErrorCode, PartitionId};
+use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, PartitionId, TopicPartition};
 
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
@@ -13,7 +15,7 @@ use crate::partition_change::{Election, PartitionChangeBuilder, TopicRules};
 pub enum ElectionType {
     /// Elects the preferred leader if it is in sync.
     Preferred,
-    /// Elects any active replica; records can be lost.
+    /// Elects a replica that is not in sync; records can be lost.
     Unclean,
 }
 
@@ -24,6 +26,21 @@ pub struct ElectLeaders {
     pub election: ElectionType,
     /// The partitions, by topic; `None` for all.
     pub partitions: Option<Vec<(String, Vec<PartitionId>)>>,
+    /// The only candidates of unclean elections. Other partitions get any active replica.
+    pub best: Vec<BestReplica>,
+}
+
+/// The replica with the best log, as a comparison has found ([`crate::unclean_recovery`]).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BestReplica {
+    /// The partition.
+    pub tp: TopicPartition,
+    /// The epoch in which it had no leader during the comparison.
+    pub leader_epoch: LeaderEpoch,
+    /// The broker of the replica.
+    pub broker_id: BrokerId,
+    /// The registration that has reported the log.
+    pub broker_epoch: BrokerEpoch,
 }
 
 /// The result for one partition. The response to a request for all partitions omits those that need no
@@ -45,6 +62,7 @@ pub(super) fn handle(
     request: ElectLeaders,
 ) -> Vec<ElectLeaderResult> {
     let mut results = Vec::new();
+    let best: BTreeMap<_, _> = request.best.iter().map(|best| (best.tp, best)).collect();
     let all_partitions = request.partitions.is_none();
     let partitions = request.partitions.unwrap_or_else(|| {
         let topics = update.image().topics_by_name();
@@ -56,7 +74,7 @@ pub(super) fn handle(
     });
     for (topic, numbers) in partitions {
         for partition in numbers {
-            let result = elect(options, update, &topic, partition, request.election);
+            let result = elect(options, update, &topic, partition, request.election, &best);
             let is_not_needed =
                 matches!(&result, Err(error) if error.code == ErrorCode::ElectionNotNeeded);
             if !(all_partitions && is_not_needed) {
@@ -73,6 +91,7 @@ fn elect(
     name: &str,
     number: PartitionId,
     election: ElectionType,
+    best: &BTreeMap<TopicPartition, &BestReplica>,
 ) -> Result<(), ApiError> {
     let unknown = |message| ApiError::new(ErrorCode::UnknownTopicOrPartition, message);
     let image = update.image();
@@ -90,7 +109,16 @@ fn elect(
         let message = "Leader election not needed for topic partition.";
         return Err(ApiError::new(ErrorCode::ElectionNotNeeded, message));
     }
-    let is_acceptable = |replica| image.is_active(replica);
+    let best = best.get(&TopicPartition { topic_id: topic.id, partition: number });
+    let is_acceptable = |replica| {
+        // After an election or a restart, the log can be another one.
+        let is_best = |best: &&BestReplica| {
+            best.broker_id == replica
+                && best.leader_epoch == partition.leader_epoch
+                && image.broker(replica).is_some_and(|broker| broker.epoch == best.broker_epoch)
+        };
+        image.is_active(replica) && best.is_none_or(is_best)
+    };
     let rules = TopicRules::of(options, image, topic);
     let change = PartitionChangeBuilder::new(partition, rules, &is_acceptable)
         .election(match election {

@@ -71,6 +71,7 @@ pub(super) fn handle(
         fenced: true,
         in_controlled_shutdown: false,
         disk_full: false,
+        disk_stalled: false,
     };
     match existing {
         Some(existing) if existing.incarnation == request.incarnation => {
@@ -79,6 +80,7 @@ pub(super) fn handle(
             registration.fenced = existing.fenced;
             registration.in_controlled_shutdown = existing.in_controlled_shutdown;
             registration.disk_full = existing.disk_full;
+            registration.disk_stalled = existing.disk_stalled;
         }
         Some(existing) => {
             let same_disk = existing

@@ -53,6 +53,7 @@ fn run(
         min_insync_replicas: 2,
         unclean_election: scenario.unclean,
         elr: scenario.elr_on,
+        compares_logs: false,
     };
     let alive = |replica: BrokerId| scenario.alive.contains(&replica.0);
     let change = edit(PartitionChangeBuilder::new(&partition, rules, &alive)).build(&topic, 0);
@@ -168,4 +169,11 @@ fn the_preferred_leader_is_elected_if_it_is_in_sync() {
     assert_eq!(prefer(other), "leader 1 isr [1, 2, 3] new epoch");
     assert_eq!(prefer(Scenario { leader: 2, isr: &[2, 3], ..PLAIN }), "nothing");
     assert_eq!(prefer(Scenario { leader: 2, alive: &[2, 3], ..PLAIN }), "nothing");
+}
+
+#[test]
+fn an_unclean_election_leaves_no_eligible_replica() {
+    let down = Scenario { isr: &[], elr: &[2, 3], leader: NONE, alive: &[1], ..ELR };
+    let change = run(&down, |change| change.election(Election::Unclean));
+    assert_eq!(change, "leader 1 isr [1] new epoch recovering");
 }

@@ -25,6 +25,7 @@ fn broker() -> RegisterBroker {
         fenced: true,
         in_controlled_shutdown: true,
         disk_full: false,
+        disk_stalled: false,
         internal: Some(InternalEndpoint { host: "i".to_owned(), port: 9093 }),
     }
 }
@@ -156,10 +157,20 @@ fn level_3_matches_its_golden_file() {
     let full = RegisterBroker { disk_full: true, ..broker() };
     check_batch(3, "broker with a full disk", Change::RegisterBroker(full), vec![]);
     let broker = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
-    check_batch(3, "record 23", Change::BrokerDisk(BrokerDisk { broker, full: true }), vec![]);
+    let disk = BrokerDisk { broker, full: true, stalled: false };
+    check_batch(3, "record 23", Change::BrokerDisk(disk), vec![]);
     let recovery =
         QuorumRecovery { term: 7, lost: vec![LostNode { node_id: 2, directory: id(5) }] };
     check_batch(3, "record 24", Change::QuorumRecovery(recovery), vec![]);
+}
+
+#[test]
+fn level_10_matches_its_golden_file() {
+    let stalled = RegisterBroker { disk_stalled: true, ..broker() };
+    check_batch(10, "broker with a stalled disk", Change::RegisterBroker(stalled), vec![]);
+    let broker = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
+    let disk = BrokerDisk { broker, full: false, stalled: true };
+    check_batch(10, "record 23", Change::BrokerDisk(disk), vec![]);
 }
 
 #[test]

@@ -67,6 +67,8 @@ pub struct BrokerRegistration {
     /// Whether a disk of the broker is full. It then serves only partitions that have no in-sync replica with
     /// space.
     pub disk_full: bool,
+    /// Whether a disk of the broker does not complete writes, or has only just recovered.
+    pub disk_stalled: bool,
 }
 
 impl BrokerRegistration {
@@ -79,7 +81,7 @@ impl BrokerRegistration {
     /// Whether the broker is active and can store more records.
     #[must_use]
     pub fn accepts_records(&self) -> bool {
-        self.is_active() && !self.disk_full
+        self.is_active() && !self.disk_full && !self.disk_stalled
     }
 
     /// The record of this registration.
@@ -97,6 +99,7 @@ impl BrokerRegistration {
             fenced: self.fenced,
             in_controlled_shutdown: self.in_controlled_shutdown,
             disk_full: self.disk_full,
+            disk_stalled: self.disk_stalled,
             internal: self.internal.as_ref().map(|internal| record::InternalEndpoint {
                 host: internal.host.clone(),
                 port: internal.port.into(),
@@ -157,6 +160,7 @@ impl TryFrom<&record::RegisterBroker> for BrokerRegistration {
             fenced: record.fenced,
             in_controlled_shutdown: record.in_controlled_shutdown,
             disk_full: record.disk_full,
+            disk_stalled: record.disk_stalled,
             internal: record.internal.as_ref().map(internal).transpose()?,
         })
     }

@@ -7,7 +7,7 @@ use chronik_protocol::messages::{
 };
 use chronik_types::ErrorCode;
 
-use crate::controller::code_of;
+use crate::controller::{code_of, unclean_recovery};
 use crate::request::context::RequestContext;
 
 /// The first version with a top-level error code.
@@ -34,8 +34,15 @@ pub(crate) async fn handle(
             return all_failed(ctx, partitions.as_deref(), ErrorCode::InvalidRequest, Some(reason));
         }
     };
-    let change = Request::ElectLeaders(ElectLeaders { election, partitions: partitions.clone() });
     let deadline = broker.deadline(request.timeout_ms);
+    let best = match election {
+        ElectionType::Preferred => Vec::new(),
+        ElectionType::Unclean => {
+            unclean_recovery::best_replicas(broker, partitions.as_deref()).await
+        }
+    };
+    let change =
+        Request::ElectLeaders(ElectLeaders { election, partitions: partitions.clone(), best });
     match ctx.send_change(change, deadline).await {
         Ok(Response::ElectLeaders(results)) => ElectLeadersResponse {
             replica_election_results: match partitions {

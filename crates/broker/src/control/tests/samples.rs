@@ -238,6 +238,8 @@ pub(super) fn request(kind: usize, g: &mut Samples) -> Request {
             wants_fence: g.flag(),
             wants_shutdown: g.flag(),
             disk_full: false,
+            disk_stalled: false,
+            disk_was_stalled: false,
         }),
         8 => Request::UnregisterBroker(g.broker()),
         9 => Request::AllocateProducerIds(AllocateProducerIds {
@@ -259,6 +261,7 @@ pub(super) fn request(kind: usize, g: &mut Samples) -> Request {
         11 => Request::ElectLeaders(ElectLeaders {
             election: if g.flag() { ElectionType::Unclean } else { ElectionType::Preferred },
             partitions: g.maybe(|g| g.list(|g| (g.text(), g.list(Samples::int)))),
+            best: Vec::new(),
         }),
         12 => Request::AlterPartitionReassignments(AlterPartitionReassignments {
             partitions: g.list(|g| ReassignPartition {

@@ -283,14 +283,16 @@ enum Cause {
     NotActive,
     ShuttingDown,
     DiskFull,
+    DiskStalled,
     Lag,
     Preferred,
     Requested,
 }
 
-/// The cause if a node is not active, or has a full disk.
+/// The cause if a node is not active, or has a full or stalled disk.
 fn inactivity(image: &MetadataImage, id: BrokerId) -> Option<Cause> {
     match image.broker(id) {
+        Some(broker) if broker.is_active() && broker.disk_stalled => Some(Cause::DiskStalled),
         Some(broker) if broker.is_active() => broker.disk_full.then_some(Cause::DiskFull),
         Some(broker) if broker.in_controlled_shutdown => Some(Cause::ShuttingDown),
         _ => Some(Cause::NotActive),
@@ -362,10 +364,16 @@ impl PartitionEvent {
                 let (severity, cause) = match cause {
                     Cause::Lag => (
                         Severity::Warn,
-                        format!("it had lacked records for {} s", lag_time_max.as_secs()),
+                        format!(
+                            "it was not connected to the leader, or had lacked records for {} s",
+                            lag_time_max.as_secs()
+                        ),
                     ),
                     Cause::ShuttingDown => (Severity::Info, "it is shutting down".to_owned()),
                     Cause::DiskFull => (Severity::Warn, "its disk is full".to_owned()),
+                    Cause::DiskStalled => {
+                        (Severity::Warn, "its disk does not complete writes".to_owned())
+                    }
                     _ => (Severity::Warn, "it is not active".to_owned()),
                 };
                 let text =
@@ -406,6 +414,9 @@ impl PartitionEvent {
                     Cause::NotActive => format!(" because node {before} is not active"),
                     Cause::ShuttingDown => format!(" because node {before} is shutting down"),
                     Cause::DiskFull => format!(" because the disk of node {before} is full"),
+                    Cause::DiskStalled => {
+                        format!(" because the disk of node {before} does not complete writes")
+                    }
                     Cause::Preferred => " because it is the preferred leader".to_owned(),
                     Cause::Lag | Cause::Requested => String::new(),
                 };

@@ -53,7 +53,7 @@ async fn changes_of_partitions_are_summed_by_node_and_cause() {
         partitions: vec![change],
     }));
     let shrunk = controller.image();
-    let lag = "Warn node/2 Node 2 left the in-sync set of partition a-1 because it had lacked records for 30 s.";
+    let lag = "Warn node/2 Node 2 left the in-sync set of partition a-1 because it was not connected to the leader, or had lacked records for 30 s.";
     assert_eq!(shown(&created, &shrunk), [lag]);
 
     cluster.fence(3);

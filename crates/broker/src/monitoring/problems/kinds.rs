@@ -43,6 +43,10 @@ kinds! {
     PARTITIONS_OFFLINE: "partitions_offline", Bad,
         "Start a node that has an in-sync replica of these partitions.",
         "chronik partition list --under-replicated";
+    REPLICAS_AWAITED: "replicas_awaited", Bad,
+        "Start these nodes; their log output names logs that they cannot open. If they are lost for good, this command \
+         elects the best running replica, and records that only they had are lost.",
+        "chronik partition elect --unclean";
     BELOW_MIN_ISR: "below_min_isr", Bad,
         "Bring back the missing replicas. Writes continue when they have caught up.",
         "chronik partition list --under-replicated";
@@ -56,8 +60,8 @@ kinds! {
         "Enlarge the disk, shorten the retention of large topics, or add a node.",
         "chronik topic list --sort size";
     DISK_STALLED: "disk_stalled", Bad,
-        "Check the disk and the kernel log of the machine. Stop the node if the disk does not recover, so that \
-         other replicas take over.";
+        "Check the disk and the kernel log of the machine. Other replicas take over where enough of them are in \
+         sync. If the disk does not recover, replace it (docs/operations.md#replace-a-disk-or-a-node).";
     DAMAGED_LOG: "damaged_log", Warn,
         "The node repeats the repair by itself. Remove what prevents it (docs/operations.md#damaged-records).";
     LOST_RECORDS: "lost_records", Bad,

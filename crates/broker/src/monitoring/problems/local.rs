@@ -3,22 +3,18 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
-use std::time::Duration;
 
 use chronik_controller::{OverriddenSetting, StoredIn, overridden_settings};
 use chronik_types::{BrokerId, Timestamp, TopicPartition};
 
 use super::kinds::{
     CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED,
-    HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING,
+    HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED,
 };
-use super::{Problem, by_count};
+use super::{Problem, by_count, name_nodes};
 use crate::Broker;
+use crate::controller::unclean_recovery::Waiting;
 
-/// A write and sync of the journal that takes longer counts as stalled.
-const WRITE_STALL: Duration = Duration::from_secs(5);
-/// The same for a needed flush, which takes seconds on a slow disk.
-const FLUSH_STALL: Duration = Duration::from_secs(30);
 /// Less free space is little for any node.
 const LITTLE_BYTES: u64 = 5 << 30;
 /// A node with more logs is not small, and their sizes would take long to read.
@@ -31,6 +27,7 @@ const EXPIRY_NOTICE_MS: i64 = 30 * 24 * HOUR_MS;
 pub(super) fn known(broker: &Broker) -> Vec<Problem> {
     let (node, now) = (broker.options.node_id, broker.env.clock.wall());
     let mut faults = Vec::from_iter(stalled_disk(broker));
+    faults.extend(awaited_replicas(broker));
     faults.extend(super::damaged_logs::of(broker));
     let certificates = broker.options.certificates.validities();
     faults.extend(certificates.filter_map(|(name, valid)| certificate(node, name, &valid, now)));
@@ -52,14 +49,38 @@ pub(super) fn measured(broker: &Broker) -> Vec<Problem> {
 }
 
 fn stalled_disk(broker: &Broker) -> Option<Problem> {
-    let (node, clock) = (broker.options.node_id, &broker.env.clock);
-    let writing = broker.storage.stats().journal.writing_since;
-    let writing = writing.map(|begin| clock.monotonic().since(begin));
-    let flushing = Some(broker.storage.flush_stalled_for()).filter(|time| *time >= FLUSH_STALL);
-    let stalled = writing.filter(|time| *time >= WRITE_STALL).or(flushing)?;
-    let text = format!("The disk of node {node} does not complete writes.");
-    let since = clock.wall().0.saturating_sub(i64::try_from(stalled.as_millis()).unwrap_or(0));
-    Some(Problem::of_node(&DISK_STALLED, node, text).since(Timestamp(since)))
+    let (node, clock, health) = (broker.options.node_id, &broker.env.clock, broker.disk_health());
+    let text = if health.is_stalled() {
+        let detail = match broker.disk_watch.stalled_directory(clock.monotonic()) {
+            Some((directory, Some(error))) => format!(" In {}: {error}.", directory.display()),
+            Some((directory, None)) => format!(" A write in {} waits.", directory.display()),
+            None => String::new(),
+        };
+        format!("The disk of node {node} does not complete writes.{detail}")
+    } else if health.was_stalled {
+        format!(
+            "The disk of node {node} has just recovered. The node waits before it takes over partitions."
+        )
+    } else {
+        return None;
+    };
+    let waited = i64::try_from(health.waited.as_millis()).unwrap_or(0);
+    let since = Timestamp(clock.wall().0.saturating_sub(waited));
+    Some(Problem::of_node(&DISK_STALLED, node, text).since(since))
+}
+
+/// Partitions whose election waits for replicas that could be the best. Only the leader of the quorum knows them.
+fn awaited_replicas(broker: &Broker) -> Option<Problem> {
+    let Waiting { partitions, topics, nodes } = broker.unclean_recovery.waiting();
+    let image = broker.committed.borrow().image.clone();
+    let topics = topics.into_iter().filter_map(|id| Some(&*image.topic(id)?.name));
+    let text = format!(
+        "{partitions} {} no replica that is known to be complete. The election waits for {}, which can have more \
+         records than the others.",
+        by_count(partitions, "partition has", "partitions have"),
+        name_nodes(&nodes)
+    );
+    (partitions > 0).then(|| Problem::new(&REPLICAS_AWAITED, text).nodes(nodes).topics(topics))
 }
 
 /// The problem of the directory with the least free space.

@@ -9,6 +9,7 @@
 
 use std::time::Duration;
 
+use chronik_controller::BrokerHeartbeat;
 use chronik_metadata::MetadataImage;
 use chronik_raft::{DepartedVoters, TransferError};
 use chronik_types::{BrokerId, Monotonic};
@@ -43,8 +44,8 @@ impl Lifecycle {
     /// Completes when the controller permits the shutdown, or the request fails.
     async fn shutdown_permitted(&self) {
         loop {
-            match self.heartbeat(true).await {
-                Ok(reply) if reply.should_shut_down => return,
+            match self.heartbeat(|plain| BrokerHeartbeat { wants_shutdown: true, ..plain }).await {
+                Ok((reply, _)) if reply.should_shut_down => return,
                 Ok(_) => tokio::time::sleep(SHUTDOWN_POLL_INTERVAL).await,
                 Err(error) => {
                     tracing::warn!(%error, "controlled shutdown failed");

@@ -32,8 +32,7 @@ pub(super) async fn send(
     }
     let request = (kind::APPEND_DEAD_LETTERS, &(tp.topic_id, tp.partition));
     let deadline = broker.env.clock.monotonic().after(2 * TIMEOUT);
-    let response =
-        control::call(broker.controller.peers(), leader, request, Some(batch.freeze()), deadline);
+    let response = broker.call(leader, request, Some(batch.freeze()), deadline);
     let response = response.await.map_err(|_| ErrorCode::NetworkException)?;
     control::decode_response(kind::APPENDED, &response)
         .unwrap_or(Err(ErrorCode::UnknownServerError))

@@ -7,7 +7,7 @@ fn elect(
     election: ElectionType,
     partitions: Option<Vec<(String, Vec<i32>)>>,
 ) -> Vec<(String, i32, String)> {
-    let request = ElectLeaders { election, partitions };
+    let request = ElectLeaders { election, partitions, best: Vec::new() };
     let Response::ElectLeaders(results) = cluster.commit_request(Request::ElectLeaders(request))
     else {
         panic!()

@@ -1,0 +1,131 @@
+//! Detours: calls between two active brokers whose link has failed pass through the active controller. It reaches both,
+//! because it would fence them otherwise. So transactions, queues and the schema registry continue.
+//!
+//! **Invariants**
+//! - A call is sent once. Its failure begins the detour, which the next attempt of the caller then takes.
+//! - The receiver sees the controller as the sender, so only calls that do not depend on their sender take a detour.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use chronik_peer::{CallError, Channel, Message};
+use chronik_types::{BrokerId, Monotonic};
+use parking_lot::Mutex;
+
+use crate::control::{self, Content, kind};
+use crate::{Broker, mutations};
+
+/// The calls that can take a detour.
+const KINDS: [u16; 9] = [
+    kind::ADD_PARTITIONS,
+    kind::APPEND,
+    kind::APPEND_DEAD_LETTERS,
+    kind::APPEND_SCHEMAS,
+    kind::DESCRIBE_UNREAD,
+    kind::READ_INTACT,
+    kind::READ_SCHEMAS,
+    kind::SHARE_STATE,
+    kind::WRITE_MARKERS,
+];
+/// The interval and the time limit of the attempts to connect directly.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// The maximum time limit of a call.
+const TIMEOUT_MAX: Duration = Duration::from_secs(600);
+
+/// The brokers that this one does not reach directly.
+#[derive(Default)]
+pub(crate) struct Detours(Arc<Mutex<BTreeSet<BrokerId>>>);
+
+/// A call for another node. Its payload is that of the message.
+#[derive(Clone, Debug)]
+pub(crate) struct Detour {
+    pub to: BrokerId,
+    pub kind: u16,
+    pub head: Vec<u8>,
+    pub timeout_ms: u64,
+}
+
+impl Broker {
+    /// As [`control::call`], for a request to another broker that can take a detour.
+    ///
+    /// # Errors
+    /// See [`CallError`].
+    pub async fn call(
+        &self,
+        to: BrokerId,
+        request: (u16, &impl Content),
+        payload: Option<Bytes>,
+        deadline: Monotonic,
+    ) -> Result<Message, CallError> {
+        debug_assert!(KINDS.contains(&request.0), "the controller refuses this kind");
+        let peers = self.controller.peers();
+        let has_detour = self.detours.0.lock().contains(&to);
+        let Some(controller) = has_detour.then(|| self.way_to(to)).flatten() else {
+            let result = control::call(peers, to, request, payload, deadline).await;
+            if matches!(result, Err(CallError::NotSent(_))) && self.way_to(to).is_some() {
+                self.begin_detour(to);
+            }
+            return result;
+        };
+        let timeout = deadline.since(self.env.clock.monotonic());
+        let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
+        let encode = |version| {
+            let (kind, content) = request;
+            let head = control::encode(kind, content, version).head.to_vec();
+            control::encode(kind::DETOUR, &Detour { to, kind, head, timeout_ms }, version)
+                .with_payload(payload.clone().into_iter().collect())
+        };
+        let reply = peers.call_with(controller, Channel::Control, encode, deadline).await?;
+        match control::decode_response(kind::DETOUR_FAILED, &reply) {
+            Ok(reason) => Err(CallError::Unknown(reason)),
+            Err(_) => Ok(reply),
+        }
+    }
+
+    /// The active controller, if it is a third node and reaches `to`.
+    fn way_to(&self, to: BrokerId) -> Option<BrokerId> {
+        let controller = self.metadata.leadership().leader?;
+        let is_possible = ![to, self.options.node_id].contains(&controller)
+            && self.has_recovery_level()
+            && self.committed.borrow().image.is_active(to)
+            && !mutations::take_no_detours();
+        is_possible.then_some(controller)
+    }
+
+    /// The detour lasts until the broker accepts a connection, or is not active.
+    fn begin_detour(&self, to: BrokerId) {
+        if !self.detours.0.lock().insert(to) {
+            return;
+        }
+        tracing::info!(node = %to, "cannot reach a broker; calling it through the controller");
+        let (detours, peers) = (Arc::downgrade(&self.detours.0), self.controller.peers().clone());
+        let committed = self.committed.clone();
+        tokio::spawn(async move {
+            let is_needed = || detours.strong_count() > 0 && committed.borrow().image.is_active(to);
+            while is_needed() && peers.is_listening(to, PROBE_INTERVAL).await != Some(true) {
+                tokio::time::sleep(PROBE_INTERVAL).await;
+            }
+            if let Some(detours) = detours.upgrade() {
+                detours.lock().remove(&to);
+            }
+        });
+    }
+}
+
+/// Handles [`kind::DETOUR`]; `None` if the message is malformed.
+pub(crate) async fn handle(broker: &Broker, message: &Message) -> Option<Message> {
+    let Detour { to, kind, head, timeout_ms } =
+        control::decode_request(kind::DETOUR, message).ok()?;
+    if !KINDS.contains(&kind) {
+        return None;
+    }
+    let request = Message::new(kind, head).with_payload(message.payload.clone());
+    let timeout = Duration::from_millis(timeout_ms).min(TIMEOUT_MAX);
+    let deadline = broker.env.clock.monotonic().after(timeout);
+    Some(match broker.controller.peers().call(to, Channel::Control, request, deadline).await {
+        Ok(reply) => reply,
+        Err(error) => control::encode(kind::DETOUR_FAILED, &error.to_string(), message.version),
+    })
+}

@@ -1,0 +1,138 @@
+//! Outdated image: a broker that was replaced as a leader, but does not receive or cannot apply that change.
+//!
+//! ```text
+//! heartbeats do not confirm the image ─► ask all nodes ─► one has a newer image, in which this broker is fenced or stalled
+//!                                                          └─► clients leave, until this image has the same end
+//! ```
+//!
+//! **Invariants**
+//! - Only a committed image of another node is evidence. Without a quorum nothing is committed, so leaders continue.
+//! - The roles of partitions do not change, because only the image can give them a new epoch.
+//!
+//! **Not here:** the requests of clients meanwhile (`request::client_relay`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_peer::Message;
+use chronik_types::{BrokerId, Monotonic, Offset};
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use crate::control::{self, kind};
+use crate::{Broker, mutations};
+
+/// The time in which a node that is in contact with the controller applies a committed change.
+const APPLY_TIME: Duration = Duration::from_millis(100);
+
+/// See the module.
+#[derive(Default)]
+pub(crate) struct OutdatedImage {
+    /// The time of the last response to a heartbeat, and the end of the controller's image then.
+    last_heartbeat: Mutex<(Monotonic, Offset)>,
+    evidence: watch::Sender<Option<Evidence>>,
+}
+
+#[derive(Clone, Copy)]
+struct Evidence {
+    /// The highest end of a newer image.
+    end: Offset,
+    /// The last broker with a newer image that has responded.
+    source: Option<BrokerId>,
+}
+
+/// The image of a node in which the sender of a request can have lost its leaderships.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NewerImage {
+    pub end: Offset,
+    /// Whether the node can respond to the clients of the sender.
+    pub serves_clients: bool,
+}
+
+impl OutdatedImage {
+    /// Records a response to a heartbeat, from a controller whose image ends at `end`.
+    pub fn heartbeat_answered(&self, now: Monotonic, end: Offset) {
+        *self.last_heartbeat.lock() = (now, end);
+    }
+
+    /// A broker with a newer image.
+    pub fn source(&self) -> Option<BrokerId> {
+        self.evidence.borrow().and_then(|evidence| evidence.source)
+    }
+
+    /// Completes when the image next becomes outdated.
+    pub async fn begins(&self) {
+        let mut evidence = self.evidence.subscribe();
+        // The sender is a field, so neither wait fails.
+        let _ = evidence.wait_for(Option::is_none).await;
+        let _ = evidence.wait_for(Option::is_some).await;
+    }
+}
+
+impl Broker {
+    /// Whether this broker knows that its image shows leaderships that it can have lost.
+    pub fn is_outdated(&self) -> bool {
+        let evidence = *self.outdated_image.evidence.borrow();
+        evidence.is_some_and(|evidence| self.committed.borrow().end() < evidence.end)
+    }
+}
+
+/// Compares the image with those of the other nodes whenever it is in doubt, until the node stops.
+pub(super) async fn run(broker: Arc<Broker>) {
+    let (state, interval) = (&broker.outdated_image, broker.options.cluster.heartbeat_interval);
+    loop {
+        let pause = tokio::time::sleep(interval / 2);
+        let (at, end) = *state.last_heartbeat.lock();
+        let age = broker.env.clock.monotonic().since(at);
+        let is_behind = age > APPLY_TIME && broker.committed.borrow().end() < end;
+        if (is_behind || age > 2 * interval || broker.is_outdated())
+            && broker.has_recovery_level()
+            && !mutations::lead_with_outdated_image()
+        {
+            let members = broker.metadata.members().into_iter().map(|member| member.node_id);
+            let others = members.filter(|node| *node != broker.options.node_id);
+            join_all(others.map(|node| compare(&broker, node, interval))).await;
+        }
+        if !broker.is_outdated() && state.evidence.send_if_modified(|it| it.take().is_some()) {
+            tracing::info!("the metadata image has caught up; serving clients again");
+        }
+        pause.await;
+    }
+}
+
+async fn compare(broker: &Broker, node: BrokerId, timeout: Duration) -> Option<()> {
+    let (peers, deadline) =
+        (broker.controller.peers(), broker.env.clock.monotonic().after(timeout));
+    let reply = control::call(peers, node, (kind::DESCRIBE_FENCING, &()), None, deadline).await;
+    let newer: Option<NewerImage> = control::decode_response(kind::FENCING, &reply.ok()?).ok()?;
+    let NewerImage { end, serves_clients } = newer?;
+    let mut committed = broker.committed.clone();
+    let applied = committed.wait_for(|committed| committed.end() >= end);
+    if tokio::time::timeout(APPLY_TIME, applied).await.is_ok() {
+        return None;
+    }
+    broker.outdated_image.evidence.send_modify(|evidence| {
+        if evidence.is_none() {
+            tracing::warn!(
+                %node,
+                "another node has newer metadata, in which this broker is replaced; sending clients to other brokers"
+            );
+        }
+        let evidence = evidence.get_or_insert(Evidence { end, source: None });
+        evidence.end = evidence.end.max(end);
+        evidence.source = serves_clients.then_some(node).or(evidence.source);
+    });
+    Some(())
+}
+
+/// Handles [`kind::DESCRIBE_FENCING`].
+pub(crate) fn describe(broker: &Broker, from: BrokerId, version: u32) -> Message {
+    let is_current = !broker.is_outdated();
+    let committed = broker.committed.borrow();
+    let image = &committed.image;
+    let is_replaced = image.broker(from).is_none_or(|it| !it.is_active() || it.disk_stalled);
+    let serves_clients = is_current && image.is_active(broker.options.node_id);
+    let newer = is_replaced.then(|| NewerImage { end: committed.end(), serves_clients });
+    control::encode(kind::FENCING, &newer, version)
+}

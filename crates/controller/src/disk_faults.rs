@@ -1,0 +1,182 @@
+//! Full and stalled disks: a broker that cannot store more records leaves the partitions that others can serve.
+//!
+//! **Invariants**
+//! - With a full disk, the broker leaves an in-sync set, and gives up the leadership, only if a member that accepts
+//!   records remains. Otherwise it stays, so that consumers can read.
+//! - A stall can end at any time, so `min.insync.replicas` of such members must remain. With fewer, only the
+//!   leadership moves.
+//! - A stall moves nothing before it is committed. If all disks stall, it is not committed, or all brokers have
+//!   reported theirs by the next heartbeat.
+//! - The broker joins no in-sync set until its disks work again (`alter_partition`), so no election prefers it.
+//! - Each heartbeat repeats the check, because other replicas can have recovered or caught up.
+
+use chronik_metadata::record::{BrokerDisk, BrokerIdAndEpoch, Change};
+use chronik_metadata::{MetadataImage, Partition, Topic};
+use chronik_types::BrokerId;
+
+use crate::broker_lifecycle::change_partitions;
+use crate::features::{OPERATIONS_LEVEL, RECORD_VERSION, RECOVERY_LEVEL};
+use crate::handlers::BrokerHeartbeat;
+use crate::metadata_update::MetadataUpdate;
+use crate::mutations;
+use crate::options::Options;
+
+/// Lets a stall that the `committed` image does not show yet only keep the broker out of further in-sync sets.
+pub(crate) fn defer_new_stall(committed: &MetadataImage, heartbeat: &mut BrokerHeartbeat) {
+    if committed.broker(heartbeat.broker_id).is_none_or(|broker| !broker.disk_stalled) {
+        heartbeat.disk_was_stalled |= std::mem::take(&mut heartbeat.disk_stalled);
+    }
+}
+
+/// Applies the state of the disks from a heartbeat.
+pub(crate) fn apply(options: &Options, update: &mut MetadataUpdate, heartbeat: &BrokerHeartbeat) {
+    let (id, level) = (heartbeat.broker_id, update.image().feature(RECORD_VERSION));
+    let full = heartbeat.disk_full && level >= Some(OPERATIONS_LEVEL);
+    let stalled = (heartbeat.disk_stalled || heartbeat.disk_was_stalled)
+        && level >= Some(RECOVERY_LEVEL)
+        && !mutations::ignore_stalled_disks();
+    let Some(known) = update.image().broker(id) else { return };
+    if (known.disk_full, known.disk_stalled) != (full, stalled) {
+        let broker = BrokerIdAndEpoch { broker_id: id.0, broker_epoch: known.epoch.0 };
+        update.push(Change::BrokerDisk(BrokerDisk { broker, full, stalled }));
+    }
+    if !full && !heartbeat.disk_stalled {
+        return;
+    }
+    let image = update.image().clone();
+    let accepts_records = |member: &BrokerId| image.accepts_records(*member);
+    let is_affected = |_: &Topic, partition: &Partition| {
+        partition.isr.contains(&id) && partition.isr.iter().any(accepts_records)
+    };
+    change_partitions(options, update, is_affected, MetadataImage::accepts_records, |_, change| {
+        if full || change.has_min_isr_of(accepts_records) { change.without(id) } else { change }
+    });
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use crate::testing::{Cluster, id, topic};
+
+    fn fill(cluster: &mut Cluster, broker: i32) {
+        cluster.send(BrokerHeartbeat { disk_full: true, ..cluster.heartbeat(broker) }).unwrap();
+    }
+
+    #[test]
+    fn a_full_broker_leaves_only_partitions_that_others_can_serve() {
+        let mut cluster = Cluster::new_cluster_of(3);
+        let led = cluster.create_on(1, &[1, 2, 3]);
+        let followed = cluster.create_on(2, &[2, 1]);
+        let alone = cluster.create_on(3, &[1]);
+        fill(&mut cluster, 1);
+        assert_eq!(cluster.leader_state(led), (2, 1, vec![2, 3]));
+        assert_eq!(cluster.leader_state(followed), (2, 0, vec![2]));
+        assert_eq!(cluster.leader_state(alone), (1, 0, vec![1]));
+        fill(&mut cluster, 2);
+        fill(&mut cluster, 3);
+        assert_eq!(cluster.leader_state(led), (3, 2, vec![3]));
+        assert_eq!(cluster.leader_state(followed), (2, 0, vec![2]));
+        cluster.create(topic(4, "all-full", 1, 3)).unwrap();
+    }
+
+    #[test]
+    fn a_full_broker_returns_only_with_space() {
+        let mut cluster = Cluster::new_cluster_of(2);
+        let partition = cluster.create_on(1, &[1, 2]);
+        fill(&mut cluster, 1);
+        assert!(cluster.propose_isr(partition, &[2, 1]).is_err());
+        cluster.send_heartbeat(1);
+        cluster.join(partition, 1);
+        cluster.pass(302, &[1, 2]);
+        assert_eq!(cluster.leader_state(partition), (1, 2, vec![2, 1]));
+    }
+
+    #[test]
+    fn a_full_leader_hands_over_to_a_replica_that_catches_up_later() {
+        let mut cluster = Cluster::new_cluster_of(2);
+        let partition = cluster.create_on(1, &[1, 2]);
+        cluster.fence(2);
+        fill(&mut cluster, 1);
+        cluster.send_heartbeat(2);
+        cluster.join(partition, 2);
+        fill(&mut cluster, 1);
+        assert_eq!(cluster.leader_state(partition), (2, 1, vec![2]));
+    }
+
+    #[test]
+    fn new_replicas_avoid_a_full_broker() {
+        let mut cluster = Cluster::new_cluster_of(3);
+        fill(&mut cluster, 1);
+        cluster.create(topic(1, "two", 6, 2)).unwrap();
+        cluster.create(topic(2, "three", 6, 3)).unwrap();
+        for (topic, _, partition) in cluster.committed.partitions() {
+            let at = partition.replicas.iter().position(|replica| replica.0 == 1);
+            assert_eq!(at, (topic.id == id(2)).then_some(2), "{partition:?}");
+        }
+    }
+
+    fn stall(cluster: &mut Cluster, broker: i32) {
+        cluster.send(BrokerHeartbeat { disk_stalled: true, ..cluster.heartbeat(broker) }).unwrap();
+    }
+
+    #[test]
+    pub(crate) fn a_stalled_broker_leaves_only_sets_that_stay_large_enough() {
+        let mut cluster = Cluster::new_cluster_of(3);
+        cluster.configure_broker("", "min.insync.replicas", "2");
+        let large = cluster.create_on(1, &[1, 2, 3]);
+        let small = cluster.create_on(2, &[1, 2]);
+        let alone = cluster.create_on(3, &[1]);
+        (0..3).for_each(|_| stall(&mut cluster, 1));
+        assert_eq!(cluster.leader_state(large), (2, 1, vec![2, 3]));
+        assert_eq!(cluster.leader_state(small), (2, 1, vec![1, 2]));
+        assert_eq!(cluster.leader_state(alone), (1, 0, vec![1]));
+        cluster.now = cluster.now.after(std::time::Duration::from_secs(301));
+        cluster.controller.on_deadline(cluster.now);
+        cluster.commit();
+        assert_eq!(cluster.leader_state(small).0, 2, "the preferred leader is stalled");
+    }
+
+    #[test]
+    fn nothing_moves_if_all_disks_stall_and_recover() {
+        let mut cluster = Cluster::new_cluster_of(3);
+        let partition = cluster.create_on(1, &[1, 2, 3]);
+        [1, 2, 3, 1, 2, 3].into_iter().for_each(|broker| stall(&mut cluster, broker));
+        cluster.send_heartbeat(3);
+        cluster.send(BrokerHeartbeat { disk_was_stalled: true, ..cluster.heartbeat(1) }).unwrap();
+        assert_eq!(cluster.leader_state(partition), (1, 0, vec![1, 2, 3]));
+    }
+
+    #[test]
+    fn heartbeats_are_answered_and_move_nothing_while_the_metadata_log_is_stalled() {
+        let mut cluster = Cluster::new_cluster_of(3);
+        let partition = cluster.create_on(1, &[1, 2, 3]);
+        let stalled = BrokerHeartbeat { disk_stalled: true, ..cluster.heartbeat(1) };
+        for heartbeat in [stalled, stalled, cluster.heartbeat(2)] {
+            let outcome = cluster.handle(crate::Request::BrokerHeartbeat(heartbeat));
+            assert_eq!(outcome.release, crate::Release::Now);
+        }
+        cluster.commit();
+        assert_eq!(cluster.leader_state(partition), (1, 0, vec![1, 2, 3]));
+    }
+
+    #[test]
+    fn a_broker_whose_disk_has_just_recovered_does_not_return_yet() {
+        let mut cluster = Cluster::new_cluster_of(2);
+        let partition = cluster.create_on(1, &[1, 2]);
+        (0..2).for_each(|_| stall(&mut cluster, 1));
+        cluster.send(BrokerHeartbeat { disk_was_stalled: true, ..cluster.heartbeat(1) }).unwrap();
+        assert!(cluster.propose_isr(partition, &[2, 1]).is_err());
+        cluster.send_heartbeat(1);
+        cluster.join(partition, 1);
+    }
+
+    #[test]
+    fn nothing_is_recorded_before_the_upgrade_is_finished() {
+        let mut cluster = Cluster::with_features(&[], vec![(RECORD_VERSION.to_owned(), 2)]);
+        cluster.start(1, None);
+        fill(&mut cluster, 1);
+        assert!(cluster.committed.accepts_records(BrokerId(1)));
+        stall(&mut cluster, 1);
+        assert!(cluster.committed.accepts_records(BrokerId(1)));
+    }
+}

@@ -1,0 +1,141 @@
+use chronik_metadata::StorageHealth;
+use chronik_types::{BrokerEpoch, ErrorCode};
+
+use super::*;
+use crate::partition_change::ELR_FEATURE;
+use crate::testing::{Cluster, brokers, directory};
+use crate::{
+    AlterPartitionReassignments, BestReplica, ElectLeaders, ElectionType, ReassignPartition,
+    RegisterBroker, Request, Response, initial_features, recover_image,
+};
+
+fn cluster_of_three(has_elr: bool) -> Cluster {
+    let mut features = initial_features();
+    features.retain(|(name, _)| has_elr || name != ELR_FEATURE);
+    let mut cluster = Cluster::with_features(&[], features);
+    (1..=3).for_each(|broker| cluster.start(broker, None));
+    cluster
+}
+
+fn replace_disk(cluster: &mut Cluster, broker: i32) {
+    let lossy = RegisterBroker { storage: StorageHealth::Lossy, ..cluster.registration(broker) };
+    cluster.register(lossy).unwrap();
+    cluster.send_heartbeat(broker);
+}
+
+fn pending_in(cluster: &Cluster) -> Vec<(TopicPartition, Required)> {
+    pending(cluster.controller.options(), &cluster.committed)
+}
+
+fn choice(cluster: &Cluster, tp: TopicPartition, broker: i32) -> BestReplica {
+    let broker = cluster.committed.broker(BrokerId(broker)).unwrap();
+    let leader_epoch = cluster.partition(tp).leader_epoch;
+    BestReplica { tp, leader_epoch, broker_id: broker.id, broker_epoch: broker.epoch }
+}
+
+fn elect(cluster: &mut Cluster, best: BestReplica) -> Result<(), ErrorCode> {
+    let request =
+        ElectLeaders { election: ElectionType::Unclean, partitions: None, best: vec![best] };
+    match cluster.commit_request(Request::ElectLeaders(request)) {
+        Response::ElectLeaders(mut results) => results.remove(0).result.map_err(|error| error.code),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+pub(crate) fn the_last_in_sync_replica_has_no_claim_after_the_loss_of_its_disk() {
+    for has_elr in [true, false] {
+        let mut cluster = cluster_of_three(has_elr);
+        let (tp, alone) = (cluster.create_on(1, &[3, 1, 2]), cluster.create_on(2, &[3]));
+        [1, 2].into_iter().for_each(|broker| cluster.fence(broker));
+        replace_disk(&mut cluster, 3);
+        cluster.pass(302, &[1, 2, 3]);
+        assert_eq!(cluster.leader_state(tp), (-1, 1, vec![]));
+        assert_eq!(cluster.leader_state(alone).0, 3);
+        assert_eq!(pending_in(&cluster), [(tp, Required::All)]);
+        let best = choice(&cluster, tp, 2);
+        assert_eq!(elect(&mut cluster, best), Ok(()));
+        assert_eq!(cluster.leader_state(tp), (2, 2, vec![2]));
+        assert!(cluster.partition(tp).recovering && pending_in(&cluster).is_empty());
+    }
+}
+
+#[test]
+fn a_comparison_is_void_after_a_restart_or_an_election() {
+    let mut cluster = cluster_of_three(true);
+    let tp = cluster.create_on(1, &[3, 1, 2]);
+    [1, 2].into_iter().for_each(|broker| cluster.fence(broker));
+    replace_disk(&mut cluster, 3);
+    let fenced = choice(&cluster, tp, 1);
+    cluster.send_heartbeat(2);
+    let best = choice(&cluster, tp, 2);
+    let restarted = BestReplica { broker_epoch: BrokerEpoch(77), ..best };
+    for void in [fenced, restarted, BestReplica { leader_epoch: LeaderEpoch(0), ..best }] {
+        assert_eq!(elect(&mut cluster, void), Err(ErrorCode::EligibleLeadersNotAvailable));
+    }
+}
+
+#[test]
+fn a_complete_replica_is_awaited_unless_the_topic_allows_unclean_elections() {
+    for has_elr in [true, false] {
+        let mut cluster = cluster_of_three(has_elr);
+        let tp = cluster.create_on(1, &[3, 1, 2]);
+        cluster.propose_isr(tp, &[3]).unwrap();
+        cluster.fence(3);
+        assert!(pending_in(&cluster).is_empty());
+        cluster.configure("t1", "unclean.leader.election.enable", "true");
+        cluster.pass(302, &[1, 2]);
+        assert_eq!(pending_in(&cluster), [(tp, Required::Responding)]);
+    }
+}
+
+#[test]
+fn a_cancelled_move_leaves_the_choice_among_the_old_replicas_to_a_comparison() {
+    for has_elr in [true, false] {
+        let mut cluster = cluster_of_three(has_elr);
+        let tp = cluster.create_on(1, &[1, 2]);
+        cluster.configure("t1", "unclean.leader.election.enable", "true");
+        let reassign = |cluster: &mut Cluster, replicas| {
+            let partitions = vec![ReassignPartition { topic: "t1".into(), partition: 0, replicas }];
+            let request =
+                AlterPartitionReassignments { partitions, allow_replication_factor_change: true };
+            cluster.commit_request(Request::AlterPartitionReassignments(request));
+        };
+        cluster.fence(2);
+        reassign(&mut cluster, Some(brokers(&[1, 2, 3])));
+        cluster.join(tp, 3);
+        cluster.fence(1);
+        reassign(&mut cluster, None);
+        assert_eq!(cluster.partition(tp).replicas.to_wire(), [1, 2]);
+        assert!(cluster.partition(tp).isr.is_empty());
+        assert_eq!(pending_in(&cluster), [(tp, Required::Responding)]);
+    }
+}
+
+#[test]
+fn the_survivors_of_a_lost_quorum_are_compared_without_the_lost_node() {
+    let mut cluster = cluster_of_three(true);
+    let tp = cluster.create_on(1, &[3, 1, 2]);
+    cluster.propose_isr(tp, &[3]).unwrap();
+    let (options, lost) = (cluster.controller.options(), [(BrokerId(3), directory(3))]);
+    let image = recover_image(options, &cluster.committed, 9, &lost).image;
+    assert_eq!(pending(options, &image), [(tp, Required::All)]);
+    let holders: Vec<_> = possible_holders(&image, image.partition(tp).unwrap()).collect();
+    assert_eq!(holders, brokers(&[1, 2]));
+}
+
+#[test]
+fn the_best_log_has_the_latest_epoch_and_then_the_most_records() {
+    let best_of = |logs: &[(i64, i64, i32)]| {
+        let extent = |(id, &(start, end, epoch))| {
+            let (start, end, last_epoch) = (Offset(start), Offset(end), LeaderEpoch(epoch));
+            (BrokerId(id), LogExtent { start, end, last_epoch })
+        };
+        best(&(1..).zip(logs).map(extent).collect::<Vec<_>>()).map(|id| id.0)
+    };
+    assert_eq!(best_of(&[]), None);
+    assert_eq!(best_of(&[(0, 0, -1), (0, 20, 1), (0, 30, 1)]), Some(3));
+    assert_eq!(best_of(&[(0, 99, 1), (0, 30, 2)]), Some(2));
+    assert_eq!(best_of(&[(0, 30, 2), (0, 30, 2)]), Some(1));
+    assert_eq!(best_of(&[(0, 10, 2), (30, 30, -1)]), Some(2), "all records were deleted");
+}

@@ -1,0 +1,104 @@
+//! Elections after the last in-sync replica has lost its disk.
+
+use std::fs;
+
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::program::Cluster;
+
+/// The default, which the test cluster changes.
+const ONE_REPLICA: [&str; 1] = ["min.insync.replicas=1"];
+
+fn stop(cluster: &mut Cluster, id: usize) {
+    let mut process = cluster.nodes[id - 1].take().unwrap();
+    kill_process(Pid::from_child(&process), Signal::TERM).unwrap();
+    process.wait().unwrap();
+}
+
+fn replace_disk(cluster: &Cluster, id: usize) {
+    fs::remove_dir_all(cluster.directory.0.join(id.to_string())).unwrap();
+}
+
+/// Writes a record to each of the first partitions of `orders`.
+fn produce(cluster: &Cluster, partitions: usize, name: &str) {
+    for partition in 0..partitions {
+        cluster.run(&format!("produce orders -p {partition} {name}"));
+    }
+}
+
+#[test]
+fn the_replica_with_the_most_records_leads_instead_of_an_empty_disk() {
+    let mut cluster = Cluster::start("best-copy", &ONE_REPLICA);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create orders -p 3 -r 3 --if-missing");
+    produce(&cluster, 3, "record-a");
+    stop(&mut cluster, 1);
+    produce(&cluster, 3, "record-b");
+    [2, 3].into_iter().for_each(|id| stop(&mut cluster, id));
+    replace_disk(&cluster, 3);
+    [3, 1, 2].into_iter().for_each(|id| cluster.start_node(id, &ONE_REPLICA));
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    assert_eq!(cluster.run("consume orders --all").matches("record-").count(), 6);
+}
+
+/// Node 4 was the last in-sync replica and has a new disk. Node 1 is down with one record, and node 2 runs with two.
+fn waiting_for_node_1(name: &str) -> Cluster {
+    let mut cluster = Cluster::start(name, &ONE_REPLICA);
+    cluster.add_broker();
+    let broker_4 = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
+    cluster.run("topic create orders -p 1 -r 3 --if-missing");
+    cluster.run("partition move orders:0 --to 4,1,2 --yes");
+    produce(&cluster, 1, "record-a");
+    // Node 1 stays in the quorum, but leaves the in-sync set.
+    stop(&mut cluster, 1);
+    cluster.start_node(1, &["journal.free.bytes.floor=1000000000000000"]);
+    cluster.wait_for_log(1, "disk is full");
+    produce(&cluster, 1, "record-b");
+    stop(&mut cluster, 2);
+    stop(&mut cluster, 4);
+    replace_disk(&cluster, 4);
+    cluster.start_node(2, &ONE_REPLICA);
+    cluster.wait_for_output("cluster health", "Node 4 does not respond");
+    stop(&mut cluster, 1);
+    cluster.start_node(4, &["process.roles=broker", &broker_4]);
+    cluster.wait_for_output("cluster health", "The election waits for node 1,");
+    cluster.wait_for_output("cluster health", "chronik partition elect --unclean");
+    cluster
+}
+
+fn assert_complete(cluster: &Cluster) {
+    cluster.run("produce orders last");
+    assert_eq!(cluster.run_until("consume orders --all", "last").matches("record-").count(), 2);
+}
+
+#[test]
+fn the_election_waits_for_a_replica_that_could_be_better() {
+    let mut cluster = waiting_for_node_1("awaited-replica");
+    cluster.start_node(1, &ONE_REPLICA);
+    assert_complete(&cluster);
+}
+
+#[test]
+fn an_operator_ends_the_wait_with_the_best_running_replica() {
+    let cluster = waiting_for_node_1("given-up-replica");
+    cluster.run("partition elect --unclean --yes");
+    assert_complete(&cluster);
+}
+
+#[test]
+fn a_topic_is_found_and_deleted_while_all_disks_are_full() {
+    let mut cluster = Cluster::start("all-full", &[]);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create orders -p 3 -r 3 --if-missing");
+    produce(&cluster, 3, "record");
+    cluster.run("consume orders -g billing -n 3 --from start");
+    for id in 1..=3 {
+        cluster.kill(id);
+        cluster.start_node(id, &["journal.free.bytes.floor=1000000000000000"]);
+        cluster.wait_for_output("cluster health", &format!("The disk of node {id} "));
+    }
+    let listed = cluster.command("--timeout 3s topic list --sort size").output().unwrap();
+    assert!(String::from_utf8_lossy(&listed.stdout).contains("orders"), "{listed:?}");
+    assert!(cluster.run("--timeout 3s topic delete orders --dry-run").contains("Topic orders"));
+    assert_eq!(cluster.try_run("topic delete orders --yes"), Ok("Deleted orders.\n".to_owned()));
+}
