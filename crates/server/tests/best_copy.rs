@@ -4,7 +4,7 @@ use std::fs;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::program::Cluster;
+use crate::{disks::wait_until, program::Cluster};
 
 /// The default, which the test cluster changes.
 const ONE_REPLICA: [&str; 1] = ["min.insync.replicas=1"];
@@ -17,6 +17,13 @@ fn stop(cluster: &mut Cluster, id: usize) {
 
 fn replace_disk(cluster: &Cluster, id: usize) {
     fs::remove_dir_all(cluster.directory.0.join(id.to_string())).unwrap();
+}
+
+fn wait_for_problem(cluster: &Cluster, text: &str) {
+    wait_until(text, || {
+        let output = cluster.command("cluster health").output().unwrap();
+        String::from_utf8_lossy(&output.stdout).contains(text)
+    });
 }
 
 /// Writes a record to each of the first partitions of `orders`.
@@ -58,11 +65,11 @@ fn waiting_for_node_1(name: &str) -> Cluster {
     stop(&mut cluster, 4);
     replace_disk(&cluster, 4);
     cluster.start_node(2, &ONE_REPLICA);
-    cluster.wait_for_output("cluster health", "Node 4 does not respond");
+    wait_for_problem(&cluster, "Node 4 does not respond");
     stop(&mut cluster, 1);
     cluster.start_node(4, &["process.roles=broker", &broker_4]);
-    cluster.wait_for_output("cluster health", "The election waits for node 1,");
-    cluster.wait_for_output("cluster health", "chronik partition elect --unclean");
+    wait_for_problem(&cluster, "The election waits for node 1,");
+    wait_for_problem(&cluster, "chronik partition elect --unclean");
     cluster
 }
 
@@ -95,7 +102,7 @@ fn a_topic_is_found_and_deleted_while_all_disks_are_full() {
     for id in 1..=3 {
         cluster.kill(id);
         cluster.start_node(id, &["journal.free.bytes.floor=1000000000000000"]);
-        cluster.wait_for_output("cluster health", &format!("The disk of node {id} "));
+        wait_for_problem(&cluster, &format!("The disk of node {id} "));
     }
     let listed = cluster.command("--timeout 3s topic list --sort size").output().unwrap();
     assert!(String::from_utf8_lossy(&listed.stdout).contains("orders"), "{listed:?}");

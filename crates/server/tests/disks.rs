@@ -28,7 +28,7 @@ fn start_empty(cluster: &mut Cluster, id: usize) {
     cluster.start_node(id, &[]);
 }
 
-fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
+pub(crate) fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     let started = Instant::now();
     while !condition() {
         assert!(started.elapsed() < Duration::from_secs(40), "{what}");
