@@ -132,6 +132,15 @@ groups:
           description: >-
             Consumers stop at these records. Follow the section "Records without an intact copy" of docs/operations.md.
 
+      - alert: ChronikVoterAbstains
+        expr: max by (job) (chronik_problems{kind="voter_abstains"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a voter may have lost metadata, and does not vote"
+          description: >-
+            `chronik cluster health` shows whom it waits for. See the section "A voter that abstains" of docs/operations.md.
+
       - alert: ChronikDamagedLog
         expr: max by (job) (chronik_problems{kind="damaged_log"}) > 0
         for: 5m

@@ -15,6 +15,7 @@
 mod copy;
 mod handover;
 pub(crate) mod messages;
+mod metadata;
 pub(crate) mod progress_file;
 mod scrubber;
 mod task;
@@ -44,6 +45,7 @@ pub(crate) struct Repairs {
     added: Notify,
     verify_requested: Notify,
     slots: Semaphore,
+    metadata: metadata::MetadataRepair,
     progress: ProgressFile,
 }
 
@@ -128,6 +130,7 @@ impl Default for Repairs {
             added: Notify::new(),
             verify_requested: Notify::new(),
             slots: Semaphore::new(LOGS_AT_ONCE),
+            metadata: metadata::MetadataRepair::default(),
             progress: ProgressFile::default(),
         }
     }
@@ -140,7 +143,12 @@ impl Repairs {
         for (tp, segment) in this.progress.load(&broker).await {
             this.request(&broker, tp, |log| log.suspects.extend([segment]));
         }
-        tokio::join!(this.run_tasks(&broker), scrubber::run(&broker), scrubber::verify(&broker));
+        tokio::join!(
+            this.run_tasks(&broker),
+            scrubber::run(&broker),
+            scrubber::verify(&broker),
+            metadata::run(&broker)
+        );
     }
 
     async fn run_tasks(&self, broker: &Arc<Broker>) {
@@ -164,6 +172,9 @@ impl Repairs {
 
     /// Handles failed reads. Clients repeat them, so known damage causes no work.
     fn suspect(&self, broker: &Broker, tp: TopicPartition, mut segments: BTreeSet<Offset>) {
+        if tp == TopicPartition::METADATA {
+            return self.metadata.suspect();
+        }
         if let Some(log) = self.state.lock().logs.get(&tp) {
             segments.retain(|segment| !log.segments.contains_key(segment));
             if segments.is_empty() || log.failure.is_some() {
@@ -245,9 +256,9 @@ impl Repairs {
         obstacle.flatten().is_some_and(|obstacle| obstacle.is_loss())
     }
 
-    /// The known damage, ordered by partition and offset.
+    /// The known damage: that of the metadata log, then ordered by partition and offset.
     pub fn damaged(&self) -> Vec<DamagedLog> {
-        let mut damaged = Vec::new();
+        let mut damaged = self.metadata.damaged();
         for (&tp, SuspectLog { since, segments, failure, .. }) in &self.state.lock().logs {
             let entry = |damage, obstacle| DamagedLog { tp, since: *since, damage, obstacle };
             damaged.extend(failure.clone().map(|why| entry(None, Some(Obstacle::Failed(why)))));

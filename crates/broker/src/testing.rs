@@ -569,9 +569,11 @@ async fn quorum_of_one(env: &Env, storage: &Storage, options: &Options) -> Metad
         node_id: me,
         member,
         snapshot_dir: PathBuf::from("/data/snapshots"),
+        journal_dir: PathBuf::from("/data/journal"),
         timeouts: options.election,
         snapshots: SnapshotSettings::default(),
         voters: vec![me],
+        voters_are_configured: true,
         decision: BootstrapDecision {
             cluster_id: CLUSTER_ID,
             role: QuorumRole::Initialize(voters),

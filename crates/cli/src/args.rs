@@ -266,11 +266,19 @@ pub enum Command {
 pub enum QuorumCommand {
     /// Show how far the metadata log reaches; the best survivor has the highest epoch, then the highest end offset
     Inspect(NodeArgs),
-    /// Make this node the only voter, after a majority of the voters is lost for good; run it on one node only
+    /// Make this node the only voter, after a majority of the voters is lost for good or abstains; run it on one node only
     Recover {
         /// The nodes whose data is lost; they can return only with empty data directories
-        #[arg(long, required = true, value_name = "NODE,…", value_delimiter = ',')]
+        #[arg(
+            long,
+            required_unless_present = "abstaining",
+            value_name = "NODE,…",
+            value_delimiter = ','
+        )]
         lost: Vec<i32>,
+        /// The voters that may have lost entries of the metadata log; they return with their data
+        #[arg(long, value_name = "NODE,…", value_delimiter = ',')]
+        abstaining: Vec<i32>,
         /// Only show the effects
         #[arg(long)]
         dry_run: bool,

@@ -180,7 +180,7 @@ impl Output {
     }
 
     /// Prints a message for people to standard error, unless the output is quiet.
-    pub(crate) fn note(&self, text: &str) {
+    pub fn note(&self, text: &str) {
         if !self.is_quiet {
             write_error(&format!("{text}\n"));
         }

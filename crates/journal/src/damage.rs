@@ -13,6 +13,9 @@ use chronik_env::Disk;
 
 /// Name of the file that exists while acknowledged records may be missing.
 pub const LOSSY: &str = "lossy";
+/// Name of the file that exists while the vote or entries of the metadata log may be missing. The metadata
+/// quorum removes it.
+pub const ABSTAIN: &str = "abstain";
 const SKIP: &str = "skip";
 const SKIP_BYTES_MAX: u64 = 1 << 20;
 

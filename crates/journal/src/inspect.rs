@@ -167,7 +167,7 @@ fn describe_entry(located: &LocatedEntry) -> String {
 }
 
 /// Accepts all damage, so that recovery skips it, and returns the newly accepted damage. The
-/// journal then counts as lossy until [`clear_lossy`].
+/// journal then counts as lossy until [`clear_lossy`], and its node [abstains](crate::ABSTAIN).
 ///
 /// # Errors
 ///
@@ -189,7 +189,8 @@ pub fn skip_damage(
             Err(error) => return Err(error),
             Ok(_) if added.is_empty() => return Ok(added),
             Ok(_) => {
-                // `lossy` must exist before recovery can skip anything.
+                // Both marks must exist before recovery can skip anything.
+                disk.write_atomically(&dir.join(crate::ABSTAIN), b"").map_err(io)?;
                 disk.write_atomically(&dir.join(LOSSY), b"").map_err(io)?;
                 accepted.save(disk, dir).map_err(io)?;
                 return Ok(added);

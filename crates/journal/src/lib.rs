@@ -56,7 +56,7 @@ mod writer;
 mod writer_error;
 
 pub use crc::batch_crc;
-pub use damage::Damage;
+pub use damage::{ABSTAIN, Damage};
 pub use directory::check_format;
 pub use durations::Durations;
 pub use inspect::{InspectItem, clear_lossy, inspect, skip_damage};

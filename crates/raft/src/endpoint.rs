@@ -1,4 +1,4 @@
-//! Parser for `host:port` endpoints of controller listeners.
+//! `host:port` endpoints of controller listeners.
 
 /// Splits `endpoint` into host and port; an IPv6 address is in brackets. `None` if it is empty or
 /// invalid.
@@ -6,6 +6,11 @@ pub(crate) fn parse_endpoint(endpoint: &str) -> Option<(String, u16)> {
     let (host, port) = endpoint.rsplit_once(':')?;
     let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
     (!host.is_empty()).then_some((host.to_owned(), port.parse().ok()?))
+}
+
+/// The inverse of [`parse_endpoint`].
+pub(crate) fn format_endpoint(host: &str, port: u16) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@
 //! - For one lease duration after its start this node rejects vote requests, unless it never had a
 //!   leader: it may have acknowledged a lease shortly before the restart. A leadership transfer is
 //!   exempt, because the leader itself requested it.
+//! - A node that abstains refuses votes and transfers, and the entries of a leader that it has not checked.
 //! - The appends of one stream reach openraft in the order of their arrival and are answered in
 //!   that order. Up to [`APPENDS_MAX`] of them are in openraft at once.
 
@@ -64,6 +65,11 @@ impl MetadataNode {
     async fn serve(&self, first: &Message, stream: &mut PeerStream) -> Result<(), MessageError> {
         let open: StreamOpenHead = decode_head(first, first.kind)?;
         self.check_destination(&stream.peer, &open.to)?;
+        if let Some((term, entry)) = open.acknowledged()? {
+            let checked = self.check_acknowledged(term, entry).await;
+            checked.map_err(|error| MessageError(error.to_string()))?;
+        }
+        self.check_leader(&stream.peer)?;
         match first.kind {
             kind::APPEND_STREAM => self.serve_appends(stream).await,
             kind::SNAPSHOT_STREAM => self.serve_snapshot(stream).await,
@@ -86,6 +92,10 @@ impl MetadataNode {
         Ok(())
     }
 
+    fn check_leader(&self, from: &Identity) -> Result<(), MessageError> {
+        if self.may_follow(from.node_id) { Ok(()) } else { Err(abstains()) }
+    }
+
     fn check_sender(from: &Identity, vote: &Vote) -> Result<(), MessageError> {
         if vote.leader_id.voted_for == node_of(from.node_id) {
             return Ok(());
@@ -102,6 +112,9 @@ impl MetadataNode {
         self.check_destination(from, &head.to)?;
         let vote_request = head.request()?;
         Self::check_sender(from, &vote_request.vote)?;
+        if !self.may_vote() {
+            return Err(abstains());
+        }
         let started = self.env.clock.monotonic().since(self.started);
         if self.had_leader && !vote_request.leadership_transfer && started < self.lease_time {
             return Err(MessageError(
@@ -126,6 +139,9 @@ impl MetadataNode {
         self.check_destination(from, &head.to)?;
         let (vote, target, last) = head.parts()?;
         Self::check_sender(from, &vote)?;
+        if target == node_of(self.node_id) && self.abstention.is_active() {
+            return Err(abstains());
+        }
         let transfer = TransferLeaderRequest::new(vote, target, last);
         let response = self.raft.handle_transfer_leader(transfer).await;
         let response = response.map_err(|error| MessageError(error.to_string()))?;
@@ -177,6 +193,10 @@ impl MetadataNode {
                         let leader = stream.peer.node_id.0;
                         tracing::info!(leader, "WalReceiver configured for metadata replication");
                     }
+                    if succeeded && finished.catches_up && self.abstention.is_active() {
+                        let ended = self.end_abstention().await;
+                        ended.map_err(|error| MessageError(error.to_string()))?;
+                    }
                     if finished.suppress_success && succeeded {
                         continue;
                     }
@@ -188,6 +208,7 @@ impl MetadataNode {
                     let Some(arrived) = arrived else { return Ok(()) };
                     let append = decode_append(&arrived)?;
                     Self::check_sender(&stream.peer, &append.request.vote)?;
+                    self.check_leader(&stream.peer)?;
                     self.record_leader_contact(&append.request.vote);
                     pending.push_back(self.begin_append(append));
                 }
@@ -200,6 +221,12 @@ impl MetadataNode {
         let NumberedAppend { number, suppress_success, request } = append;
         let prev = request.prev_log_id;
         let last = request.entries.last().map(|last| last.log_id).or(prev);
+        // `prev` is at least what the leader counts as acknowledged.
+        let term = request.vote.leader_id.term;
+        let catches_up = self.abstention.is_active()
+            && request
+                .leader_commit
+                .is_some_and(|id| id.leader_id.term == term && last >= Some(id));
         let raft = self.raft.clone();
         let mut outcome: AppendFuture = Box::pin(async move { raft.append_entries(request).await });
         // The first poll enqueues the request in openraft.
@@ -208,8 +235,12 @@ impl MetadataNode {
             Poll::Ready(outcome) => Some(outcome),
             Poll::Pending => None,
         };
-        PendingAppend { number, suppress_success, prev, last, outcome, ready }
+        PendingAppend { number, suppress_success, catches_up, prev, last, outcome, ready }
     }
+}
+
+fn abstains() -> MessageError {
+    MessageError("this node may have lost entries, and abstains until it has caught up".to_owned())
 }
 
 type Outcome = Result<AppendEntriesResponse<TypeConfig>, RaftError<TypeConfig>>;
@@ -220,6 +251,8 @@ struct PendingAppend {
     number: u64,
     /// A response is sent only for an error.
     suppress_success: bool,
+    /// Whether its success ends the abstention of this node.
+    catches_up: bool,
     /// The entry before the first one.
     prev: Option<LogId>,
     /// The last entry; the one before if the append has no entries.

@@ -4,22 +4,22 @@
 //! **Invariants**
 //! - A join request is idempotent: each one makes the leader perform the next missing step
 //!   (`membership`).
-//! - A node whose membership entry is up to date sends no requests.
+//! - A node whose membership entry is up to date sends requests only while no leader contacts it, because the
+//!   leader can lack its address. These requests never replace another directory.
 
 use std::time::Duration;
 
-use chronik_peer::{Address, Channel, Identity, Message};
+use chronik_peer::{Channel, Identity, Message};
 use chronik_types::BrokerId;
 use openraft::async_runtime::watch::WatchReceiver as _;
 
-use crate::endpoint::parse_endpoint;
 use crate::membership::{MembershipError, RequestedRole};
 use crate::network::messages::{
     JoinRequestHead, JoinResponseHead, MessageError, decode_head, directory, encode_message, kind,
     parse_directory,
 };
 use crate::node::MetadataNode;
-use crate::type_config::{Member, broker_of, node_of};
+use crate::type_config::{Member, node_of};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -27,6 +27,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// must first elect a leader.
 const FIRST_LOG_DELAY: Duration = Duration::from_secs(3);
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
+/// A member sends its address after this time without a request from a leader.
+const CONTACT_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl MetadataNode {
     /// Starts the task that sends join requests while the membership entry of this node differs
@@ -38,15 +40,17 @@ impl MetadataNode {
     async fn run_join_task(self) {
         let mut metrics = self.raft.server_metrics();
         let mut next_log_at = self.env.clock.monotonic().after(FIRST_LOG_DELAY);
-        let mut attempt = 0;
+        let (mut attempt, mut named_leader) = (0, None);
         loop {
-            if self.is_joined() {
-                if metrics.changed().await.is_err() {
-                    return;
+            if self.is_joined() && !self.lacks_contact() {
+                tokio::select! {
+                    biased;
+                    changed = metrics.changed() => if changed.is_err() { return },
+                    () = tokio::time::sleep(CONTACT_TIMEOUT), if !self.is_elected() => {}
                 }
                 continue;
             }
-            let result = self.request_join(attempt).await;
+            let result = self.request_join(attempt, &mut named_leader).await;
             attempt += 1;
             let now = self.env.clock.monotonic();
             if let Err(error) = result
@@ -74,37 +78,62 @@ impl MetadataNode {
         known.directory == self.own.directory && known.endpoint == self.own.endpoint && promoted
     }
 
-    async fn request_join(&self, attempt: usize) -> Result<(), String> {
+    fn lacks_contact(&self) -> bool {
+        let last = self.previous_leader.last_contact().unwrap_or(self.started);
+        !self.is_elected() && self.env.clock.monotonic().since(last) > CONTACT_TIMEOUT
+    }
+
+    /// Sends one request: to the leader that the last response has named, or to the next candidate.
+    async fn request_join(
+        &self,
+        attempt: usize,
+        named_leader: &mut Option<BrokerId>,
+    ) -> Result<(), String> {
         let leadership = self.leadership();
-        if self.leads(leadership) {
-            let joined = self.add_and_promote(self.node_id, self.own.clone()).await;
+        if self.is_elected() {
+            let joined = self.add_and_promote(None, self.own.clone()).await;
             return joined.map_err(|error| error.to_string());
         }
+        // The leader in the vote can have been replaced, if its successor cannot reach this node.
+        let voters = self.voters.iter().copied().filter(|id| Some(*id) != leadership.leader);
         let others: Vec<BrokerId> =
-            self.voters.iter().copied().filter(|voter| *voter != self.node_id).collect();
-        let next_voter = others.get(attempt % others.len().max(1)).copied();
-        let to = leadership
-            .leader
-            .or(next_voter)
-            .ok_or("controller.quorum.voters names no other voter")?;
+            leadership.leader.into_iter().chain(voters).filter(|id| *id != self.node_id).collect();
+        let next = others.get(attempt % others.len().max(1)).copied();
+        let named = named_leader.take();
+        let to = named.or(next).ok_or("controller.quorum.voters names no other voter")?;
+        let response = self.send_join_request(to, REQUEST_TIMEOUT).await?;
+        if response.error.is_empty() {
+            *named_leader = Some(to);
+            return Ok(());
+        }
+        // Two nodes can name each other.
+        let leader = response.leader.map(BrokerId);
+        *named_leader = leader.filter(|leader| named.is_none() && *leader != self.node_id);
+        Err(response.error)
+    }
+
+    /// Sends a join request, and learns the address of the leader from the response.
+    pub(crate) async fn send_join_request(
+        &self,
+        to: BrokerId,
+        timeout: Duration,
+    ) -> Result<JoinResponseHead, String> {
         let request = JoinRequestHead {
             directory: directory(self.own.directory),
             endpoint: self.own.endpoint.clone(),
             promotable: self.own.promotable,
+            is_member: self.is_joined(),
         };
-        let deadline = self.env.clock.monotonic().after(REQUEST_TIMEOUT);
+        let deadline = self.env.clock.monotonic().after(timeout);
         let request = encode_message(kind::JOIN_REQUEST, &request);
         let response = self.peers.call(to, Channel::Raft, request, deadline).await;
         let response = response.map_err(|error| format!("node {to}: {error}"))?;
         let response: JoinResponseHead =
             decode_head(&response, kind::JOIN_RESPONSE).map_err(|error| error.to_string())?;
-        if let Some(leader) = response.leader.map(BrokerId)
-            && let Some((host, port)) = parse_endpoint(&response.leader_endpoint)
-            && !self.peers.addresses().contains_key(&leader)
-        {
-            self.peers.set_address(leader, Address { host, port, directory_id: None });
+        if let Some(leader) = response.leader {
+            self.learn_address(BrokerId(leader), &response.leader_endpoint);
         }
-        if response.error.is_empty() { Ok(()) } else { Err(response.error) }
+        Ok(response)
     }
 
     /// Handles a join request from another node.
@@ -121,15 +150,23 @@ impl MetadataNode {
                     .to_owned(),
             ));
         }
+        let known = self.member(from.node_id).map(|known| known.member.directory);
+        if request.is_member && self.is_elected() && known.is_some_and(|known| known != directory) {
+            return Err(MessageError(
+                "another data directory has replaced this member; start it with empty data directories"
+                    .to_owned(),
+            ));
+        }
         let member =
             Member { directory, endpoint: request.endpoint, promotable: request.promotable };
-        let mut response = JoinResponseHead::default();
-        match self.add_and_promote(from.node_id, member).await {
+        let mut response =
+            JoinResponseHead { abstains: self.abstention.is_active(), ..Default::default() };
+        match self.add_and_promote(Some(from), member).await {
             Ok(()) => {}
             Err(MembershipError::NotLeader(leader)) => {
                 response.leader = leader.map(|leader| leader.0);
                 response.leader_endpoint =
-                    leader.and_then(|id| self.endpoint_of(id)).unwrap_or_default();
+                    leader.and_then(|id| self.stored_endpoints().remove(&id)).unwrap_or_default();
                 response.error = match leader {
                     Some(leader) => {
                         format!(
@@ -148,49 +185,27 @@ impl MetadataNode {
         Ok(encode_message(kind::JOIN_RESPONSE, &response))
     }
 
-    /// Performs the next membership steps for `node`: adds it or updates its entry, then promotes
-    /// it to voter if it has caught up.
-    async fn add_and_promote(&self, node: BrokerId, member: Member) -> Result<(), MembershipError> {
+    /// Performs the next membership steps for the sender `from`, or for this node: adds it or updates
+    /// its entry, then promotes it to voter if it has caught up.
+    async fn add_and_promote(
+        &self,
+        from: Option<&Identity>,
+        member: Member,
+    ) -> Result<(), MembershipError> {
         let leadership = self.leadership();
-        if !self.leads(leadership) || !self.leadership_status().has_lease {
+        if !self.is_elected() || !self.leadership_status().has_lease {
             let other = leadership.leader.filter(|leader| *leader != self.node_id);
             return Err(MembershipError::NotLeader(other));
         }
+        let node = from.map_or(self.node_id, |from| from.node_id);
         let steps = async {
+            self.record_move().await?;
+            if let Some(from) = from {
+                self.check_move(from, &member.endpoint).await?;
+            }
             self.add_or_update(node, member, RequestedRole::Unchanged).await?;
             self.promote_if_caught_up(node).await.map(|_| ())
         };
         tokio::time::timeout(REQUEST_TIMEOUT, steps).await.unwrap_or(Err(MembershipError::TimedOut))
-    }
-
-    fn endpoint_of(&self, node: BrokerId) -> Option<String> {
-        let metrics = self.raft.server_metrics();
-        let metrics = metrics.borrow_watched();
-        let member = metrics.membership_config.membership().get_node(&node_of(node))?;
-        (!member.endpoint.is_empty()).then(|| member.endpoint.clone())
-    }
-
-    /// Starts the task that copies the endpoints of the members from the membership to the network
-    /// layer.
-    pub(crate) fn spawn_address_updates(&self) {
-        let (raft, peers, own) = (self.raft.clone(), self.peers.clone(), node_of(self.node_id));
-        tokio::spawn(async move {
-            let mut metrics = raft.server_metrics();
-            let mut known_endpoints = std::collections::BTreeMap::new();
-            loop {
-                let membership = metrics.borrow_watched().membership_config.clone();
-                for (&id, member) in membership.membership().nodes().filter(|(id, _)| **id != own) {
-                    let endpoint = &member.endpoint;
-                    let Some((host, port)) = parse_endpoint(endpoint) else { continue };
-                    if known_endpoints.insert(id, endpoint.clone()).as_ref() != Some(endpoint) {
-                        let address = Address { host, port, directory_id: None };
-                        peers.set_address(broker_of(id), address);
-                    }
-                }
-                if metrics.changed().await.is_err() {
-                    return;
-                }
-            }
-        });
     }
 }

@@ -60,7 +60,10 @@ impl MetadataNode {
         let end_of_lease = TransferLeaderRequest::new(vote, leader, None);
         let _never_refused = self.raft.handle_transfer_leader(end_of_lease).await?;
         tokio::time::sleep(TURN * rank).await;
-        while self.has_crashed(broker_of(leader)) && self.vote().await? == vote {
+        while !self.abstention.is_active()
+            && self.has_crashed(broker_of(leader))
+            && self.vote().await? == vote
+        {
             self.raft.trigger().elect(true).await?;
             tokio::time::sleep(RETRY_INTERVAL).await;
         }

@@ -8,9 +8,12 @@
 //! **Not here:** which metadata records to propose (`chronik-controller`); running the controller
 //! and sending its responses (`chronik-broker`).
 
+mod abstention;
+mod addresses;
 mod append_times;
 pub mod bootstrap;
 mod committed_entries;
+mod damage;
 mod departed_voters;
 mod durability_waiters;
 mod endpoint;
@@ -35,6 +38,7 @@ mod settings;
 mod snapshot_file;
 mod state_machine;
 mod stored_quorum;
+mod stored_state;
 #[cfg(test)]
 mod tests;
 mod tick;
@@ -43,7 +47,9 @@ mod type_config;
 mod vote_codec;
 mod voted_marker;
 
+pub use abstention::AbstentionStatus;
 pub use committed_entries::{CommittedEntry, EntryContent};
+pub use damage::FileCheck;
 pub use departed_voters::DepartedVoters;
 pub use lease::{LeadershipStatus, Lease};
 pub use log_store::ElectionCounts;

@@ -4,20 +4,23 @@
 //! - Entries read from disk are decoded once per cached range, not once per call: at start openraft
 //!   reads the log backwards in small steps.
 //! - A stream of entries to apply reads the log in parts of bounded size.
+//! - A failed read for a follower fails only its replication. openraft would stop after an error.
 
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use chronik_log::{LogRead, ReadLimit};
 use chronik_types::Offset;
 use futures_util::{Stream, StreamExt, TryStreamExt, stream};
-use openraft::{OptionalSend, RaftLogReader};
+use openraft::{EntryPayload, OptionalSend, RaftLogReader};
 
 use crate::entry_codec::{self, StoredEntry};
 use crate::log_store::SharedStore;
-use crate::type_config::{Entry, TypeConfig, Vote, offset_of};
+use crate::proposal::Proposal;
+use crate::type_config::{Entry, TypeConfig, Vote, log_id, offset_of};
 
 /// Limit of one read of the log.
 const READ_BYTES_MAX: usize = 4 << 20;
@@ -25,6 +28,11 @@ const READ_BYTES_MAX: usize = 4 << 20;
 const EXPECTED_ENTRY_BYTES: usize = 1 << 10;
 /// Limit of entries per limited read, and size of the cached range.
 const CACHED_ENTRIES: i64 = 1_024;
+
+/// Whether `entry` stands for entries that could not be read. It must not be sent. A real batch is never empty.
+pub(crate) fn is_unreadable(entry: &Entry) -> bool {
+    matches!(&entry.payload, EntryPayload::Normal(proposal) if proposal.encoded().is_empty())
+}
 
 /// The range of entries that was last read from disk.
 #[derive(Default)]
@@ -204,6 +212,13 @@ impl RaftLogReader<TypeConfig> for LogReader {
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let (from, end) = (offset_of(start), offset_of(end));
         let limited = Offset(from.0.saturating_add(CACHED_ENTRIES));
-        self.read(from, end.min(limited)).await
+        self.read(from, end.min(limited)).await.or_else(|error| {
+            // The storage reports damage. After its repair, the follower gets a snapshot.
+            if self.shared.read_error_log.allows(&*self.shared.env.clock) {
+                tracing::warn!(%from, %error, "cannot read the metadata log for a follower; retrying");
+            }
+            let payload = EntryPayload::Normal(Proposal::from_encoded(Bytes::new()));
+            Ok(vec![Entry { log_id: log_id(self.shared.log.leader_epoch(), from), payload }])
+        })
     }
 }

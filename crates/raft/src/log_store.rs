@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use chronik_env::Env;
+use chronik_env::{Env, LogLimit};
 use chronik_journal::WriteClass;
 use chronik_log::{Log, Storage};
 use chronik_types::{Monotonic, Offset, Purged};
@@ -63,6 +63,7 @@ pub(crate) struct SharedStore {
     pub read_cache: Mutex<ReadCache>,
     /// The last purged entry; `None` until it is read or purged in this run.
     pub purged: Mutex<Option<LogId>>,
+    pub read_error_log: LogLimit,
     storage: Storage,
     durability_waiters: Arc<DurabilityWaiters>,
     marker: VotedMarker,
@@ -108,6 +109,7 @@ impl LogStore {
             recent_entries: Mutex::default(),
             read_cache: Mutex::default(),
             purged: Mutex::default(),
+            read_error_log: LogLimit::default(),
             storage,
             durability_waiters,
             marker,
@@ -118,6 +120,30 @@ impl LogStore {
 
     pub fn reader(&self) -> LogReader {
         LogReader::new(Arc::clone(&self.shared))
+    }
+
+    pub fn log(&self) -> &Arc<Log> {
+        &self.shared.log
+    }
+
+    /// The last entry, if the log has one.
+    pub fn last_log_id(&self) -> Option<LogId> {
+        let log = &self.shared.log;
+        let last = Offset(log.end().0.saturating_sub(1));
+        (log.start() <= last).then(|| log_id(log.leader_epoch(), last))
+    }
+
+    /// The last purged entry, if it was read or purged in this run.
+    pub fn last_purged(&self) -> Option<LogId> {
+        *self.shared.purged.lock()
+    }
+
+    /// The batch that takes the place of the purged entry `last`.
+    pub fn blank_batch(&self, last: LogId) -> io::Result<BytesMut> {
+        let purged = Entry { log_id: last, payload: EntryPayload::Blank };
+        let (offset, now) = (offset_of(last.index), self.shared.env.clock.wall());
+        entry_codec::encode(&purged, epoch_of(&last), offset, now, offset.next())
+            .map_err(io::Error::other)
     }
 
     /// Whether this directory has neither a vote nor an entry.
@@ -211,8 +237,8 @@ impl LogStore {
         self.shared.vote.lock().map_or(0, |vote| vote.leader_id.term)
     }
 
-    /// Votes for `node` in `term`, if the vote has a lower term. The recovery of a quorum writes only a
-    /// snapshot, and no later entry may have a lower term than that.
+    /// Votes for `node` in `term`, if the vote has a lower term. No later entry may have a lower term than
+    /// the snapshot of a recovery, or than an entry whose vote was skipped in the journal.
     ///
     /// # Errors
     /// When the vote cannot be written.
@@ -232,10 +258,7 @@ impl LogStore {
         let reset = chronik_env::blocking(move || log.reset(start, epoch, Purged::default())).await;
         self.shared.read_cache.lock().clear();
         reset.map_err(io::Error::other)?;
-        let purged = Entry { log_id: last, payload: EntryPayload::Blank };
-        let now = self.shared.env.clock.wall();
-        let batch = entry_codec::encode(&purged, epoch, start, now, start.next());
-        self.append_batches(batch.map_err(io::Error::other)?).await
+        self.append_batches(self.blank_batch(last)?).await
     }
 
     async fn append_batches(&self, batches: BytesMut) -> io::Result<()> {
@@ -315,12 +338,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
         let last_purged_log_id = self.purged().await?;
-        let log = &self.shared.log;
-        let last_log_id = if log.start() < log.end() {
-            Some(log_id(log.leader_epoch(), Offset(log.end().0.saturating_sub(1))))
-        } else {
-            last_purged_log_id
-        };
+        let last_log_id = self.last_log_id().or(last_purged_log_id);
         Ok(LogState { last_purged_log_id, last_log_id })
     }
 

@@ -69,6 +69,17 @@ pub enum MembershipError {
         "a member with node id {0} and another directory is connected; check that node.id is unique"
     )]
     NodeIdInUse(BrokerId),
+    /// Another process responds as this member.
+    #[error(
+        "node {node} still responds at {address}; stop it, or give a copy of a cluster its own \
+         controller.quorum.voters"
+    )]
+    AddressInUse {
+        /// The member.
+        node: BrokerId,
+        /// Its current address.
+        address: String,
+    },
     /// The change did not complete before the deadline; it can still complete.
     #[error(
         "timed out waiting for the membership change of the metadata quorum; it may still complete"
@@ -94,7 +105,7 @@ pub(crate) enum RequestedRole {
     Voter,
 }
 
-type Changes = ChangeMembers<u64, Member>;
+pub(crate) type Changes = ChangeMembers<u64, Member>;
 
 impl MetadataNode {
     /// Adds `member` as an observer, or updates its entry.
@@ -269,12 +280,12 @@ impl MetadataNode {
         Ok(())
     }
 
-    fn member(&self, node: BrokerId) -> Option<QuorumMember> {
+    pub(crate) fn member(&self, node: BrokerId) -> Option<QuorumMember> {
         self.members().into_iter().find(|member| member.node_id == node)
     }
 
     /// Makes one change. It also completes a joint membership left by an earlier leader.
-    async fn change(&self, changes: Changes) -> Result<(), MembershipError> {
+    pub(crate) async fn change(&self, changes: Changes) -> Result<(), MembershipError> {
         match self.raft.change_membership(changes, true).await {
             Ok(_) => Ok(()),
             Err(RaftError::Fatal(fatal)) => Err(MembershipError::stopped(fatal)),

@@ -8,6 +8,16 @@ chronik_types::define_mutations! {
     vote_before_disk;
     /// A voter with a replaced disk votes at once.
     vote_with_a_new_disk;
+    /// A voter that may have lost entries votes at once.
+    vote_after_loss;
+    /// A voter that may have lost its vote acknowledges the entries of any leader.
+    follow_any_leader_after_loss;
+    /// The leader does not send entries again that a follower has acknowledged and lost.
+    lost_entries_not_resent;
+    /// Stored addresses replace the configured ones.
+    stored_address_wins;
+    /// The address of a member changes although the member responds at the old one.
+    move_while_responding;
 }
 
 #[cfg(test)]
@@ -16,9 +26,18 @@ mod tests {
 
     use crate::{bootstrap, tests};
 
-    /// Only the simulator detects `resume_term`, because it requires a restart during proposals.
+    /// These require several nodes or a restart during proposals, so only the simulator detects them.
+    const OF_CLUSTERS: [&str; 6] = [
+        "resume_term",
+        "vote_after_loss",
+        "follow_any_leader_after_loss",
+        "lost_entries_not_resent",
+        "stored_address_wins",
+        "move_while_responding",
+    ];
+
     #[test]
-    fn each_mutation_except_resume_term_is_detected_by_a_test() {
+    fn each_mutation_of_one_node_is_detected_by_a_test() {
         let detected_by: [(&str, fn()); 2] = [
             ("vote_before_disk", tests::log_model::run_sixty_seeds),
             (
@@ -26,7 +45,7 @@ mod tests {
                 bootstrap::tests::an_empty_directory_in_an_existing_cluster_becomes_an_observer,
             ),
         ];
-        assert_eq!(super::ALL.len(), detected_by.len() + 1);
+        assert_eq!(super::ALL.len(), detected_by.len() + OF_CLUSTERS.len());
         for (mutation, test) in detected_by {
             assert!(is_detected_by(mutation, test), "mutation {mutation} is not detected");
         }

@@ -6,25 +6,23 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_env::Env;
-use chronik_journal::WriteClass;
-use chronik_log::{LogConfig, LogListener, Storage};
+use chronik_log::{LogConfig, Storage};
 use chronik_metadata::{MetadataBatch, MetadataImage};
 use chronik_peer::{Message, Peers, Suspicions, detect_crashes};
-use chronik_types::internal_topics::METADATA_TOPIC;
-use chronik_types::{BrokerId, LeaderEpoch, Monotonic, Offset, TopicPartition, Uuid};
-use openraft::Raft;
+use chronik_types::{BrokerId, LeaderEpoch, Monotonic, Offset, Uuid};
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::{Fatal, InitializeError, RaftError};
 use openraft::impls::ProgressResponder;
+use openraft::{Raft, ServerState};
 use tokio::sync::watch;
 
+use crate::abstention::Abstention;
 use crate::bootstrap::{BootstrapDecision, DirectoryState, QuorumRole, probe_response};
-use crate::durability_waiters::DurabilityWaiters;
 use crate::lease::{LeadershipStatus, Lease, LeaseMonitor};
 use crate::log_store::{ElectionCounts, LogStore};
 use crate::network::NetworkFactory;
@@ -33,12 +31,12 @@ use crate::proposal::{AppliedFuture, PendingProposal, Proposal, ProposeError};
 use crate::settings::{self, ElectionTimeouts, InvalidSettings, SnapshotSettings};
 use crate::snapshot_file::SnapshotFiles;
 use crate::state_machine::{CommittedImage, MetadataStateMachine};
+use crate::stored_state::StoredState;
 use crate::tick;
 use crate::type_config::{
     CommittedLeaderId, LogId, Member, TypeConfig, broker_of, epoch_of_term, node_of, offset_of,
     seeded, term_of,
 };
-use crate::voted_marker::VotedMarker;
 
 /// Configuration of the metadata quorum on this node.
 pub struct Options {
@@ -48,12 +46,16 @@ pub struct Options {
     pub member: Member,
     /// Directory of the snapshots of the image.
     pub snapshot_dir: PathBuf,
+    /// Directory of the journal, which has the mark of an abstention.
+    pub journal_dir: PathBuf,
     /// Election timeouts and heartbeat interval.
     pub timeouts: ElectionTimeouts,
     /// Snapshot interval, and number of entries retained in the log.
     pub snapshots: SnapshotSettings,
     /// The configured voters, contacted while no leader is known.
     pub voters: Vec<BrokerId>,
+    /// Whether the configuration contains the addresses of `voters`. Otherwise bootstrap servers have provided them.
+    pub voters_are_configured: bool,
     /// The cluster id and the role of this node ([`crate::bootstrap`]).
     pub decision: BootstrapDecision,
     /// Connections to the other nodes.
@@ -71,28 +73,6 @@ pub(crate) fn log_config() -> LogConfig {
         segment_bytes: 64 << 20,
         ..LogConfig::default()
     }
-}
-
-/// Opens the metadata log and reads the vote.
-pub(crate) fn open_store(
-    env: &Env,
-    storage: Storage,
-    snapshot_dir: &Path,
-) -> Result<LogStore, StartError> {
-    let durability_waiters = Arc::new(DurabilityWaiters::default());
-    let log = storage.open_log(
-        TopicPartition::METADATA,
-        METADATA_TOPIC,
-        Arc::new(log_config()),
-        WriteClass::Metadata,
-        Arc::clone(&durability_waiters) as Arc<dyn LogListener>,
-    )?;
-    let marker = VotedMarker::read(env, snapshot_dir);
-    let store = LogStore::new(env.clone(), storage, log, durability_waiters, marker.clone())?;
-    if marker.is_set() && store.is_empty() {
-        return Err(StartError::VoteLost(snapshot_dir.to_owned()));
-    }
-    Ok(store)
 }
 
 /// Why the metadata quorum could not be started.
@@ -116,6 +96,27 @@ pub enum StartError {
          the journal, or remove the data directories so that this node joins as a new one"
     )]
     VoteLost(PathBuf),
+    /// Entries are damaged, and no other voter is configured.
+    #[error(
+        "the metadata log is damaged from offset {from} on: {cause}. If the cluster has other voters, add them to \
+         controller.quorum.voters. Otherwise restore the data directory from a backup, or give up the metadata changes \
+         from that offset on with `chronik quorum recover --abstaining {node}` (docs/operations.md#damaged-metadata)"
+    )]
+    Damaged {
+        /// This node.
+        node: BrokerId,
+        /// The first entry that cannot be read.
+        from: Offset,
+        /// The damage.
+        cause: String,
+    },
+    /// No entry can be read, and no other voter is configured.
+    #[error(
+        "the metadata of this node is lost: {0}. If the cluster has other voters, add them to \
+         controller.quorum.voters. Otherwise restore the data directory from a backup \
+         (docs/operations.md#damaged-metadata)"
+    )]
+    Lost(String),
     /// The initial membership could not be written.
     #[error("cannot write the initial membership of the metadata quorum: {0}")]
     Initialize(String),
@@ -136,6 +137,8 @@ pub struct MetadataNode {
     pub(crate) env: Env,
     pub(crate) raft: Raft<TypeConfig, MetadataStateMachine>,
     pub(crate) store: LogStore,
+    pub(crate) snapshots: SnapshotFiles,
+    pub(crate) abstention: Abstention,
     pub(crate) lease_monitor: LeaseMonitor,
     committed: watch::Receiver<CommittedImage>,
     lease: watch::Receiver<Lease>,
@@ -144,6 +147,7 @@ pub struct MetadataNode {
     pub(crate) own: Member,
     pub(crate) cluster_id: Uuid,
     pub(crate) voters: Arc<Vec<BrokerId>>,
+    pub(crate) voters_are_configured: bool,
     pub(crate) peers: Peers,
     suspicions: Suspicions,
     /// Start time of this node. Its acknowledgements from an earlier run are older.
@@ -168,12 +172,17 @@ impl MetadataNode {
     pub async fn start(env: Env, storage: Storage, options: Options) -> Result<Self, StartError> {
         let started = env.clock.monotonic();
         let config = settings::config(options.timeouts, options.snapshots)?;
-        let store = open_store(&env, storage, &options.snapshot_dir)?;
-        let files = SnapshotFiles::new(options.snapshot_dir.clone());
-        let (state, committed) = MetadataStateMachine::load(env.clone(), files)?;
+        let mut stored =
+            StoredState::read(&env, storage, &options.snapshot_dir, &options.journal_dir).await?;
+        let is_alone = options.voters.iter().all(|voter| *voter == options.node_id);
+        let store = stored.repair(options.node_id, is_alone).await?;
+        let StoredState { files, snapshot, abstention, .. } = stored;
+        let (state, committed) = MetadataStateMachine::new(env.clone(), files.clone(), snapshot);
         let snapshot_last = committed.borrow().applied;
         if let Some(last) = snapshot_last {
             store.reconcile_with_snapshot(last).await?;
+        }
+        if let Some(last) = snapshot_last.max(store.last_log_id()) {
             store.raise_term(last.leader_id.term, node_of(options.node_id)).await?;
         }
         let snapshot_end = committed.borrow().end();
@@ -192,6 +201,8 @@ impl MetadataNode {
             env,
             raft,
             store,
+            snapshots: files,
+            abstention,
             lease_monitor,
             committed,
             lease,
@@ -199,6 +210,7 @@ impl MetadataNode {
             own: options.member,
             cluster_id: options.decision.cluster_id,
             voters: Arc::new(options.voters),
+            voters_are_configured: options.voters_are_configured,
             peers: options.peers,
             started,
             had_leader,
@@ -207,11 +219,39 @@ impl MetadataNode {
             lease_time,
             recovered_end,
         };
-        node.initialize_or_elect(options.decision.role).await?;
+        if is_alone && node.abstention.is_active() {
+            node.continue_if_only_member().await?;
+        }
+        if !node.abstention.is_active() {
+            node.raft.runtime_config().elect(true);
+            node.initialize_or_elect(options.decision.role).await?;
+        }
+        node.spawn_abstention_task();
         node.spawn_address_updates();
         node.spawn_join_task();
         node.spawn_crash_elections();
         Ok(node)
+    }
+
+    /// Ends the abstention of a node without other members, because no other copy of its log exists.
+    async fn continue_if_only_member(&self) -> Result<(), StartError> {
+        let members = self.raft.with_raft_state(|state| {
+            state.membership_state.effective().nodes().map(|(id, _)| *id).collect::<Vec<_>>()
+        });
+        let members = members.await?;
+        if members.is_empty() {
+            self.shutdown().await;
+            return Err(StartError::Lost(
+                "the skipped part of the journal has its start".to_owned(),
+            ));
+        }
+        if members == [node_of(self.node_id)] {
+            tracing::warn!(
+                "the only voter continues after a skipped part of the journal; check the last metadata changes"
+            );
+            self.abstention.end().await?;
+        }
+        Ok(())
     }
 
     /// Writes the initial membership to an empty log. On an existing log starts an election at once
@@ -267,6 +307,11 @@ impl MetadataNode {
     #[must_use]
     pub fn leads(&self, leadership: Leadership) -> bool {
         leadership.leader == Some(self.node_id)
+    }
+
+    /// Whether this node has been elected in this run. The vote of a restarted leader still names it.
+    pub(crate) fn is_elected(&self) -> bool {
+        self.raft.server_metrics().borrow_watched().state == ServerState::Leader
     }
 
     /// Waits until the leadership differs from `seen`. Returns `seen` when openraft has stopped.

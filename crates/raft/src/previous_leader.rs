@@ -44,9 +44,14 @@ impl PreviousLeaderTracker {
         }
     }
 
+    /// The arrival time of the last request from a leader.
+    pub fn last_contact(&self) -> Option<Monotonic> {
+        self.0.lock().leader.map(|leader| leader.last_contact)
+    }
+
     /// Whether a request from a leader has arrived after `since`.
     pub fn has_contact_after(&self, since: Monotonic) -> bool {
-        self.0.lock().leader.is_some_and(|leader| leader.last_contact > since)
+        self.last_contact() > Some(since)
     }
 
     /// Returns the previous leader when this node becomes leader in `term`; `None` on later calls

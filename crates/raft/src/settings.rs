@@ -76,7 +76,10 @@ pub(crate) fn config(
         // A restarted leader must not resume its term: replication runs ahead of the leader's own
         // fsync, so it could write another entry under an id that a follower already has.
         enable_leader_restore: Some(mutations::resume_term()),
-        allow_log_reversion: Some(false),
+        // A follower that has lost entries gets them again. It abstains before the leader sees the loss.
+        allow_log_reversion: Some(!mutations::lost_entries_not_resent()),
+        // Enabled after the start, unless the node abstains.
+        enable_elect: false,
         snapshot_policy: openraft::SnapshotPolicy::LogsSinceLast(snapshots.interval_entries),
         max_in_snapshot_log_to_keep: snapshots.retained_entries,
         replication_lag_threshold: snapshots.interval_entries.saturating_mul(2),
@@ -87,11 +90,6 @@ pub(crate) fn config(
     let config = config.validate().map_err(|e| InvalidSettings(e.to_string()))?;
     let resumes = config.enable_leader_restore != Some(false);
     assert!(!resumes || mutations::resume_term(), "a restarted leader must not resume its term");
-    assert_eq!(
-        config.allow_log_reversion,
-        Some(false),
-        "log reversion would hide a lost follower log"
-    );
     assert_eq!(
         config.enable_pre_vote,
         Some(true),

@@ -17,12 +17,13 @@ use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use chronik_env::{Env, OpenMode};
+use chronik_log::Damage;
 use chronik_metadata::snapshot::{self, SnapshotError, SnapshotReader};
-use chronik_types::{NewerFormat, newer_content};
+use chronik_types::{NewerFormat, Offset, newer_content};
 use openraft::SnapshotMeta;
 use openraft::type_config::alias::SnapshotOf;
-use parking_lot::Mutex;
 use prost::Message;
+use tokio::sync::{Notify, watch};
 
 use crate::entry_codec::MembershipBody;
 use crate::state_machine::ImageSnapshot;
@@ -36,7 +37,7 @@ const SUFFIX: &str = ".checkpoint";
 /// Limit for reading a snapshot: larger than any image that fits in memory.
 const SNAPSHOT_BYTES_MAX: u64 = 4 << 30;
 
-type Snapshot = SnapshotOf<TypeConfig, ImageSnapshot>;
+pub(crate) type Snapshot = SnapshotOf<TypeConfig, ImageSnapshot>;
 
 #[derive(Clone, PartialEq, Message)]
 struct SnapshotHeader {
@@ -57,16 +58,72 @@ struct SnapshotHeader {
 pub(crate) struct SnapshotFiles {
     dir: PathBuf,
     /// Log id of the newest complete file, cached so that reading it does not list the directory.
-    newest: Arc<Mutex<Option<LogId>>>,
+    newest: watch::Sender<Option<LogId>>,
+    /// Notified when a running node cannot read the newest file.
+    suspected: Arc<Notify>,
 }
 
 impl SnapshotFiles {
     pub fn new(dir: PathBuf) -> Self {
-        Self { dir, newest: Arc::default() }
+        Self { dir, newest: watch::Sender::default(), suspected: Arc::default() }
     }
 
     pub fn newest_written(&self) -> Option<LogId> {
-        *self.newest.lock()
+        *self.newest.borrow()
+    }
+
+    /// The offset after the entries of the newest snapshot.
+    pub fn end(&self) -> Offset {
+        self.newest_written().map_or(Offset::ZERO, |last| offset_of(last.index).next())
+    }
+
+    /// Watches the newest snapshot. Each write is a change.
+    pub fn subscribe(&self) -> watch::Receiver<Option<LogId>> {
+        self.newest.subscribe()
+    }
+
+    pub fn suspect(&self) {
+        self.suspected.notify_one();
+    }
+
+    pub async fn suspected(&self) {
+        self.suspected.notified().await;
+    }
+
+    /// Verifies the checksum of the newest snapshot. Returns its size and its damage.
+    pub async fn check(&self, env: &Env) -> io::Result<(u64, Option<Damage>)> {
+        let Some(last) = self.newest_written() else { return Ok((0, None)) };
+        let (env, dir) = (env.clone(), self.dir.clone());
+        chronik_env::blocking(move || {
+            let (name, offsets) = (file_name(&last), Offset::ZERO..offset_of(last.index).next());
+            let file = dir.join(&name);
+            let bytes = match env.disk.read(&file, SNAPSHOT_BYTES_MAX) {
+                Ok(bytes) => bytes,
+                Err(_) if list(&env, &dir)?.pop() > Some(name) => return Ok((0, None)),
+                Err(error) if is_damage(&error) => Vec::new(),
+                Err(error) => return Err(error),
+            };
+            let parts = bytes.split_last_chunk::<4>();
+            let is_intact = parts.is_some_and(|(body, sum)| crc(body) == u32::from_be_bytes(*sum));
+            let damage = Damage { file, segment: Offset::ZERO, position: 0, offsets };
+            Ok((bytes.len() as u64, (!is_intact).then_some(damage)))
+        })
+        .await
+    }
+
+    /// The offset after the entries of the newest file, if `error` of [`Self::load_newest`] shows its damage.
+    pub fn damaged_end(&self, env: &Env, error: &io::Error) -> Option<Offset> {
+        let name = list(env, &self.dir).ok()?.pop().filter(|_| is_damage(error))?;
+        Some(Offset(name.split_once('-')?.0.parse().ok()?).next())
+    }
+
+    /// Renames the snapshots from offset `from` on, so that they are not read again.
+    pub fn set_aside(&self, env: &Env, from: Offset) -> io::Result<()> {
+        let first = format!("{:020}", from.0);
+        for name in list(env, &self.dir)?.into_iter().filter(|name| *name >= first) {
+            env.disk.rename(&self.dir.join(&name), &self.dir.join(format!("{name}.damaged")))?;
+        }
+        env.disk.sync_dir(&self.dir)
     }
 
     /// Writes `snapshot`, syncs it and its directory, and removes older snapshots.
@@ -87,7 +144,7 @@ impl SnapshotFiles {
             Ok::<_, io::Error>(())
         })
         .await?;
-        *self.newest.lock() = Some(last);
+        self.newest.send_modify(|newest| *newest = (*newest).max(Some(last)));
         Ok(())
     }
 
@@ -97,7 +154,10 @@ impl SnapshotFiles {
         let path = self.dir.join(name);
         let bytes = env.disk.read(&path, SNAPSHOT_BYTES_MAX)?;
         let snapshot = decode(Bytes::from(bytes)).map_err(|error| error.at(&path))?;
-        *self.newest.lock() = snapshot.meta.last_log_id;
+        self.newest.send_if_modified(|newest| {
+            *newest = (*newest).max(snapshot.meta.last_log_id);
+            false
+        });
         Ok(Some(snapshot))
     }
 }
@@ -149,10 +209,7 @@ impl DecodeError {
         match self {
             Self::Corrupt(why) => io::Error::new(
                 io::ErrorKind::InvalidData,
-                format!(
-                    "metadata snapshot {path} is corrupt: {why}; restore the file from a backup or \
-                     from the data directory of another member"
-                ),
+                format!("metadata snapshot {path} is corrupt: {why}"),
             ),
             Self::Newer(why) => {
                 io::Error::new(io::ErrorKind::Unsupported, format!("{path}: {why}"))
@@ -165,6 +222,14 @@ impl From<SnapshotError> for DecodeError {
     fn from(error: SnapshotError) -> Self {
         if error.is_newer() { Self::Newer(error.to_string()) } else { Self::corrupt(error) }
     }
+}
+
+/// Whether a failed read shows that the file is corrupt, missing or unreadable.
+fn is_damage(error: &io::Error) -> bool {
+    /// EIO, and EBADMSG and EUCLEAN, with which filesystems report wrong checksums.
+    const UNREADABLE: [i32; 3] = [5, 74, 117];
+    matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::NotFound)
+        || error.raw_os_error().is_some_and(|code| UNREADABLE.contains(&code))
 }
 
 fn file_name(last: &LogId) -> String {
@@ -250,7 +315,7 @@ fn decode(mut bytes: Bytes) -> Result<Snapshot, DecodeError> {
     }
     let image = reader.finish()?;
     let log_id_at = |offset: Option<i64>, epoch| {
-        offset.map(|o| log_id(chronik_types::LeaderEpoch(epoch), chronik_types::Offset(o)))
+        offset.map(|o| log_id(chronik_types::LeaderEpoch(epoch), Offset(o)))
     };
     let membership =
         header.membership.ok_or_else(|| DecodeError::corrupt("the membership is missing"))?;

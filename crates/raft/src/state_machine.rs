@@ -73,15 +73,12 @@ pub(crate) struct MetadataStateMachine {
 }
 
 impl MetadataStateMachine {
-    /// Loads the newest snapshot; the image is empty if there is none.
-    ///
-    /// # Errors
-    /// If the directory cannot be read or the newest snapshot is corrupt.
-    pub fn load(
+    /// Starts with `snapshot`, the newest of `files`; the image is empty if there is none.
+    pub fn new(
         env: Env,
         files: SnapshotFiles,
-    ) -> io::Result<(Self, watch::Receiver<CommittedImage>)> {
-        let snapshot = files.load_newest(&env)?;
+        snapshot: Option<SnapshotOf<TypeConfig, ImageSnapshot>>,
+    ) -> (Self, watch::Receiver<CommittedImage>) {
         let mut start = CommittedImage::default();
         let mut membership = StoredMembership::default();
         if let Some(snapshot) = &snapshot {
@@ -90,7 +87,7 @@ impl MetadataStateMachine {
             membership = snapshot.meta.last_membership.clone();
         }
         let (committed, watch) = watch::channel(start);
-        Ok((Self { env, files, committed, membership, snapshot }, watch))
+        (Self { env, files, committed, membership, snapshot }, watch)
     }
 }
 
@@ -201,7 +198,14 @@ impl RaftStateMachine<TypeConfig> for MetadataStateMachine {
         // A background build has written its file before openraft calls this function, so the
         // newest file is authoritative. The copy in memory only avoids reading it.
         if self.files.newest_written() != self.snapshot.as_ref().and_then(|s| s.meta.last_log_id) {
-            self.snapshot = self.files.load_newest(&self.env)?;
+            match self.files.load_newest(&self.env) {
+                Ok(Some(snapshot)) => self.snapshot = Some(snapshot),
+                // After an error, openraft would stop. The current image serves a follower as well.
+                Ok(None) | Err(_) => {
+                    self.files.suspect();
+                    return Ok(Some(self.get_snapshot_builder().await.snapshot));
+                }
+            }
         }
         Ok(self.snapshot.clone())
     }

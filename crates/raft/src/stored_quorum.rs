@@ -16,12 +16,13 @@ use chronik_env::Env;
 use chronik_log::Storage;
 use chronik_metadata::MetadataImage;
 use chronik_types::{BrokerId, LeaderEpoch, Offset};
-use openraft::storage::RaftLogStorage as _;
 use openraft::type_config::alias::SnapshotOf;
 use openraft::{EntryPayload, Membership, SnapshotMeta};
 
-use crate::node::{StartError, open_store};
+use crate::abstention::Abstention;
+use crate::node::StartError;
 use crate::snapshot_file::SnapshotFiles;
+use crate::stored_state::StoredState;
 use crate::type_config::{
     LogId, Member, StoredMembership, TypeConfig, broker_of, epoch_of, epoch_of_term, log_id,
     node_of, offset_of,
@@ -37,6 +38,9 @@ const READ_ENTRIES: i64 = 256;
 /// The state of the quorum after the last entry in the log of one node.
 pub struct StoredQuorum {
     files: SnapshotFiles,
+    abstention: Abstention,
+    /// Why the entries after `last` cannot be read.
+    damage: Option<String>,
     last: Option<LogId>,
     /// The highest term that the node has seen.
     term: u64,
@@ -45,7 +49,7 @@ pub struct StoredQuorum {
 }
 
 impl StoredQuorum {
-    /// Reads the newest snapshot and all later entries. Writes nothing.
+    /// Reads the newest snapshot and all later entries, up to the first damaged one. Writes nothing.
     ///
     /// # Errors
     /// When the log, the vote or the snapshot cannot be read.
@@ -53,14 +57,17 @@ impl StoredQuorum {
         env: &Env,
         storage: Storage,
         snapshot_dir: &Path,
+        journal_dir: &Path,
     ) -> Result<Self, StartError> {
-        let mut store = open_store(env, storage, snapshot_dir)?;
-        let files = SnapshotFiles::new(snapshot_dir.to_owned());
-        let snapshot = files.load_newest(env)?;
+        let StoredState { files, abstention, term, snapshot, store, loss, .. } =
+            StoredState::read(env, storage, snapshot_dir, journal_dir).await?;
+        let lost_from = loss.as_ref().map(|loss| loss.from);
         let mut stored = Self {
             files,
+            abstention,
+            damage: loss.map(|loss| loss.cause),
             last: None,
-            term: store.term(),
+            term,
             membership: Membership::default(),
             image: MetadataImage::default(),
         };
@@ -69,10 +76,12 @@ impl StoredQuorum {
             stored.membership = snapshot.meta.last_membership.membership().clone();
             stored.image = snapshot.snapshot;
         }
-        let last_in_log = store.get_log_state().await?.last_log_id;
+        let Some(store) = store else { return Ok(stored) };
+        let last_in_log = store.last_log_id();
         // A log that ends before the snapshot, in term or offset, is left over from its installation.
         let end = last_in_log.filter(|_| last_in_log > stored.last);
         let end = end.map_or(Offset::ZERO, |last| offset_of(last.index).next());
+        let end = lost_from.map_or(end, |from| from.min(end));
         while stored.end() < end {
             let from = stored.end();
             let until = Offset(from.0.saturating_add(READ_ENTRIES)).min(end);
@@ -94,6 +103,18 @@ impl StoredQuorum {
             }
         }
         Ok(stored)
+    }
+
+    /// Whether the node may have lost entries, and does not vote.
+    #[must_use]
+    pub fn abstains(&self) -> bool {
+        self.abstention.is_active() || self.damage.is_some()
+    }
+
+    /// The damage that hides the entries from [`Self::end`] on.
+    #[must_use]
+    pub fn damage(&self) -> Option<&str> {
+        self.damage.as_deref()
     }
 
     /// The offset after the last entry.
@@ -143,7 +164,7 @@ impl StoredQuorum {
     }
 
     /// Makes `node` the only voter, with `image`. The other `members` are observers; those that were voters become
-    /// voters again when they have caught up.
+    /// voters again when they have caught up. Ends the abstention of this node.
     ///
     /// # Errors
     /// When the snapshot cannot be written.
@@ -168,6 +189,11 @@ impl StoredQuorum {
             last_log_id: last,
             last_membership: StoredMembership::new(last, membership),
         };
-        self.files.write(env, &SnapshotOf::<TypeConfig, _> { meta, snapshot: image }).await
+        if self.damage.is_some() {
+            // A damaged snapshot can have a higher offset.
+            self.files.set_aside(env, offset)?;
+        }
+        self.files.write(env, &SnapshotOf::<TypeConfig, _> { meta, snapshot: image }).await?;
+        self.abstention.end().await.map(drop)
     }
 }

@@ -21,9 +21,11 @@ struct Inspected {
     voters: Vec<i32>,
     observers: Vec<i32>,
     topics: usize,
+    /// Whether the node may have lost entries.
+    abstains: bool,
 }
 
-const COLUMNS: [Column<Inspected>; 6] = [
+const COLUMNS: [Column<Inspected>; 7] = [
     Column { title: "NODE", align: Align::Right, cell: |row| row.node.to_string().into() },
     Column {
         title: "LAST EPOCH",
@@ -38,6 +40,11 @@ const COLUMNS: [Column<Inspected>; 6] = [
     Column { title: "VOTERS", align: Align::Left, cell: |row| list(&row.voters).into() },
     Column { title: "OBSERVERS", align: Align::Left, cell: |row| list(&row.observers).into() },
     Column { title: "TOPICS", align: Align::Right, cell: |row| row.topics.to_string().into() },
+    Column {
+        title: "ABSTAINS",
+        align: Align::Left,
+        cell: |row| if row.abstains { "yes" } else { "no" }.into(),
+    },
 ];
 
 /// Runs a quorum command.
@@ -53,11 +60,17 @@ pub(crate) fn run(command: &QuorumCommand, global: &Global) -> Exit {
     let output = Output::new(global);
     chronik_cli::run_async(async {
         let node = StoppedNode::open(Env::real(), &config).await.map_err(failure)?;
+        if let Some(damage) = node.quorum().damage() {
+            let end = node.quorum().end();
+            output.note(&format!("The entries from offset {end} on cannot be used: {damage}."));
+        }
         match command {
             QuorumCommand::Inspect(_) => output.rows(&COLUMNS, &[inspect(&node, &config)]),
-            QuorumCommand::Recover { lost, dry_run, .. } => {
-                let ids: Vec<_> = lost.iter().copied().map(BrokerId).collect();
-                let Some(plan) = node.plan_recovery(&ids).map_err(failure)? else {
+            QuorumCommand::Recover { lost, abstaining, dry_run, .. } => {
+                let ids = |nodes: &[i32]| nodes.iter().copied().map(BrokerId).collect::<Vec<_>>();
+                let Some(plan) =
+                    node.plan_recovery(&ids(lost), &ids(abstaining)).map_err(failure)?
+                else {
                     return output
                         .text("The quorum has been recovered without these nodes already.\n");
                 };
@@ -81,6 +94,7 @@ fn inspect(node: &StoppedNode, config: &NodeConfig) -> Inspected {
         observers: observers.map(|id| id.0).collect(),
         voters: voters.iter().map(|id| id.0).collect(),
         topics: quorum.image().topic_count(),
+        abstains: quorum.abstains(),
     }
 }
 
@@ -113,6 +127,7 @@ fn report(plan: &QuorumRecoveryPlan, node: BrokerId, lost: &[i32], dry_run: bool
     }
     lines.push(match dry_run {
         true => "Nothing has changed.".to_owned(),
+        false if lost.is_empty() => "Start this node, then the others.".to_owned(),
         false => "Start this node, then the other survivors, then the lost nodes with empty data directories.".to_owned(),
     });
     lines.join("\n") + "\n"

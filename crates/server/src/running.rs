@@ -111,6 +111,9 @@ impl Running {
         let quorum = &mut options.cluster.quorum;
         if quorum.voters.is_empty() {
             quorum.voters = quorum_discovery::voters(&env, &quorum.bootstrap_servers).await;
+        } else {
+            // The node keeps the addresses of its voters only if no bootstrap server has provided them.
+            quorum.bootstrap_servers.clear();
         }
         let process = ProcessMetrics::new(&env);
         let starting = Starting::prepare(env.clone(), options)?;

@@ -34,6 +34,7 @@ mod node_authentication;
 mod overridden_settings;
 mod producer_ids;
 mod program;
+mod quorum;
 mod rebalance;
 mod records;
 mod repair;

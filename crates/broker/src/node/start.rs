@@ -206,9 +206,11 @@ impl Starting {
                 promotable: options.cluster.roles.controller,
             },
             snapshot_dir: snapshot_dir(&options),
+            journal_dir: journal_dir(&options),
             timeouts: options.election,
             snapshots: SnapshotSettings::with_interval(options.cluster.snapshot_every),
             voters: options.cluster.quorum.voters.iter().map(|voter| voter.id).collect(),
+            voters_are_configured: options.cluster.quorum.bootstrap_servers.is_empty(),
             decision,
             peers: self.peers.clone(),
         };

@@ -51,7 +51,9 @@ pub enum StoppedNodeError {
     OwnNode(BrokerId),
     #[error("the quorum has no node {0}; `chronik quorum inspect` lists its nodes")]
     UnknownNode(BrokerId),
-    #[error("the voters that are not lost are a majority; start them, or name all lost voters")]
+    #[error(
+        "the voters that are not lost are a majority; start them, or name all lost voters, and those that abstain with --abstaining"
+    )]
     QuorumRemains,
 }
 
@@ -95,7 +97,7 @@ impl StoppedNode {
         let node_id = config.node_id;
         DataDirectories::read(&env, node_id, &config.log_dirs)?;
         FeatureFile::read(&env, &first)?;
-        let mut journal = JournalOptions::new(journal_dir, cluster_id, node_id, directory);
+        let mut journal = JournalOptions::new(journal_dir.clone(), cluster_id, node_id, directory);
         journal.direct = config.journal.direct_io;
         let options = chronik_log::Options::new(config.log_dirs.clone(), journal);
         // A journal that is not stepped writes nothing.
@@ -104,7 +106,9 @@ impl StoppedNode {
                 OpenError::Locked { path } => StoppedNodeError::Running(path),
                 other => StoppedNodeError::Storage(other),
             })?;
-        let quorum = StoredQuorum::read(&env, storage.clone(), &first.join(SNAPSHOT_DIR)).await?;
+        let quorum =
+            StoredQuorum::read(&env, storage.clone(), &first.join(SNAPSHOT_DIR), &journal_dir)
+                .await?;
         // Nodes with empty directories look for the cluster only at the configured voters.
         let voters = &config.cluster.quorum.voters;
         let is_found = voters.is_empty() || voters.iter().any(|voter| voter.id == node_id);
@@ -120,13 +124,15 @@ impl StoppedNode {
         &self.quorum
     }
 
-    /// Plans the continuation without the `lost` nodes; `None` if an earlier recovery has removed them all.
+    /// Plans the continuation without the `lost` nodes, and without the votes of the `abstaining` ones. `None` if
+    /// an earlier recovery has removed all named nodes.
     ///
     /// # Errors
     /// See [`StoppedNodeError`].
     pub fn plan_recovery(
         &self,
         lost: &[BrokerId],
+        abstaining: &[BrokerId],
     ) -> Result<Option<QuorumRecoveryPlan>, StoppedNodeError> {
         let (members, image) = (self.quorum.members(), self.quorum.image());
         if members.get(&self.node_id).is_none_or(|member| member.directory != self.directory) {
@@ -142,11 +148,16 @@ impl StoppedNode {
                 None => return Err(StoppedNodeError::UnknownNode(id)),
             }
         }
-        if directories.is_empty() {
+        if let Some(unknown) = abstaining.iter().find(|id| !members.contains_key(id)) {
+            return Err(StoppedNodeError::UnknownNode(*unknown));
+        }
+        if directories.is_empty() && abstaining.is_empty() {
             return Ok(None);
         }
-        let lost = directories.iter().map(|(id, _)| *id).collect();
-        if self.quorum.has_quorum_without(&lost) {
+        let lost: BTreeSet<_> = directories.iter().map(|(id, _)| *id).collect();
+        let own = self.quorum.abstains().then_some(self.node_id);
+        let without_vote = lost.iter().chain(abstaining).copied().chain(own).collect();
+        if self.quorum.has_quorum_without(&without_vote) {
             return Err(StoppedNodeError::QuorumRemains);
         }
         if !self.can_vote {

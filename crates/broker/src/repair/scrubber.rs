@@ -13,6 +13,7 @@ use chronik_log::{Log, ReadError};
 use chronik_types::{Offset, TopicPartition};
 
 use crate::Broker;
+use crate::repair::metadata;
 use crate::repair::progress_file::Pass;
 
 /// The wait before the first pass of a node, so that it does not compete with the catch-up after a start.
@@ -45,6 +46,7 @@ pub(super) async fn run(broker: &Arc<Broker>) {
             tokio::time::sleep(wait).await;
             progress.pass.lock().started = Some(clock.wall());
         }
+        metadata::scrub(broker).await;
         let mut saved = clock.monotonic();
         let mut logs = broker.storage.written_logs();
         logs.retain(|tp| pass.next.is_none_or(|(next, _)| *tp >= next));
@@ -80,7 +82,9 @@ pub(super) async fn verify(broker: &Arc<Broker>) {
             repairs.verify_requested.notified().await;
             continue;
         };
-        if let Some(log) = open(broker, tp).await {
+        if tp == TopicPartition::METADATA {
+            metadata::scrub(broker).await;
+        } else if let Some(log) = open(broker, tp).await {
             let (mut next, end) = (Some(Offset::ZERO), log.end());
             while let Some(offset) = next.filter(|offset| *offset <= end) {
                 next = scrub(broker, &log, offset, None).await;

@@ -2,7 +2,7 @@
 
 mod checks;
 
-use chronik_client::{Client, PartitionName};
+use chronik_client::{Client, PartitionName, Topics};
 use chronik_protocol::messages::DescribeLogDirsRequest;
 use clap::Args;
 
@@ -69,6 +69,10 @@ fn result(row: &Replica) -> Cell {
 pub(super) async fn verify(context: &Context, args: &VerifyArgs) -> Result<()> {
     let client = context.client().await?;
     let mut checks = Checks::of(&find(&client, &args.topics).await?);
+    if args.topics.is_empty() {
+        let metadata = client.metadata(Topics::None).await?;
+        checks.add_metadata_logs(metadata.brokers.iter().map(|broker| broker.id));
+    }
     context.output.note("Reading all segments. The nodes continue if this command ends.");
     checks.run(&client, DescribeLogDirsRequest::VERIFY).await?;
     let bytes = units::bytes(checks.replicas().map(|replica| replica.checked_bytes).sum());

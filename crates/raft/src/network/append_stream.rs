@@ -27,9 +27,8 @@ use openraft::errors::RPCError;
 use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use tokio::task::JoinHandle;
 
-use crate::network::messages::{
-    AppendResponseHead, StreamOpenHead, decode_head, directory, encode_append, encode_message, kind,
-};
+use crate::log_reader::is_unreadable;
+use crate::network::messages::{AppendResponseHead, decode_head, encode_append, kind};
 use crate::network::{TargetMember, disconnected, response_error, unreachable};
 use crate::type_config::{TypeConfig, broker_of};
 
@@ -110,6 +109,8 @@ struct Session<'s, S> {
     input: Option<S>,
     /// The number of the first request of this session.
     first: u64,
+    /// The term of its requests.
+    term: u64,
 }
 
 impl AppendConnection {
@@ -130,7 +131,7 @@ impl AppendConnection {
         self.drop_if_unresponsive();
         self.connect().await?;
         let first = self.open.as_ref().map_or(0, |open| open.window.next_number);
-        let mut session = Session { connection: self, input: Some(input), first };
+        let mut session = Session { connection: self, input: Some(input), first, term: 0 };
         match next {
             Some(request) => {
                 if let Err(error) = session.send(&request).await {
@@ -188,8 +189,7 @@ impl AppendConnection {
 }
 
 async fn open(target: TargetMember) -> Result<PeerStream, OpenError> {
-    let first = StreamOpenHead { to: directory(target.member.directory) };
-    let first = encode_message(kind::APPEND_STREAM, &first);
+    let first = target.open_message(kind::APPEND_STREAM);
     let deadline = target.deadline_in(CONNECT_TIMEOUT);
     target.peers.open(broker_of(target.node), Channel::Raft, first, deadline).await
 }
@@ -241,6 +241,11 @@ where
         &mut self,
         request: &AppendEntriesRequest<TypeConfig>,
     ) -> Result<(), RPCError<TypeConfig>> {
+        if request.entries.iter().any(is_unreadable) {
+            let error = super::MessageError("the next entries cannot be read".to_owned());
+            return Err(response_error(&error));
+        }
+        self.term = request.vote.leader_id.term;
         let sent = self.connection.target.env.clock.monotonic();
         let open = self
             .connection
@@ -279,6 +284,10 @@ where
         }
         let covers_entries = open.first_entries.is_some_and(|first| response.number >= first);
         let outcome = response.outcome().map_err(|error| response_error(&error))?;
+        if let Ok(Some(entry)) = &outcome {
+            let mut acknowledged = self.connection.target.acknowledged.lock();
+            *acknowledged = (*acknowledged).max(Some((self.term, *entry)));
+        }
         if !open.entries_accepted && covers_entries && outcome.is_ok() {
             open.entries_accepted = true;
             let follower = broker_of(self.connection.target.node).0;

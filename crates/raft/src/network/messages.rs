@@ -227,6 +227,28 @@ pub(crate) struct TransferResponseHead {
 pub(crate) struct StreamOpenHead {
     #[prost(bytes = "bytes", tag = "1")]
     pub to: Bytes,
+    /// The last entry that the target has acknowledged to the sender, and the term in which it did.
+    #[prost(message, optional, tag = "2")]
+    acknowledged: Option<LogIdBody>,
+    #[prost(uint64, tag = "3")]
+    term: u64,
+}
+
+/// The term of a leader, and an entry that a follower has acknowledged in it.
+pub(crate) type Acknowledged = Option<(u64, LogId)>;
+
+impl StreamOpenHead {
+    pub fn new(to: DirectoryId, acknowledged: Acknowledged) -> Self {
+        Self {
+            to: directory(to),
+            acknowledged: acknowledged.map(|(_, entry)| (&entry).into()),
+            term: acknowledged.map_or(0, |(term, _)| term),
+        }
+    }
+
+    pub fn acknowledged(&self) -> Result<Acknowledged, MessageError> {
+        Ok(log_id(self.acknowledged)?.map(|entry| (self.term, entry)))
+    }
 }
 
 /// Append request; a heartbeat has no entries. The payload contains the bytes of the entries.
@@ -486,6 +508,9 @@ pub(crate) struct JoinRequestHead {
     pub endpoint: String,
     #[prost(bool, tag = "3")]
     pub promotable: bool,
+    /// The log of the sender lists it as a member, so the request must not replace another directory.
+    #[prost(bool, tag = "4")]
+    pub is_member: bool,
 }
 
 /// Response to [`JoinRequestHead`].
@@ -500,6 +525,9 @@ pub(crate) struct JoinResponseHead {
     /// Why the request was rejected; empty if it was accepted.
     #[prost(string, tag = "3")]
     pub error: String,
+    /// Whether the receiver abstains.
+    #[prost(bool, tag = "4")]
+    pub abstains: bool,
 }
 
 /// Encodes a directory id.

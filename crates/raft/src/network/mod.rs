@@ -12,11 +12,13 @@ mod append_stream;
 pub(crate) mod messages;
 pub(crate) mod snapshot_stream;
 
+use std::collections::BTreeMap;
 use std::future::Future;
+use std::sync::Arc;
 
 use chronik_env::Env;
 use chronik_peer::{Channel, Message, Peers};
-use chronik_types::Monotonic;
+use chronik_types::{DirectoryId, Monotonic};
 use openraft::OptionalSend;
 use openraft::anyerror::AnyError;
 use openraft::base::{BoxFuture, BoxStream};
@@ -30,11 +32,12 @@ use openraft::raft::{
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::type_config::alias::SnapshotOf;
+use parking_lot::Mutex;
 
 use crate::network::append_stream::AppendConnection;
 use crate::network::messages::{
-    MessageError, TransferRequestHead, TransferResponseHead, VoteRequestHead, VoteResponseHead,
-    decode_head, encode_message, kind,
+    Acknowledged, MessageError, StreamOpenHead, TransferRequestHead, TransferResponseHead,
+    VoteRequestHead, VoteResponseHead, decode_head, encode_message, kind,
 };
 use crate::network::snapshot_stream::send_snapshot;
 use crate::state_machine::ImageSnapshot;
@@ -44,11 +47,12 @@ use crate::type_config::{Member, TypeConfig, Vote, broker_of};
 pub(crate) struct NetworkFactory {
     env: Env,
     peers: Peers,
+    acknowledged: BTreeMap<(u64, DirectoryId), Arc<Mutex<Acknowledged>>>,
 }
 
 impl NetworkFactory {
     pub fn new(env: Env, peers: Peers) -> Self {
-        Self { env, peers }
+        Self { env, peers, acknowledged: BTreeMap::new() }
     }
 }
 
@@ -59,9 +63,16 @@ pub(crate) struct TargetMember {
     pub peers: Peers,
     pub node: u64,
     pub member: Member,
+    /// The last acknowledgement of the member, shared by all its clients. It only grows.
+    pub acknowledged: Arc<Mutex<Acknowledged>>,
 }
 
 impl TargetMember {
+    /// The first message of a stream of this kind.
+    pub fn open_message(&self, kind: u16) -> Message {
+        encode_message(kind, &StreamOpenHead::new(self.member.directory, *self.acknowledged.lock()))
+    }
+
     pub fn deadline_in(&self, wait: std::time::Duration) -> Monotonic {
         self.env.clock.monotonic().after(wait)
     }
@@ -78,7 +89,9 @@ impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
 
     async fn new_client(&mut self, node: u64, member: &Member) -> MemberClient {
         let (env, peers) = (self.env.clone(), self.peers.clone());
-        let target = TargetMember { env, peers, node, member: member.clone() };
+        let acknowledged =
+            Arc::clone(self.acknowledged.entry((node, member.directory)).or_default());
+        let target = TargetMember { env, peers, node, member: member.clone(), acknowledged };
         MemberClient { appends: AppendConnection::new(target.clone()), target }
     }
 }

@@ -13,8 +13,7 @@ use openraft::raft::SnapshotResponse;
 use openraft::type_config::alias::{SnapshotMetaOf, SnapshotOf};
 
 use crate::network::messages::{
-    MessageError, SnapshotEndHead, SnapshotResponseHead, StreamOpenHead, decode_head, directory,
-    encode_message, kind,
+    MessageError, SnapshotEndHead, SnapshotResponseHead, decode_head, encode_message, kind,
 };
 use crate::network::{TargetMember, disconnected, unreachable};
 use crate::state_machine::ImageSnapshot;
@@ -28,8 +27,7 @@ pub(super) async fn send_snapshot(
     vote: Vote,
     snapshot: SnapshotOf<TypeConfig, ImageSnapshot>,
 ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-    let first = StreamOpenHead { to: directory(target.member.directory) };
-    let first = encode_message(kind::SNAPSHOT_STREAM, &first);
+    let first = target.open_message(kind::SNAPSHOT_STREAM);
     let (node, deadline) = (broker_of(target.node), target.deadline_in(CONNECT_TIMEOUT));
     let opened = target.peers.open(node, Channel::Raft, first, deadline).await;
     let mut stream = opened.map_err(|error| unreachable(&error))?;

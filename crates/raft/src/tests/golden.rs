@@ -153,13 +153,21 @@ impl Samples {
     fn joins(&mut self) {
         let (directory, endpoint) = (directory(DIRECTORY), "host:9093".to_owned());
         let leader_endpoint = endpoint.clone();
-        self.head(kind::JOIN_REQUEST, JoinRequestHead { directory, endpoint, promotable: true });
-        let head = JoinResponseHead { leader: Some(3), leader_endpoint, error: "why".to_owned() };
+        self.head(
+            kind::JOIN_REQUEST,
+            JoinRequestHead { directory, endpoint, promotable: true, is_member: false },
+        );
+        let head = JoinResponseHead {
+            leader: Some(3),
+            leader_endpoint,
+            error: "why".to_owned(),
+            abstains: false,
+        };
         self.head(kind::JOIN_RESPONSE, head);
     }
 
     fn appends(&mut self, vote: Vote) {
-        self.head(kind::APPEND_STREAM, StreamOpenHead { to: directory(DIRECTORY) });
+        self.head(kind::APPEND_STREAM, StreamOpenHead::new(DIRECTORY, None));
         let (prev_log_id, leader_commit) = (Some(id(4, 10)), Some(id(2, 8)));
         let request = AppendEntriesRequest { vote, prev_log_id, entries: entries(), leader_commit };
         let NumberedAppend { number, suppress_success, request: read } =
@@ -178,13 +186,29 @@ impl Samples {
     }
 
     fn snapshots(&mut self, vote: Vote) {
-        self.head(kind::SNAPSHOT_STREAM, StreamOpenHead { to: directory(DIRECTORY) });
+        self.head(kind::SNAPSHOT_STREAM, StreamOpenHead::new(DIRECTORY, None));
         let chunk = vec![Bytes::from_static(b"image")];
         self.message(Message::new(kind::SNAPSHOT_CHUNK, Vec::new()).with_payload(chunk));
         let read = self.head(kind::SNAPSHOT_END, SnapshotEndHead::new(&vote, &snapshot_meta()));
         assert_eq!(read.parts().unwrap(), (vote, snapshot_meta()));
         let read = self.head(kind::SNAPSHOT_RESPONSE, SnapshotResponseHead::new(&vote));
         assert_eq!(read.vote().unwrap(), vote);
+    }
+}
+
+#[test]
+fn fields_for_abstentions_and_moves() {
+    use prost::Message as _;
+    let (directory, endpoint) = (directory(DIRECTORY), "host:9093".to_owned());
+    let open = StreamOpenHead::new(DIRECTORY, Some((7, id(5, 13))));
+    assert_eq!(open.acknowledged().unwrap(), Some((7, id(5, 13))));
+    let request = JoinRequestHead { directory, endpoint, promotable: true, is_member: true };
+    let response = JoinResponseHead { abstains: true, ..Default::default() };
+    let heads = [open.encode_to_vec(), request.encode_to_vec(), response.encode_to_vec()];
+    // The new fields are the last ones.
+    let fields: [&[u8]; 3] = [&[0x12, 4, 0x08, 5, 0x10, 13, 0x18, 7], &[0x20, 1], &[0x20, 1]];
+    for (head, fields) in heads.iter().zip(fields) {
+        assert!(head.ends_with(fields), "{head:?}");
     }
 }
 

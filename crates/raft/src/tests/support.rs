@@ -60,7 +60,8 @@ pub(crate) fn store(env: &Env, storage: &Storage) -> LogStore {
 /// Creates the state machine from the snapshots on the disk.
 pub(crate) fn state(env: &Env) -> MetadataStateMachine {
     let files = SnapshotFiles::new(PathBuf::from("/data/snapshots"));
-    MetadataStateMachine::load(env.clone(), files).unwrap().0
+    let snapshot = files.load_newest(env).unwrap();
+    MetadataStateMachine::new(env.clone(), files, snapshot).0
 }
 
 /// Shuts the storage down when it is dropped.

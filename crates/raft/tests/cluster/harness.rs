@@ -95,7 +95,7 @@ pub struct Host {
 
 struct RunningNode {
     runtime: Runtime,
-    node: watch::Receiver<Option<MetadataNode>>,
+    node: watch::Receiver<Option<(MetadataNode, Storage)>>,
 }
 
 fn env(disk: &SimDisk, rng: &Rng) -> Env {
@@ -157,12 +157,18 @@ impl Host {
     pub fn node(&self) -> MetadataNode {
         let running = self.running.as_ref().expect("the node is running");
         eventually("the quorum on a node is opened", || running.node.borrow().is_some());
-        running.node.borrow().clone().unwrap()
+        running.node.borrow().clone().unwrap().0
     }
 
     /// The quorum on this node, if it is open.
     pub fn try_node(&self) -> Option<MetadataNode> {
-        self.running.as_ref().and_then(|running| running.node.borrow().clone())
+        self.running.as_ref().and_then(|running| Some(running.node.borrow().clone()?.0))
+    }
+
+    /// Writes the log of the running node to segments.
+    pub fn flush(&self) {
+        let (_, storage) = self.running.as_ref().unwrap().node.borrow().clone().unwrap();
+        storage.flush_all().unwrap();
     }
 }
 
@@ -173,7 +179,7 @@ async fn run(
     snapshots: SnapshotSettings,
     timeouts: ElectionTimeouts,
     cluster: Arc<Mutex<Option<Uuid>>>,
-    sender: watch::Sender<Option<MetadataNode>>,
+    sender: watch::Sender<Option<(MetadataNode, Storage)>>,
 ) {
     let me = Identity {
         cluster_id: options.directory_state.cluster_id(),
@@ -215,15 +221,17 @@ async fn run(
         node_id,
         member: Member { directory, endpoint: address.to_string(), promotable },
         snapshot_dir: PathBuf::from("/snapshots"),
+        journal_dir: PathBuf::from("/journal"),
         timeouts,
         snapshots,
         voters,
+        voters_are_configured: true,
         decision,
         peers,
     };
-    let node = MetadataNode::start(env, storage, options).await.unwrap();
+    let node = MetadataNode::start(env, storage.clone(), options).await.unwrap();
     *service.node.lock() = Some(node.clone());
-    sender.send_replace(Some(node));
+    sender.send_replace(Some((node, storage)));
 }
 
 /// Flushes the logs as the broker's flush task does.

@@ -8,6 +8,7 @@
     reason = "tests, of real time and threads"
 )]
 
+mod damage;
 mod harness;
 
 use std::time::{Duration, Instant};

@@ -193,6 +193,16 @@ impl Cluster {
         cluster
     }
 
+    /// Starts a cluster of one node.
+    pub fn start_single(name: &str, settings: &[&str]) -> Self {
+        let (directory, ports) = (Directory::new(name), vec![(free_port(), free_port())]);
+        let mut cluster =
+            Self { directory, ports, nodes: vec![None], registry: registry_url(settings) };
+        cluster.start_node(1, &[settings, &["min.insync.replicas=1"]].concat());
+        cluster.run("cluster health --wait 40s");
+        cluster
+    }
+
     pub fn start_node(&mut self, id: usize, settings: &[&str]) {
         let voters: Vec<_> = (1..)
             .zip(self.ports.iter().take(3))

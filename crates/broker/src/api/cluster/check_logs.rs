@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chronik_protocol::messages::{
     DescribeLogDirsCheck, DescribeLogDirsDamage, DescribeLogDirsRequest, DescribeLogDirsResponse,
 };
+use chronik_types::internal_topics::METADATA_TOPIC;
 use chronik_types::{ErrorCode, Offset, TopicPartition};
 
 use crate::Broker;
@@ -18,13 +19,18 @@ pub(super) fn handle(
     let (repairs, image) = (&broker.repairs, broker.committed.borrow().image.clone());
     let mut replicas = BTreeSet::new();
     for requested in request.topics.iter().flatten() {
+        if requested.topic == METADATA_TOPIC
+            && request.damage_action != DescribeLogDirsRequest::SKIP
+        {
+            replicas.insert((METADATA_TOPIC, TopicPartition::METADATA));
+        }
         let Some(topic) = image.topic_named(&requested.topic) else { continue };
         let is_own = |index: &&i32| {
             let state = topic.partitions.get(**index);
             state.is_some_and(|state| state.replicas.contains(&broker.options.node_id))
         };
         for &partition in requested.partitions.iter().filter(is_own) {
-            replicas.insert((&topic.name, TopicPartition { topic_id: topic.id, partition }));
+            replicas.insert((&*topic.name, TopicPartition { topic_id: topic.id, partition }));
         }
     }
     let skip = Offset(request.skip_from)..Offset(request.skip_end);

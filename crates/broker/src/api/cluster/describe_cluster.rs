@@ -98,7 +98,9 @@ async fn node_versions(broker: &Broker) -> Vec<DescribeClusterNodeVersion<'stati
 /// The voters of the metadata quorum, with their endpoints for other nodes.
 fn controllers(broker: &Broker) -> DescribeClusterResponse<'static> {
     let members = broker.metadata.members();
-    let voters = members.iter().filter(|member| member.voter);
+    // The stored endpoints of a copy are those of its original, until its leader has replaced them.
+    let has_moved = broker.metadata.has_moved();
+    let voters = members.iter().filter(|member| member.voter && !has_moved);
     let brokers = voters.filter_map(|voter| {
         let (host, port) = voter.member.endpoint.rsplit_once(':')?;
         let host = host.trim_start_matches('[').trim_end_matches(']');

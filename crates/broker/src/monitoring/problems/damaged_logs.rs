@@ -1,5 +1,8 @@
 //! Problems of the damaged logs of this node.
 
+use chronik_types::TopicPartition;
+use chronik_types::internal_topics::METADATA_TOPIC;
+
 use super::Problem;
 use super::kinds::{DAMAGED_LOG, LOST_RECORDS};
 use crate::Broker;
@@ -17,7 +20,10 @@ pub(super) fn of(broker: &Broker) -> Vec<Problem> {
     let (node, image) = (broker.options.node_id, broker.committed.borrow().image.clone());
     let is_lost = |log: &DamagedLog| log.obstacle.as_ref().is_some_and(Obstacle::is_loss);
     let kind = |log: &DamagedLog| if is_lost(log) { &LOST_RECORDS } else { &DAMAGED_LOG };
-    let topic = |log: &DamagedLog| image.topic(log.tp.topic_id).map(|topic| &*topic.name);
+    let topic = |log: &DamagedLog| {
+        let metadata = (log.tp == TopicPartition::METADATA).then_some(METADATA_TOPIC);
+        metadata.or(image.topic(log.tp.topic_id).map(|topic| &*topic.name))
+    };
     damaged.retain(|log| topic(log).is_some());
     damaged.sort_by_key(|log| !is_lost(log));
     let (named, others) = damaged.split_at(damaged.len().min(NAMED_MAX));
@@ -32,7 +38,10 @@ pub(super) fn of(broker: &Broker) -> Vec<Problem> {
         let text =
             format!("The log of {topic}-{partition} on node {node} is damaged{place}: {state}.");
         let skip = if is_lost(log) { " --skip" } else { "" };
-        let command = Some(format!("chronik partition repair {topic}:{partition}{skip}"));
+        let command = Some(match topic {
+            METADATA_TOPIC => "chronik partition verify".to_owned(),
+            _ => format!("chronik partition repair {topic}:{partition}{skip}"),
+        });
         let problem = Problem { command, ..Problem::of_node(kind(log), node, text) };
         problem.subject(format!("{topic}-{partition}/{first}")).topics([topic]).since(log.since)
     };

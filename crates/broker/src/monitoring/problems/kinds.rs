@@ -40,6 +40,9 @@ kinds! {
         "A majority of the voters must run and reach each other. If they are lost for good, see \
          docs/operations.md#recover-from-a-lost-quorum.",
         "chronik cluster voters";
+    VOTER_ABSTAINS: "voter_abstains", Warn,
+        "Start all voters that still have their data. Only if no leader is elected, stop all nodes and recover the \
+         quorum on the best one (docs/operations.md#a-voter-that-abstains).";
     PARTITIONS_OFFLINE: "partitions_offline", Bad,
         "Start a node that has an in-sync replica of these partitions.",
         "chronik partition list --under-replicated";

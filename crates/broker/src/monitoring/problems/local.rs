@@ -9,7 +9,7 @@ use chronik_types::{BrokerId, Timestamp, TopicPartition};
 
 use super::kinds::{
     CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED,
-    HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED,
+    HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED, VOTER_ABSTAINS,
 };
 use super::{Problem, by_count, name_nodes};
 use crate::Broker;
@@ -29,6 +29,7 @@ pub(super) fn known(broker: &Broker) -> Vec<Problem> {
     let mut faults = Vec::from_iter(stalled_disk(broker));
     faults.extend(awaited_replicas(broker));
     faults.extend(super::damaged_logs::of(broker));
+    faults.extend(abstention(broker));
     let certificates = broker.options.certificates.validities();
     faults.extend(certificates.filter_map(|(name, valid)| certificate(node, name, &valid, now)));
     faults
@@ -46,6 +47,14 @@ pub(super) fn measured(broker: &Broker) -> Vec<Problem> {
     faults.extend(super::tier::of(broker, &image));
     faults.extend(overridden_settings(&broker.options.controller(), &image).iter().map(overridden));
     faults
+}
+
+fn abstention(broker: &Broker) -> Option<Problem> {
+    let (node, status) = (broker.options.node_id, broker.metadata.abstention()?);
+    let text = format!(
+        "Node {node} may have lost entries of the metadata log, and does not vote: {status}."
+    );
+    Some(Problem { command: status.command(), ..Problem::of_node(&VOTER_ABSTAINS, node, text) })
 }
 
 fn stalled_disk(broker: &Broker) -> Option<Problem> {

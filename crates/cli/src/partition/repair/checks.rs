@@ -8,6 +8,7 @@ use chronik_client::{Client, Partition, PartitionName, Rejection};
 use chronik_protocol::messages::{
     DescribableLogDirTopic, DescribeLogDirsCheck, DescribeLogDirsRequest,
 };
+use chronik_types::internal_topics::METADATA_TOPIC;
 use serde::Serialize;
 
 use crate::{
@@ -79,6 +80,13 @@ impl Checks {
             }
         }
         Self { by_node, results: BTreeMap::new(), failures: BTreeMap::new() }
+    }
+
+    /// Adds the metadata logs of these nodes.
+    pub fn add_metadata_logs(&mut self, nodes: impl Iterator<Item = i32>) {
+        for node in nodes {
+            self.by_node.entry(node).or_default().push(PartitionName::new(METADATA_TOPIC, 0));
+        }
     }
 
     pub fn replicas(&self) -> impl Iterator<Item = &Replica> {

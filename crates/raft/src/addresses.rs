@@ -1,0 +1,122 @@
+//! Addresses of the other members: the configured ones, and those in the membership.
+//!
+//! **Invariants**
+//! - A stored address never replaces a configured one.
+//! - A node uses stored addresses only while its own entry has its address. Otherwise its disk can be a copy, and
+//!   the addresses belong to the original cluster.
+//! - A leader that has moved replaces all stored addresses before any other change: by the configured ones, or by
+//!   none. Members without an address then send a join request.
+//! - The address of a member does not change while another process of it responds at the current one.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use chronik_peer::{Address, Channel, Identity};
+use chronik_types::BrokerId;
+use openraft::async_runtime::watch::WatchReceiver as _;
+
+use crate::bootstrap::probe_codec::probe_request;
+use crate::endpoint::{format_endpoint, parse_endpoint};
+use crate::membership::{Changes, MembershipError};
+use crate::mutations;
+use crate::node::MetadataNode;
+use crate::type_config::{Member, node_of};
+
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl MetadataNode {
+    /// Whether the membership has another address for this node. Its other addresses are then suspect too.
+    #[must_use]
+    pub fn has_moved(&self) -> bool {
+        self.member(self.node_id).is_some_and(|own| own.member.endpoint != self.own.endpoint)
+    }
+
+    /// The endpoints in the membership, if this node can use them.
+    pub(crate) fn stored_endpoints(&self) -> BTreeMap<BrokerId, String> {
+        let members = self.members().into_iter();
+        let mut endpoints: BTreeMap<_, _> =
+            members.map(|one| (one.node_id, one.member.endpoint)).collect();
+        let is_current = endpoints.remove(&self.node_id).as_ref() == Some(&self.own.endpoint);
+        if is_current || mutations::stored_address_wins() { endpoints } else { BTreeMap::new() }
+    }
+
+    /// Uses `endpoint` for `node`, unless the configuration names that node.
+    pub(crate) fn learn_address(&self, node: BrokerId, endpoint: &str) {
+        if let Some((host, port)) = parse_endpoint(endpoint)
+            && node != self.node_id
+            && (!self.is_configured(node) || mutations::stored_address_wins())
+        {
+            self.peers.set_address(node, Address { host, port, directory_id: None });
+        }
+    }
+
+    fn is_configured(&self, node: BrokerId) -> bool {
+        self.voters_are_configured && self.voters.contains(&node)
+    }
+
+    /// Starts the task that passes changes of the stored addresses to the network layer.
+    pub(crate) fn spawn_address_updates(&self) {
+        let node = self.clone();
+        tokio::spawn(async move {
+            let mut metrics = node.raft.server_metrics();
+            // The addresses that bootstrap servers have provided are newer than those in the log.
+            let mut seen = node.stored_endpoints();
+            seen.retain(|id, _| node.voters.contains(id) && !mutations::stored_address_wins());
+            loop {
+                let stored = node.stored_endpoints();
+                for (id, endpoint) in &stored {
+                    if seen.get(id) != Some(endpoint) {
+                        node.learn_address(*id, endpoint);
+                    }
+                }
+                seen = stored;
+                if metrics.changed().await.is_err() {
+                    return;
+                }
+            }
+        });
+    }
+
+    /// Replaces the stored addresses if this leader has moved.
+    pub(crate) async fn record_move(&self) -> Result<(), MembershipError> {
+        let _guard = self.membership.lock().await;
+        if !self.has_moved() {
+            return Ok(());
+        }
+        // These contain no stored address from before the move.
+        let addresses = self.peers.addresses();
+        let members = self.members().into_iter().map(|known| {
+            let endpoint = match addresses.get(&known.node_id) {
+                _ if known.node_id == self.node_id => self.own.endpoint.clone(),
+                Some(address) => format_endpoint(&address.host, address.port),
+                None => String::new(),
+            };
+            (node_of(known.node_id), Member { endpoint, ..known.member })
+        });
+        self.change(Changes::SetNodes(members.collect())).await
+    }
+
+    /// Refuses a new `endpoint` for the member `from` while another process responds as that member.
+    pub(crate) async fn check_move(
+        &self,
+        from: &Identity,
+        endpoint: &str,
+    ) -> Result<(), MembershipError> {
+        let node = from.node_id;
+        let moves = self.member(node).is_some_and(|known| {
+            known.member.directory == from.directory_id && known.member.endpoint != endpoint
+        });
+        let address = self.peers.addresses().remove(&node);
+        let Some(address) = address.filter(|_| moves && !mutations::move_while_responding()) else {
+            return Ok(());
+        };
+        let deadline = self.env.clock.monotonic().after(PROBE_TIMEOUT);
+        match self.peers.call_at(&address, Channel::Raft, probe_request(), deadline).await {
+            Ok((found, _)) if found.node_id == node && found.incarnation != from.incarnation => {
+                let address = format_endpoint(&address.host, address.port);
+                Err(MembershipError::AddressInUse { node, address })
+            }
+            _ => Ok(()),
+        }
+    }
+}
