@@ -1,4 +1,4 @@
-//! Log reader: the one path on which Fetch, replication and coordinators read from partition logs.
+//! Log reader: the one path on which Fetch, queues, the tier, replication and coordinators read from partition logs.
 //!
 //! ```text
 //! read ─┬─► tail (memory)
@@ -13,7 +13,7 @@ pub(crate) mod timestamp;
 
 use std::sync::Arc;
 
-use chronik_log::{FetchedBatches, Log, LogRead, ReadError, ReadLimit, SegmentRead};
+use chronik_log::{FetchedBatches, Log, LogRead, ReadError, ReadLimit, SegmentRead, Visibility};
 use chronik_types::Offset;
 use tokio::sync::Semaphore;
 
@@ -41,10 +41,11 @@ impl LogReader {
     pub async fn read(
         &self,
         log: &Arc<Log>,
+        visibility: Visibility,
         from: Offset,
         limit: ReadLimit,
     ) -> Result<(FetchedBatches, Source), ReadError> {
-        Ok(match log.read(from, limit)? {
+        Ok(match log.read_visible(visibility, from, limit)? {
             LogRead::Memory(fetched) => (fetched, Source::Memory),
             LogRead::Segment(read) => (self.segments.read(read).await?, Source::Segment),
         })
@@ -54,11 +55,12 @@ impl LogReader {
     pub async fn read_for_client(
         &self,
         log: &Arc<Log>,
+        visibility: Visibility,
         from: Offset,
         limit: ReadLimit,
     ) -> Result<(FetchedBatches, Source), ReadError> {
         let run = async |read| self.segments.read(read).await;
-        Ok(match log.read(from, limit)? {
+        Ok(match log.read_visible(visibility, from, limit)? {
             LogRead::Memory(fetched) => (fetched, Source::Memory),
             LogRead::Segment(read) => (self.memory.read(read, run).await?, Source::Segment),
         })

@@ -14,7 +14,7 @@ use std::sync::atomic::Ordering;
 use chronik_types::Offset;
 
 use crate::error::ReadError;
-use crate::log::{Log, WrittenLog};
+use crate::log::{Log, LogState, WrittenLog};
 use crate::segment::view::SegmentView;
 use crate::transactions::AbortedTransaction;
 
@@ -103,30 +103,30 @@ impl WrittenLog {
     }
 }
 
-impl Log {
+impl LogState {
     /// The aborted transactions that overlap `[from, end)`, ordered by first offset. `None` if files
     /// have to be read; see [`Log::aborted_transactions`].
-    #[must_use]
-    pub fn aborted_in_memory(&self, from: Offset, end: Offset) -> Option<Vec<AbortedTransaction>> {
-        let mut state = self.lock();
-        let Some(written) = &mut state.written else { return Some(Vec::new()) };
+    pub(crate) fn aborted_in_memory(
+        &mut self,
+        from: Offset,
+        end: Offset,
+    ) -> Option<Vec<AbortedTransaction>> {
+        let Some(written) = &mut self.written else { return Some(Vec::new()) };
         written.producers.loaded()?;
         written.newest_aborted().between(from, end).map(ordered)
     }
+}
 
+impl Log {
     /// The aborted transactions that overlap `[from, end)`, ordered by first offset. Blocks: can
-    /// read files.
-    ///
-    /// # Errors
-    /// See [`ReadError`].
-    pub fn aborted_transactions(
+    /// read files. The result is valid only for batches of the same generation, which the caller checks.
+    pub(crate) fn aborted_transactions(
         self: &Arc<Self>,
         from: Offset,
         end: Offset,
     ) -> Result<Vec<AbortedTransaction>, ReadError> {
         for _ in 0..ATTEMPTS {
-            drop(self.lock_with_producers()?);
-            if let Some(found) = self.aborted_in_memory(from, end) {
+            if let Some(found) = self.lock_with_producers()?.aborted_in_memory(from, end) {
                 return Ok(found);
             }
             let (view, newest) = self.segment_view_with(from, |written| {

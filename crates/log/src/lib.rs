@@ -83,7 +83,7 @@ pub use log::{Log, LogListener, LogOffsets, LogPosition};
 pub use log_size::{FutureLog, LogSize};
 pub use lookup::{TimestampAndOffset, TimestampLookup};
 pub use producers::ProducerSummary;
-pub use read::{FetchedBatches, LogRead, ReadLimit, SegmentRead};
+pub use read::{FetchedBatches, LogRead, ReadLimit, SegmentRead, Visibility};
 pub use retention::{RetentionError, RetentionReport};
 pub use storage::{RecoveryReport, Storage, StorageStats};
 pub use transactions::AbortedTransaction;

@@ -217,7 +217,7 @@ impl WrittenLog {
 impl LogState {
     /// The last stable offset; `None` while the producer state is on disk, because any transaction
     /// can be open.
-    fn last_stable(&self) -> Option<Offset> {
+    pub(crate) fn last_stable(&self) -> Option<Offset> {
         let Some(written) = &self.written else { return Some(self.offsets.high_watermark()) };
         let first_open = match written.producers.loaded() {
             Some(producers) => producers.first_open_transaction(),

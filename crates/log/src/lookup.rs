@@ -55,10 +55,18 @@ impl TimestampLookup {
     /// # Errors
     /// See [`ReadError`].
     pub fn run_within(&self, bytes_max: usize) -> Result<Option<TimestampAndOffset>, ReadError> {
-        retry_changed(&self.log, || match self.matches {
-            TimestampQuery::AtOrAfter(target) => self.log.find_time(target, self.end, bytes_max),
-            TimestampQuery::Max => self.log.find_max_record(self.end, bytes_max),
-        })
+        loop {
+            let found = retry_changed(&self.log, || match self.matches {
+                TimestampQuery::AtOrAfter(target) => {
+                    self.log.find_time(target, self.end, bytes_max)
+                }
+                TimestampQuery::Max => self.log.find_max_record(self.end, bytes_max),
+            });
+            // The search begins at the log start offset, which can have advanced.
+            if !matches!(found, Err(ReadError::OutOfRange { .. })) {
+                return found;
+            }
+        }
     }
 }
 

@@ -5,10 +5,12 @@
 //!   below the limit. A placeholder of compaction starts at the requested offset, because in another
 //!   replica it can have other boundaries.
 //! - A read from memory returns the appended buffers without a copy.
-//! - Only [`SegmentRead::run`] reads files, and it holds no lock. If the log was truncated
-//!   meanwhile, the result is discarded.
+//! - One read sees one state of the log: its batches, their aborted transactions and the end of the
+//!   visible records come from one hold of the lock, or from one generation.
+//! - Only [`SegmentRead::run`] reads files, and it holds no lock. If the generation of the log has
+//!   changed meanwhile, the result is discarded.
 //!
-//! **Not here:** the offsets that a client may read (`broker`), lookups by timestamp (`lookup`).
+//! **Not here:** the search for aborted transactions (`aborted`), lookups by timestamp (`lookup`).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,7 +20,19 @@ use chronik_protocol::batch::{BatchHeader, batches, placeholder};
 use chronik_types::Offset;
 
 use crate::error::ReadError;
-use crate::log::Log;
+use crate::log::{Log, LogState};
+use crate::transactions::AbortedTransaction;
+
+/// The records that a read can return.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Visibility {
+    /// Those below the log end offset.
+    Appended,
+    /// Those below the high watermark.
+    Replicated,
+    /// Those below the last stable offset, with [`FetchedBatches::aborted`].
+    Stable,
+}
 
 /// Limits of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,11 +58,19 @@ pub struct FetchedBatches {
     pub first_offset: Offset,
     /// The offset for the next read. The requested offset if the result is empty.
     pub next_offset: Offset,
+    /// With [`Visibility::Stable`], the aborted transactions in the batches, ordered by first offset.
+    pub aborted: Vec<AbortedTransaction>,
 }
 
 impl FetchedBatches {
     pub(crate) fn empty(from: Offset) -> Self {
-        Self { chunks: Vec::new(), bytes: 0, first_offset: from, next_offset: from }
+        Self {
+            chunks: Vec::new(),
+            bytes: 0,
+            first_offset: from,
+            next_offset: from,
+            aborted: Vec::new(),
+        }
     }
 
     /// Whether there is a batch with records. Compaction can leave empty ones.
@@ -59,8 +81,7 @@ impl FetchedBatches {
     }
 
     /// Whether there is a batch of a transaction, or a marker.
-    #[must_use]
-    pub fn has_transactions(&self) -> bool {
+    fn has_transactions(&self) -> bool {
         let mut headers = self.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
         headers.any(|(header, _)| header.attributes.is_transactional())
     }
@@ -92,7 +113,7 @@ pub(crate) fn split_placeholder(header: &BatchHeader, from: Offset) -> Option<By
 pub enum LogRead {
     /// The batches were in memory.
     Memory(FetchedBatches),
-    /// The batches are in segments. The read must run where blocking is allowed.
+    /// The batches or their transactions are in segments. The read must run where blocking is allowed.
     Segment(SegmentRead),
 }
 
@@ -100,6 +121,7 @@ pub enum LogRead {
 #[derive(Debug)]
 pub struct SegmentRead {
     log: Arc<Log>,
+    visibility: Visibility,
     from: Offset,
     limit: ReadLimit,
 }
@@ -112,10 +134,7 @@ pub(crate) fn retry_changed<T>(
     log: &Log,
     mut read: impl FnMut() -> Result<T, ReadError>,
 ) -> Result<T, ReadError> {
-    let generation = || {
-        let state = log.lock();
-        state.written.as_ref().map(|written| written.generation.load(Ordering::Acquire))
-    };
+    let generation = || log.lock().generation();
     let mut attempts = 0;
     loop {
         let before = generation();
@@ -153,38 +172,108 @@ impl SegmentRead {
     /// # Errors
     /// See [`ReadError`].
     pub fn run(self) -> Result<FetchedBatches, ReadError> {
-        retry_changed(&self.log, || self.log.read_segments(self.from, &self.limit))
+        retry_changed(&self.log, || self.attempt())
+    }
+
+    fn attempt(&self) -> Result<FetchedBatches, ReadError> {
+        let Self { log, visibility, from, limit } = self;
+        if *visibility == Visibility::Stable {
+            drop(log.lock_with_producers()?);
+        }
+        // A replacement changes the generation when it begins, so it must have ended here.
+        let state = log.lock_readable();
+        let generation = state.generation();
+        let limit = state.visible(*visibility, *limit).ok_or(ReadError::Changed)?;
+        let in_memory = state.read_tail(*from, &limit)?;
+        drop(state);
+        let mut fetched = in_memory.map_or_else(|| log.read_segments(*from, &limit), Ok)?;
+        if *visibility == Visibility::Stable && !log.lock().add_aborted(*from, &mut fetched) {
+            fetched.aborted = log.aborted_transactions(*from, fetched.next_offset)?;
+        }
+        if log.lock().generation() == generation { Ok(fetched) } else { Err(ReadError::Changed) }
+    }
+}
+
+impl LogState {
+    fn generation(&self) -> Option<u64> {
+        self.written.as_ref().map(|written| written.generation.load(Ordering::Acquire))
+    }
+
+    /// `limit` with an end that no invisible record is below. `None` if the producer state is on disk.
+    fn visible(&self, visibility: Visibility, limit: ReadLimit) -> Option<ReadLimit> {
+        let end = match visibility {
+            Visibility::Appended => self.offsets.end(),
+            Visibility::Replicated => self.offsets.high_watermark(),
+            Visibility::Stable => self.last_stable()?,
+        };
+        Some(ReadLimit { end: limit.end.min(end), ..limit })
+    }
+
+    /// Reads from memory. `None` if the batches are in segments.
+    fn read_tail(
+        &self,
+        from: Offset,
+        limit: &ReadLimit,
+    ) -> Result<Option<FetchedBatches>, ReadError> {
+        let (start, end) = (self.offsets.start(), self.offsets.end());
+        if self.closed {
+            return Err(ReadError::Closed);
+        }
+        if from < start || from > end {
+            return Err(ReadError::OutOfRange { offset: from, start, end });
+        }
+        let Some(written) = self.written.as_ref().filter(|_| from < limit.end) else {
+            return Ok(Some(FetchedBatches::empty(from)));
+        };
+        // The tail can still have batches that a running replacement removes.
+        let is_replaced = written.compaction.is_replacing && from < written.segments.end();
+        let is_in_tail = written.tail.first().is_some_and(|first| first <= from);
+        Ok((is_in_tail && !is_replaced).then(|| written.tail.read(from, limit)))
+    }
+
+    /// Adds the aborted transactions to the batches that were read at `from`. Returns `false` if files have to be read.
+    fn add_aborted(&mut self, from: Offset, fetched: &mut FetchedBatches) -> bool {
+        if fetched.chunks.is_empty() {
+            return true;
+        }
+        let Some(aborted) = self.aborted_in_memory(from, fetched.next_offset) else {
+            // The first use of a transaction index reads its segment.
+            return !fetched.has_transactions();
+        };
+        fetched.aborted = aborted;
+        true
     }
 }
 
 impl Log {
-    /// Reads complete batches from the one that contains `from`, within the limit. The result is
-    /// empty if `from` is at or above the end of the limit, but not above the log end offset.
+    /// [`Log::read_visible`] with [`Visibility::Appended`].
+    ///
+    /// # Errors
+    /// See there.
+    pub fn read(self: &Arc<Self>, from: Offset, limit: ReadLimit) -> Result<LogRead, ReadError> {
+        self.read_visible(Visibility::Appended, from, limit)
+    }
+
+    /// Reads complete, visible batches from the one that contains `from`, within the limit. The result is
+    /// empty if `from` is at or above the end of these, but not above the log end offset.
     ///
     /// # Errors
     /// [`ReadError::OutOfRange`] below the log start offset or above the log end offset;
     /// [`ReadError::Closed`].
-    pub fn read(self: &Arc<Self>, from: Offset, limit: ReadLimit) -> Result<LogRead, ReadError> {
-        let state = self.lock();
-        if state.closed {
-            return Err(ReadError::Closed);
+    pub fn read_visible(
+        self: &Arc<Self>,
+        visibility: Visibility,
+        from: Offset,
+        limit: ReadLimit,
+    ) -> Result<LogRead, ReadError> {
+        let mut state = self.lock();
+        if let Some(limit) = state.visible(visibility, limit)
+            && let Some(mut fetched) = state.read_tail(from, &limit)?
+            && (visibility != Visibility::Stable || state.add_aborted(from, &mut fetched))
+        {
+            return Ok(LogRead::Memory(fetched));
         }
-        if from < state.offsets.start() || from > state.offsets.end() {
-            return Err(ReadError::OutOfRange {
-                offset: from,
-                start: state.offsets.start(),
-                end: state.offsets.end(),
-            });
-        }
-        let empty = LogRead::Memory(FetchedBatches::empty(from));
-        let Some(written) = &state.written else { return Ok(empty) };
-        if from >= limit.end || from == state.offsets.end() {
-            return Ok(empty);
-        }
-        if written.tail.first().is_some_and(|first| first <= from) {
-            return Ok(LogRead::Memory(written.tail.read(from, &limit)));
-        }
-        Ok(LogRead::Segment(SegmentRead { log: Arc::clone(self), from, limit }))
+        Ok(LogRead::Segment(SegmentRead { log: Arc::clone(self), visibility, from, limit }))
     }
 
     /// Makes one attempt to read from segments, or from the tail if the segments end before `from`.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_coordinator::{Phase, ReplayError, Shard};
-use chronik_log::ReadLimit;
+use chronik_log::{ReadLimit, Visibility};
 use chronik_protocol::batch::{
     self, BatchError, BatchRecords, EndTransactionMarker, TransactionResult,
 };
@@ -53,7 +53,11 @@ pub(super) async fn replay_log<S: ExecuteActions>(
     driver.state.lock().await.appended_end = end;
     while at < end {
         let limit = ReadLimit { max_bytes: READ_BYTES, end, at_least_one: true };
-        let (fetched, _) = broker.reader.read(log, at, limit).await.map_err(|e| e.to_string())?;
+        let (fetched, _) = broker
+            .reader
+            .read(log, Visibility::Appended, at, limit)
+            .await
+            .map_err(|e| e.to_string())?;
         if fetched.next_offset <= at {
             return Err(format!("no records at offset {at}, before the end {end}"));
         }

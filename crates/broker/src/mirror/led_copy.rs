@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_log::{Log, ReadLimit};
+use chronik_log::{Log, ReadLimit, Visibility};
 use chronik_metadata::TopicMirror;
 use chronik_mirror::{Cause, CauseKind, LocalLog, PartitionCopy};
 use chronik_protocol::batch::BatchHeader;
@@ -94,8 +94,11 @@ pub(super) async fn last_batch(
 ) -> Result<Option<BatchHeader>, Cause> {
     let batch_at = async |offset: i64| {
         let limit = ReadLimit { max_bytes: 1, end: log.end(), at_least_one: true };
-        let (fetched, _) =
-            broker.reader.read(log, Offset(offset), limit).await.map_err(local_error)?;
+        let (fetched, _) = broker
+            .reader
+            .read(log, Visibility::Appended, Offset(offset), limit)
+            .await
+            .map_err(local_error)?;
         BatchHeader::parse(fetched.chunks.first().map_or(&[][..], |chunk| chunk))
             .map_err(local_error)
     };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use chronik_log::{AbortedTransaction, FetchedBatches, Log, LogOffsets};
+use chronik_log::{Log, LogOffsets, Visibility};
 use chronik_types::{ErrorCode, Offset};
 
 use crate::Broker;
@@ -63,27 +63,11 @@ impl IsolationLevel {
         }
     }
 
-    /// The aborted transactions that a consumer must skip in the batches that were read at `from`.
-    pub async fn aborted_transactions(
-        self,
-        broker: &Broker,
-        log: &Arc<Log>,
-        from: Offset,
-        fetched: &FetchedBatches,
-    ) -> Result<Vec<AbortedTransaction>, ErrorCode> {
-        let end = fetched.next_offset;
-        if self == Self::ReadUncommitted || from >= end {
-            return Ok(Vec::new());
+    /// The records that reads at this level return.
+    pub fn visibility(self) -> Visibility {
+        match self {
+            Self::ReadUncommitted => Visibility::Replicated,
+            Self::ReadCommitted => Visibility::Stable,
         }
-        if let Some(aborted) = log.aborted_in_memory(from, end) {
-            return Ok(aborted);
-        }
-        // The first use of a transaction index reads its segment.
-        if !fetched.has_transactions() {
-            return Ok(Vec::new());
-        }
-        let (tp, log) = (log.partition(), Arc::clone(log));
-        let read = broker.reader.run(move || log.aborted_transactions(from, end)).await;
-        read.map_err(|error| read_error_code(broker, tp, &error))
     }
 }

@@ -83,8 +83,13 @@ mod tests {
     fn memory_is_reserved_until_the_records_are_dropped() {
         let memory = FetchMemory::default();
         let chunks = vec![Bytes::from_static(b"one"), Bytes::from_static(b"two")];
-        let mut fetched =
-            FetchedBatches { chunks, bytes: 6, first_offset: Offset::ZERO, next_offset: Offset(2) };
+        let mut fetched = FetchedBatches {
+            chunks,
+            bytes: 6,
+            first_offset: Offset::ZERO,
+            next_offset: Offset(2),
+            aborted: Vec::new(),
+        };
         charge(&mut fetched, memory.reserve(BYTES_MAX).unwrap());
         assert_eq!(fetched.chunks, ["one", "two"]);
         assert_eq!(memory.0.available_permits(), BYTES_MAX - 6);

@@ -2,18 +2,19 @@
 
 use std::sync::Arc;
 
-use chronik_log::ReadLimit;
+use chronik_log::{FetchedBatches, ReadLimit};
 use chronik_metadata::record::TierPointer;
 use chronik_types::{ErrorCode, Offset};
 
 use crate::Broker;
 use crate::partition::Partition;
-use crate::tier::cache::{Download, RemoteBatches, TierRead};
+use crate::reader::isolation::IsolationLevel;
+use crate::tier::cache::{Download, TierRead};
 use crate::tier::error_code;
 
 /// The result of [`read`].
 pub(crate) enum OldRecords {
-    Ready(RemoteBatches),
+    Ready(FetchedBatches),
     /// They are being downloaded.
     Pending(Arc<Download>),
     /// They are below this log start offset.
@@ -43,6 +44,7 @@ pub(crate) fn locate(
 pub(crate) fn read(
     broker: &Broker,
     partition: &Partition,
+    isolation: IsolationLevel,
     from: Offset,
     mut limit: ReadLimit,
 ) -> Result<OldRecords, ErrorCode> {
@@ -53,9 +55,8 @@ pub(crate) fn read(
     let reserved = broker.reader.memory.reserve_or_shorten(&mut limit.max_bytes);
     Ok(match broker.tier.cache.read(&pointer, from, limit).map_err(error_code)? {
         TierRead::Ready(mut read) => {
-            reserved
-                .into_iter()
-                .for_each(|reserved| super::memory::charge(&mut read.fetched, reserved));
+            reserved.into_iter().for_each(|reserved| super::memory::charge(&mut read, reserved));
+            read.aborted.retain(|_| isolation == IsolationLevel::ReadCommitted);
             OldRecords::Ready(read)
         }
         TierRead::Pending(download) => OldRecords::Pending(download),

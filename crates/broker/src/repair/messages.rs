@@ -99,7 +99,7 @@ async fn read_tier(
     let limit =
         ReadLimit { max_bytes: max_bytes as usize, end: Offset(pointer.end), at_least_one: true };
     let chunks = match broker.tier.cache.read_waiting(&pointer, from, limit).await {
-        Ok(read) => read.fetched.chunks,
+        Ok(read) => read.chunks,
         Err(cause) if cause.kind == chronik_tier::CauseKind::DamagedObject => Vec::new(),
         Err(_) => return None,
     };

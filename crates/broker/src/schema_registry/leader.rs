@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use chronik_log::{AbortedTransaction, AppendOrigin, Log, ReadLimit};
+use chronik_log::{AbortedTransaction, AppendOrigin, Log, ReadLimit, Visibility};
 use chronik_protocol::batch::{BatchHeader, batches};
 use chronik_protocol::validate::{BatchRules, validate_batch};
 use chronik_types::internal_topics::SCHEMAS;
@@ -91,16 +91,15 @@ async fn committed_batches(
     from: Offset,
     limit: ReadLimit,
 ) -> Result<(Bytes, Offset), ErrorCode> {
-    let fetched = broker.reader.read(log, from, limit).await;
+    let fetched = broker.reader.read(log, Visibility::Stable, from, limit).await;
     let (fetched, _) = fetched.map_err(|error| read_error_code(broker, log.partition(), &error))?;
     if fetched.next_offset <= from {
         return Err(ErrorCode::OffsetNotAvailable);
     }
-    let aborted = ReadCommitted.aborted_transactions(broker, log, from, &fetched).await?;
     let mut committed = Vec::with_capacity(fetched.bytes);
     for batch in fetched.chunks.iter().flat_map(|chunk| batches(chunk)) {
         let (header, bytes) = batch.map_err(|_| ErrorCode::CorruptMessage)?;
-        if !header.attributes.is_control() && !is_aborted(&header, &aborted) {
+        if !header.attributes.is_control() && !is_aborted(&header, &fetched.aborted) {
             committed.extend_from_slice(bytes);
         }
     }

@@ -104,19 +104,12 @@ impl ReadBatches {
             batches: VecDeque::new(),
             download: None,
         };
-        let (fetched, source, mut aborted) =
-            match broker.reader.read_for_client(log, from, limit).await {
-                Ok((fetched, source)) => {
-                    let aborted =
-                        isolation.aborted_transactions(broker, log, from, &fetched).await?;
-                    (fetched, source, aborted)
-                }
+        let (mut fetched, source) =
+            match broker.reader.read_for_client(log, isolation.visibility(), from, limit).await {
+                Ok(read) => read,
                 Err(ReadError::OutOfRange { start, .. }) if from < start => {
-                    match remote::read(broker, partition, from, limit)? {
-                        OldRecords::Ready(mut read) => {
-                            read.aborted.retain(|_| isolation == IsolationLevel::ReadCommitted);
-                            (read.fetched, Source::Segment, read.aborted)
-                        }
+                    match remote::read(broker, partition, isolation, from, limit)? {
+                        OldRecords::Ready(fetched) => (fetched, Source::Segment),
                         OldRecords::Pending(download) => {
                             return Ok(Self { download: Some(download), ..this });
                         }
@@ -132,12 +125,13 @@ impl ReadBatches {
                 }
                 Err(error) => return Err(read_error_code(broker, partition.tp, &error)),
             };
-        aborted
+        fetched
+            .aborted
             .sort_unstable_by_key(|transaction| (transaction.producer_id, transaction.last_offset));
         for chunk in &fetched.chunks {
             for batch in batches(chunk) {
                 let (header, bytes) = batch.map_err(|_| ErrorCode::CorruptMessage)?;
-                let bytes = is_delivered(&header, &aborted).then(|| chunk.slice_ref(bytes));
+                let bytes = is_delivered(&header, &fetched.aborted).then(|| chunk.slice_ref(bytes));
                 let offsets = header.base_offset..header.next_offset();
                 this.batches.push_back(LogBatch { offsets, bytes, source });
             }

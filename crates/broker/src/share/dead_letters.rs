@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_config_keys::{DeadLetterConfig, TopicConfig};
-use chronik_log::{ReadError, ReadLimit};
+use chronik_log::{ReadError, ReadLimit, Visibility};
 use chronik_share::Counts;
 use chronik_types::{ErrorCode, Offset, TopicPartition};
 
@@ -200,14 +200,14 @@ async fn read_originals(
     let log = &driver.partition.log;
     let from = letters.first().map_or(Offset::ZERO, |letter| letter.offset);
     let limit = ReadLimit { max_bytes: READ_BYTES, end: log.end(), at_least_one: true };
-    let (chunks, end) = match broker.reader.read(log, from, limit).await {
+    let (chunks, end) = match broker.reader.read(log, Visibility::Appended, from, limit).await {
         Ok((fetched, _)) => (fetched.chunks, fetched.next_offset),
         Err(ReadError::OutOfRange { start, .. }) if from >= start => (Vec::new(), start),
         Err(ReadError::OutOfRange { .. }) => {
             match crate::reader::remote::locate(&driver.partition, from)? {
                 Ok(pointer) => {
                     let read = broker.tier.cache.read_waiting(&pointer, from, limit).await;
-                    let fetched = read.map_err(crate::tier::error_code)?.fetched;
+                    let fetched = read.map_err(crate::tier::error_code)?;
                     (fetched.chunks, fetched.next_offset)
                 }
                 Err(start) => (Vec::new(), start),

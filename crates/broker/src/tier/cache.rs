@@ -71,15 +71,9 @@ impl std::fmt::Debug for Download {
     }
 }
 
-/// Batches of one object, and the aborted transactions in them.
-pub(crate) struct RemoteBatches {
-    pub fetched: FetchedBatches,
-    pub aborted: Vec<AbortedTransaction>,
-}
-
 /// The result of [`Cache::read`].
 pub(crate) enum TierRead {
-    Ready(RemoteBatches),
+    Ready(FetchedBatches),
     Pending(Arc<Download>),
 }
 
@@ -172,7 +166,7 @@ impl Cache {
         };
         drop(state);
         let read = range.copy(from, limit);
-        if read.fetched.next_offset.0 >= end {
+        if read.next_offset.0 >= end {
             self.state.lock().slots.entry((tp, end)).and_modify(|slot| slot.is_consumed = true);
             tokio::spawn(Arc::clone(self).read_ahead(Arc::clone(pointer), end));
         }
@@ -185,7 +179,7 @@ impl Cache {
         pointer: &Arc<TierPointer>,
         from: Offset,
         limit: ReadLimit,
-    ) -> Result<RemoteBatches, Cause> {
+    ) -> Result<FetchedBatches, Cause> {
         loop {
             let latch = Arc::new(Latch::new(1));
             match self.read(pointer, from, limit)? {
@@ -387,7 +381,7 @@ fn offsets_of(blocks: &[Block]) -> Range<i64> {
 
 impl Downloaded {
     /// Copies the batches, so that a slow client does not keep the whole range in memory.
-    fn copy(&self, from: Offset, limit: ReadLimit) -> RemoteBatches {
+    fn copy(&self, from: Offset, limit: ReadLimit) -> FetchedBatches {
         let blocks = self.blocks.iter().filter(|(end, _)| *end > from.0);
         let all = blocks.flat_map(|(_, bytes)| batches(bytes).flatten());
         let all = all.skip_while(|(header, _)| header.last_offset() < from);
@@ -418,9 +412,6 @@ impl Downloaded {
             last_stable_offset: Offset::UNKNOWN,
         });
         let chunks = Vec::from_iter((bytes > 0).then(|| copied.freeze()));
-        RemoteBatches {
-            fetched: FetchedBatches { chunks, bytes, first_offset, next_offset },
-            aborted: aborted.collect(),
-        }
+        FetchedBatches { chunks, bytes, first_offset, next_offset, aborted: aborted.collect() }
     }
 }

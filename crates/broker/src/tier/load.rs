@@ -53,7 +53,7 @@ async fn load(
                 at_least_one: true,
             };
             let read =
-                cache.read_waiting(pointer, next, limit).await.map_err(|cause| cause.text)?.fetched;
+                cache.read_waiting(pointer, next, limit).await.map_err(|cause| cause.text)?;
             let all = read.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
             // A placeholder can begin before the end of the log. The following batch gets a new one.
             for (header, batch) in all.filter(|(header, _)| !header.is_placeholder()) {

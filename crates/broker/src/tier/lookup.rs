@@ -41,8 +41,7 @@ pub(crate) async fn find(
                     .cache
                     .read_waiting(pointer, from, limit)
                     .await
-                    .map_err(error_code)?
-                    .fetched;
+                    .map_err(error_code)?;
                 // Otherwise a search in many partitions would wait for the ranges of the first ones to expire.
                 broker.tier.cache.release(tp, from);
                 from = if read.chunks.is_empty() { Offset(block.end) } else { read.next_offset };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use chronik_log::ReadLimit;
+use chronik_log::{ReadLimit, Visibility};
 use chronik_metadata::record::{TierKind, TierObject, TierPointer};
 use chronik_protocol::batch::placeholder;
 use chronik_tier::{
@@ -188,34 +188,40 @@ async fn read(
     bytes: usize,
 ) -> Result<Option<(ObjectBuilder, Vec<Aborted>)>, String> {
     let (log, first) = (&partition.log, Offset(builder.offsets().end));
-    let mut has_transactions = false;
+    let visibility = if mutations::upload_above_last_stable() {
+        Visibility::Replicated
+    } else {
+        Visibility::Stable
+    };
+    let mut aborted = Vec::new();
     while builder.offsets().end < end.0 {
         let (from, left) =
             (Offset(builder.offsets().end), bytes.saturating_sub(builder.bytes() as usize));
         let limit = ReadLimit { max_bytes: SIZES.block_bytes.min(left), end, at_least_one: true };
-        let (fetched, _) =
-            broker.reader.read(log, from, limit).await.map_err(|error| error.to_string())?;
+        let (fetched, _) = broker
+            .reader
+            .read(log, visibility, from, limit)
+            .await
+            .map_err(|error| error.to_string())?;
         if fetched.chunks.is_empty() || (fetched.bytes > left && from > first) {
             break;
         }
-        has_transactions |= fetched.has_transactions();
+        aborted.extend(fetched.aborted.iter().map(|one| Aborted {
+            producer_id: one.producer_id.0,
+            first: one.first_offset.0,
+            last: one.last_offset.0,
+        }));
         let add = move || {
             builder.push(fetched.chunks.concat().into());
             builder
         };
         builder = broker.reader.run(add).await;
     }
-    let (log, end) = (Arc::clone(log), Offset(builder.offsets().end));
-    let lookup = move || {
-        if has_transactions { log.aborted_transactions(first, end) } else { Ok(Vec::new()) }
-    };
-    let aborted = broker.reader.run(lookup).await.map_err(|error| error.to_string())?;
-    let aborted = aborted.iter().map(|one| Aborted {
-        producer_id: one.producer_id.0,
-        first: one.first_offset.0,
-        last: one.last_offset.0,
-    });
-    Ok((builder.bytes() > 0).then(|| (builder, aborted.collect())))
+    // A transaction can span blocks. If a compaction has removed its first records meanwhile, the earlier start counts.
+    aborted.sort_unstable_by_key(|one| (one.last, one.first));
+    aborted.dedup_by_key(|one| one.last);
+    aborted.sort_unstable_by_key(|one| (one.first, one.last));
+    Ok((builder.bytes() > 0).then_some((builder, aborted)))
 }
 
 fn placeholders(offsets: std::ops::Range<i64>, epoch: LeaderEpoch) -> Bytes {

@@ -14,7 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_env::{Clock, RealClock};
 use chronik_journal::WriteClass;
-use chronik_log::AbortedTransaction;
+use chronik_log::{AbortedTransaction, LogRead, ReadLimit, Visibility};
 use chronik_protocol::batch::{BatchBuilder, batches};
 use chronik_protocol::codec::Records;
 use chronik_protocol::header::decode_response;
@@ -308,7 +308,11 @@ async fn repeated_partitions_get_one_marker() {
 fn transactions(cluster: &Cluster, id: i32, tp: TopicPartition) -> (Offset, Vec<Offset>) {
     let log = cluster.broker(id).storage.log(tp).expect("the log is open");
     let first = |transaction: &AbortedTransaction| transaction.first_offset;
-    let aborted = log.aborted_transactions(Offset::ZERO, log.end()).unwrap();
+    let limit = ReadLimit { max_bytes: usize::MAX, end: log.end(), at_least_one: true };
+    let aborted = match log.read_visible(Visibility::Stable, Offset::ZERO, limit).unwrap() {
+        LogRead::Memory(fetched) => fetched.aborted,
+        LogRead::Segment(read) => read.run().unwrap().aborted,
+    };
     (log.last_stable_offset().unwrap(), aborted.iter().map(first).collect())
 }
 

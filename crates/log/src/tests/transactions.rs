@@ -17,8 +17,8 @@ use chronik_types::{
 use super::flushing::TestStorage;
 use crate::producers::Producers;
 use crate::{
-    AppendError, AppendInfo, AppendOrigin, LogConfig, MarkerChecks, TransactionStart,
-    VerificationGuard,
+    AppendError, AppendInfo, AppendOrigin, LogConfig, LogRead, MarkerChecks, ReadLimit,
+    TransactionStart, VerificationGuard, Visibility,
 };
 
 const PRODUCER: ProducerId = ProducerId(7);
@@ -427,4 +427,26 @@ fn batch_of_an_ended_transaction_is_not_acknowledged_again() {
     let test = test.crash();
     assert!(is_rejected(test.produce(0, 0)));
     assert!(test.produce(0, 1).unwrap().duplicate);
+}
+
+#[test]
+fn a_read_returns_no_records_that_became_invisible_after_its_limit_was_chosen() {
+    let mut test = open();
+    test.begin_transaction(0, 0);
+    test.end_transaction(MARKER).unwrap();
+    test.sync_journal();
+    let end = test.log.advance_high_watermark(Offset(2)).last_stable.unwrap();
+    let read = |visibility| {
+        let limit = ReadLimit { max_bytes: 1 << 20, end, at_least_one: true };
+        let fetched = match test.log.read_visible(visibility, Offset(0), limit).unwrap() {
+            LogRead::Memory(fetched) => fetched,
+            LogRead::Segment(read) => read.run().unwrap(),
+        };
+        (fetched.next_offset.0, fetched.aborted.len())
+    };
+    let all = || [Visibility::Appended, Visibility::Replicated, Visibility::Stable].map(read);
+    assert_eq!(all(), [(2, 0), (2, 0), (2, 1)]);
+    test.log.truncate(Offset(1)).unwrap();
+    test.produce(0, 1).unwrap();
+    assert_eq!(all(), [(2, 0), (1, 0), (0, 0)]);
 }

@@ -34,7 +34,7 @@ use crate::reader::remote::{self, OldRecords};
 use crate::request::context::RequestContext;
 use crate::request::error::read_error_code;
 use crate::request::handler::Deferred;
-use crate::tier::cache::{Download, RemoteBatches};
+use crate::tier::cache::Download;
 
 use response::{response, throttled, unknown_isolation};
 
@@ -95,6 +95,7 @@ impl FetchedPartition {
         self.bytes = fetched.bytes;
         self.is_partial = fetched.next_offset < self.readable_end;
         self.chunks = fetched.chunks;
+        self.aborted = fetched.aborted;
     }
 
     /// Whether the response is sent without waiting for records.
@@ -415,7 +416,8 @@ async fn read_into(
     let limit = ReadLimit { end: readable_end, ..limit };
     let mut at = from;
     let fetched = loop {
-        let read = broker.reader.read_for_client(&partition.log, at, limit).await;
+        let read =
+            broker.reader.read_for_client(&partition.log, isolation.visibility(), at, limit).await;
         if matches!(read, Err(ReadError::OutOfRange { start, .. }) if at < start) {
             return read_remote(broker, &partition, (at, limit), isolation, result);
         }
@@ -429,8 +431,11 @@ async fn read_into(
         }
         at = fetched.next_offset;
     };
-    result.aborted = isolation.aborted_transactions(broker, &partition.log, from, &fetched).await?;
-    result.set_records(broker, fetched);
+    // After a truncation since the first check, the batches would not continue those of the client.
+    result.diverging = divergence(&partition, &result.request)?;
+    if result.diverging.is_none() {
+        result.set_records(broker, fetched);
+    }
     Ok(())
 }
 
@@ -442,12 +447,10 @@ fn read_remote(
     isolation: IsolationLevel,
     result: &mut FetchedPartition,
 ) -> Result<(), ErrorCode> {
-    match remote::read(broker, partition, from, limit)? {
+    match remote::read(broker, partition, isolation, from, limit)? {
         OldRecords::Deleted(_) => return Err(ErrorCode::OffsetOutOfRange),
         OldRecords::Pending(download) => result.download = Some(download),
-        OldRecords::Ready(RemoteBatches { fetched, aborted }) => {
-            result.aborted =
-                if isolation == IsolationLevel::ReadCommitted { aborted } else { Vec::new() };
+        OldRecords::Ready(fetched) => {
             result.is_from_segment = true;
             result.set_records(broker, fetched);
         }

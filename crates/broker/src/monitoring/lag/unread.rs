@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_log::{Log, ReadLimit};
+use chronik_log::{Log, ReadLimit, Visibility};
 use chronik_peer::Message;
 use chronik_protocol::batch::batches;
 use chronik_types::{Offset, TopicId, TopicPartition};
@@ -105,7 +105,9 @@ async fn read_time(broker: &Broker, log: &Arc<Log>, from: Offset, unread: &mut U
         if unread.has_no_records {
             break;
         }
-        let Ok((fetched, source)) = broker.reader.read(log, from, limit).await else {
+        let Ok((fetched, source)) =
+            broker.reader.read(log, Visibility::Replicated, from, limit).await
+        else {
             return segment_reads + 1;
         };
         segment_reads += usize::from(source == Source::Segment);

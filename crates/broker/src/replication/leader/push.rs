@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_log::{FetchedBatches, LogRead, ReadError, ReadLimit};
+use chronik_log::{FetchedBatches, LogRead, ReadError, ReadLimit, Visibility};
 use chronik_peer::Message;
 use chronik_replication::{
     DataHeader, PartitionData, PartitionWatermark, PendingSend, StreamKind, ToFollower,
@@ -123,7 +123,11 @@ pub(crate) async fn catch_up_data(
             continue;
         }
         let limit = limit(&partition, credit.min(MESSAGE_BYTES), true);
-        let read = match broker.reader.read(&partition.log, pending.from, limit).await {
+        let read = match broker
+            .reader
+            .read(&partition.log, Visibility::Appended, pending.from, limit)
+            .await
+        {
             Ok((_, Source::Memory)) if !is_far_behind(&partition.log, pending.from) => {
                 partition.read_leader(|leader| {
                     leader.switch_stream(session, &pending, StreamKind::Live)

@@ -44,7 +44,7 @@ impl ModelTest {
             .collect();
         known.sort_unstable();
         let log = partition.log();
-        let in_memory = log.aborted_in_memory(Offset(from), Offset(end));
+        let in_memory = log.lock().aborted_in_memory(Offset(from), Offset(end));
         let found = log.aborted_transactions(Offset(from), Offset(end)).map_err(to_text)?;
         for aborted in in_memory.into_iter().chain([found]) {
             let aborted: Vec<_> = aborted
