@@ -35,6 +35,7 @@ mod overridden_settings;
 mod producer_ids;
 mod program;
 mod quorum;
+mod races;
 mod rebalance;
 mod records;
 mod repair;
