@@ -58,6 +58,7 @@ pub use node::measurements::TrafficReport;
 pub use node::meta_properties::MetaProperties;
 pub use node::metadata_log::MetadataEntry;
 pub use node::options::{Endpoint, Options, TierOptions};
+pub use node::primary_directory::{find_journal, find_primary_directory};
 pub use node::start::{StartError, Starting};
 pub use node::stopped::{QuorumRecoveryPlan, StoppedNode, StoppedNodeError};
 pub use schema_registry::SchemaRegistry;

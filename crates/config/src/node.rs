@@ -24,7 +24,7 @@ use std::{collections::BTreeMap, num::NonZeroUsize, path::PathBuf, sync::Arc, ti
 use chronik_config_keys::{ConfigMap, group_default_notices};
 use chronik_env::net::ListenOptions;
 use chronik_security::{jaas, quota::Windows};
-use chronik_types::{BrokerId, Secret};
+use chronik_types::{BrokerId, Secret, Uuid};
 
 pub use self::admin_listener::{AdminListener, AdminUsers};
 pub use self::cluster::{Cluster, Quorum, Roles, Voter};
@@ -211,7 +211,7 @@ pub struct Memory {
 /// Settings of the journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Journal {
-    /// `journal.dir`; by default in the first of `log.dirs`.
+    /// `journal.dir`; by default in the primary directory.
     pub dir: Option<PathBuf>,
     /// `journal.file.bytes`.
     pub file_bytes: u32,
@@ -329,7 +329,9 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     );
     let log_dirs = log_dirs(&mut values);
     let environment = &sources.environment;
-    let host = tier::Host { roles, is_alone: only_voter, log_dirs: &log_dirs, environment };
+    let primary_dir = sources.primary_dir.as_ref().or(log_dirs.first());
+    let host =
+        tier::Host { roles, is_alone: only_voter, log_dirs: &log_dirs, primary_dir, environment };
     let tier = tier::resolve(&mut values, &host);
     let config = NodeConfig {
         node_id,
@@ -422,6 +424,11 @@ fn log_dirs(values: &mut Values<'_>) -> Vec<PathBuf> {
         values.reject(key, "a directory name is empty".to_owned());
     } else if distinct.len() < dirs.len() {
         values.reject(key, "a directory is listed twice".to_owned());
+    }
+    let lost = values.set_text("log.dirs.lost").unwrap_or_default();
+    if lost.split_terminator(',').any(|id| id.trim().parse::<Uuid>().is_err()) {
+        let reason = "write the IDs that the failed start has printed, separated by commas";
+        values.reject("log.dirs.lost", reason.to_owned());
     }
     values.derived.insert("log.dirs", text.clone());
     dirs.into_iter().map(PathBuf::from).collect()

@@ -101,6 +101,8 @@ pub struct Sources {
     pub read_file: Option<ReadFile>,
     /// `--data-dir`, which is `log.dirs`.
     pub data_dir: Option<String>,
+    /// The one of `log.dirs` that has the files of the node, if it is not the first.
+    pub primary_dir: Option<PathBuf>,
     /// The machine, for defaults.
     pub machine: Machine,
 }

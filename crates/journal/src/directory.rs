@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use chronik_env::Disk;
-use chronik_types::NewerFormat;
+use chronik_types::{DirectoryId, NewerFormat};
 
 use crate::damage::{AcceptedDamage, Damage};
 use crate::file_header::{FileHeader, HeaderBlock, VERSION, read_block};
@@ -61,6 +61,30 @@ pub fn read_slots(disk: &dyn Disk, dir: &Path) -> Result<Vec<SlotFile>, JournalO
         slots.push(SlotFile { slot, path, bytes, block });
     }
     Ok(slots)
+}
+
+/// A journal that has been written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FoundJournal {
+    /// Its directory.
+    pub dir: PathBuf,
+    /// The data directory that owns it; `None` if no header is readable.
+    pub owner: Option<DirectoryId>,
+}
+
+/// The journal in `dir`, if there is one. Changes nothing.
+///
+/// # Errors
+///
+/// When a read fails.
+pub fn find(disk: &dyn Disk, dir: &Path) -> Result<Option<FoundJournal>, JournalOpenError> {
+    let slots = if disk.exists(dir) { read_slots(disk, dir)? } else { Vec::new() };
+    let owner = slots.iter().find_map(|file| match file.block {
+        HeaderBlock::Valid(header) => Some(header.directory_id),
+        _ => None,
+    });
+    let is_written = slots.iter().any(|file| file.block != HeaderBlock::Unused);
+    Ok(is_written.then(|| FoundJournal { dir: dir.to_owned(), owner }))
 }
 
 /// Checks that this version reads the files in `dir`, if it exists. Changes nothing.

@@ -57,7 +57,7 @@ mod writer_error;
 
 pub use crc::batch_crc;
 pub use damage::{ABSTAIN, Damage};
-pub use directory::check_format;
+pub use directory::{FoundJournal, check_format, find};
 pub use durations::Durations;
 pub use inspect::{InspectItem, clear_lossy, inspect, skip_damage};
 pub use journal::Journal;

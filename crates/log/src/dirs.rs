@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use chronik_env::{DiskLock, Env, NAME_BYTES_MAX};
+use chronik_types::internal_topics::METADATA_TOPIC;
 use chronik_types::{PartitionId, TopicPartition};
 use parking_lot::Mutex;
 
@@ -137,12 +138,14 @@ impl LogDirs {
     }
 
     /// Chooses the data directory for a new directory: the target of a move, or the one with the fewest logs.
+    /// The metadata log goes to the first one, so that the node survives the loss of another.
     pub(crate) fn assign(&self, name: &str) -> Arc<Path> {
         let target = self.moves.lock().get(name).map(|pending| pending.target.clone());
         let mut state = self.state.lock();
         let rank = |data_dir: &DataDir| (Some(&data_dir.path) != target.as_ref(), data_dir.logs);
         let fewest = state.data_dirs.iter().enumerate().min_by_key(|(_, data_dir)| rank(data_dir));
-        let index = fewest.map_or(0, |(index, _)| index);
+        let is_metadata = name == dir_name(METADATA_TOPIC, 0);
+        let index = fewest.filter(|_| !is_metadata).map_or(0, |(index, _)| index);
         let path = match state.data_dirs.get_mut(index) {
             Some(data_dir) => {
                 data_dir.logs += 1;

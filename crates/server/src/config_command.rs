@@ -47,7 +47,16 @@ pub(crate) fn load(args: &NodeArgs) -> Result<NodeConfig, NoConfig> {
         machine: machine::detect(disk),
         ..Sources::from_environment(disk, args.config.as_deref())?
     };
-    chronik_config::parse(&sources).map_err(NoConfig::Wrong)
+    let config = chronik_config::parse(&sources).map_err(NoConfig::Wrong)?;
+    // The commands that use the directories report an error.
+    let journal_dir = config.journal.dir.as_deref();
+    match chronik_broker::find_primary_directory(disk, &config.log_dirs, journal_dir) {
+        Ok((primary, _)) if Some(&primary) != config.log_dirs.first() => {
+            let sources = Sources { primary_dir: Some(primary), ..sources };
+            chronik_config::parse(&sources).map_err(NoConfig::Wrong)
+        }
+        _ => Ok(config),
+    }
 }
 
 /// A key in the output.

@@ -5,7 +5,7 @@ use std::{
     path::PathBuf,
 };
 
-use chronik_broker::MetaProperties;
+use chronik_broker::{MetaProperties, find_journal, find_primary_directory};
 use chronik_cli::{Exit, JournalCommand, NodeArgs, print_error};
 use chronik_config::NodeConfig;
 use chronik_env::{Disk, RealDisk};
@@ -66,7 +66,7 @@ fn inspect(disk: &dyn Disk, node: &NodeArgs) -> Result<(), JournalError> {
 
 fn skip(disk: &dyn Disk, node: &NodeArgs) -> Result<(), JournalError> {
     let (config, dir) = journal(disk, node)?;
-    let data = data_dir(&config);
+    let (data, _) = find_primary_directory(disk, &config.log_dirs, config.journal.dir.as_deref())?;
     let lock = data.join(LOCK);
     let locked = disk.lock_exclusive(&lock).map_err(|error| match error.kind() {
         io::ErrorKind::WouldBlock => JournalError::Running(lock.clone()),
@@ -96,10 +96,14 @@ fn skip(disk: &dyn Disk, node: &NodeArgs) -> Result<(), JournalError> {
 /// The journal directory that the command line selects.
 fn journal(disk: &dyn Disk, node: &NodeArgs) -> Result<(NodeConfig, PathBuf), JournalError> {
     let config = config_command::load(node)?;
-    let dir = config.journal.dir.clone().unwrap_or_else(|| data_dir(&config).join("journal"));
-    if disk.exists(&dir) { Ok((config, dir)) } else { Err(JournalError::NoJournal(dir)) }
-}
-
-fn data_dir(config: &NodeConfig) -> PathBuf {
-    config.log_dirs.first().cloned().unwrap_or_default()
+    if let Some(found) = find_journal(disk, &config.log_dirs, config.journal.dir.as_deref())? {
+        return Ok((config, found.dir));
+    }
+    // Damage can have erased all headers.
+    let defaults = config.log_dirs.iter().map(|dir| dir.join("journal"));
+    let dirs = config.journal.dir.clone().map_or_else(|| defaults.collect(), |dir| vec![dir]);
+    match dirs.iter().find(|dir| disk.exists(dir)) {
+        Some(dir) => Ok((config, dir.clone())),
+        None => Err(JournalError::NoJournal(dirs.into_iter().next().unwrap_or_default())),
+    }
 }

@@ -17,6 +17,7 @@ mod compatibility;
 mod console;
 mod dev;
 mod diagnosis;
+mod directories;
 mod disks;
 mod failures;
 mod group_tools;

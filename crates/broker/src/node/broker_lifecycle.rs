@@ -55,7 +55,7 @@ pub enum RegistrationError {
     #[error("this node is stopping")]
     Stopped,
     /// The incarnation could not be written.
-    #[error("failed to update the file `incarnations` in the first data directory: {0}")]
+    #[error("failed to update the file `incarnations` in the primary directory: {0}")]
     Incarnations(String),
 }
 

@@ -1,4 +1,4 @@
-//! Feature file: the highest level that each feature has had, in `features` in the first of `log.dirs`.
+//! Feature file: the highest level that each feature has had, in `features` in the primary directory.
 //!
 //! The levels determine which formats a node writes. The metadata log has them too, but a node must know them
 //! before it opens its storage: to refuse the data of a newer version unchanged, and to select the journal format
@@ -23,7 +23,7 @@ use tokio::sync::watch;
 
 use crate::node::versioned_text;
 
-const FILE: &str = "features";
+pub(super) const FILE: &str = "features";
 
 /// The content of the file.
 #[derive(Debug)]

@@ -5,21 +5,34 @@
 //!   before it is modified.
 //! - Each directory has its own ID, which is generated at the first use and never changes. The cluster ID can
 //!   be added later, because a new node gets it from the other nodes.
+//! - One journal describes the logs of all directories. A node that has lost it, or one of its directories, does not
+//!   start until an operator has decided that the data is lost. Until then nothing is created.
+//!
+//! **Not here:** the search for the journal and its data directory (`primary_directory`).
 
 use std::io;
 use std::path::{Path, PathBuf};
 
+use chronik_config_keys::ConfigMap;
 use chronik_env::Env;
-use chronik_types::{BrokerId, DirectoryId, NewerFormat, Uuid};
+use chronik_journal::JournalOpenError;
+use chronik_types::{BrokerId, DirectoryId, NewerFormat, PartitionId, Uuid};
 
+use crate::node::directory_list::DirectoryList;
 use crate::node::meta_properties::MetaProperties;
+use crate::node::primary_directory::find_primary_directory;
+use crate::node::start::JOURNAL_DIR;
+use crate::node::{feature_levels, incarnations};
+
+/// The key with which an operator gives up data directories.
+const LOST_KEY: &str = "log.dirs.lost";
 
 /// The identity of a node that belongs to a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The cluster.
     pub cluster_id: Uuid,
-    /// The ID of each data directory, in the order of `log.dirs`.
+    /// The ID of each data directory, the primary one first.
     pub directories: Vec<DirectoryId>,
 }
 
@@ -62,38 +75,105 @@ pub enum IdentityError {
         /// The value of this node.
         expected: String,
     },
+    /// A journal could not be read.
+    #[error(transparent)]
+    Journal(#[from] JournalOpenError),
+    /// The directory list could not be read.
+    #[error("cannot use the file `directories`: {0}")]
+    List(io::Error),
+    /// Two directories have a journal, because an earlier release has started with another order of `log.dirs`.
+    #[error("this node has two journals, {} and {}; keep the one in the directory that was first in log.dirs when the records were written, and follow docs/operations.md#two-journals", .0.display(), .1.display())]
+    TwoJournals(PathBuf, PathBuf),
+    /// `journal.dir` has no journal, but a data directory has one.
+    #[error("the journal of this node is in {}, not in journal.dir={}; move its files there, or remove that key", found.display(), configured.display())]
+    JournalElsewhere {
+        /// The directory of the journal.
+        found: PathBuf,
+        /// `journal.dir`.
+        configured: PathBuf,
+    },
+    /// This data directory has been used, and the journal is missing.
+    #[error("{} has been used by this node, but neither log.dirs nor journal.dir has its journal; mount the disk with the journal, and restore these keys. If that disk is lost, empty all data directories (docs/operations.md#replace-a-disk-or-a-node)", .0.display())]
+    NoJournal(PathBuf),
+    /// The directory that owns the journal is missing.
+    #[error("the journal in {} belongs to the data directory with directory.id={id} in meta.properties, which is none of log.dirs; mount its disk, and list it. If it is lost, empty the journal and all data directories (docs/operations.md#replace-a-disk-or-a-node)", journal.display())]
+    NoPrimary {
+        /// The directory of the journal.
+        journal: PathBuf,
+        /// The ID of its data directory.
+        id: Uuid,
+    },
+    /// Another data directory is missing.
+    #[error(
+        "the data directory {path} is empty, missing or not in log.dirs; mount its disk, and list it. To give up its records, start once with {LOST_KEY}={id} (docs/operations.md#data-directories)"
+    )]
+    Missing {
+        /// Its path at the last start.
+        path: String,
+        /// Its ID.
+        id: Uuid,
+    },
+    /// The journal does not describe the logs of this directory any more.
+    #[error("{} was given up as lost, or belongs to a journal that was replaced; empty it, or remove it from log.dirs. If only {LOST_KEY} names it by mistake, remove that key", .0.display())]
+    Stale(PathBuf),
+    /// Two directories have the same ID.
+    #[error("{} and {} are the same data directory, or copies of it; list only one of them in log.dirs", .0.display(), .1.display())]
+    Duplicate(PathBuf, PathBuf),
 }
 
-/// The IDs in all data directories. New directories have a generated ID.
+/// The data directories and their IDs. New directories have a generated ID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DataDirectories {
     /// `None` if no directory contains the cluster ID yet.
     pub cluster_id: Option<Uuid>,
-    /// The ID of each directory, in the order of `log.dirs`.
+    /// `log.dirs`, with the primary directory first.
+    pub paths: Vec<PathBuf>,
+    /// The ID of each of `paths`.
     pub directories: Vec<DirectoryId>,
+    /// The directory of the journal, if it is not the default one.
+    pub journal_dir: Option<PathBuf>,
     node_id: BrokerId,
     /// The directories without a cluster ID in `meta.properties`.
     incomplete: Vec<(PathBuf, DirectoryId)>,
+    lost: Vec<DirectoryId>,
 }
 
 impl DataDirectories {
-    /// Reads `meta.properties` of all `log_dirs`. Creates missing directories and writes no files.
+    /// Reads the identity of all `log_dirs`, and checks that they belong together and are complete. Changes nothing.
     ///
     /// # Errors
     /// See [`IdentityError`].
-    pub fn read(env: &Env, node_id: BrokerId, log_dirs: &[PathBuf]) -> Result<Self, IdentityError> {
-        let mut this =
-            Self { cluster_id: None, directories: Vec::new(), node_id, incomplete: Vec::new() };
-        for dir in log_dirs {
-            env.disk
-                .create_dir_all_durably(dir)
-                .map_err(|source| IdentityError::Io { path: dir.clone(), source })?;
+    pub fn read(
+        env: &Env,
+        node_id: BrokerId,
+        (log_dirs, journal_dir): (&[PathBuf], Option<&Path>),
+        configs: &ConfigMap,
+    ) -> Result<Self, IdentityError> {
+        let (primary, journal) = find_primary_directory(&*env.disk, log_dirs, journal_dir)?;
+        let moved = journal.clone().filter(|dir| *dir != primary.join(JOURNAL_DIR));
+        let mut paths = log_dirs.to_vec();
+        paths.sort_by_key(|dir| *dir != primary);
+        let mut this = Self {
+            cluster_id: None,
+            paths: paths.clone(),
+            directories: Vec::new(),
+            journal_dir: journal_dir.map(Path::to_owned).or(moved),
+            node_id,
+            incomplete: Vec::new(),
+            lost: Vec::new(),
+        };
+        let mut formatted = Vec::new();
+        for dir in &paths {
             let properties = MetaProperties::read(&*env.disk, dir)?;
             let directory =
                 properties.as_ref().map_or_else(|| DirectoryId(env.rng.uuid()), |p| p.directory_id);
+            if let Some((other, _)) = this.each().find(|(_, id)| *id == directory) {
+                return Err(IdentityError::Duplicate(other.clone(), dir.clone()));
+            }
             this.directories.push(directory);
             if let Some(properties) = &properties {
                 check(dir, "node.id", &properties.node_id, &node_id)?;
+                formatted.push(dir);
             }
             match properties.and_then(|properties| properties.cluster_id) {
                 None => this.incomplete.push((dir.clone(), directory)),
@@ -103,7 +183,88 @@ impl DataDirectories {
                 }
             }
         }
+        if journal.is_none() {
+            // The primary directory gets its files first, so others are formatted without it only by Kafka's tool.
+            let lacks_primary = formatted.len() < paths.len()
+                && !env.disk.exists(&primary.join(incarnations::FILE));
+            for dir in formatted {
+                if lacks_primary || has_records(env, dir)? {
+                    return Err(IdentityError::NoJournal(dir.clone()));
+                }
+            }
+        }
+        let given_up = configs.get(LOST_KEY).map_or("", |ids| ids).split(',');
+        let given_up = given_up.filter_map(|id| id.trim().parse().ok().map(DirectoryId));
+        this.check_lists(env, given_up.collect(), journal.is_some())?;
         Ok(this)
+    }
+
+    /// Compares the directories with those of the last start.
+    fn check_lists(
+        &mut self,
+        env: &Env,
+        given_up: Vec<DirectoryId>,
+        has_journal: bool,
+    ) -> Result<(), IdentityError> {
+        let lists = self.paths.iter().map(|dir| DirectoryList::read(env, dir));
+        let lists = lists.collect::<Result<Vec<_>, _>>().map_err(IdentityError::List)?;
+        let known = lists.first().cloned().unwrap_or_default();
+        for ((dir, id), list) in self.each().zip(&lists) {
+            let primary = list.directories.first();
+            let lacks_primary = primary.is_some_and(|(id, _)| !self.directories.contains(id));
+            if lacks_primary && !has_journal {
+                return Err(IdentityError::NoJournal(dir.clone()));
+            }
+            if lacks_primary || known.lost.contains(&id) || given_up.contains(&id) {
+                return Err(IdentityError::Stale(dir.clone()));
+            }
+        }
+        self.lost = known.lost;
+        for (id, path) in known.directories {
+            match (self.directories.contains(&id), given_up.contains(&id)) {
+                (true, _) => {}
+                (false, true) => {
+                    tracing::warn!(
+                        "the data directory {path} is given up; its records count as lost"
+                    );
+                    self.lost.push(id);
+                }
+                (false, false) => return Err(IdentityError::Missing { path, id: id.0 }),
+            }
+        }
+        Ok(())
+    }
+
+    fn each(&self) -> impl Iterator<Item = (&PathBuf, DirectoryId)> {
+        self.paths.iter().zip(self.directories.iter().copied())
+    }
+
+    /// Creates the missing directories.
+    ///
+    /// # Errors
+    /// See [`IdentityError`].
+    pub fn create(&self, env: &Env) -> Result<(), IdentityError> {
+        self.paths.iter().try_for_each(|dir| {
+            let created = env.disk.create_dir_all_durably(dir);
+            created.map_err(|source| IdentityError::Io { path: dir.clone(), source })
+        })
+    }
+
+    /// Records the directories for the next start. They must have their IDs, and be locked.
+    ///
+    /// # Errors
+    /// See [`IdentityError`].
+    pub fn write_list(&self, env: &Env) -> Result<(), IdentityError> {
+        let directories = self.each().map(|(dir, id)| (id, dir.display().to_string())).collect();
+        let list = DirectoryList { directories, lost: self.lost.clone() };
+        for dir in &self.paths {
+            if DirectoryList::read(env, dir).map_err(IdentityError::List)? != list {
+                let path = DirectoryList::path(dir);
+                let written = env.disk.write_atomically(&path, &list.format());
+                written.map_err(|source| IdentityError::Io { path, source })?;
+            }
+        }
+        Ok(())
     }
 
     /// Writes the IDs of new directories, so that they survive a restart before the cluster ID is known.
@@ -129,6 +290,17 @@ impl DataDirectories {
             MetaProperties { cluster_id, node_id, directory_id }.write(&*env.disk, dir)
         })
     }
+}
+
+/// Whether a data directory has files that are written only after the journal.
+fn has_records(env: &Env, dir: &Path) -> Result<bool, IdentityError> {
+    let entries = env.disk.read_dir(dir);
+    let entries = entries.map_err(|source| IdentityError::Io { path: dir.to_owned(), source })?;
+    let is_log =
+        |name: &str| name.rsplit_once('-').is_some_and(|(_, n)| n.parse::<PartitionId>().is_ok());
+    let mut entries = entries.iter();
+    Ok(entries
+        .any(|entry| entry.name == feature_levels::FILE || (entry.is_dir && is_log(&entry.name))))
 }
 
 fn check<T: PartialEq + ToString>(
@@ -164,7 +336,10 @@ mod tests {
 
     fn read(env: &Env, node: i32, dirs: &[&str]) -> Result<DataDirectories, IdentityError> {
         let dirs: Vec<_> = dirs.iter().map(PathBuf::from).collect();
-        DataDirectories::read(env, BrokerId(node), &dirs)
+        let read = DataDirectories::read(env, BrokerId(node), (&dirs, None), &ConfigMap::new())?;
+        read.create(env)?;
+        incarnations::Incarnations::begin(env, &read.paths[0]).expect("written");
+        Ok(read)
     }
 
     #[test]
@@ -198,6 +373,17 @@ mod tests {
         assert_eq!(both.cluster_id, Some(CLUSTER));
         both.write_cluster_id(&env, CLUSTER).expect("written");
         assert_eq!(read(&env, 1, &["/b"]).expect("read").cluster_id, Some(CLUSTER));
+    }
+
+    #[test]
+    fn primary_directory_stays_the_same_before_there_is_a_journal() {
+        let env = env();
+        let new = read(&env, 1, &["/a", "/b"]).expect("read");
+        new.write_directory_ids(&env).expect("written");
+        assert_eq!(read(&env, 1, &["/b", "/a"]).expect("read"), new);
+        let error = read(&env, 1, &["/new", "/b"]).expect_err("no primary directory");
+        assert!(matches!(error, IdentityError::NoJournal(_)), "{error}");
+        assert!(!env.disk.exists(Path::new("/new")));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Incarnation file: the recent incarnations of this broker, in `incarnations` in the first of `log.dirs`.
+//! Incarnation file: the recent incarnations of this broker, in `incarnations` in the primary directory.
 //!
 //! The controller considers the data of a broker intact only if its disk contains the registered incarnation.
 //! A disk that was replaced, or restored from a backup, does not contain it.
@@ -16,7 +16,7 @@ use chronik_types::Uuid;
 
 use crate::node::versioned_text;
 
-const FILE: &str = "incarnations";
+pub(super) const FILE: &str = "incarnations";
 const KEY: &str = "incarnation";
 /// Maximum number of incarnations after repeated starts without a confirmed registration. The file keeps the
 /// oldest and the newest ones.

@@ -66,8 +66,9 @@ pub struct Options {
     /// The names of the listeners on which clients can only request the addresses of the controllers.
     pub node_listeners: BTreeSet<String>,
     /// `log.dirs`; the first one also contains the metadata log.
+    /// The start moves the primary directory to the front.
     pub log_dirs: Vec<PathBuf>,
-    /// `journal.dir`; `None` for the default, which is in the first of `log_dirs`.
+    /// `journal.dir`; `None` for the default, which is in the primary directory.
     pub journal_dir: Option<PathBuf>,
     /// `journal.max.bytes`: at this size, appends wait until logs are flushed.
     pub journal_max_bytes: u64,

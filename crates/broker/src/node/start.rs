@@ -60,7 +60,7 @@ pub enum StartError {
         reason: String,
     },
     /// The incarnation of this start could not be written.
-    #[error("cannot use the file `incarnations` in the first data directory: {0}")]
+    #[error("cannot use the file `incarnations` in the primary directory: {0}")]
     Incarnations(std::io::Error),
     /// No voters are configured.
     #[error(
@@ -115,10 +115,15 @@ impl Starting {
     ///
     /// # Errors
     /// See [`StartError`].
-    pub fn prepare(env: Env, options: Options) -> Result<Self, StartError> {
-        let data_directories = DataDirectories::read(&env, options.node_id, &options.log_dirs)?;
+    pub fn prepare(env: Env, mut options: Options) -> Result<Self, StartError> {
+        let configured = (&*options.log_dirs, options.journal_dir.as_deref());
+        let data_directories =
+            DataDirectories::read(&env, options.node_id, configured, &options.static_configs)?;
+        options.log_dirs.clone_from(&data_directories.paths);
+        options.journal_dir.clone_from(&data_directories.journal_dir);
         let features = check_formats(&env, &options).map_err(StartError::Format)?;
-        let incarnations = Incarnations::begin(&env, first_dir(&options));
+        data_directories.create(&env)?;
+        let incarnations = Incarnations::begin(&env, primary_dir(&options));
         let incarnations = incarnations.map_err(StartError::Incarnations)?;
         let directory = data_directories.directories.first().copied().unwrap_or_default();
         let own_identity = Arc::new(IdentityCell::new(chronik_peer::Identity {
@@ -194,6 +199,7 @@ impl Starting {
         let (env, options) = (self.env, self.options);
         let (storage, completions, report) =
             Storage::open(env.clone(), storage_options(&options, &identity, &self.features))?;
+        self.data_directories.write_list(&env).inspect_err(|_| storage.shutdown())?;
         log_recovery(&report);
         let completions = tokio::spawn(chronik_env::wake_through_io(completions.run()));
         let (stop, stopped) = watch::channel(false);
@@ -325,7 +331,7 @@ impl Starting {
 
 /// Checks that this version reads the stored formats, and returns the feature levels. Changes nothing.
 fn check_formats(env: &Env, options: &Options) -> std::io::Result<FeatureFile> {
-    let features = FeatureFile::read(env, first_dir(options))?;
+    let features = FeatureFile::read(env, primary_dir(options))?;
     let journal = chronik_journal::check_format(&*env.disk, &journal_dir(options));
     journal.map_err(std::io::Error::other)?;
     chronik_raft::check_snapshot_format(env, &snapshot_dir(options))?;
@@ -388,21 +394,22 @@ fn host_port(host: &str, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
-fn first_dir(options: &Options) -> &Path {
+/// `Starting::prepare` has moved it to the front.
+fn primary_dir(options: &Options) -> &Path {
     options.log_dirs.first().map_or(Path::new("."), |dir| dir.as_path())
 }
 
 fn journal_dir(options: &Options) -> PathBuf {
-    options.journal_dir.clone().unwrap_or_else(|| first_dir(options).join(JOURNAL_DIR))
+    options.journal_dir.clone().unwrap_or_else(|| primary_dir(options).join(JOURNAL_DIR))
 }
 
 fn snapshot_dir(options: &Options) -> PathBuf {
-    first_dir(options).join(SNAPSHOT_DIR)
+    primary_dir(options).join(SNAPSHOT_DIR)
 }
 
-/// The directory of the metadata snapshots in the first data directory.
+/// The directory of the metadata snapshots in the primary directory.
 pub(super) const SNAPSHOT_DIR: &str = "metadata-snapshots";
-/// The default directory of the journal in the first data directory.
+/// The default directory of the journal in the primary directory.
 pub(super) const JOURNAL_DIR: &str = "journal";
 /// The size of a journal file is a multiple of this.
 const JOURNAL_BLOCK_BYTES: u32 = 4096;

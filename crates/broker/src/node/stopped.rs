@@ -22,7 +22,6 @@ use chronik_types::{BrokerId, DirectoryId};
 
 use crate::node::feature_levels::FeatureFile;
 use crate::node::identity::{DataDirectories, IdentityError};
-use crate::node::meta_properties::MetaProperties;
 use crate::node::start::{JOURNAL_DIR, SNAPSHOT_DIR};
 
 /// Why the metadata of a stopped node cannot be read or recovered. Nothing has changed.
@@ -82,24 +81,24 @@ impl StoppedNode {
     /// # Errors
     /// See [`StoppedNodeError`].
     pub async fn open(env: Env, config: &NodeConfig) -> Result<Self, StoppedNodeError> {
-        let first = config.log_dirs.first().cloned().unwrap_or_default();
-        let journal_dir = config.journal.dir.clone().unwrap_or_else(|| first.join(JOURNAL_DIR));
+        let (node_id, configured) =
+            (config.node_id, (&*config.log_dirs, config.journal.dir.as_deref()));
+        let data = DataDirectories::read(&env, node_id, configured, &config.static_configs)?;
+        let primary = data.paths.first().cloned().unwrap_or_default();
+        let journal_dir = data.journal_dir.unwrap_or_else(|| primary.join(JOURNAL_DIR));
         // Opening would create the directories that a wrong configuration names.
-        let properties = MetaProperties::read(&*env.disk, &first)?;
-        let identity = properties.and_then(|found| Some((found.cluster_id?, found.directory_id)));
+        let identity = data.cluster_id.zip(data.directories.first().copied());
         let (cluster_id, directory) =
-            identity.ok_or_else(|| StoppedNodeError::NoData(first.clone()))?;
+            identity.ok_or_else(|| StoppedNodeError::NoData(primary.clone()))?;
         if let Some(missing) =
-            config.log_dirs.iter().chain([&journal_dir]).find(|dir| !env.disk.exists(dir))
+            data.paths.iter().chain([&journal_dir]).find(|dir| !env.disk.exists(dir))
         {
             return Err(StoppedNodeError::NoData(missing.clone()));
         }
-        let node_id = config.node_id;
-        DataDirectories::read(&env, node_id, &config.log_dirs)?;
-        FeatureFile::read(&env, &first)?;
+        FeatureFile::read(&env, &primary)?;
         let mut journal = JournalOptions::new(journal_dir.clone(), cluster_id, node_id, directory);
         journal.direct = config.journal.direct_io;
-        let options = chronik_log::Options::new(config.log_dirs.clone(), journal);
+        let options = chronik_log::Options::new(data.paths, journal);
         // A journal that is not stepped writes nothing.
         let (storage, ..) =
             Storage::open_stepped(env.clone(), options).map_err(|error| match error {
@@ -107,7 +106,7 @@ impl StoppedNode {
                 other => StoppedNodeError::Storage(other),
             })?;
         let quorum =
-            StoredQuorum::read(&env, storage.clone(), &first.join(SNAPSHOT_DIR), &journal_dir)
+            StoredQuorum::read(&env, storage.clone(), &primary.join(SNAPSHOT_DIR), &journal_dir)
                 .await?;
         // Nodes with empty directories look for the cluster only at the configured voters.
         let voters = &config.cluster.quorum.voters;

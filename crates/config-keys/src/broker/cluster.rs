@@ -73,7 +73,7 @@ broker_table! { CLUSTER;
     "background.threads": Int = Some("10"), AtLeast(1), ClusterWide,
         "Accepted for compatibility: background work shares one pool.";
     "metadata.log.dir": String = None, Any, ReadOnly,
-        "Accepted for compatibility: the metadata log is in the first of log.dirs.";
+        "Accepted for compatibility: the metadata log is in log.dirs.";
     "metadata.log.segment.bytes": Int = Some("1073741824"), AtLeast(8388608), ReadOnly,
         "Accepted for compatibility: segments of the metadata log have 64 MiB.";
     "metadata.log.segment.ms": Long = Some("604800000"), Any, ReadOnly,

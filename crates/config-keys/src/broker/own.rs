@@ -64,8 +64,10 @@ broker_table! { OWN;
         "The format of the log output of this process.";
     "log.level": String = Some("info"), NonEmpty, ClusterWide,
         "The level of the log output of this process: error, warn, info, debug, trace, or a filter by module.";
+    "log.dirs.lost": String = None, Any, ReadOnly,
+        "The IDs of data directories whose records are given up, separated by commas. A node that misses a directory prints its ID.";
     "journal.dir": String = None, Any, ReadOnly,
-        "The directory of the journal. Default: the first of log.dirs.";
+        "The directory of the journal. Default: journal in the one of log.dirs that was first at the first start.";
     "journal.file.bytes": Int = Some("67108864"), AtLeast(16777216), ReadOnly,
         "The size of a journal file. A larger batch gets a file of its own.";
     "journal.max.bytes": Long = Some("1073741824"), AtLeast(67108864), ReadOnly,

@@ -13,7 +13,7 @@ broker_table! { TIER;
     "log.remote.copy.lag.bytes": Long = Some("-1"), AtLeast(-1), ClusterWide,
         "Accepted for compatibility: records are uploaded when 16 MiB are waiting, or after remote.log.upload.interval.ms.";
     "remote.log.storage.system.enable": Bool = Some("false"), Any, ReadOnly,
-        "Whether topics can use tiered storage; remote.log.storage.url implies true. Without that URL, a single node uses the directory remote in the first of log.dirs.";
+        "Whether topics can use tiered storage; remote.log.storage.url implies true. Without that URL, a single node uses the directory remote in the one of log.dirs that was first at the first start.";
     "remote.fetch.max.wait.ms": Int = Some("500"), AtLeast(1), ClusterWide,
         "Accepted for compatibility: a fetch waits for the remote tier as long as the consumer allows, and the download continues afterwards.";
     "remote.list.offsets.request.timeout.ms": Long = Some("30000"), AtLeast(1), ClusterWide,

@@ -18,7 +18,7 @@ const CREDENTIALS: &str = "remote.log.storage.credentials";
 const ACCESS_KEY: &str = "remote.log.storage.access.key";
 const SECRET_KEY: &str = "remote.log.storage.secret.key";
 
-/// The default store of a single node, in the first of `log.dirs`.
+/// The default store of a single node, in its primary directory.
 const DEFAULT_DIRECTORY: &str = "remote";
 const FORMS: &str = "s3://BUCKET, s3://BUCKET/PREFIX or file:///DIRECTORY";
 
@@ -47,6 +47,7 @@ pub(super) struct Host<'h> {
     /// Whether it is the only voter.
     pub(super) is_alone: bool,
     pub(super) log_dirs: &'h [PathBuf],
+    pub(super) primary_dir: Option<&'h PathBuf>,
     pub(super) environment: &'h [(String, String)],
 }
 
@@ -102,7 +103,7 @@ fn default_store(
         values.reject(key, reason);
         return None;
     }
-    let directory = host.log_dirs.first()?.join(DEFAULT_DIRECTORY);
+    let directory = host.primary_dir?.join(DEFAULT_DIRECTORY);
     let directory = std::path::absolute(&directory).unwrap_or(directory);
     values.notices.push(format!(
         "{key}=true without {URL}: objects are stored in {}, which saves no space and is lost \

@@ -1,0 +1,182 @@
+//! Changes of `log.dirs` and `journal.dir`: the section "Data directories" of `docs/operations.md`.
+
+use std::{
+    fs,
+    io::Write as _,
+    path::Path,
+    process::{Command, Stdio},
+};
+
+use crate::program::{Cluster, Directory, Node};
+
+/// Records are in segments soon.
+const FLUSH_SOON: &str = "memory.unflushed.bytes=1048576";
+const SETTINGS: [&str; 4] = [
+    "listeners=PLAINTEXT://127.0.0.1:0",
+    "admin.listener=",
+    "schema.registry.listener=",
+    FLUSH_SOON,
+];
+const RECORDS: &str = "seq -f %01000.0f 3000";
+
+/// A single node, whose data directories are named relative to this one.
+struct Machine(Directory);
+
+impl Machine {
+    /// Leaves a stopped node with records in the directories `a` and `b`.
+    fn with_records(name: &str, settings: &[&str]) -> Self {
+        let machine = Self(Directory::new(name));
+        let node = machine.start("a,b", settings);
+        machine.run(&node, "chronik topic create orders -p 4");
+        machine.run(
+            &node,
+            &format!("for p in 0 1 2 3; do {RECORDS} | chronik produce orders -p $p; done"),
+        );
+        machine.run(&node, "ls -d a/orders-* b/orders-*");
+        machine
+    }
+
+    fn program(&self) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_chronik"));
+        command.env_clear().current_dir(&self.0.0);
+        command
+    }
+
+    fn start(&self, dirs: &str, settings: &[&str]) -> Node {
+        Node::start_command(&mut self.program(), Path::new(dirs), &[&SETTINGS, settings].concat())
+    }
+
+    #[track_caller]
+    fn run(&self, node: &Node, command: &str) -> String {
+        let output = node.shell(command, &self.0.0);
+        assert_eq!(output.code, 0, "{command}: {}", output.text);
+        output.text
+    }
+
+    #[track_caller]
+    fn shell(&self, command: &str) -> String {
+        let output = Command::new("sh").args(["-ec", command]).current_dir(&self.0.0).output();
+        let output = output.unwrap();
+        assert!(output.status.success(), "{command}: {output:?}");
+        String::from_utf8_lossy(&output.stdout).into_owned()
+    }
+
+    #[track_caller]
+    fn has_all_records(&self, dirs: &str, settings: &[&str]) {
+        let compare = format!("cmp <({RECORDS}) <(chronik consume orders -p $p --all) || exit 1");
+        self.run(&self.start(dirs, settings), &format!("for p in 0 1 2 3; do {compare}; done"));
+    }
+
+    /// The start fails with this text, and changes no file.
+    #[track_caller]
+    fn refuses(&self, dirs: &str, settings: &[&str], text: &str) {
+        let files = || self.shell("find . -printf '%p %s %T@\\n' | sort");
+        let (before, program) = (files(), env!("CARGO_BIN_EXE_chronik"));
+        let settings = [&SETTINGS, settings].concat().join(" --override ");
+        let start =
+            format!("timeout 20 {program} start --data-dir {dirs} --override {settings} 2>&1");
+        let output = self.shell(&format!("env -i {start} || echo exit $?"));
+        assert!(output.contains(text) && output.ends_with("exit 1\n"), "{dirs}: {output}");
+        assert_eq!(files(), before, "{dirs}");
+    }
+}
+
+#[test]
+fn the_order_of_the_data_directories_has_no_effect() {
+    let tier = ["remote.log.storage.system.enable=true"];
+    let machine = Machine::with_records("dir-order", &tier);
+    for dirs in ["b,a", "new,a,b", "a,b,new"] {
+        machine.has_all_records(dirs, &tier);
+    }
+    let store = machine.run(&machine.start("b,new,a", &tier), "chronik tier status");
+    assert!(store.contains("/a/remote"), "{store}");
+    for command in ["journal inspect", "journal skip", "quorum inspect"] {
+        let output = machine.program().args(command.split(' ')).arg("--data-dir=new,b,a").output();
+        assert!(output.as_ref().unwrap().status.success(), "{command}: {output:?}");
+    }
+    machine.shell("mv a x; mv b a; mv x b");
+    machine.has_all_records("a,b,new", &tier);
+}
+
+#[test]
+fn a_missing_directory_or_journal_is_not_created_again() {
+    let machine = Machine::with_records("dir-missing", &[]);
+    machine.refuses("a", &[], "the data directory b is empty, missing or not in log.dirs");
+    machine.refuses("b", &[], "neither log.dirs nor journal.dir has its journal");
+    machine.refuses("a,b", &["journal.dir=fast"], "is in a/journal, not in journal.dir=fast");
+    machine.shell("cp -a b copy");
+    machine.refuses("a,b,copy", &[], "b and copy are the same data directory");
+    // Mount points without their disks.
+    for (dir, text) in [("a", "has its journal"), ("b", "log.dirs.lost=")] {
+        machine.shell(&format!("mv {dir} disk; mkdir {dir}"));
+        machine.refuses("a,b", &[], text);
+        machine.shell(&format!("rmdir {dir}; mv disk {dir}"));
+    }
+    machine.shell("mv a/journal fast");
+    machine.refuses("a,b", &[], "has its journal");
+    machine.refuses("b", &["journal.dir=fast"], "which is none of log.dirs");
+    machine.has_all_records("b,a", &["journal.dir=fast"]);
+    // The node has started again without data, but one of its former disks is listed.
+    drop(machine.start("new", &[]));
+    let cluster = machine.shell("grep cluster.id new/meta.properties");
+    machine.shell(&format!("sed -i 's/cluster.id.*/{}/' b/meta.properties", cluster.trim()));
+    machine.refuses(
+        "new,b",
+        &[],
+        "b was given up as lost, or belongs to a journal that was replaced",
+    );
+}
+
+#[test]
+fn a_second_journal_is_refused_until_it_is_removed() {
+    const FILES: &str = "for name in journal metadata-snapshots incarnations features";
+    let machine = Machine::with_records("dir-journals", &[]);
+    // The files that release 0.10.0 writes with `log.dirs=b,a`.
+    machine.shell("mkdir other; cp b/meta.properties other");
+    machine.run(&machine.start("other", &[]), "until [ -e other/features ]; do sleep 0.05; done");
+    machine.shell(&format!("{FILES}; do mv other/$name b; done"));
+    machine.refuses("a,b", &[], "two journals, a/journal and b/journal");
+    machine.refuses("b,a", &[], "docs/operations.md#two-journals");
+    machine.shell(&format!("{FILES}; do mv b/$name other; done"));
+    machine.has_all_records("b,a", &[]);
+}
+
+#[test]
+fn a_replaced_second_disk_is_filled_from_the_other_replicas() {
+    let disks = Directory::new("dir-lost-disks");
+    let [a, b, old] = ["a", "b", "old"].map(|name| disks.0.join(name));
+    let dirs = format!("log.dirs={},{}", a.display(), b.display());
+    let mut cluster = Cluster::start_each("dir-lost", [&[FLUSH_SOON, &dirs], &[], &[]]);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create orders -p 2 -r 3");
+    let lines: String = (0..3_000).map(|n| format!("{n:01000}\n")).collect();
+    for partition in 0..2 {
+        let mut produce = cluster.command(&format!("produce orders -p {partition}"));
+        let mut produce = produce.stdin(Stdio::piped()).spawn().unwrap();
+        produce.stdin.take().unwrap().write_all(lines.as_bytes()).unwrap();
+        assert!(produce.wait().unwrap().success());
+    }
+    let partition = (0..2).find(|n| b.join(format!("orders-{n}")).exists()).unwrap();
+    cluster.kill(1);
+    fs::rename(&b, &old).unwrap();
+
+    cluster.start_node(1, &[&dirs]);
+    cluster.wait_for_log(1, "docs/operations.md#data-directories");
+    let log = fs::read_to_string(cluster.directory.0.join("1.log")).unwrap();
+    let remedy = log.split(' ').find(|word| word.starts_with("log.dirs.lost=")).unwrap();
+    cluster.kill(1);
+    cluster.start_node(1, &[&dirs, remedy]);
+    cluster.wait_for_log(1, "from other replicas");
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    assert_eq!(cluster.run("partition verify"), "");
+
+    cluster.kill(1);
+    cluster.start_node(1, &[&format!("{dirs},{}", old.display())]);
+    cluster.wait_for_log(1, "old was given up as lost");
+    cluster.kill(1);
+    cluster.start_node(1, &[&dirs]);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run(&format!("partition move orders:{partition} --to 1 --yes"));
+    cluster.run_until("partition list orders -f %{replicas}", "[1]");
+    assert!(cluster.run(&format!("consume orders -p {partition} --all")) == lines);
+}
