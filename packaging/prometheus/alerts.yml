@@ -159,6 +159,15 @@ groups:
           description: >-
             When the journal is full, the node rejects all records. Follow the section "A full journal" of docs/cluster.md.
 
+      - alert: ChronikCleanupFailing
+        expr: max by (job) (chronik_problems{kind="cleanup_failing"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: retention or compaction keeps failing"
+          description: >-
+            The affected logs grow, and keep records beyond their time. `chronik cluster health` has the error.
+
       - alert: ChronikLateTransactions
         expr: max by (job) (chronik_problems{kind="hanging_transaction"}) > 0
         for: 5m

@@ -27,6 +27,7 @@ pub(crate) mod outdated_image;
 pub(crate) mod primary_directory;
 pub(crate) mod quorum_handover;
 pub(crate) mod releases;
+mod retention;
 pub(crate) mod start;
 pub(crate) mod stopped;
 pub(crate) mod versioned_text;

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use chronik_journal::WriteClass;
 use chronik_types::TopicPartition;
 
+use crate::cleanup_failures::Cleanup;
 use crate::dirs::{DELETE_SUFFIX, STRAY_SUFFIX};
 use crate::error::{DiskError, FlushError, LogError, StorageStopped};
 use crate::log::{Log, LogListener, WrittenLog};
@@ -284,5 +285,7 @@ fn remove_from_registry(shared: &SharedStorage, log: &Arc<Log>) {
     let id = log.lock().written.as_ref().map(|written| written.id);
     if let Some(id) = id {
         shared.registry.write().by_id.remove(&id);
+        shared.cleanup_failures.end(log.partition, Cleanup::Retention);
+        shared.cleanup_failures.end(log.partition, Cleanup::Compaction);
     }
 }

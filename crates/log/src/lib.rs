@@ -26,6 +26,7 @@ mod admission;
 mod append;
 mod cache;
 mod checkpoint;
+mod cleanup_failures;
 mod compaction;
 mod completions;
 mod config;
@@ -67,6 +68,7 @@ mod votes;
 
 pub use admission::AppendPermit;
 pub use append::{AppendInfo, AppendOrigin, MarkerChecks};
+pub use cleanup_failures::CleanupFailure;
 pub use compaction::{Compaction, CompactionOptions, CompactionStep, PurgeHold};
 pub use completions::JournalCompletions;
 pub use config::{LogConfig, Options};

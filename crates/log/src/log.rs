@@ -19,6 +19,7 @@ use chronik_types::{LeaderEpoch, Offset, Purged, Timestamp, TopicPartition};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use crate::admission::MemoryReservation;
+use crate::cleanup_failures::Cleanup;
 use crate::compaction::state::CompactionState;
 use crate::config::LogConfig;
 use crate::direct_write::WithheldAppends;
@@ -448,6 +449,9 @@ impl Log {
     /// Replaces the configuration. It applies to later operations.
     pub fn set_config(&self, config: Arc<LogConfig>) {
         let mut state = self.lock();
+        if !config.cleanup_compact {
+            self.shared.cleanup_failures.end(self.partition, Cleanup::Compaction);
+        }
         state.config = config;
         self.schedule_compaction(&mut state);
     }

@@ -15,6 +15,7 @@ use std::sync::atomic::Ordering;
 
 use chronik_types::Offset;
 
+use crate::cleanup_failures::Cleanup;
 use crate::config::LogConfig;
 use crate::error::{DiskError, ReadError, TruncateError};
 use crate::log::{Log, WrittenLog};
@@ -100,16 +101,29 @@ impl Storage {
             if shared.is_stopped() {
                 break;
             }
+            let (work, earlier_errors) = ((log.partition, Cleanup::Retention), report.errors.len());
             // First those of the last round: a start offset that advances now is not durable yet.
             shared.remove_below_start(&log, &mut report);
             let moved = log.apply_retention();
             log.rebuild_suspected();
             match moved {
-                Ok(true) => report.moved_logs += 1,
-                Ok(false) => continue,
+                Ok(true) => {
+                    report.moved_logs += 1;
+                    shared.remove_below_start(&log, &mut report);
+                }
+                // The log has changed meanwhile.
+                Ok(false)
+                | Err(RetentionError::Read(
+                    ReadError::Changed | ReadError::Closed | ReadError::OutOfRange { .. },
+                )) => {}
                 Err(error) => report.errors.push(error),
             }
-            shared.remove_below_start(&log, &mut report);
+            match report.errors.get(earlier_errors).filter(|_| !log.lock().closed) {
+                Some(error) => {
+                    shared.cleanup_failures.failed(work, shared.env.clock.wall(), error, true)
+                }
+                None => shared.cleanup_failures.end(log.partition, Cleanup::Retention),
+            }
         }
         report
     }

@@ -32,6 +32,7 @@ use tokio::sync::{Notify, watch};
 
 use crate::admission::{Admission, AdmissionOutcome, AppendPermit};
 use crate::cache::BatchCache;
+use crate::cleanup_failures::{Cleanup, CleanupFailures};
 use crate::compaction::schedule::CompactionSchedule;
 use crate::completions::{self, JournalCompletions};
 use crate::config::{LogConfig, Options};
@@ -149,6 +150,7 @@ pub(crate) struct SharedStorage {
     pub(crate) maintenance: RwLock<()>,
     pub(crate) counters: FlushCounters,
     pub(crate) compactions: CompactionSchedule,
+    pub(crate) cleanup_failures: CleanupFailures,
     pub(crate) rebuilds: Rebuilds,
     pub(crate) suspects: Suspects,
     /// Limits the warnings about damaged indexes, which each read would repeat.
@@ -409,6 +411,10 @@ impl Storage {
                         registry.unopened.extend(unopened.map(|log| (partition, log)));
                         if error.is_corruption() {
                             shared.suspects.add(partition, None);
+                        } else {
+                            let (work, now) =
+                                ((partition, Cleanup::Retention), shared.env.clock.wall());
+                            shared.cleanup_failures.failed(work, now, &error, true);
                         }
                         return Err(error);
                     }
@@ -425,6 +431,7 @@ impl Storage {
             registry.by_id.insert(id, Arc::clone(&log));
         }
         drop(registry);
+        shared.cleanup_failures.end(partition, Cleanup::Retention);
         log.schedule_compaction(&mut log.lock());
         if let (Some(lsn), Some(id)) = (oldest, id) {
             shared.dirty.insert(lsn, id, &log);
@@ -662,6 +669,7 @@ impl PreparedStorage {
             maintenance: RwLock::default(),
             counters: FlushCounters::default(),
             compactions: CompactionSchedule::default(),
+            cleanup_failures: CleanupFailures::default(),
             rebuilds: Rebuilds::default(),
             suspects: Suspects::default(),
             damage_log: LogLimit::default(),

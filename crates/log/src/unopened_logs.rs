@@ -1,4 +1,4 @@
-//! Unopened logs that prevent the journal from reusing its files.
+//! Unopened logs: those of earlier runs that have not been used yet. They can keep the journal from reusing its files.
 //!
 //! A flush moves only the records of open logs. The broker opens or deletes the others
 //! (`journal_reclaim`).
@@ -8,6 +8,14 @@ use chronik_types::TopicPartition;
 use crate::storage::{SharedStorage, Storage};
 
 impl Storage {
+    /// All unopened logs, in order. Retention and compaction do not visit them.
+    #[must_use]
+    pub fn unopened_logs(&self) -> Vec<TopicPartition> {
+        let mut logs: Vec<_> = self.shared.registry.read().unopened.keys().copied().collect();
+        logs.sort_unstable();
+        logs
+    }
+
     /// The unopened logs with records in the oldest journal file, in order. The journal cannot
     /// reuse this file or a later one until they are opened or deleted. Empty while at most half of
     /// the journal is in use, because space is not needed then.

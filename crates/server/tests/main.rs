@@ -40,6 +40,7 @@ mod races;
 mod rebalance;
 mod records;
 mod repair;
+mod retention;
 mod schema_tools;
 mod startup;
 mod support;

@@ -28,7 +28,7 @@ use crate::node::broker_lifecycle::Lifecycle;
 use crate::node::compaction::compact;
 use crate::node::dir_moves::move_logs;
 use crate::node::flush_watch::watch_flush;
-use crate::node::{disk_watch, lost_quorum, outdated_image, quorum_handover};
+use crate::node::{disk_watch, lost_quorum, outdated_image, quorum_handover, retention};
 use crate::partition::journal_reclaim::open_blocking_logs;
 use crate::partition::orphaned_logs::OrphanedLogs;
 use crate::repair::Repairs;
@@ -74,7 +74,7 @@ pub(crate) fn spawn_flush(storage: &Storage, stop: &watch::Receiver<bool>) {
 /// Starts the tasks that do not need a registered broker.
 pub(crate) fn spawn_unregistered(broker: &Arc<Broker>, stop: &watch::Receiver<bool>) {
     let orphaned = Arc::<OrphanedLogs>::default();
-    tokio::spawn(until(stop.clone(), retention(Arc::clone(broker), Arc::clone(&orphaned))));
+    tokio::spawn(until(stop.clone(), retention::run(Arc::clone(broker), Arc::clone(&orphaned))));
     if broker.options.compaction {
         tokio::spawn(until(stop.clone(), compact(Arc::clone(broker))));
     }
@@ -126,19 +126,6 @@ async fn write_directly(storage: Storage) {
         let storage = storage.clone();
         let report = chronik_env::blocking(move || storage.write_directly()).await;
         tracing::debug!(?report, "written directly");
-    }
-}
-
-/// Applies retention, and retries the removal of orphaned logs.
-async fn retention(broker: Arc<Broker>, orphaned: Arc<OrphanedLogs>) {
-    let mut every = tokio::time::interval(broker.options.retention_check);
-    every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    loop {
-        every.tick().await;
-        let storage = broker.storage.clone();
-        let report = chronik_env::blocking(move || storage.retention_round()).await;
-        tracing::debug!(?report, "retention applied");
-        orphaned.retry(&broker).await;
     }
 }
 

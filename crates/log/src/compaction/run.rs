@@ -21,6 +21,7 @@ use std::sync::atomic::Ordering;
 use chronik_journal::LogId;
 use chronik_types::{Offset, TopicPartition};
 
+use crate::cleanup_failures::Cleanup;
 use crate::compaction::candidate::Candidate;
 use crate::compaction::filter::BatchFilter;
 use crate::compaction::group_rewrite::{GroupRewrite, GroupStep};
@@ -190,8 +191,9 @@ impl Compaction {
             let next = Mapping::new(&self.candidate, compacted_end, 0);
             return Ok(Some(Phase::Map(Box::new(next))));
         }
-        let counters = &self.candidate.log.shared.counters;
-        counters.compacted_logs.fetch_add(1, Ordering::Relaxed);
+        let log = &self.candidate.log;
+        log.shared.counters.compacted_logs.fetch_add(1, Ordering::Relaxed);
+        log.shared.cleanup_failures.end(log.partition, Cleanup::Compaction);
         Ok(Some(Phase::Finished))
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use chronik_journal::LogId;
 
+use crate::cleanup_failures::Cleanup;
 use crate::compaction::run::{Compaction, CompactionOptions};
 use crate::compaction::selection::must_close_segment;
 use crate::error::{CompactionError, DiskError};
@@ -49,6 +50,9 @@ impl Storage {
         let segments = log.closed_segments()?;
         let backlog = segments.as_ref().and_then(|segments| segments.backlog(now));
         let next = segments.as_ref().and_then(|segments| segments.next_check(now));
+        if backlog.is_none() {
+            self.shared.cleanup_failures.end(log.partition, Cleanup::Compaction);
+        }
         self.shared.compactions.checked(id, backlog, next.filter(|_| backlog.is_none()));
         Ok(())
     }
@@ -64,12 +68,15 @@ impl SharedStorage {
             error,
             CompactionError::UnreadableBatch { .. } | CompactionError::Disk(DiskError::Corrupt(_))
         );
+        if !matches!(error, CompactionError::Cancelled | CompactionError::Stopped(_)) {
+            let work = (log.partition, Cleanup::Compaction);
+            self.cleanup_failures.failed(work, self.env.clock.wall(), error, !is_permanent);
+        }
         if is_permanent {
             let (topic, partition) = (log.topic(), log.partition.partition);
             tracing::error!(topic, partition, %error, "log cannot be compacted until its repair or the next start");
             self.compactions.failed(id);
         } else {
-            tracing::debug!(topic = log.topic(), %error, "compaction is repeated later");
             self.compactions.changed(id);
         }
     }

@@ -8,8 +8,9 @@ use chronik_controller::{OverriddenSetting, StoredIn, overridden_settings};
 use chronik_types::{BrokerId, Timestamp, TopicPartition};
 
 use super::kinds::{
-    CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED,
-    HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED, VOTER_ABSTAINS,
+    CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, DISK_FULL, DISK_NEARLY_FULL,
+    DISK_STALLED, HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED,
+    VOTER_ABSTAINS,
 };
 use super::{Problem, by_count, name_nodes};
 use crate::Broker;
@@ -39,6 +40,7 @@ pub(super) fn known(broker: &Broker) -> Vec<Problem> {
 pub(super) fn measured(broker: &Broker) -> Vec<Problem> {
     let mut faults = Vec::from_iter(disk_space(broker));
     faults.extend(blocked_journal(broker));
+    faults.extend(failing_cleanup(broker));
     faults.extend(hanging_transactions(broker));
     faults.extend(super::queues::of(broker));
     faults.extend(super::schemas::of(broker));
@@ -161,6 +163,21 @@ fn blocked_journal(broker: &Broker) -> Option<Problem> {
         by_count(count, "log that cannot be opened keeps", "logs that cannot be opened keep");
     let text = format!("{count} {logs} the journal of node {node} from shrinking.");
     (count > 0).then(|| Problem::of_node(&JOURNAL_BLOCKED, node, text))
+}
+
+/// The problem has the error of the oldest failure.
+fn failing_cleanup(broker: &Broker) -> Option<Problem> {
+    let (failures, image) =
+        (broker.storage.cleanup_failures(), broker.committed.borrow().image.clone());
+    let oldest = failures.iter().min_by_key(|failure| failure.since)?;
+    let logs: BTreeSet<_> = failures.iter().map(|failure| failure.partition).collect();
+    let (node, count, error) = (broker.options.node_id, logs.len(), &oldest.error);
+    let text = format!(
+        "Node {node} cannot remove old records from {count} {}: {error}.",
+        by_count(count, "log", "logs")
+    );
+    let topics = logs.iter().filter_map(|tp| Some(&*image.topic(tp.topic_id)?.name));
+    Some(Problem::of_node(&CLEANUP_FAILING, node, text).topics(topics).since(oldest.since))
 }
 
 /// Open transactions that their coordinator should have aborted.
