@@ -48,11 +48,18 @@ impl Journal {
         self.shared.table.lock().new_log(partition)
     }
 
+    /// The number of logs that have an id and have not been dropped.
+    #[must_use]
+    pub fn log_count(&self) -> usize {
+        self.shared.table.lock().log_count()
+    }
+
     /// Queues records of one log, in order, as one unit: they become durable in one group. Returns
     /// a ticket; tickets increase. Never fails: after the journal has stopped, new submissions are
     /// never reported durable.
     ///
-    /// Records of one log become durable in the order of their submission within one class.
+    /// Records of one log become durable in the order of their submission within one class. No
+    /// record must follow its drop.
     ///
     /// # Panics
     ///

@@ -23,7 +23,6 @@ struct LogState {
     unflushed: VecDeque<(u64, u32)>,
     /// The last durable flush record, with its position.
     flush_record: Option<(Lsn, Box<FlushRecord>)>,
-    dropped: bool,
 }
 
 /// The logs that keep a file from being recycled.
@@ -31,7 +30,6 @@ struct LogState {
 struct FileReferences {
     unflushed: BTreeSet<LogId>,
     flush_records: BTreeSet<LogId>,
-    drops: Vec<LogId>,
 }
 
 /// All logs with records in the journal, and the files that contain these records.
@@ -68,7 +66,6 @@ impl LogTable {
             mapped: 0,
             unflushed: VecDeque::new(),
             flush_record: None,
-            dropped: false,
         });
     }
 
@@ -76,10 +73,10 @@ impl LogTable {
     ///
     /// # Panics
     ///
-    /// When the id was never assigned.
+    /// When the id was never assigned, or its log was dropped.
     pub fn mapping_due(&mut self, log: LogId, file: u64) -> Option<TopicPartition> {
         let state = self.logs.get_mut(&log);
-        assert!(state.is_some(), "log id {log} was never assigned by new_log");
+        assert!(state.is_some(), "log id {log} was dropped, or never assigned by new_log");
         let state = state?;
         if state.mapped == file {
             return None;
@@ -90,9 +87,7 @@ impl LogTable {
 
     /// Adds a record that a flush must cover before its file can be recycled.
     pub fn add_unflushed(&mut self, log: LogId, lsn: Lsn) {
-        let Some(state) = self.logs.get_mut(&log).filter(|state| !state.dropped) else {
-            return;
-        };
+        let Some(state) = self.logs.get_mut(&log) else { return };
         match state.unflushed.back_mut() {
             Some(last) if last.0 == lsn.file => last.1 = lsn.position,
             _ => {
@@ -104,9 +99,7 @@ impl LogTable {
 
     /// Applies a durable flush record at position `lsn`.
     pub fn apply_flush_record(&mut self, log: LogId, lsn: Lsn, flushed: FlushRecord) {
-        let Some(state) = self.logs.get_mut(&log).filter(|state| !state.dropped) else {
-            return;
-        };
+        let Some(state) = self.logs.get_mut(&log) else { return };
         while let Some((file, position)) = state.unflushed.front().copied()
             && (Lsn { file, position }) <= flushed.lsn
         {
@@ -123,24 +116,25 @@ impl LogTable {
         self.files.entry(lsn.file).or_default().flush_records.insert(log);
     }
 
-    /// Applies a durable drop at position `lsn`. The table keeps the log until the file with its
-    /// drop is retired.
-    pub fn apply_drop(&mut self, log: LogId, lsn: Lsn) {
-        let Some(state) = self.logs.get_mut(&log).filter(|state| !state.dropped) else {
-            return;
-        };
-        state.dropped = true;
-        for (file, _) in state.unflushed.drain(..) {
+    /// The number of logs that have not been dropped.
+    pub fn log_count(&self) -> usize {
+        self.logs.len()
+    }
+
+    /// Applies a durable drop: the log needs no file any more.
+    pub fn apply_drop(&mut self, log: LogId) {
+        let Some(state) = self.logs.remove(&log) else { return };
+        self.logs.shrink_to(2 * self.logs.len());
+        for (file, _) in state.unflushed {
             if let Some(references) = self.files.get_mut(&file) {
                 references.unflushed.remove(&log);
             }
         }
-        if let Some((old, _)) = state.flush_record.take()
+        if let Some((old, _)) = state.flush_record
             && let Some(references) = self.files.get_mut(&old.file)
         {
             references.flush_records.remove(&log);
         }
-        self.files.entry(lsn.file).or_default().drops.push(log);
     }
 
     /// The logs with unflushed records in `file`.
@@ -173,9 +167,7 @@ impl LogTable {
 
     /// Removes a file that recovery no longer reads.
     pub fn retire(&mut self, file: u64) {
-        for log in self.files.remove(&file).map(|references| references.drops).unwrap_or_default() {
-            self.logs.remove(&log);
-        }
+        self.files.remove(&file);
     }
 }
 
@@ -216,17 +208,14 @@ mod tests {
     }
 
     #[test]
-    fn dropped_log_releases_its_files_and_is_removed_with_the_file_of_its_drop() {
+    fn dropped_log_releases_its_files_and_is_removed() {
         let mut table = table();
         table.add_unflushed(A, lsn(1, 100));
         table.apply_flush_record(A, lsn(1, 150), flush_up_to(lsn(1, 50)));
-        table.apply_drop(A, lsn(2, 100));
+        table.apply_drop(A);
         assert!(!table.has_unflushed(1) && !table.has_flush_records(1));
         table.add_unflushed(A, lsn(2, 200));
         assert!(!table.has_unflushed(2));
-        table.retire(1);
-        assert_eq!(table.mapping_due(A, 3), Some(TopicPartition::METADATA));
-        table.retire(2);
         assert!(table.logs.is_empty());
         assert_eq!(table.next_log(), LogId(2), "an id is never assigned twice");
     }

@@ -66,13 +66,15 @@ impl JournalReplay {
     }
 
     fn apply_mapping(&mut self, log: LogId, partition: TopicPartition) -> Result<(), &'static str> {
-        self.table.register(log, partition);
         let known = self.logs.entry(log).or_insert_with(|| RecoveredLog {
             partition,
             flushed: None,
             records: Vec::new(),
             dropped: false,
         });
+        if !known.dropped {
+            self.table.register(log, partition);
+        }
         if known.partition == partition {
             Ok(())
         } else {
@@ -104,7 +106,7 @@ impl JournalReplay {
                 state.dropped = true;
                 state.flushed = None;
                 state.records = Vec::new();
-                self.table.apply_drop(log, lsn);
+                self.table.apply_drop(log);
             }
             record => {
                 self.table.add_unflushed(log, lsn);

@@ -219,7 +219,7 @@ impl JournalWriter {
             for (log, lsn, effect) in group.effects {
                 match effect {
                     DurableEffect::Flushed(flushed) => table.apply_flush_record(log, lsn, flushed),
-                    DurableEffect::Drop => table.apply_drop(log, lsn),
+                    DurableEffect::Drop => table.apply_drop(log),
                 }
             }
         }

@@ -3,7 +3,7 @@
 //! **Invariants**: batches are dropped in the order in which they were flushed. Unflushed batches
 //! are never dropped.
 
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
 use chronik_types::Offset;
@@ -37,6 +37,18 @@ impl BatchCache {
 
     pub(crate) fn bytes(&self) -> usize {
         self.entries.lock().bytes
+    }
+
+    /// Removes the entries of deleted logs, which would keep them in memory.
+    pub(crate) fn forget<'l>(&self, logs: impl Iterator<Item = &'l Arc<Log>>) {
+        let logs: HashSet<_> = logs.map(Arc::as_ptr).collect();
+        if logs.is_empty() {
+            return;
+        }
+        let CacheEntries { queue, bytes } = &mut *self.entries.lock();
+        queue.retain(|entry| !logs.contains(&Arc::as_ptr(&entry.log)));
+        queue.shrink_to(2 * queue.len());
+        *bytes = queue.iter().map(|entry| entry.bytes).sum();
     }
 
     /// Adds `bytes` of batches up to `end`, which have been flushed and are still in memory.

@@ -71,7 +71,7 @@ impl Storage {
         if state.written.is_none() {
             state.closed = true;
             drop(state);
-            shared.registry.write().open.remove(&partition);
+            shared.registry.write().close(partition);
             return Ok(());
         }
         let Some(written) = &mut state.written else { return Ok(()) };
@@ -87,7 +87,7 @@ impl Storage {
         state.closed = true;
         drop(state);
         shared.deletions.lock().push(Deletion::DropPending { log: Arc::clone(&log), ticket, dir });
-        shared.registry.write().open.remove(&partition);
+        shared.registry.write().close(partition);
         shared.admission.grant_waiting();
         Ok(())
     }
@@ -119,7 +119,7 @@ impl Storage {
         state.closed = true;
         let Some(written) = &mut state.written else {
             drop(state);
-            shared.registry.write().open.remove(&partition);
+            shared.registry.write().close(partition);
             return Ok(());
         };
         let id = written.id;
@@ -136,7 +136,7 @@ impl Storage {
         drop(state);
         let dropping = Deletion::DropPending { log: Arc::clone(&log), ticket, dir: None };
         shared.deletions.lock().push(dropping);
-        shared.registry.write().open.remove(&partition);
+        shared.registry.write().close(partition);
         Ok(())
     }
 
@@ -206,6 +206,10 @@ impl SharedStorage {
         let (ready, waiting): (Vec<_>, Vec<_>) =
             std::mem::take(&mut *self.deletions.lock()).into_iter().partition(Deletion::is_ready);
         self.deletions.lock().extend(waiting);
+        self.cache.forget(ready.iter().filter_map(|deletion| match deletion {
+            Deletion::DropPending { log, .. } => Some(log),
+            Deletion::Rename(_) | Deletion::Unlink(_) => None,
+        }));
         let mut ready = ready.into_iter();
         while let Some(deletion) = ready.next() {
             if let Err(error) = self.advance_deletion(&deletion) {
@@ -284,7 +288,11 @@ impl SharedStorage {
 fn remove_from_registry(shared: &SharedStorage, log: &Arc<Log>) {
     let id = log.lock().written.as_ref().map(|written| written.id);
     if let Some(id) = id {
-        shared.registry.write().by_id.remove(&id);
+        let mut registry = shared.registry.write();
+        registry.by_id.remove(&id);
+        registry.shrink();
+        drop(registry);
+        shared.compactions.forget(id);
         shared.cleanup_failures.end(log.partition, Cleanup::Retention);
         shared.cleanup_failures.end(log.partition, Cleanup::Compaction);
     }

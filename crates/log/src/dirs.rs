@@ -192,6 +192,8 @@ impl LogDirs {
         {
             data_dir.logs = data_dir.logs.saturating_sub(1);
         }
+        let needed = 2 * state.by_name.len();
+        state.by_name.shrink_to(needed);
     }
 
     /// Renames the directory of a log, so that its name is free. The caller syncs the parent.

@@ -120,6 +120,8 @@ pub(crate) struct LogState {
 /// The additional state of a log that has been written.
 pub(crate) struct WrittenLog {
     pub(crate) id: LogId,
+    /// `DROP` has been submitted, so the journal forgets `id`.
+    pub(crate) is_dropped: bool,
     pub(crate) tail: Tail,
     /// Memory reservation for the unflushed part of the tail.
     pub(crate) memory: MemoryReservation,
@@ -170,6 +172,7 @@ impl WrittenLog {
     pub(crate) fn new(id: LogId, memory: MemoryReservation, start: Offset) -> Self {
         Self {
             id,
+            is_dropped: false,
             tail: Tail::default(),
             memory,
             producers: ProducerState::default(),

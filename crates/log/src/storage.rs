@@ -26,7 +26,7 @@ use chronik_journal::{
     FlushRecord, Journal, JournalRecord, JournalWriter, LogId, Lsn, RecoveredLog, Reservation,
     ReserveError, WriteClass,
 };
-use chronik_types::{Monotonic, Offset, TopicId, TopicPartition};
+use chronik_types::{Monotonic, Offset, TopicPartition};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, watch};
 
@@ -120,11 +120,22 @@ pub(crate) struct LogRegistry {
     pub(crate) unopened: HashMap<TopicPartition, (LogId, RecoveredLog)>,
     /// Logs that have left `unopened`, and whose files are being read.
     recovering: HashSet<TopicPartition>,
-    /// Topic names, shared by the partitions of a topic.
-    topics: HashMap<TopicId, Arc<str>>,
 }
 
 impl LogRegistry {
+    /// Returns the memory of tables that have become much smaller.
+    pub(crate) fn shrink(&mut self) {
+        self.by_id.shrink_to(2 * self.by_id.len());
+        self.open.shrink_to(2 * self.open.len());
+        self.unopened.shrink_to(2 * self.unopened.len());
+    }
+
+    /// Removes a deleted log from the open ones.
+    pub(crate) fn close(&mut self, partition: TopicPartition) {
+        self.open.remove(&partition);
+        self.shrink();
+    }
+
     /// Whether the partition has a log from an earlier run that is not open yet.
     fn is_from_earlier_run(&self, partition: TopicPartition) -> bool {
         self.unopened.contains_key(&partition) || self.recovering.contains(&partition)
@@ -243,7 +254,9 @@ impl SharedStorage {
         let reservation =
             self.journal.reserve_for_reclaim(record_bytes_max(&JournalRecord::Drop))?;
         written.withheld = WithheldAppends::default();
-        Ok(self.submit(reservation, class, written, vec![JournalRecord::Drop]))
+        let ticket = self.submit(reservation, class, written, vec![JournalRecord::Drop]);
+        written.is_dropped = true;
+        Ok(ticket)
     }
 
     pub(crate) fn submit_records(
@@ -258,7 +271,7 @@ impl SharedStorage {
         Ok(self.submit(reservation, class, written, records))
     }
 
-    /// Journals records for which space is reserved.
+    /// Journals records for which space is reserved, unless the log has been deleted meanwhile.
     pub(crate) fn submit(
         &self,
         reservation: Reservation,
@@ -266,7 +279,9 @@ impl SharedStorage {
         written: &mut WrittenLog,
         records: Vec<JournalRecord>,
     ) -> u64 {
-        written.submitted_ticket = self.journal.submit(reservation, class, written.id, records);
+        if !written.is_dropped {
+            written.submitted_ticket = self.journal.submit(reservation, class, written.id, records);
+        }
         written.submitted_ticket
     }
 
@@ -382,28 +397,22 @@ impl Storage {
         if shared.is_stopped() {
             return Err(StorageStopped.into());
         }
-        let (topic, unopened) = {
+        let unopened = {
             let mut registry = shared.registry.write();
             if registry.open.contains_key(&partition) {
                 return Err(LogError::AlreadyOpen(partition));
             }
-            let name = registry.topics.entry(partition.topic_id);
-            let name = name.or_insert_with(|| topic_name.into());
-            // An orphaned log without a directory was opened under its topic ID.
-            if **name != *topic_name {
-                *name = topic_name.into();
-            }
-            let name = Arc::clone(name);
             let unopened = registry.unopened.remove(&partition);
             if unopened.is_some() {
                 registry.recovering.insert(partition);
             }
-            (name, unopened)
+            registry.shrink();
+            unopened
         };
         let (state, id) = match &unopened {
             None => (new_state(config), None),
             Some((id, recovered)) => {
-                match recovery::recover(shared, *id, recovered, &topic, config) {
+                match recovery::recover(shared, *id, recovered, topic_name, config) {
                     Ok(state) => (state, Some(*id)),
                     Err(error) => {
                         let mut registry = shared.registry.write();
@@ -422,7 +431,8 @@ impl Storage {
             }
         };
         let oldest = state.written.as_ref().and_then(|written| written.oldest_unflushed);
-        let log = Log::new(Arc::clone(shared), partition, topic, class, listener, state);
+        let log =
+            Log::new(Arc::clone(shared), partition, topic_name.into(), class, listener, state);
         let log = Arc::new(log);
         let mut registry = shared.registry.write();
         registry.open.insert(partition, Arc::clone(&log));

@@ -1,4 +1,5 @@
 mod conditional_appends;
+mod deletion;
 mod derived_files;
 mod dir_moves;
 mod flushing;

@@ -12,7 +12,7 @@ use chronik_log::{LogError, Storage};
 use chronik_metadata::{MetadataDelta, MetadataImage, TopicDelta};
 use chronik_raft::CommittedImage;
 use chronik_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
-use chronik_types::{BrokerId, TopicPartition};
+use chronik_types::{BrokerId, TopicId, TopicPartition};
 use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 
@@ -181,7 +181,14 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
             Replication::image_changed(broker, tp, Some(state), None);
             consume_budget().await;
         }
-        broker.partitions.forget(topic.id);
+        forget(broker, topic.id);
+    }
+    for tp in broker.partitions.take_removed(image) {
+        delete(broker, tp).await;
+        if image.topic(tp.topic_id).is_none() {
+            forget(broker, tp.topic_id);
+        }
+        consume_budget().await;
     }
     for topic in &changes.created {
         for (partition, state) in topic.partitions.iter() {
@@ -294,6 +301,12 @@ fn apply_broker_configs(broker: &Broker, image: &MetadataImage) {
         .controller()
         .with_layers(image, &ConfigMap::new(), |layers| ConnectionLimits::read(&layers, listeners));
     options.connection_limits.set(&limits);
+}
+
+/// Drops what this node knows about a deleted topic.
+fn forget(broker: &Broker, topic: TopicId) {
+    broker.partitions.forget(topic);
+    broker.monitoring.metrics.traffic.forget(topic);
 }
 
 /// Closes a partition and deletes its log, if there is one.

@@ -41,6 +41,9 @@ pub(crate) struct Partitions {
     open: RwLock<OpenPartitions>,
     /// Locked while a log is read from disk and opened, so that `open` is locked only briefly.
     opening: Mutex<()>,
+    /// Partitions that were opened, and that no image of [`Partitions::take_removed`] has contained yet. A new one is
+    /// added while `open` is write-locked.
+    unseen: Mutex<Vec<TopicPartition>>,
 }
 
 type OpenPartitions = HashMap<TopicPartition, Arc<Partition>>;
@@ -54,7 +57,16 @@ impl Partitions {
         leader_runtime: Arc<LeaderRuntime>,
     ) -> Self {
         let (open, opening) = (RwLock::default(), Mutex::default());
-        Self { node_id, storage, committed, settings, leader_runtime, open, opening }
+        Self {
+            node_id,
+            storage,
+            committed,
+            settings,
+            leader_runtime,
+            open,
+            opening,
+            unseen: Mutex::default(),
+        }
     }
 
     /// The partition `index` of the topic `name`, which this broker leads.
@@ -145,6 +157,7 @@ impl Partitions {
             };
         };
         let log = opened?;
+        self.unseen.lock().push(tp);
         let name = Arc::clone(&topic.name);
         let partition = Partition::new(tp, name, log, events, settings, role);
         // `reconfigure` may have run before the partition was in the table.
@@ -200,9 +213,28 @@ impl Partitions {
         self.open.read().values().cloned().collect()
     }
 
+    /// The opened partitions whose replica was added and removed again between two images that the caller has seen, so
+    /// that no difference of these shows it. `seen` is the newest of them.
+    pub fn take_removed(&self, seen: &MetadataImage) -> Vec<TopicPartition> {
+        let mut unseen = {
+            let _no_partition_opens = self.open.read();
+            std::mem::take(&mut *self.unseen.lock())
+        };
+        unseen.retain(|tp| {
+            seen.partition(*tp).is_none_or(|state| !state.replicas.contains(&self.node_id))
+        });
+        let (newer, removed): (Vec<_>, _) =
+            unseen.into_iter().partition(|tp| self.state(*tp).is_some());
+        self.unseen.lock().extend(newer);
+        removed
+    }
+
     /// Closes a partition whose replica was removed from this broker.
     pub fn close(&self, tp: TopicPartition) {
-        let closed = self.open.write().remove(&tp);
+        let mut open = self.open.write();
+        let (closed, needed) = (open.remove(&tp), 2 * open.len());
+        open.shrink_to(needed);
+        drop(open);
         if let Some(partition) = closed {
             partition.end();
         }

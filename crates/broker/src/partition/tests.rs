@@ -1,4 +1,4 @@
-//! Tests of the end of a role term.
+//! Tests of the end of a role term and of a partition.
 
 #![allow(
     clippy::unwrap_used,
@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::*;
 use crate::partition::latch::Latch;
 use crate::partition::offset_waiters::AckCondition;
-use crate::testing::{Cluster, append, append_to, batch, replicated};
+use crate::testing::{Cluster, append, append_to, batch, eventually, replicated};
 
 /// A broker that leads a partition with one record.
 async fn cluster_with_partition() -> (Cluster, Arc<Partition>) {
@@ -47,5 +47,43 @@ async fn records_of_a_later_term_release_no_request_of_an_earlier_one() {
     assert!(partition.is_released(AckCondition::Replicated(Offset(1))));
     assert!(!partition.is_released(AckCondition::Durable(Offset(2))));
     assert_eq!(partition.log.high_watermark(), Offset(1));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_node_keeps_anything_of_a_deleted_topic() {
+    let cluster = Cluster::start(2, Duration::from_secs(300)).await;
+    let tp = TopicPartition { topic_id: cluster.create_topic("t", 1, &[1, 2]), partition: 0 };
+    append(cluster.broker(1), tp, "first").unwrap();
+    replicated(cluster.broker(1), tp, Offset(1)).await;
+    let parts = [1, 2].map(|id| {
+        let broker = cluster.broker(id);
+        let partition = broker.partitions.replica_by_id(tp).unwrap();
+        broker.storage.flush_all().unwrap();
+        broker.monitoring.metrics.traffic.produced(&partition, 1, 1);
+        let (settings, traffic) = (partition.settings(), partition.traffic.get().unwrap());
+        let of_topic = (Arc::downgrade(&settings), Arc::downgrade(traffic));
+        (Arc::downgrade(&partition), Arc::downgrade(&partition.log), of_topic)
+    });
+    cluster.delete_topic("t");
+    for (partition, log, (settings, traffic)) in parts {
+        eventually("the partition is dropped", || partition.strong_count() == 0).await;
+        eventually("its log is dropped", || log.strong_count() == 0).await;
+        eventually("its settings are dropped", || settings.strong_count() == 0).await;
+        eventually("its counters are dropped", || traffic.strong_count() == 0).await;
+    }
+    cluster.stop().await;
+}
+
+/// Runs on one thread, so that the task that follows the image sees none with the topic.
+#[tokio::test]
+async fn a_topic_that_is_deleted_right_after_its_creation_leaves_no_log() {
+    let (cluster, _) = cluster_with_partition().await;
+    let tp = TopicPartition { topic_id: cluster.create_topic("short", 1, &[1]), partition: 0 };
+    append(cluster.broker(1), tp, "first").unwrap();
+    cluster.delete_topic("short");
+    let broker = cluster.broker(1);
+    eventually("the log is deleted", || !broker.storage.written_logs().contains(&tp)).await;
+    assert!(broker.partitions.opened(tp).is_none());
     cluster.stop().await;
 }

@@ -217,6 +217,9 @@ impl SettingsSource {
 
     /// Removes a deleted topic from the cache.
     pub fn forget(&self, topic: TopicId) {
-        self.cache.write().remove(&topic);
+        let mut cache = self.cache.write();
+        cache.remove(&topic);
+        let needed = 2 * cache.len();
+        cache.shrink_to(needed);
     }
 }

@@ -123,6 +123,24 @@ impl CompactionSchedule {
         self.lists.lock().failed.insert(id);
     }
 
+    /// Removes a deleted log.
+    pub(crate) fn forget(&self, id: LogId) {
+        self.checked(id, None, None);
+        let Lists { changed, postponed, failed, .. } = &mut *self.lists.lock();
+        for list in [changed, postponed, failed] {
+            list.remove(&id);
+        }
+    }
+
+    /// The number of entries in all lists.
+    #[cfg(test)]
+    pub(crate) fn entries(&self) -> usize {
+        let Lists { changed, next_checks, by_time, waiting, running, postponed, failed } =
+            &*self.lists.lock();
+        let sets = [changed, running, postponed, failed].map(BTreeSet::len);
+        sets.iter().sum::<usize>() + next_checks.len() + by_time.len() + waiting.len()
+    }
+
     /// The number and dirty bytes of the waiting logs, and the number of failed ones.
     pub(crate) fn stats(&self) -> (usize, u64, usize) {
         let lists = self.lists.lock();

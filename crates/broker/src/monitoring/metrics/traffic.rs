@@ -107,7 +107,12 @@ impl TrafficCounters {
         })
     }
 
-    /// The topics of `image` that have had traffic. Forgets deleted ones.
+    /// Removes the counters of a deleted topic.
+    pub fn forget(&self, topic: TopicId) {
+        self.topics.lock().remove(&topic);
+    }
+
+    /// The topics of `image` that have had traffic. Forgets those that a request has added during their deletion.
     pub fn topics(&self, image: &MetadataImage) -> Vec<Arc<TopicCounters>> {
         let all: Vec<_> = self.topics.lock().values().cloned().collect();
         let (known, unknown): (Vec<_>, Vec<_>) =
