@@ -18,7 +18,7 @@
 use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
@@ -38,7 +38,9 @@ pub struct Proposal(Arc<ProposalInner>);
 
 struct ProposalInner {
     encoded: Bytes,
-    decoded: OnceLock<Arc<MetadataBatch>>,
+    /// Set only on the proposing node, until the entry is applied. It is many times larger than `encoded`, which is all
+    /// that the caches of entries count.
+    decoded: Mutex<Option<MetadataBatch>>,
     /// Notified when the entry is durable on this node. Set only on the proposing node, until the
     /// entry is appended.
     sync_sender: Mutex<Option<oneshot::Sender<Offset>>>,
@@ -52,7 +54,7 @@ impl Proposal {
         let encoded = chronik_metadata::encode_batch(&batch);
         let inner = ProposalInner {
             encoded,
-            decoded: OnceLock::from(Arc::new(batch)),
+            decoded: Mutex::new(Some(batch)),
             sync_sender: Mutex::new(Some(sender)),
         };
         (Self(Arc::new(inner)), LeaderSyncedFuture { receiver })
@@ -62,7 +64,7 @@ impl Proposal {
     pub(crate) fn from_encoded(encoded: Bytes) -> Self {
         Self(Arc::new(ProposalInner {
             encoded,
-            decoded: OnceLock::new(),
+            decoded: Mutex::new(None),
             sync_sender: Mutex::new(None),
         }))
     }
@@ -72,16 +74,13 @@ impl Proposal {
         &self.0.encoded
     }
 
-    /// The decoded batch.
+    /// The decoded batch, which the proposal does not keep.
     ///
     /// # Errors
     /// When this version does not know one of the records.
     pub(crate) fn batch(&self) -> Result<Arc<MetadataBatch>, DecodeBatchError> {
-        if let Some(batch) = self.0.decoded.get() {
-            return Ok(Arc::clone(batch));
-        }
-        let batch = Arc::new(chronik_metadata::decode_batch(&self.0.encoded)?);
-        Ok(Arc::clone(self.0.decoded.get_or_init(|| batch)))
+        let proposed = self.0.decoded.lock().take();
+        proposed.map_or_else(|| chronik_metadata::decode_batch(&self.0.encoded), Ok).map(Arc::new)
     }
 
     /// Takes the channel to notify when the entry is durable; `None` after the first call.
@@ -198,5 +197,19 @@ impl Future for AppliedFuture {
             Ok(Err(ClientWriteError::ForwardToLeader(_))) => Err(ProposeError::NotLeader),
             Ok(Err(_)) | Err(_) => Err(ProposeError::Unknown),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_proposal_keeps_only_the_encoding_of_an_applied_batch() {
+        let (proposal, _synced) = Proposal::new(MetadataBatch::default());
+        for _ in 0..2 {
+            assert_eq!(Arc::strong_count(&proposal.batch().expect("decoded")), 1);
+            assert!(proposal.0.decoded.lock().is_none());
+        }
     }
 }
