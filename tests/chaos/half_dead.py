@@ -49,7 +49,7 @@ def check_reports(cluster: "HalfDeadCluster", struck: "Struck") -> None:
 
     def names_problem() -> bool:
         code, problems = places.health(sound[0])
-        return code == 10 and any(problem["kind"] == struck.problem and named.search(problem["text"]) for problem in problems)
+        return code == 10 and any(re.fullmatch(struck.problem, problem["kind"]) and named.search(problem["text"]) for problem in problems)
 
     def has_true_readiness() -> bool:
         active = AdminClient({"bootstrap.servers": sound[0].bootstrap, "log_level": 0}).list_topics(timeout=DEADLINE_S).brokers

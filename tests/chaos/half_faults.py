@@ -57,7 +57,7 @@ class HalfDeadCluster(OutageCluster):
 
 @dataclass
 class Struck:
-    """`nodes` are those that the fault concerns. `cluster health` must name one of them in a problem of the kind `problem`."""
+    """`nodes` are those that the fault concerns. `cluster health` must name one of them in a problem whose kind matches `problem`."""
 
     nodes: list[Node]
     problem: str
@@ -104,7 +104,8 @@ def deaf_controller(cluster: HalfDeadCluster) -> Struck:
     for other in cluster.nodes:
         if other is not controller:
             controller.host.inside("iptables", "-A", "INPUT", "-s", other.host.address, "-p", "tcp", "--dport", CONTROLLER_PORT, "-j", "DROP")
-    return Struck([controller], "network_partition", controller.host.heal)
+    # The other nodes cannot tell this from a node that does not respond.
+    return Struck([controller], "network_partition|node_down", controller.host.heal)
 
 
 def cut_link(one: Node, other: Node) -> Struck:
