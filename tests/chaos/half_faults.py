@@ -1,18 +1,17 @@
 """Faults that leave a node half dead, on three nodes with the default timeouts. `half_dead.py` and `bench/outages.py` use them."""
 
 import json
-import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
 from clusterfaults import CONTROLLER_PORT, DISK_MB, NODES, Node
+from confluent_kafka import Producer
 from hosts import Host
-from outage_rows import OutageCluster, cli
+from outage_rows import OutageCluster
 from powercut import SMALL_JOURNAL
 from rig import LoopDisk, Workspace, await_state
 from runner.broker import REPLICATED
-from runner.process import WITH_PARENT
 
 SETTINGS = {
     **REPLICATED, **SMALL_JOURNAL, "min.insync.replicas": "2", "transaction.state.log.num.partitions": "3", "console.public": "true", "worker.threads": "2",
@@ -84,13 +83,13 @@ def failed_second_disk(cluster: HalfDeadCluster) -> Struck:
     # With the folders of all logs in place, a flush fails at a write. Otherwise it fails at a sync, which ends the process.
     node.flush()
     disk = cluster.second_disks[node]
+    producer = Producer({"bootstrap.servers": cluster.bootstrap, "log_level": 0, "acks": 1, "batch.size": 50_000})
     disk.cut_power()
-    burst = ["bench", "produce", "burst", "--rate", "1000", "--for", "2s", "--warm-up", "0s"]
-    producer = subprocess.Popen([*WITH_PARENT, cli(), "-b", cluster.bootstrap, *burst], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    for number in range(3000):
+        producer.produce("burst", bytes(1000), partition=number % 4)
 
     def heal() -> None:
-        producer.kill()
-        producer.wait()
+        producer.purge()
         node.kill()
         disk.remount()
         node.start()
