@@ -43,6 +43,7 @@ use chronik_metadata::record::{MirrorState, TierPointer};
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, Purged, TopicPartition};
 use parking_lot::{Mutex, RwLock};
+use tokio::sync::Notify;
 
 use crate::monitoring::metrics::traffic::TopicCounters;
 use crate::partition::log_events::LogEvents;
@@ -80,6 +81,8 @@ pub(crate) struct Partition {
     wanted_start: AtomicI64,
     /// Whether the term has ended. Read-locked by each append.
     ended: RwLock<bool>,
+    /// Notified when the term ends.
+    ending: Notify,
     state: Mutex<State>,
 }
 
@@ -138,6 +141,7 @@ impl Partition {
             pointer: RwLock::default(),
             wanted_start: AtomicI64::new(0),
             ended: RwLock::new(false),
+            ending: Notify::new(),
             state: Mutex::new(state),
         }
     }
@@ -269,6 +273,7 @@ impl Partition {
     /// waiters.
     pub fn end(&self) {
         *self.ended.write() = true;
+        self.ending.notify_waiters();
         let mut state = self.state.lock();
         if let RoleState::Leader(leader) = &mut state.role {
             leader.end();
@@ -280,6 +285,14 @@ impl Partition {
 
     pub fn has_ended(&self) -> bool {
         *self.ended.read()
+    }
+
+    /// Completes when the term has ended.
+    pub async fn until_ended(&self) {
+        let ending = self.ending.notified();
+        if !self.has_ended() {
+            ending.await;
+        }
     }
 
     pub fn settings(&self) -> Arc<TopicSettings> {

@@ -253,9 +253,14 @@ async fn append(
     let bytes = valid.batch.len();
     let records = u64::from(valid.header.record_count.unsigned_abs());
     ctx.phase_ended(Phase::Append);
-    let permit = ctx.broker.admit_client(bytes, deadline).await;
+    // A leader whose disk has failed never gets the capacity, and the wait blocks the connection.
+    let permit = tokio::select! {
+        biased;
+        permit = ctx.broker.admit_client(bytes, deadline) => permit.map_err(RequestError::from),
+        () = partition.until_ended() => Err(ErrorCode::NotLeaderOrFollower.into()),
+    };
     ctx.phase_ended(Phase::Queue);
-    let mut permit = permit.map_err(RequestError::from)?;
+    let mut permit = permit?;
     let appended = append_valid(&ctx.broker, acks, partition, valid, &mut permit)?;
     ctx.broker.monitoring.metrics.produced_bytes.inc_by(bytes as u64);
     ctx.broker.monitoring.metrics.traffic.produced(&appended.partition, bytes as u64, records);

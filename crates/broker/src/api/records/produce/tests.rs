@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use chronik_journal::WriteClass;
 use chronik_protocol::batch::BatchBuilder;
 use chronik_protocol::codec::Records;
 use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use chronik_types::{ErrorCode, ProducerEpoch, ProducerId, Timestamp};
+use futures_util::FutureExt;
 
 use crate::testing::{Cluster, send};
 
@@ -48,5 +50,36 @@ pub(crate) async fn transactional_batch_without_transactional_id_does_not_affect
         partitions.iter().map(|p| (p.index, p.error_code, p.base_offset)).collect();
     let rejected = ErrorCode::TransactionalIdAuthorizationFailed.code();
     assert_eq!(results, [(0, 0, 0), (1, rejected, -1), (2, 0, 0)]);
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_request_that_waits_for_capacity_ends_with_the_leadership() {
+    let cluster = Cluster::start(2, Duration::from_secs(30)).await;
+    cluster.create_topic("orders", 1, &[1, 2]);
+    let broker = cluster.broker(1);
+    let mut permits = Vec::new();
+    for bytes in [1 << 20, 1 << 10, 1] {
+        permits.extend(std::iter::from_fn(|| broker.storage.try_admit(WriteClass::Client, bytes)));
+    }
+    let records = Records::Chunks(vec![batch(7, false)]);
+    let request = ProduceRequest {
+        transactional_id: None,
+        acks: -1,
+        timeout_ms: 20_000,
+        topic_data: vec![TopicProduceData {
+            name: "orders".into(),
+            partition_data: vec![PartitionProduceData { index: 0, records }],
+            ..Default::default()
+        }],
+    };
+    let mut pending = Box::pin(send(broker, VERSION, &request));
+    assert!(pending.as_mut().now_or_never().is_none());
+    cluster.fence(1);
+    let frame = pending.await.expect("a response");
+    let (_, response) = decode_response::<ProduceRequest<'_>>(&frame, VERSION).unwrap();
+    let code = response.responses[0].partition_responses[0].error_code;
+    assert_eq!(code, ErrorCode::NotLeaderOrFollower.code());
+    drop(permits);
     cluster.stop().await;
 }
