@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Three nodes with the default timeouts, under full load, while processes are paused and disks stall. No broker may be fenced, and no write
-may fail. At the end, a pause beyond the session timeout shows that the test detects a fenced broker."""
+may fail; a node whose disk stalls for 5 s only hands over its partitions. At the end, a pause beyond the session timeout shows that the test detects a fenced broker."""
 
 import argparse
 import collections
