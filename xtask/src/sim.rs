@@ -28,6 +28,8 @@ const USAGE: &str = "usage: cargo xtask sim [what] [options]
   --schemas        clients of the schema registry, instead of most others
   --mirror         two clusters, a mirror and its cutover
   --tier           an object store with faults, and a restore from it
+  --half-failures  instead of the usual faults: faults that remain, and actions of an operator
+  --scenario NAME  the same with only this scenario
   --minutes M      then run new seeds until M minutes after the start
   --jobs N         number of parallel runs (default: number of cores)";
 
@@ -73,10 +75,10 @@ fn options(words: &[String]) -> Result<Options, String> {
             "--minutes" => options.minutes = Some(number(value()?)?),
             "--jobs" => options.jobs = usize::try_from(number(value()?)?).ok(),
             "--trace" | "--debug" | "--calm" | "--damage" | "--cut-links" | "--schemas"
-            | "--mirror" | "--tier" => {
+            | "--mirror" | "--tier" | "--half-failures" => {
                 options.run_arguments.push(word.clone());
             }
-            "--nodes" | "--groups" | "--mutation" => {
+            "--nodes" | "--groups" | "--mutation" | "--scenario" => {
                 options.run_arguments.extend([word.clone(), value()?])
             }
             _ => return Err(USAGE.to_owned()),

@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use std::task::Poll;
 use std::time::Duration;
 
-use chronik_env::wait_for_disk_time;
+use chronik_env::{blocking, wait_for_disk_time};
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
@@ -42,6 +42,8 @@ impl OpenedJournal {
 async fn run(writer: Arc<Mutex<JournalWriter>>) {
     let shared = Arc::clone(&writer.lock().shared);
     loop {
+        // Discards the time of earlier calls, which can be those of another machine whose disk hangs.
+        blocking(|| ()).await;
         let progress = writer.lock().advance_step();
         match progress {
             StepProgress::Written

@@ -1,4 +1,4 @@
-//! Checkers of groups and of the schema registry: pure models of what clients may observe.
+//! Checkers of leaders, problems, groups and the schema registry: pure models of what clients may observe.
 //!
 //! **Invariants**
 //! - A checker reports only what no correct cluster can do. A coordinator or a leader that is cut
@@ -10,6 +10,8 @@
 
 pub mod commits;
 pub mod epochs;
+pub mod honesty;
+pub mod leaders;
 pub mod ownership;
 pub mod queue;
 pub mod schemas;

@@ -7,6 +7,7 @@ mod client;
 mod cluster;
 mod damage;
 mod faults;
+mod firewall;
 mod history;
 mod mutations;
 mod node;

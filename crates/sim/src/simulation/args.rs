@@ -1,11 +1,12 @@
 //! Command line of the simulator.
 
 use super::mutations;
-use super::plan::GroupKind;
+use super::plan::{GroupKind, Scenario};
 
 const USAGE: &str =
     "usage: chronik-sim --seed N [--trace] [--debug] [--quiet] [--calm] [--damage] [--nodes N] [--mutation NAME]
                    [--groups consumer,converting,share,streams|none] [--cut-links] [--schemas] [--mirror] [--tier]
+                   [--half-failures] [--scenario NAME]
        chronik-sim --list-mutations";
 
 pub enum Command {
@@ -35,6 +36,10 @@ pub struct Args {
     pub mirror: bool,
     /// Upload records to an object store, and restore the cluster from it.
     pub tier: bool,
+    /// Instead of the usual faults: faults that remain, and actions of an operator.
+    pub half_failures: bool,
+    /// The only scenario of these, instead of those that follow from the seed.
+    pub scenario: Option<Scenario>,
     /// Number of nodes, instead of the one that follows from the seed.
     pub nodes: Option<u64>,
     /// The groups with members, instead of those that follow from the seed.
@@ -63,6 +68,11 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
             "--schemas" => args.schemas = true,
             "--mirror" => args.mirror = true,
             "--tier" => args.tier = true,
+            "--half-failures" => args.half_failures = true,
+            "--scenario" => {
+                args.half_failures = true;
+                args.scenario = Some(scenario(&words.next().unwrap_or_default())?);
+            }
             "--calm" => args.calm = true,
             "--groups" => args.groups = Some(groups(&words.next().unwrap_or_default())?),
             "--mutation" => {
@@ -91,7 +101,18 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
     if args.tier && (args.damage || args.schemas || args.mirror) {
         return Err("--tier excludes --damage, --schemas and --mirror".to_owned());
     }
+    let has_other_plan = args.damage || args.schemas || args.mirror || args.tier;
+    if args.half_failures && (has_other_plan || args.cut_links || args.calm || args.nodes.is_some())
+    {
+        return Err("--half-failures has three nodes and no other faults or clusters".to_owned());
+    }
     Ok(Command::Run(args))
+}
+
+fn scenario(name: &str) -> Result<Scenario, String> {
+    let found = Scenario::ALL.iter().find(|(known, _)| *known == name);
+    let names = Scenario::ALL.map(|(name, _)| name).join(", ");
+    found.map(|(_, one)| *one).ok_or(format!("there is no scenario {name:?}; there are {names}"))
 }
 
 fn groups(list: &str) -> Result<Vec<GroupKind>, String> {

@@ -155,7 +155,10 @@ impl Cluster {
     async fn take_connection(&mut self, node: NodeId) -> Result<Connection, Lost> {
         match self.connections.remove(&node) {
             Some(connection) => Ok(connection),
-            None => Connection::open(&host_name(node), CLIENT_PORT).await,
+            None => {
+                Connection::open(&host_name(node), CLIENT_PORT + self.history.port_offset.get())
+                    .await
+            }
         }
     }
 
@@ -163,6 +166,13 @@ impl Cluster {
     pub async fn refresh(&mut self) -> bool {
         let node = self.any_node();
         self.refresh_from(node).await
+    }
+
+    /// Requests the metadata from each broker, which gives the latest leaders.
+    pub async fn refresh_from_all(&mut self) {
+        for node in self.nodes.clone() {
+            self.refresh_from(node).await;
+        }
     }
 
     /// Requests the metadata from this broker.
@@ -301,9 +311,7 @@ impl Cluster {
 
     /// Whether another broker has become the coordinator of a group. `node` returns old offsets until it knows that.
     pub async fn is_former_coordinator(&mut self, group: &str, node: NodeId) -> bool {
-        for other in self.nodes.clone() {
-            self.refresh_from(other).await;
-        }
+        self.refresh_from_all().await;
         self.offsets_leader(group).is_some_and(|leader| leader != node)
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use chronik_env::{CrashKind, Rng};
 
+use super::firewall::Rule;
 use super::history::NodeId;
 use super::node::host_name;
 use super::plan::between;
@@ -41,6 +42,10 @@ pub enum Fault {
     IfLeader { node: NodeId, faults: Vec<Fault> },
     /// Restart with an empty disk.
     Wipe { node: NodeId },
+    /// Replaces the rules of the packet filter.
+    Firewall { rules: Vec<Rule> },
+    /// All faults end, before the time of the plan.
+    EndAll,
 }
 
 /// A machine on the network.

@@ -17,6 +17,7 @@ pub use self::schemas::SchemaHistory;
 pub use self::transactions::{Ending, GroupPartition, Transaction, TransactionId};
 use super::plan::GroupKind;
 use super::trace;
+use crate::checkers::leaders::Leaders;
 
 /// Node ID of a broker.
 pub type NodeId = u64;
@@ -106,13 +107,15 @@ pub struct History {
     /// Records that consumers have read.
     pub seen: RefCell<BTreeMap<TopicPartition, BTreeMap<Offset, Token>>>,
     offsets: RefCell<BTreeMap<(TopicPartition, Token), Offset>>,
-    leaders: RefCell<BTreeMap<(TopicPartition, i32), NodeId>>,
+    leaders: RefCell<BTreeMap<TopicPartition, Leaders>>,
     pub topics: RefCell<BTreeMap<Uuid, Topic>>,
     pub groups: RefCell<BTreeMap<GroupPartition, Committed>>,
     groups_with_members: RefCell<BTreeMap<GroupKind, GroupHistory>>,
     pub schemas: RefCell<SchemaHistory>,
     /// The time of the last suspension of each machine.
     pub suspended: RefCell<BTreeMap<NodeId, u64>>,
+    /// The distance of the current ports of all nodes from their first ones.
+    pub port_offset: Cell<u16>,
     /// The producer that received each producer ID and epoch.
     sessions: RefCell<BTreeMap<(i64, i16), String>>,
     pub transactions: RefCell<Vec<Transaction>>,
@@ -218,12 +221,20 @@ impl History {
 
     /// Registers the leader of a partition that a broker has reported.
     pub fn leads(&self, tp: TopicPartition, epoch: i32, node: NodeId) {
-        let leader = *self.leaders.borrow_mut().entry((tp, epoch)).or_insert(node);
-        if leader != node {
-            trace::violation(format_args!(
-                "nodes {leader} and {node} both lead {tp} in epoch {epoch}"
-            ));
-        }
+        let checked =
+            self.leaders.borrow_mut().entry(tp).or_default().report(epoch, node, trace::now());
+        trace::check(checked.map_err(|what| format!("{tp}: {what}")));
+    }
+
+    /// The highest epoch in which a broker has reported a leader.
+    pub fn latest_epoch(&self, tp: TopicPartition) -> Option<i32> {
+        self.leaders.borrow().get(&tp)?.latest_epoch()
+    }
+
+    /// Registers that a node which reaches another one has acknowledged a record of the time `sent`.
+    pub fn acknowledges(&self, tp: TopicPartition, node: NodeId, sent: u64) {
+        let checked = self.leaders.borrow_mut().entry(tp).or_default().acknowledge(node, sent);
+        trace::check(checked.map_err(|what| format!("{tp}: {what}")));
     }
 
     /// Registers a producer ID and epoch that a producer has received.

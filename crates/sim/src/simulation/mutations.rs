@@ -146,4 +146,15 @@ table! {
     collect_later_generation: "the collector deletes objects of a later generation than that in the base";
     collect_new_topic: "the collector deletes objects of topics that are newer than the base";
     ignore_foreign_catalog: "a cluster uploads and deletes although another one writes catalogs under its ID";
+    elect_without_comparison: "if no replica is known to be complete, the last leader is elected without a comparison of the logs";
+    ignore_stalled_disks: "a broker whose disk is stalled keeps its partitions";
+    never_suspect_the_controller: "a controller that receives no heartbeats fences all other brokers";
+    lead_with_outdated_image: "a broker whose image cannot follow the controller keeps its partitions and its clients";
+    wait_for_unreachable_followers: "a follower that its leader cannot reach stays in sync for `replica.lag.time.max.ms`";
+    take_no_detours: "calls between two brokers fail for as long as their link does";
+    vote_after_loss: "a voter that may have lost entries votes at once";
+    follow_any_leader_after_loss: "a voter that may have lost its vote acknowledges the entries of any leader";
+    lost_entries_not_resent: "the leader does not send entries again that a follower has acknowledged and lost";
+    stored_address_wins: "stored addresses of voters replace the configured ones";
+    move_while_responding: "the address of a member changes although the member responds at the old one";
 }

@@ -2,6 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::net::Ipv4Addr;
+use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
@@ -10,10 +11,12 @@ use std::time::Duration;
 use chronik_config::{ConfigFile, NodeConfig, Sources};
 use chronik_env::net::{ConnectionFault, set_connection_fault};
 use chronik_env::store::{ObjectStore, SimStore};
-use chronik_env::{Env, Rng, SimClock, SimDisk};
+use chronik_env::{Disk as _, Env, Rng, SimClock, SimDisk};
+use chronik_journal::JournalOptions;
 use chronik_registry::{Request, Response};
 use chronik_security::Principal;
 use chronik_server::Running;
+use chronik_types::{BrokerId, DirectoryId, Uuid};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinSet;
 
@@ -26,10 +29,13 @@ use super::trace;
 pub const CLIENT_PORT: u16 = 9092;
 /// Port for controllers.
 pub const CONTROLLER_PORT: u16 = 9093;
+/// The data directory that a new node lists first.
+pub const FIRST_DIR: &str = "/data";
 /// Directory of the journal.
 pub const JOURNAL_DIR: &str = "/data/journal";
 /// Limit of open files of a node.
 const OPEN_FILES: usize = 1024;
+const META_BYTES_MAX: u64 = 1 << 16;
 
 /// Host name of a broker.
 pub fn host_name(node: NodeId) -> String {
@@ -51,6 +57,14 @@ pub enum State {
     Ended,
 }
 
+/// The settings of a node that an operator changes.
+#[derive(Clone, Debug)]
+pub struct Layout {
+    pub log_dirs: Vec<&'static str>,
+    /// The distance of its ports from [`CLIENT_PORT`] and [`CONTROLLER_PORT`].
+    pub port_offset: u16,
+}
+
 /// A request to the schema registry, with the channel for its response.
 type RegistryCall = (Request, oneshot::Sender<Response>);
 
@@ -61,7 +75,10 @@ pub struct Machine {
     /// Wall-clock time, in milliseconds.
     pub wall: Arc<AtomicI64>,
     pub state: Cell<State>,
-    properties: String,
+    /// Whether calls of the disk fail, so that the process may end.
+    pub has_disk_errors: Cell<bool>,
+    /// The settings of the next process, and the `server.properties` with them.
+    settings: RefCell<(Layout, String)>,
     pub sizes: Sizes,
     tier: Option<TierTimes>,
     /// The object store of the next process.
@@ -91,7 +108,8 @@ impl Machine {
             disk: RefCell::new(disk),
             wall: Arc::new(AtomicI64::new(trace::EPOCH)),
             state: Cell::new(State::Starting),
-            properties: plan.properties(id),
+            has_disk_errors: Cell::new(false),
+            settings: RefCell::new((plan.layout.clone(), plan.properties(id, &plan.layout))),
             sizes: plan.sizes,
             tier: plan.tier,
             store: RefCell::default(),
@@ -130,8 +148,44 @@ impl Machine {
         *self.disk.borrow_mut() = disk;
     }
 
+    pub fn layout(&self) -> Layout {
+        self.settings.borrow().0.clone()
+    }
+
+    /// Changes the configuration of the next process.
+    pub fn configure(&self, plan: &Plan, layout: Layout) {
+        let properties = plan.properties(self.id, &layout);
+        self.settings.replace((layout, properties));
+    }
+
+    /// The options with which a tool opens the journal.
+    pub fn journal_options(&self) -> Result<JournalOptions, String> {
+        let path = Path::new(FIRST_DIR).join("meta.properties");
+        let meta = self.disk.borrow().read(&path, META_BYTES_MAX);
+        let meta = meta.map_err(|error| format!("meta.properties: {error}"))?;
+        let meta = String::from_utf8_lossy(&meta).into_owned();
+        let uuid = |key: &str| -> Result<Uuid, String> {
+            let line = meta.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
+            line.and_then(|text| text.parse().ok())
+                .ok_or_else(|| format!("meta.properties: no {key}"))
+        };
+        let mut journal = JournalOptions::new(
+            JOURNAL_DIR.into(),
+            uuid("cluster.id")?,
+            BrokerId(self.id as i32),
+            DirectoryId(uuid("directory.id")?),
+        );
+        journal.file_bytes = self.sizes.journal_file_bytes;
+        journal.first_file_bytes = self.sizes.journal_file_bytes;
+        journal.max_bytes = self.sizes.journal_max_bytes;
+        journal.reserve_bytes = self.sizes.journal_max_bytes / 4;
+        journal.free_bytes_floor = 0;
+        Ok(journal)
+    }
+
     pub fn config(&self) -> NodeConfig {
-        let file = ConfigFile { path: "server.properties".into(), text: self.properties.clone() };
+        let text = self.settings.borrow().1.clone();
+        let file = ConfigFile { path: "server.properties".into(), text };
         let sources = Sources { file: Some(file), ..Sources::default() };
         let mut config = match chronik_config::parse(&sources) {
             Ok(config) => config,
@@ -165,8 +219,8 @@ impl Machine {
         }
     }
 
-    fn has_power(&self) -> bool {
-        self.disk.borrow().has_power()
+    fn has_working_disk(&self) -> bool {
+        self.disk.borrow().has_power() && !self.has_disk_errors.get()
     }
 }
 
@@ -199,7 +253,7 @@ async fn serve(machine: &Rc<Machine>) {
         Some(Ok(running)) => running,
         Some(Err(error)) => {
             trace::note(&host, format_args!("cannot start: {error}"));
-            if machine.has_power() {
+            if machine.has_working_disk() {
                 trace::violation(format_args!("{host} cannot start: {error}"));
             }
             return;
@@ -223,7 +277,7 @@ async fn serve(machine: &Rc<Machine>) {
     match reason {
         Some(reason) => {
             trace::note(&host, format_args!("storage stopped: {reason}"));
-            if machine.has_power() {
+            if machine.has_working_disk() {
                 trace::violation(format_args!("the storage of {host} stopped: {reason}"));
             }
         }

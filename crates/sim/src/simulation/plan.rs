@@ -2,6 +2,7 @@
 
 mod groups;
 pub mod mirror;
+mod scenarios;
 mod schemas;
 pub mod tier;
 
@@ -13,13 +14,14 @@ use chronik_env::{CrashKind, DiskLatency, Rng};
 use chronik_types::{Acks, TransactionProtocol};
 
 pub use self::groups::{DEAD_LETTER_TOPIC, GroupKind, GroupsPlan};
+pub use self::scenarios::Scenario;
 pub use self::schemas::SchemasPlan;
 use self::tier::TierTimes;
 use super::args::Args;
 use super::damage;
 use super::faults::{self, Fault, Script};
 use super::history::NodeId;
-use super::node::{CLIENT_PORT, CONTROLLER_PORT, host_name};
+use super::node::{CLIENT_PORT, CONTROLLER_PORT, FIRST_DIR, Layout, host_name};
 
 /// See the module.
 pub struct Plan {
@@ -48,6 +50,12 @@ pub struct Plan {
     pub network: (Duration, Duration),
     pub disk: DiskLatency,
     pub script: Script,
+    /// With `--half-failures`, what happens instead of the script.
+    pub scenarios: Vec<Scenario>,
+    /// The first ports and directories of each node.
+    pub layout: Layout,
+    /// `min.insync.replicas` of the brokers, unless a disk is wiped.
+    pub min_isr: u64,
     /// Duration of the phase with faults.
     pub chaos: Duration,
     pub sizes: Sizes,
@@ -137,6 +145,8 @@ impl Plan {
         } else if args.schemas {
             let groups = Some(args.groups.clone().unwrap_or_default());
             Self::drawn(&Args { groups, ..args.clone() }).with_schemas(args.seed)
+        } else if args.half_failures {
+            Self::with_scenarios(args)
         } else {
             Self::drawn(args)
         }
@@ -257,6 +267,9 @@ impl Plan {
                 sync: Duration::from_micros(between(&rng, 100, 3_000)),
             },
             script,
+            scenarios: Vec::new(),
+            layout: Layout { log_dirs: vec![FIRST_DIR], port_offset: 0 },
+            min_isr: 1,
             chaos,
             sizes: sizes(&rng),
             has_damage: false,
@@ -283,22 +296,31 @@ impl Plan {
         self.script.iter().any(|(_, fault)| matches!(fault, Fault::Wipe { .. }))
     }
 
+    /// The `min.insync.replicas` of the brokers and of the topics that clients create.
+    pub fn default_min_isr(&self) -> u64 {
+        // Otherwise the lost disk can have the only in-sync replica of `__consumer_offsets`.
+        if self.wipes() { 2 } else { self.min_isr }
+    }
+
     /// The `server.properties` of a broker.
-    pub fn properties(&self, node: NodeId) -> String {
+    pub fn properties(&self, node: NodeId, layout: &Layout) -> String {
+        let [client_port, controller_port] =
+            [CLIENT_PORT, CONTROLLER_PORT].map(|port| port + layout.port_offset);
         let mut text = format!(
             "node.id={node}\n\
-             log.dirs=/data\n\
-             advertised.listeners=PLAINTEXT://{}:{CLIENT_PORT}\n\
+             log.dirs={}\n\
+             advertised.listeners=PLAINTEXT://{}:{client_port}\n\
              admin.listener=\n",
+            layout.log_dirs.join(","),
             host_name(node)
         );
-        let clients = format!("PLAINTEXT://0.0.0.0:{CLIENT_PORT}");
+        let clients = format!("PLAINTEXT://0.0.0.0:{client_port}");
         if self.nodes == 1 {
             let _ = writeln!(text, "listeners={clients}");
         } else {
-            let voter = |id| format!("{id}@{}:{CONTROLLER_PORT}", host_name(id));
+            let voter = |id| format!("{id}@{}:{controller_port}", host_name(id));
             let voters: Vec<_> = self.node_ids().take(self.voters as usize).map(voter).collect();
-            let controllers = format!("CONTROLLER://0.0.0.0:{CONTROLLER_PORT}");
+            let controllers = format!("CONTROLLER://0.0.0.0:{controller_port}");
             let (roles, listeners) = if node < self.first_node + self.voters {
                 ("broker,controller", format!("{clients},{controllers}"))
             } else {
@@ -315,8 +337,7 @@ impl Plan {
                 voters.join(",")
             );
         }
-        if self.wipes() {
-            // Otherwise the lost disk can have the only in-sync replica of `__consumer_offsets`.
+        if self.default_min_isr() == 2 {
             text.push_str("min.insync.replicas=2\n");
         }
         text.push_str(&self.settings);

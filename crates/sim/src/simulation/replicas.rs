@@ -4,23 +4,22 @@
 //! is compacted by itself.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use chronik_env::{Clock, CrashKind, Disk as _, Env, ManualClock, Rng};
+use chronik_env::{Clock, CrashKind, Env, ManualClock, Rng};
 use chronik_journal::WriteClass;
 use chronik_log::{Log, LogConfig, LogListener, LogRead, ReadLimit, Storage};
 use chronik_protocol::batch::{BatchHeader, ControlRecordType, batches, records};
 use chronik_types::internal_topics::SCHEMAS;
-use chronik_types::{BrokerId, DirectoryId, Offset, Timestamp, TopicPartition, Uuid};
+use chronik_types::{Offset, Timestamp, TopicPartition};
 
 use super::history::{History, NodeId};
-use super::node::{JOURNAL_DIR, Machine, host_name};
+use super::node::{FIRST_DIR, Machine, host_name};
 use super::plan::Plan;
 use super::trace;
 
-const META_BYTES_MAX: u64 = 1 << 16;
 const READ_BYTES: usize = 1 << 20;
 
 /// Listener without an effect.
@@ -93,26 +92,9 @@ fn read(
 ) -> Result<BTreeMap<TopicPartition, BTreeMap<i64, u64>>, String> {
     let disk = machine.disk.borrow().clone();
     disk.crash(CrashKind::Process);
-    let meta = disk.read(Path::new("/data/meta.properties"), META_BYTES_MAX);
-    let meta = meta.map_err(|error| format!("meta.properties: {error}"))?;
-    let meta = String::from_utf8_lossy(&meta).into_owned();
-    let uuid = |key: &str| -> Result<Uuid, String> {
-        let line = meta.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
-        line.and_then(|text| text.parse().ok()).ok_or_else(|| format!("meta.properties: no {key}"))
-    };
-    let mut journal = chronik_journal::JournalOptions::new(
-        PathBuf::from(JOURNAL_DIR),
-        uuid("cluster.id")?,
-        BrokerId(machine.id as i32),
-        DirectoryId(uuid("directory.id")?),
-    );
-    let sizes = machine.sizes;
-    journal.file_bytes = sizes.journal_file_bytes;
-    journal.first_file_bytes = sizes.journal_file_bytes;
-    journal.max_bytes = sizes.journal_max_bytes;
-    journal.reserve_bytes = sizes.journal_max_bytes / 4;
-    journal.free_bytes_floor = 0;
-    let options = chronik_log::Options::new(vec![PathBuf::from("/data")], journal);
+    let mut dirs = machine.config().log_dirs;
+    dirs.sort_by_key(|dir| dir != Path::new(FIRST_DIR));
+    let options = chronik_log::Options::new(dirs, machine.journal_options()?);
     let clock: Arc<dyn Clock> = Arc::new(ManualClock::new(Timestamp(0)));
     let env = Env { disk: Arc::new(disk), clock, rng: Rng::from_seed(machine.id) };
     let opened = Storage::open_stepped(env, options).map_err(|error| error.to_string())?;

@@ -32,6 +32,8 @@ struct Trace {
     leaders: BTreeMap<(bool, i64), String>,
     /// The hosts of the second cluster.
     second_cluster: Vec<String>,
+    /// The last scenario that has begun.
+    scenario: Option<String>,
     violation: Option<String>,
 }
 
@@ -62,6 +64,11 @@ pub fn is_last_leader(host: &str) -> bool {
         let last = trace.leaders.range(..=(is_second, i64::MAX)).next_back();
         last.is_some_and(|(_, leader)| leader == host)
     })
+}
+
+/// Sets the scenario that the report of a violation names.
+pub fn set_scenario(name: String) {
+    TRACE.with_borrow_mut(|trace| trace.scenario = Some(name));
 }
 
 /// Sets the simulated time.
@@ -120,7 +127,8 @@ pub fn violation(what: impl fmt::Display) {
     let what = what.to_string().replace('\n', " ");
     note("CHECK", format_args!("violated: {what}"));
     TRACE.with_borrow_mut(|trace| {
-        trace.violation.get_or_insert(what);
+        let scenario = trace.scenario.as_ref().map(|name| format!("{name}: ")).unwrap_or_default();
+        trace.violation.get_or_insert(scenario + &what);
     });
 }
 

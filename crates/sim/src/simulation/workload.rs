@@ -5,8 +5,10 @@ mod batch;
 mod committer;
 mod consumer;
 mod groups;
+mod health;
 mod log_reader;
 pub mod mirror;
+mod operator;
 mod producer;
 mod record;
 mod schemas;
@@ -25,6 +27,7 @@ use chronik_types::{TopicPartition, Uuid};
 
 use self::consumer::Isolation;
 use super::cluster::Cluster;
+use super::faults::Fault;
 use super::history::History;
 use super::node::Machine;
 use super::plan::Plan;
@@ -52,6 +55,8 @@ pub struct Stage {
     pub all_up: Cell<bool>,
     /// Damage that the cluster has not repaired yet.
     pub unrepaired: RefCell<Option<String>>,
+    /// Faults that a client has requested for the next step.
+    pub faults: RefCell<Vec<Fault>>,
     pub plan: Plan,
     pub history: Rc<History>,
     pub machines: Vec<Rc<Machine>>,
@@ -61,7 +66,8 @@ impl Stage {
     pub fn new(plan: Plan, history: History, machines: Vec<Rc<Machine>>) -> Rc<Self> {
         let (phase, all_up) = (Cell::new(Phase::Setup), Cell::new(false));
         let unrepaired = RefCell::new(plan.has_damage.then(|| "files are damaged".to_owned()));
-        Rc::new(Self { phase, all_up, unrepaired, plan, history: Rc::new(history), machines })
+        let (faults, history) = (RefCell::default(), Rc::new(history));
+        Rc::new(Self { phase, all_up, unrepaired, faults, plan, history, machines })
     }
 
     /// Whether the workload continues.
@@ -133,6 +139,13 @@ pub async fn run(stage: Rc<Stage>, rng: Rng, host: u64) -> turmoil::Result {
     }
     if stage.plan.schemas.is_some() && host == hosts - 1 {
         tokio::task::spawn_local(schemas::run(Rc::clone(&stage), rng.fork("schemas")));
+    }
+    // Single requests to a store can fail for long without a problem.
+    if stage.plan.tier.is_none() && host == hosts - 1 {
+        tokio::task::spawn_local(health::run(Rc::clone(&stage), rng.fork("health")));
+    }
+    if !stage.plan.scenarios.is_empty() && host == 0 {
+        tokio::task::spawn_local(operator::run(Rc::clone(&stage), rng.fork("operator")));
     }
     if host == 0 {
         settle::run(&stage, &rng).await;

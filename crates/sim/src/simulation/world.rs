@@ -14,6 +14,7 @@ use super::args::Args;
 use super::checks;
 use super::damage;
 use super::faults::{Fault, Host};
+use super::firewall::Firewall;
 use super::history::mirror::FIRST_TARGET_TOKEN;
 use super::history::{History, NodeId};
 use super::node::{self, Machine, State, host_name};
@@ -73,6 +74,7 @@ struct World<'a> {
     machines: Vec<Rc<Machine>>,
     /// Scheduled crash of each machine, caused by its disk losing power.
     pending: Vec<Option<CrashKind>>,
+    firewall: Firewall,
     now: u64,
 }
 
@@ -177,7 +179,7 @@ impl World<'_> {
             }
         }
         let pending = machines.iter().map(|_| None).collect();
-        Self { sim, stage, mirror, tier, machines, pending, now: 0 }
+        Self { sim, stage, mirror, tier, machines, pending, firewall: Firewall::default(), now: 0 }
     }
 
     fn run(&mut self) -> Verdict {
@@ -201,6 +203,7 @@ impl World<'_> {
                     self.heal();
                 }
             }
+            self.stage.faults.take().into_iter().for_each(|fault| self.apply(fault));
             for fault in self.mirror.as_ref().map(|mirror| mirror.faults.take()).unwrap_or_default()
             {
                 self.apply(fault);
@@ -233,6 +236,7 @@ impl World<'_> {
         for machine in &self.machines {
             machine.wall.fetch_add(TICK.as_millis() as i64, Ordering::Relaxed);
         }
+        self.firewall.filter(&self.sim);
         self.sim.step().map(drop).map_err(|error| error.to_string())
     }
 
@@ -315,6 +319,8 @@ impl World<'_> {
                 machine.disk.borrow().set_latency(self.stage.plan.disk);
                 self.start(node);
             }
+            Fault::Firewall { rules } => self.firewall.set_rules(&self.sim, rules),
+            Fault::EndAll => self.heal(),
         }
     }
 

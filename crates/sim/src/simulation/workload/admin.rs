@@ -179,7 +179,7 @@ pub async fn run(stage: Rc<Stage>, rng: Rng, who: String, admin: AdminPlan) {
             name: format!("{who}-{number}"),
             partitions: between(&rng, 1, 3) as i32,
             replication: replication as i16,
-            configs: plan::min_isr(if stage.plan.wipes() { 2 } else { 1 }),
+            configs: plan::min_isr(stage.plan.default_min_isr()),
         };
         let before: Vec<_> = stage.history.topics.borrow().keys().copied().collect();
         if create(&stage, &mut cluster, &who, &plan).await == Created::Yes {

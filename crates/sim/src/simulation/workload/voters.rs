@@ -48,7 +48,7 @@ fn some(rng: &Rng, members: &Members) -> (NodeId, Uuid) {
 }
 
 /// Voters and observers.
-async fn members(cluster: &mut Cluster) -> Option<(Members, Members)> {
+pub async fn members(cluster: &mut Cluster) -> Option<(Members, Members)> {
     const VERSION: i16 = 2;
     let request = DescribeQuorumRequest {
         topics: vec![DescribeQuorumRequestTopicData {

@@ -1,0 +1,114 @@
+//! Scenarios with a fault that remains while two nodes are healthy and connected.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use chronik_env::{CrashKind, DiskFault, DiskLatency};
+use tokio::task::JoinSet;
+
+use super::{NAME, Operator, probes};
+use crate::simulation::faults::Fault;
+use crate::simulation::firewall::{Packets, Rule};
+use crate::simulation::history::NodeId;
+use crate::simulation::trace;
+use crate::simulation::workload::{note, settle};
+
+/// Duration of a fault. It includes a whole outage that begins only after a timeout.
+const FAULT_MS: u64 = 35_000;
+/// The latency of a disk that hangs.
+const NEVER: Duration = Duration::from_secs(1 << 20);
+const EIO: i32 = 5;
+
+impl Operator {
+    pub(super) async fn cut_one_direction(&self) {
+        let [from, to, _] = self.nodes();
+        self.filter_packets(vec![Rule { from, to, packets: Packets::All }]).await;
+    }
+
+    /// The fault shows only when one of the two nodes restarts.
+    pub(super) async fn drop_new_connections(&self) {
+        let [one, other, _] = self.nodes();
+        let mut rules = self.shuffled(Rule::both_ways(one, other, Packets::ConnectionRequests));
+        rules.truncate(1 + self.rng.below(2) as usize);
+        self.apply(Fault::Firewall { rules: rules.clone() }).await;
+        self.stop_or_crash(one).await;
+        self.wait(1, 3_000).await;
+        self.start(&[one]).await;
+        self.filter_packets(rules).await;
+    }
+
+    pub(super) async fn drop_connections_to_controller(&self) {
+        let [to, others @ ..] = self.controller_first();
+        let rules = others.map(|from| Rule { from, to, packets: Packets::ToListeners });
+        self.filter_packets(rules.to_vec()).await;
+    }
+
+    pub(super) async fn cut_leader_from_controller(&self) {
+        let [controller, one, other] = self.controller_first();
+        let leads = self.cluster.topics.values().any(|topic| topic.leaders.contains(&Some(one)));
+        let leader = if leads { one } else { other };
+        self.filter_packets(Rule::both_ways(controller, leader, Packets::All)).await;
+    }
+
+    pub(super) async fn cut_followers(&self) {
+        let [_, one, other] = self.controller_first();
+        self.filter_packets(Rule::both_ways(one, other, Packets::All)).await;
+    }
+
+    /// Writes hang, as in a frozen filesystem. In the end the disk recovers or the machine restarts.
+    pub(super) async fn hang_disk(&self) {
+        let (node, usual) = (self.often_the_controller(), self.stage.plan.disk);
+        let disk = self.machine(node).disk.borrow().clone();
+        note(NAME, format_args!("the disk of node {node} hangs"));
+        disk.set_latency(DiskLatency { write: NEVER, sync: NEVER, ..usual });
+        self.probe().await;
+        if self.rng.chance(0.5) {
+            self.crash(&[node]).await;
+        }
+        note(NAME, format_args!("the disk of node {node} works again"));
+        disk.set_latency(usual);
+        self.start(&[node]).await;
+    }
+
+    /// All calls in one directory fail. The node may stop.
+    pub(super) async fn fail_directory(&self) {
+        let node = self.often_the_controller();
+        let machine = self.machine(node);
+        let disk = machine.disk.borrow().clone();
+        note(NAME, format_args!("the second directory of node {node} fails"));
+        machine.has_disk_errors.set(true);
+        disk.set_hook(|call| match call.path.starts_with("/second") {
+            true => DiskFault::Fail(EIO),
+            false => DiskFault::None,
+        });
+        self.probe().await;
+        self.apply(Fault::Crash { nodes: vec![node], kind: CrashKind::PowerCut }).await;
+        disk.clear_faults();
+        machine.has_disk_errors.set(false);
+        self.start(&[node]).await;
+    }
+
+    pub(super) fn often_the_controller(&self) -> NodeId {
+        self.controller_first()[usize::from(self.rng.chance(0.4))]
+    }
+
+    async fn filter_packets(&self, rules: Vec<Rule>) {
+        self.apply(Fault::Firewall { rules }).await;
+        self.probe().await;
+        self.apply(Fault::Firewall { rules: Vec::new() }).await;
+    }
+
+    /// Writes to each partition of the permanent topics for the duration of a fault.
+    async fn probe(&self) {
+        let (end, mut probes) = (trace::now() + FAULT_MS, JoinSet::new());
+        for tp in settle::all_partitions(&self.cluster) {
+            let name = &self.cluster.topics[&tp.topic_id.0].name;
+            if self.stage.plan.topics.iter().any(|topic| topic.name == *name) {
+                let (stage, rng) = (&self.stage, self.rng.fork(&format!("{tp} until {end}")));
+                probes.spawn_local(probes::writes_resume(Rc::clone(stage), rng.clone(), tp, end));
+                probes.spawn_local(probes::replaced_leader_refuses(Rc::clone(stage), rng, tp, end));
+            }
+        }
+        assert!(!probes.join_all().await.is_empty(), "the permanent topics are known");
+    }
+}
