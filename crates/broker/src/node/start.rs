@@ -271,6 +271,9 @@ impl Starting {
                 joined = lifecycle.join() => joined?,
             }
             check_cluster(&broker)?;
+            if report.lossy {
+                forget_loss(&broker).await;
+            }
             broker.groups.load_all(&broker);
             broker.transactions.load_all(&broker);
             broker.share_state.load_all(&broker);
@@ -367,6 +370,17 @@ fn log_recovery(report: &RecoveryReport) {
         replayed_bytes = report.replayed_bytes,
         "storage opened"
     );
+}
+
+/// Removes the mark of `journal skip`. The registration has reported the loss, so the replicas have no claim that they
+/// have not earned since.
+async fn forget_loss(broker: &Broker) {
+    let (disk, dir) = (Arc::clone(&broker.env.disk), journal_dir(&broker.options));
+    if let Err(error) =
+        chronik_env::blocking(move || chronik_journal::clear_lossy(&*disk, &dir)).await
+    {
+        tracing::warn!(%error, "the next start reports the skipped records as lost again");
+    }
 }
 
 /// Checks that the metadata image has the cluster ID of `meta.properties`. The image must have caught up.

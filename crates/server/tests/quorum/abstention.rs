@@ -68,6 +68,8 @@ fn a_follower_that_has_skipped_entries_catches_up_with_the_same_leader() {
     assert_complete(&cluster);
     assert!(cluster.nodes[leader - 1].as_mut().unwrap().try_wait().unwrap().is_none());
     assert_votes(&mut cluster, follower);
+    let mark = data(&cluster, follower).join("journal/lossy");
+    assert!(!mark.exists(), "the next start would report a loss again");
 }
 
 #[test]
