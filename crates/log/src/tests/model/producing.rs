@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use chronik_log::AppendOrigin;
-use chronik_protocol::batch::BatchBuilder;
+use chronik_log::{AppendOrigin, LogRead, ReadLimit, Visibility};
+use chronik_protocol::batch::{BatchBuilder, batches};
 use chronik_types::{Offset, ProducerEpoch, ProducerId};
 
 use super::harness::{CheckResult, ModelTest, expect_equal, to_text};
@@ -37,23 +37,27 @@ impl ModelTest {
         expect_equal("last stable offset", state.last_stable(), last_stable.0)?;
         let from = self.between(state.start, state.end);
         let end = self.between(from, state.end);
+        let limit = ReadLimit { max_bytes: usize::MAX, end: Offset(end), at_least_one: true };
+        let read = partition.log().read_visible(Visibility::Stable, Offset(from), limit);
+        let fetched = match read.map_err(to_text)? {
+            LogRead::Memory(fetched) => fetched,
+            LogRead::Segment(read) => read.run().map_err(to_text)?,
+        };
+        let end = fetched.next_offset.0;
         let mut known: Vec<_> = ended
             .iter()
             .filter(|(_, first, marker, committed)| !committed && *marker >= from && *first < end)
             .map(|(id, first, marker, _)| (*first, *marker, *id))
             .collect();
         known.sort_unstable();
-        let log = partition.log();
-        let in_memory = log.lock().aborted_in_memory(Offset(from), Offset(end));
-        let found = log.aborted_transactions(Offset(from), Offset(end)).map_err(to_text)?;
-        for aborted in in_memory.into_iter().chain([found]) {
-            let aborted: Vec<_> = aborted
-                .iter()
-                .map(|t| (t.first_offset.0, t.last_offset.0, t.producer_id.0))
-                .collect();
-            if aborted != known {
-                return Err(format!("aborted in {from}..{end}: {aborted:?}, not {known:?}"));
-            }
+        let aborted = fetched.aborted.iter();
+        let aborted: Vec<_> =
+            aborted.map(|t| (t.first_offset.0, t.last_offset.0, t.producer_id.0)).collect();
+        // The list can be left out if no batch belongs to a transaction.
+        let mut headers = fetched.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
+        let is_needed = headers.any(|(header, _)| header.attributes.is_transactional());
+        if aborted != known && (is_needed || !aborted.is_empty()) {
+            return Err(format!("aborted in {from}..{end}: {aborted:?}, not {known:?}"));
         }
         Ok(())
     }
