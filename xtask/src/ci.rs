@@ -92,6 +92,14 @@ const SOAK: Lane = &[
         60,
         "cargo xtask sim --damage --detect retention_trusts_index,ignore_segment_gaps",
     ),
+    Stage::new("sim-half-failures", 60, "cargo xtask sim --seeds 1..201 --half-failures"),
+    Stage::new(
+        "half-failure-mutations",
+        60,
+        "cargo xtask sim --half-failures --detect elect_without_comparison,ignore_stalled_disks,\
+         never_suspect_the_controller,lead_with_outdated_image,wait_for_unreachable_followers,\
+         vote_after_loss,lost_entries_not_resent,stored_address_wins",
+    ),
     Stage::new("sim-links", 60, "cargo xtask sim --seeds 1..201 --groups share --cut-links"),
     Stage::new(
         "group-mutations",

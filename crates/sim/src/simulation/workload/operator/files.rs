@@ -50,7 +50,7 @@ fn flip_bit(machine: &Machine, rng: &Rng, path: &Path, position: u64) {
     flipped.expect("the file has this byte");
 }
 
-/// Changes a bit in a segment or a snapshot of the metadata log.
+/// Changes a bit in a segment or a snapshot of the metadata log, unless all entries are still in the journal.
 pub fn damage_metadata(machine: &Machine, rng: &Rng) {
     let log = format!("{METADATA_TOPIC}-0");
     let is_metadata = |path: &Path| {
@@ -60,9 +60,9 @@ pub fn damage_metadata(machine: &Machine, rng: &Rng) {
     };
     let mut files = walk(&machine.disk.borrow(), Path::new("/"));
     files.retain(|(path, length)| is_metadata(path) && *length > Some(0));
-    assert!(!files.is_empty(), "a node that has stopped in order has its metadata in files");
-    let (path, length) = &files[rng.below(files.len() as u64) as usize];
-    flip_bit(machine, rng, path, rng.below(length.unwrap_or_default()));
+    if let Some((path, length)) = files.get(rng.below(files.len().max(1) as u64) as usize) {
+        flip_bit(machine, rng, path, rng.below(length.unwrap_or_default()));
+    }
 }
 
 /// Changes a bit in a recent group of the journal, in half of the cases in one with a metadata entry.

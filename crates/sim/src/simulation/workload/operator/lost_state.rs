@@ -125,7 +125,7 @@ impl Operator {
 
     /// A byte of the metadata changes on one node. Then another node gets a new disk and needs all of it.
     pub(super) async fn damage_metadata(&mut self) {
-        // A restart moves the entries from memory to the segment.
+        // After a restart, entries that are in a segment are read from there.
         for node in self.nodes() {
             self.stop(node).await;
             self.start(&[node]).await;
