@@ -22,7 +22,12 @@ use crate::{
 /// Arguments of a command, and a text in its output when the cluster has the state that shows the fields.
 type Sample = (&'static str, &'static str);
 
-const FILES: [(&str, &str); 6] = [
+const FILES: [(&str, &str); 7] = [
+    // Values with the schema IDs 1 and 99, of which the registry has the first.
+    (
+        "framed.json",
+        "{\"value\": {\"base64\": \"AAAAAAFB\"}}\n{\"value\": {\"base64\": \"AAAAAGNB\"}}",
+    ),
     ("line.avsc", r#"{"type": "fixed", "name": "Line", "size": 1}"#),
     ("order.avsc", r#"["Line", "int"]"#),
     ("other.avsc", r#"["string"]"#),
@@ -37,7 +42,7 @@ const FILES: [(&str, &str); 6] = [
     ),
 ];
 
-const PREPARATION: [&str; 9] = [
+const PREPARATION: [&str; 11] = [
     "topic create orders -c retention.ms=86400000",
     "produce orders --json --file record.json",
     "consume orders -g reports -n 1 --from start",
@@ -47,6 +52,8 @@ const PREPARATION: [&str; 9] = [
     "quota set user/ann producer_byte_rate=1MB",
     "profile set other -b other.example",
     "schema register orders-value order.avsc",
+    "produce orders --json --file framed.json",
+    "consume orders --all",
 ];
 
 const HEALTHY: &[Sample] = &[
