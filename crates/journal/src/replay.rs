@@ -125,7 +125,9 @@ impl JournalReplay {
             log.records.retain(|(_, record)| {
                 match record {
                     JournalRecord::Append { base_offset, last_offset, .. } => {
-                        gap |= end.is_some_and(|end| *base_offset > end);
+                        // A later run continues the log where it was truncated.
+                        gap =
+                            end.is_some_and(|end| *base_offset > end || gap && *base_offset < end);
                         if !gap {
                             end = Some(last_offset.next());
                         }
@@ -134,6 +136,7 @@ impl JournalReplay {
                     JournalRecord::TruncateTo { end: to } if end.is_some_and(|end| *to <= end) => {
                         (gap, end) = (false, Some(*to));
                     }
+                    JournalRecord::EpochStart { start, .. } if end == Some(*start) => gap = false,
                     _ => {}
                 }
                 !gap

@@ -95,6 +95,20 @@ fn accepted_damage_is_skipped_and_marks_the_journal_lossy() {
 }
 
 #[test]
+fn appends_after_skipped_damage_survive_the_next_recovery() {
+    let (mut test, log) = three_groups();
+    test.disk.flip_bits(&file(), 8_192 + 200, 1).unwrap();
+    skip_damage(&test.disk, &test.options).unwrap();
+    test.reopen(CrashKind::PowerCut);
+    for offset in 1..4 {
+        test.submit(log, vec![append(offset, batch(offset + 10, 100))]);
+        test.step();
+    }
+    let (recovery, _) = test.try_open().unwrap();
+    assert_eq!(recovery.logs[&log].records.len(), 4);
+}
+
+#[test]
 fn files_of_another_node_or_a_newer_version_are_rejected() {
     let (test, _) = three_groups();
     let mut other = test.options.clone();
