@@ -26,7 +26,7 @@ mod tests {
 
     use crate::{bootstrap, tests};
 
-    /// These require several nodes or a restart during proposals, so only the simulator detects them.
+    /// These require several nodes or a restart during proposals, so no test of this crate detects them.
     const OF_CLUSTERS: [&str; 6] = [
         "resume_term",
         "vote_after_loss",

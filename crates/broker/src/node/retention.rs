@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::MissedTickBehavior;
 
 use crate::Broker;
 use crate::partition::orphaned_logs::OrphanedLogs;
@@ -19,8 +19,8 @@ const OPENED_AT_ONCE: usize = 64;
 /// Applies retention, and retries the removal of orphaned logs.
 pub(super) async fn run(broker: Arc<Broker>, orphaned: Arc<OrphanedLogs>) {
     let interval = broker.options.retention_check;
-    let first = Instant::now() + interval.min(FIRST_ROUND_DELAY);
-    let mut every = tokio::time::interval_at(first, interval);
+    let mut every = tokio::time::interval(interval);
+    every.reset_after(interval.min(FIRST_ROUND_DELAY));
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         every.tick().await;

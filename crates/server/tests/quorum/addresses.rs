@@ -2,6 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use super::{copy, data, kill_all, log, produce, records, roles, start, wait_until_healthy};
@@ -24,7 +25,7 @@ fn wait_until_serving(cluster: &Cluster, id: usize) {
     };
     while request().is_err() {
         assert!(started.elapsed() < limit, "node {id} does not start: {}", log(cluster, id));
-        std::thread::sleep(Duration::from_millis(50));
+        sleep(Duration::from_millis(50));
     }
 }
 
