@@ -191,10 +191,16 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
         consume_budget().await;
     }
     for topic in &changes.created {
+        // A request can have opened a partition with an image that this task has skipped.
+        let mut has_open = false;
         for (partition, state) in topic.partitions.iter() {
             let tp = TopicPartition { topic_id: topic.id, partition };
+            has_open |= broker.partitions.opened(tp).is_some() && broker.partitions.apply_image(tp);
             Replication::image_changed(broker, tp, None, Some(state));
             consume_budget().await;
+        }
+        if has_open {
+            broker.partitions.reconfigure(image, topic.id);
         }
     }
     // Clients wait for the open partitions. The others can be a million.
