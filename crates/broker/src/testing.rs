@@ -531,6 +531,7 @@ async fn run(
     let epoch = controller.image().broker(me).map(|broker| broker.epoch);
     broker.controller.set_broker_epoch(epoch);
     background::spawn_flush(&broker.storage, &stopped);
+    background::spawn_journal_reclaim(&broker, &stopped);
     background::spawn_unregistered(&broker, &stopped);
     tasks.push(tokio::spawn(crate::tier::run(Arc::clone(&broker))));
     // Replaced by `Cluster::listen`.

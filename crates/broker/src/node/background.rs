@@ -71,6 +71,11 @@ pub(crate) fn spawn_flush(storage: &Storage, stop: &watch::Receiver<bool>) {
     tokio::spawn(until(stop.clone(), watch_flush(storage.clone())));
 }
 
+/// Starts the task that opens logs for a flush. It starts before the registration, which needs journal space.
+pub(crate) fn spawn_journal_reclaim(broker: &Arc<Broker>, stop: &watch::Receiver<bool>) {
+    tokio::spawn(until(stop.clone(), open_blocking_logs(Arc::clone(broker))));
+}
+
 /// Starts the tasks that do not need a registered broker.
 pub(crate) fn spawn_unregistered(broker: &Arc<Broker>, stop: &watch::Receiver<bool>) {
     let orphaned = Arc::<OrphanedLogs>::default();
@@ -87,7 +92,8 @@ pub(crate) fn spawn_unregistered(broker: &Arc<Broker>, stop: &watch::Receiver<bo
     }
     let mut committed = broker.committed.clone();
     let seen = committed.borrow_and_update().image.clone();
-    // Other nodes can have opened partitions while this one had an earlier image.
+    // Other nodes and the journal reclaim can have opened partitions while this node had an earlier image.
+    broker.partitions.reconfigure_all(&seen);
     for partition in broker.partitions.all_open() {
         broker.partitions.apply_image(partition.tp);
     }
@@ -96,7 +102,6 @@ pub(crate) fn spawn_unregistered(broker: &Arc<Broker>, stop: &watch::Receiver<bo
     tokio::spawn(until(stop.clone(), ShareCoordinator::prune_regularly(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), move_logs(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), Repairs::run(Arc::clone(broker))));
-    tokio::spawn(until(stop.clone(), open_blocking_logs(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), Replication::run(Arc::clone(broker))));
     tokio::spawn(until(stop.clone(), schema_registry::reader::run(Arc::clone(broker))));
 }

@@ -263,6 +263,7 @@ impl Starting {
         broker.add_start_event(&report);
         metrics::register_collectors(&mut registry.lock(), &broker);
         self.dispatcher.quorum_started(&broker);
+        background::spawn_journal_reclaim(&broker, &stopped);
         let lifecycle = Arc::new(lifecycle);
         if broker.options.cluster.roles.broker {
             tokio::select! {
