@@ -42,9 +42,12 @@ impl MetadataNode {
     #[must_use]
     pub fn members(&self) -> Vec<QuorumMember> {
         let own_end = self.log_end();
-        let metrics = self.raft.metrics();
+        // Tasks wait for changes of the server metrics. openraft publishes its complete metrics later, so another thread
+        // could read the old membership there, and never wake again.
+        let membership = self.raft.server_metrics().borrow_watched().membership_config.clone();
+        let membership = membership.membership();
+        let metrics = self.raft.data_metrics();
         let metrics = metrics.borrow_watched();
-        let membership = metrics.membership_config.membership();
         let voters: Vec<u64> = membership.voter_ids().collect();
         let matched = |id: &u64| {
             let matched = metrics.replication.as_ref()?.get(id)?.as_ref()?;
