@@ -1,5 +1,6 @@
 //! `cargo xtask sim`: builds the simulator, runs one process per seed, and reports failures.
 
+use std::collections::BTreeSet;
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
 use std::io::Write as _;
@@ -13,7 +14,7 @@ use std::time::{Duration, Instant};
 const USAGE: &str = "usage: cargo xtask sim [what] [options]
 
   without `what`:  the seeds of crates/sim/seeds.txt, each twice; then the same 400 seeds each time
-  --quick          the same with the first 40 of the 400 seeds
+  --quick          the same with the first 40 of the 400 seeds, and one repetition of each kind
   --seed N         one seed; with --trace print all events, with --debug also debug events
   --seeds A..B     a range of seeds
   --mutations      run each mutation with a range of seeds (default 1..41) and count how often it is detected
@@ -131,12 +132,16 @@ pub fn run(root: &Path, words: &[String]) -> Result<(), String> {
     let fixed = std::fs::read_to_string(root.join("crates/sim/seeds.txt"))
         .map_err(|error| format!("crates/sim/seeds.txt: {error}"))?;
     let begin = Instant::now();
-    let fixed: Vec<Run> = fixed.lines().filter_map(Run::parse).collect();
-    println!("{} fixed seeds, each twice", fixed.len());
-    runner.sweep(fixed, true)?;
+    // A repetition checks that the simulation is deterministic. For that, one seed of each kind suffices.
+    let mut kinds = BTreeSet::new();
+    let is_repeated = |run: &Run| !options.quick || kinds.insert(run.extra.first().cloned());
+    let (twice, once): (Vec<Run>, Vec<Run>) =
+        fixed.lines().filter_map(Run::parse).partition(is_repeated);
+    println!("{} fixed seeds, each twice", twice.len());
+    runner.sweep(twice, true)?;
     let seeds = if options.quick { QUICK } else { REGULAR };
-    println!("seeds {} to {}", seeds.start, seeds.end - 1);
-    runner.sweep(seeds.map(Run::of).collect(), false)?;
+    println!("{} fixed seeds, and seeds {} to {}", once.len(), seeds.start, seeds.end - 1);
+    runner.sweep(once.into_iter().chain(seeds.map(Run::of)).collect(), false)?;
     let Some(minutes) = options.minutes else { return Ok(()) };
     // Short seeds are easier to copy.
     let first = RandomState::new().hash_one(std::process::id()) >> 32;
