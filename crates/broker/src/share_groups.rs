@@ -163,17 +163,26 @@ async fn settle(
     deleted.retain(|topic| !remaining.contains(topic));
     new.retain(|tp| !remaining.contains(&tp.topic_id));
 
-    let state = Some(InitialState { group_epoch, start: None });
-    let initialization = Replace { coordinator_epoch, expected: None, new: state };
-    let initialize = |key| share_state::replace(broker, key, initialization.clone());
-    let mut initialized = Vec::new();
+    // As in Kafka, partitions that are added to a topic of the group lose no record to `share.auto.offset.reset`.
+    let known: BTreeSet<_> = lists.initialized.iter().map(|tp| tp.topic_id).collect();
+    let initialize = |key: SharePartitionKey| {
+        let start = known.contains(&key.tp.topic_id).then_some(Offset::ZERO);
+        let new = Some(InitialState { group_epoch, start });
+        share_state::replace(broker, key, Replace { coordinator_epoch, expected: None, new })
+    };
+    let (mut initialized, mut incomplete) = (Vec::new(), BTreeSet::new());
     for (tp, result) in new.iter().zip(for_each(keys(group, &new), initialize).await) {
         match result {
             // An earlier attempt has created the state.
             Ok(()) | Err(ErrorCode::FencedStateEpoch) => initialized.push(*tp),
-            Err(code) => failure = Some(client_code(code)),
+            Err(code) => {
+                failure = Some(client_code(code));
+                incomplete.insert(tp.topic_id);
+            }
         }
     }
+    // Otherwise the next attempt would take the other partitions of a new topic for added ones.
+    initialized.retain(|tp| known.contains(&tp.topic_id) || !incomplete.contains(&tp.topic_id));
 
     if !deleted.is_empty() || !initialized.is_empty() {
         let (deleted, initialized) = (&deleted[..], &initialized[..]);

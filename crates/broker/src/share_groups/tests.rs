@@ -191,7 +191,7 @@ async fn an_operator_sets_describes_and_deletes_start_offsets() {
     assert_eq!(Client::of(&cluster, 2).alter("jobs", 2).await, ErrorCode::NotCoordinator);
     assert_eq!(client.alter("jobs", 2).await, OK);
     client.join("jobs", 2).await;
-    assert_eq!(client.offsets(None).await, Ok(vec![(2, 3, OK), NO_OFFSET]));
+    assert_eq!(client.offsets(None).await, Ok(vec![(2, 3, OK), (0, 0, OK)]));
     let all = DescribeShareGroupOffsetsRequestGroup { group_id: GROUP.into(), topics: None };
     let twice =
         client.ask(1, DescribeShareGroupOffsetsRequest { groups: vec![all; 2] }).await.groups;
@@ -203,7 +203,10 @@ async fn an_operator_sets_describes_and_deletes_start_offsets() {
         ShareGroupDescribeRequest { group_ids: vec![GROUP.into(); 2], ..Default::default() };
     assert_eq!(client.ask(1, twice).await.groups.len(), 1);
     let positions = positions(&client.broker).await;
-    assert_eq!(Vec::from_iter(positions.iter().map(|position| position.start)), [Offset(2)]);
+    assert_eq!(
+        Vec::from_iter(positions.iter().map(|position| position.start)),
+        [Offset(2), Offset(0)]
+    );
     let refused = [
         client.alter("jobs", 0).await,
         client.delete_offsets("jobs").await,
@@ -244,6 +247,36 @@ async fn a_new_coordinator_completes_a_deletion_and_the_initialization_after_it(
     until(async || initialized(&client.broker, GROUP).await.is_ok_and(|all| all.len() == 2)).await;
     client.join("jobs", 2).await;
     assert_eq!(client.offsets(None).await, Ok(vec![NO_OFFSET; 2]));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dead_letter_topic_needs_the_right_to_write_to_it() {
+    const KEY: &str = "errors.deadletterqueue.topic.name";
+    let super_users = ["User:admin".to_owned()].into();
+    let cluster = Cluster::restricted(Authorizer { super_users, allow_without_acl: false }).await;
+    let entries = ["owner All group workers", "owner Write topic dlq.own"];
+    cluster.controller.handle(Request::CreateAcls(CreateAcls { acls: acls(&entries) }));
+    let owner = Client { user: "owner", ..Client::of(&cluster, 1) };
+    let denied = ErrorCode::TopicAuthorizationFailed;
+    for (topic, expected) in [("dlq.other", denied), (" dlq.own ", OK), ("", OK)] {
+        let (resource_type, value) = (32, Some(topic.into()));
+        let configs = vec![AlterConfigsAlterableConfig { name: KEY.into(), value: value.clone() }];
+        let resources =
+            vec![AlterConfigsResource { resource_type, resource_name: GROUP.into(), configs }];
+        let replaced = owner.ask(2, AlterConfigsRequest { resources, validate_only: false }).await;
+        assert_eq!(code(replaced.responses[0].error_code), expected, "{topic}");
+        let configs = vec![IncrementalAlterConfigsAlterableConfig {
+            name: KEY.into(),
+            config_operation: 0,
+            value,
+        }];
+        let resource =
+            IncrementalAlterConfigsResource { resource_type, resource_name: GROUP.into(), configs };
+        let request =
+            IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
+        assert_eq!(code(owner.ask(1, request).await.responses[0].error_code), expected, "{topic}");
+    }
     cluster.stop().await;
 }
 
