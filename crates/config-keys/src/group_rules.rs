@@ -9,6 +9,15 @@ use crate::{group_key, group_keys};
 
 const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 
+/// The dead-letter topic that a value of a group's key names, if it does.
+#[must_use]
+pub fn dead_letter_topic(key: &str, value: &str) -> Option<String> {
+    match group_key(key).filter(|_| key == DEAD_LETTER_TOPIC)?.parse(value) {
+        Ok(Value::Text(topic)) if !topic.is_empty() => Some(topic),
+        _ => None,
+    }
+}
+
 /// The keys of the session timeout and the heartbeat interval of each group type.
 fn session_keys() -> [[String; 2]; 3] {
     let keys =

@@ -29,7 +29,7 @@ pub use effective::{ConfigMap, ConfigSource, Effective, Layers, SynonymValue};
 pub use group_config::{
     DeadLetterConfig, GroupConfig, MembershipConfig, MigrationPolicy, QueueConfig,
 };
-pub use group_rules::{group_default_notices, validate_group_configs};
+pub use group_rules::{dead_letter_topic, group_default_notices, validate_group_configs};
 pub use offset_reset::OffsetReset;
 pub use topic::{SCHEMA_REGISTRY_MANAGED, is_schema_key};
 pub use topic_config::{

@@ -34,9 +34,16 @@ impl ShareConfig {
     ///
     /// A record that crashes its consumer would otherwise use up the attempts of all records around it.
     pub(crate) fn throttle(&self, count: i16, batch_len: i64) -> Option<i64> {
+        if self.is_last_retry(count) {
+            return Some(1);
+        }
         let from = (self.delivery_limit - self.delivery_limit / 2).max(2);
         let halvings = u32::try_from(i32::from(count) - i32::from(from)).ok()? + 1;
-        let is_last = count >= self.delivery_limit - 1;
-        Some(if is_last { 1 } else { batch_len.checked_shr(halvings).unwrap_or(0).max(1) })
+        Some(batch_len.checked_shr(halvings).unwrap_or(0).max(1))
+    }
+
+    /// Whether a record has one attempt left after `count` failed deliveries, and has had one.
+    pub(crate) fn is_last_retry(&self, count: i16) -> bool {
+        count > 0 && count >= self.delivery_limit - 1
     }
 }

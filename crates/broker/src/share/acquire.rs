@@ -245,10 +245,13 @@ impl ShareDriver {
         if ahead.isolation != Some(isolation) {
             ahead.clear();
         }
-        let Some(selection) = self.read(|share| share.begin_selection(budget.limits, &config))
+        let Some(mut selection) = self.read(|share| share.begin_selection(budget.limits, &config))
         else {
             return Ok(AcquiredBatches::default());
         };
+        if !budget.is_empty {
+            selection.follow_other_records();
+        }
         let result = AcquiredBatches::default();
         let mut acquisition = Acquisition {
             broker,
@@ -261,6 +264,7 @@ impl ShareDriver {
         };
         let read = acquisition.select(&mut ahead).await;
         let Acquisition { selection, mut result, .. } = acquisition;
+        let is_alone = selection.is_alone();
         // After the end of the term, the log can have the records of another leader.
         let acquire =
             || self.update(broker, &config, |share, now| share.acquire(selection, member, now));
@@ -271,7 +275,8 @@ impl ShareDriver {
                 ..AcquiredBatches::default()
             });
         }
-        budget.limits.max_records -= result.records();
+        let left = budget.limits.max_records - result.records();
+        budget.limits.max_records = if is_alone { 0 } else { left };
         budget.max_bytes = budget.max_bytes.saturating_sub(result.bytes);
         budget.is_empty = false;
         Ok(result)

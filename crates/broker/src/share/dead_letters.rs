@@ -18,7 +18,7 @@ use std::time::Duration;
 use chronik_config_keys::{DeadLetterConfig, TopicConfig};
 use chronik_log::{ReadError, ReadLimit, Visibility};
 use chronik_share::Counts;
-use chronik_types::{ErrorCode, Offset, TopicPartition};
+use chronik_types::{ErrorCode, Monotonic, Offset, TopicPartition};
 
 use crate::controller::auto_create;
 use crate::monitoring::event_log::{Event, Severity};
@@ -38,19 +38,31 @@ const READ_BYTES: usize = 1 << 20;
 /// The waits between attempts.
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
+/// The time for which a refused letter is reported although later ones are written.
+const REFUSAL_MEMORY: Duration = Duration::from_secs(600);
 
 /// The reason why letters were not written.
 enum LetterError {
     Temporary(String),
+    /// The topic accepts no letters.
     Permanent(String),
+    /// The topic has refused the batch, because of at least one of its letters.
+    Refused(String),
+}
+
+/// The last letters that were not written.
+pub(super) struct LetterFailure {
+    pub text: String,
+    reason: String,
+    /// The time before which other letters do not end the failure.
+    until: Monotonic,
 }
 
 /// Writes the dead letters of a share partition. Never ends.
 pub(super) async fn run(broker: &Arc<Broker>, driver: &ShareDriver) {
-    let mut backoff = BACKOFF_MIN;
+    let (mut backoff, mut limit) = (BACKOFF_MIN, LETTERS_MAX);
     loop {
-        let letters =
-            driver.read(|share| Letter::each(share.dead_letters()).take(LETTERS_MAX).collect());
+        let letters = driver.read(|share| Letter::each(share.dead_letters()).take(limit).collect());
         let mut letters: Vec<Letter> = letters.unwrap_or_default();
         if letters.is_empty() {
             driver.dead_letters_due.notified().await;
@@ -64,16 +76,29 @@ pub(super) async fn run(broker: &Arc<Broker>, driver: &ShareDriver) {
         match Box::pin(write(broker, driver, &mut letters)).await {
             Ok(()) => {
                 counts.dead_letters_written = letters.len() as u64;
-                *driver.dead_letter_error.lock() = None;
+                let now = broker.env.clock.monotonic();
+                driver.dead_letter_error.lock().take_if(|failure| failure.until <= now);
+                limit = (limit * 2).min(LETTERS_MAX);
+            }
+            // One letter must not cost the others theirs.
+            Err(LetterError::Refused(_)) if letters.len() > 1 => {
+                limit = letters.len() / 2;
+                continue;
+            }
+            Err(LetterError::Refused(reason)) => {
+                counts.dead_letters_dropped = 1;
+                let offset = letters.first().map_or(Offset::UNKNOWN, |letter| letter.offset);
+                let effect = format!("are dropped, such as that of offset {offset}");
+                report(broker, driver, Severity::Bad, (&effect, reason), REFUSAL_MEMORY);
             }
             Err(LetterError::Permanent(reason)) => {
                 counts.dead_letters_dropped = letters.len() as u64;
-                report(broker, driver, Severity::Bad, format!("are dropped: {reason}"));
+                report(broker, driver, Severity::Bad, ("are dropped", reason), Duration::ZERO);
             }
             Err(LetterError::Temporary(reason)) => {
                 // A change of the leader takes less time.
                 if backoff == BACKOFF_MAX {
-                    report(broker, driver, Severity::Warn, format!("wait: {reason}"));
+                    report(broker, driver, Severity::Warn, ("wait", reason), Duration::ZERO);
                 }
                 tokio::time::sleep(backoff).await;
                 backoff = (backoff * 2).min(BACKOFF_MAX);
@@ -93,12 +118,22 @@ fn archive(broker: &Broker, driver: &ShareDriver, letters: &[Letter]) {
     });
 }
 
-/// Notes a failure, and adds an event unless the previous failure was the same.
-fn report(broker: &Broker, driver: &ShareDriver, severity: Severity, problem: String) {
+/// Notes a failure for at least the time `memory`, and adds an event unless the previous one had the same reason.
+fn report(
+    broker: &Broker,
+    driver: &ShareDriver,
+    severity: Severity,
+    (effect, reason): (&str, String),
+    memory: Duration,
+) {
     let (group, topic, index) =
         (&driver.key.group, &driver.partition.topic, driver.key.tp.partition);
+    let problem = format!("{effect}: {reason}");
     let text = format!("Dead letters of group {group} for {topic}-{index} {problem}.");
-    if driver.dead_letter_error.lock().replace(text.clone()).as_ref() != Some(&text) {
+    let until = broker.env.clock.monotonic().after(memory);
+    let failure = LetterFailure { text: text.clone(), reason: reason.clone(), until };
+    let previous = driver.dead_letter_error.lock().replace(failure);
+    if previous.is_none_or(|previous| previous.reason != reason) {
         tracing::warn!(?group, %topic, partition = index, ?problem, "dead letters not written");
         let about = vec![format!("group/{group}"), format!("topic/{topic}")];
         broker.monitoring.event_log.add(broker.env.clock.wall(), Event { about, severity, text });
@@ -144,7 +179,7 @@ async fn write(
         ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge | ErrorCode::InvalidRecord => {
             let remedy =
                 "check its max.message.bytes; a compacted topic accepts only letters with a key";
-            LetterError::Permanent(format!("{name} rejects them ({code}); {remedy}"))
+            LetterError::Refused(format!("{name} rejects them ({code}); {remedy}"))
         }
         _ => LetterError::Temporary(format!("{name} cannot be written ({code})")),
     })

@@ -19,6 +19,7 @@ use crate::partition::Partition;
 use crate::partition::latch::Latch;
 use crate::request::error::RequestError;
 use crate::share::acquire::ReadBatches;
+use crate::share::dead_letters::LetterFailure;
 use crate::share::report::SharePartitionReport;
 
 /// The time for which batches that were read wait for other fetches. They use the memory budget of all consumers.
@@ -33,7 +34,7 @@ pub(crate) struct ShareDriver {
     pub(super) write_due: Notify,
     pub(super) timer_changed: Notify,
     pub(super) dead_letters_due: Notify,
-    pub(super) dead_letter_error: Mutex<Option<String>>,
+    pub(super) dead_letter_error: Mutex<Option<LetterFailure>>,
     state: Mutex<DriverState>,
 }
 
@@ -329,7 +330,7 @@ impl ShareDriver {
     }
 
     pub(super) fn report(&self) -> Option<SharePartitionReport> {
-        let dead_letter_error = self.dead_letter_error.lock().clone();
+        let dead_letter_error = self.dead_letter_error.lock().as_ref().map(|it| it.text.clone());
         let state = self.state.lock();
         let DriverPhase::Active(share, config) = &state.phase else { return None };
         let (group, tp) = (Arc::clone(&self.key.group), self.key.tp);

@@ -58,11 +58,24 @@ pub struct Selection {
     position: Offset,
     /// The delivery count of the selected records, if they have failed so often that they are delivered apart.
     throttled_count: Option<i16>,
+    /// Whether the response has records of other partitions.
+    has_other_records: bool,
     selected: Vec<AcquiredRange>,
     skipped: Vec<Span>,
 }
 
 impl Selection {
+    /// Notes that the response has records of other partitions, so that no record gets its last attempt in it.
+    pub fn follow_other_records(&mut self) {
+        self.has_other_records = true;
+    }
+
+    /// Whether the selected record has its last attempt, so that the response must have no other.
+    #[must_use]
+    pub fn is_alone(&self) -> bool {
+        self.throttled_count.is_some_and(|count| self.config.is_last_retry(count))
+    }
+
     /// Passes over offsets, from the next selectable one on, that have no records for the group: they are deleted,
     /// aborted, or transaction markers. They will be archived.
     pub fn skip(&mut self, offsets: Range<Offset>) {
@@ -77,6 +90,7 @@ impl Selection {
     fn admits(&self, delivery: &Delivery) -> bool {
         match self.throttled_count {
             Some(count) => delivery.count == count,
+            None if self.has_other_records && self.config.is_last_retry(delivery.count) => false,
             None => self.selected.is_empty() || self.throttle(delivery).is_none(),
         }
     }
@@ -136,6 +150,7 @@ impl SharePartition {
             room: self.room(config),
             position: self.ranges.start(),
             throttled_count: None,
+            has_other_records: false,
             selected: Vec::new(),
             skipped: Vec::new(),
         }

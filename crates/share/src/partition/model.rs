@@ -157,7 +157,7 @@ impl Model {
         assert!(total < max_records + if is_exact { 1 } else { BATCH as i64 });
         for range in acquired {
             let is_last = range.delivery_count == self.config.delivery_limit;
-            assert!(total == 1 || !is_last || self.config.delivery_limit <= 2, "not alone");
+            assert!(total == 1 || !is_last, "not alone");
             for at in index(range.offsets.start)..index(range.offsets.end) {
                 assert!(self.is_acquirable(at) && !self.records[at].is_confirmed, "record {at}");
                 self.records[at].count += 1;

@@ -226,6 +226,23 @@ fn repeated_deliveries_get_smaller_until_a_record_is_alone() {
 }
 
 #[test]
+fn one_record_that_ends_its_workers_is_the_only_dead_one_with_every_limit() {
+    for delivery_limit in 2..=10 {
+        let mut queue = Queue::new(ShareConfig { delivery_limit, ..CONFIG });
+        while queue.summary().start < Offset(40) {
+            let ranges = queue.fetch("a", 40);
+            if ranges.iter().any(|(first, last, _)| (*first..=*last).contains(&17)) {
+                queue.partition.release_member("a", queue.now, &queue.config);
+                queue.write(true);
+            } else {
+                ranges.iter().for_each(|(first, last, _)| queue.finish("a", *first, *last, ACCEPT));
+            }
+        }
+        assert_eq!(queue.partition.take_counts().out_of_attempts, 1, "limit {delivery_limit}");
+    }
+}
+
+#[test]
 fn the_retry_delay_doubles_up_to_its_limit_while_other_records_go_on() {
     let (retry_delay, retry_delay_max) = (Duration::from_secs(2), Duration::from_secs(7));
     let mut queue = Queue::new(ShareConfig { retry_delay, retry_delay_max, ..CONFIG });
