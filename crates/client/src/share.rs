@@ -38,12 +38,18 @@ use crate::{
     tasks::join_next,
 };
 
+/// How long a broker waits for records before it sends an empty response. Acknowledgements wait for the response.
+const MAX_WAIT: Duration = Duration::from_millis(500);
+/// The same while other leaders wait for their turn.
+const TURN_WAIT: Duration = Duration::from_millis(50);
+
 /// Options of a share consumer.
 #[derive(Clone, Copy, Debug)]
 pub struct ShareOptions {
     /// The number of records that one request acquires at a leader.
     pub max_records: i32,
-    /// Whether `max_records` is a limit. Otherwise, and before Kafka 4.2, brokers round it up to the end of a batch.
+    /// Whether `max_records` is a limit, and for the requests to all leaders together. Otherwise, and before Kafka 4.2,
+    /// brokers round it up to the end of a batch.
     pub is_exact: bool,
 }
 
@@ -119,6 +125,8 @@ pub struct ShareConsumer {
     /// By leader.
     sessions: BTreeMap<i32, Session>,
     session_count: u64,
+    /// The leader of the last fetch.
+    last_asked: i32,
     tasks: JoinSet<Completed>,
     ready: VecDeque<Vec<Delivery>>,
     confirmations: Confirmations,
@@ -157,6 +165,7 @@ impl ShareConsumer {
             assigned: BTreeMap::new(),
             sessions: BTreeMap::new(),
             session_count: 0,
+            last_asked: 0,
             tasks: JoinSet::new(),
             ready: VecDeque::new(),
             confirmations: Confirmations::default(),
@@ -180,9 +189,7 @@ impl ShareConsumer {
                 return Ok(deliveries);
             }
             self.locate();
-            for leader in Vec::from_iter(self.assigned.keys().copied()) {
-                self.start(leader, Purpose::Fetch(self.options));
-            }
+            self.start_fetches();
             self.start_acknowledgements();
             tokio::select! {
                 changed = self.heartbeats.changed() => {
@@ -264,6 +271,30 @@ impl ShareConsumer {
             }
         }
         lost
+    }
+
+    /// Starts a fetch at each leader without a request. With an exact limit they divide it, or take turns if it is
+    /// lower than their number: a record that is acquired and released has lost an attempt.
+    fn start_fetches(&mut self) {
+        let ShareOptions { max_records, is_exact } = self.options;
+        let is_idle = |leader: &i32| !self.sessions.get(leader).is_some_and(Session::is_busy);
+        let mut idle = Vec::from_iter(self.assigned.keys().copied().filter(is_idle));
+        idle.sort_by_key(|leader| *leader <= self.last_asked);
+        let requested = self.sessions.values().map(Session::requested_records);
+        let requested = requested.fold(0, i32::saturating_add);
+        let mut left = usize::try_from(max_records.saturating_sub(requested)).unwrap_or(0);
+        let takes_turns =
+            is_exact && usize::try_from(max_records).unwrap_or(0) < self.assigned.len();
+        let wait = if takes_turns { TURN_WAIT } else { MAX_WAIT };
+        for (asked, leader) in idle.iter().enumerate() {
+            let part = left.div_ceil(idle.len() - asked);
+            left -= part;
+            let max_records = if is_exact { i32::try_from(part).unwrap_or(0) } else { max_records };
+            if max_records > 0 {
+                self.last_asked = *leader;
+                self.start(*leader, Purpose::Fetch(ShareOptions { max_records, is_exact }, wait));
+            }
+        }
     }
 
     fn start_acknowledgements(&mut self) {

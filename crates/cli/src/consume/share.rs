@@ -2,7 +2,7 @@
 //!
 //! **Invariant:** a record gets its outcome only after it was written to standard output. All others are released.
 
-use std::{pin::pin, time::Duration};
+use std::{collections::BTreeSet, pin::pin, time::Duration};
 
 use chronik_admin::groups::{self, Destination};
 use chronik_client::{
@@ -109,7 +109,11 @@ async fn set_start(
         return Ok(());
     }
     let all = partitions.len();
-    partitions.retain(|name| !positions.contains_key(name));
+    let known: BTreeSet<_> = positions.keys().map(|name| &name.topic).collect();
+    // The broker starts the partitions that were added to a known topic at their first record.
+    let is_added =
+        |name: &PartitionName| matches!(start, Destination::End) && known.contains(&name.topic);
+    partitions.retain(|name| !positions.contains_key(name) && !is_added(name));
     let mut is_applied = partitions.len() == all;
     if !partitions.is_empty() {
         let moves = groups::plan_seek(client, start, &partitions, &positions).await??;

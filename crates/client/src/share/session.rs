@@ -28,8 +28,6 @@ use crate::{
 const FINAL_EPOCH: i32 = -1;
 /// The first version with renewals and exact limits.
 const RENEW_FROM: i16 = 2;
-/// How long a broker waits for records before it sends an empty response. Acknowledgements wait for the response.
-const MAX_WAIT: Duration = Duration::from_millis(500);
 /// Size limit of a response, except for a single larger batch.
 const RESPONSE_BYTES: i32 = 16 << 20;
 /// Limit of the decompressed records of a response, except for the last one. The rest is released.
@@ -45,7 +43,7 @@ pub(super) struct Session {
     /// The partitions that the leader has in the session.
     partitions: Partitions,
     acknowledgements: Acknowledgements,
-    is_busy: bool,
+    in_flight: Option<Purpose>,
 }
 
 impl Session {
@@ -56,12 +54,20 @@ impl Session {
             connection: None,
             partitions: Partitions::new(),
             acknowledgements: Acknowledgements::default(),
-            is_busy: false,
+            in_flight: None,
         }
     }
 
     pub fn is_busy(&self) -> bool {
-        self.is_busy
+        self.in_flight.is_some()
+    }
+
+    /// The number of records that the request in flight can acquire.
+    pub fn requested_records(&self) -> i32 {
+        match self.in_flight {
+            Some(Purpose::Fetch(options, _)) => options.max_records,
+            _ => 0,
+        }
     }
 
     pub fn has_acknowledgements(&self) -> bool {
@@ -84,7 +90,7 @@ impl Session {
         let Some(connection) = exchanged.connection.take() else {
             return Err(self.acknowledgements.take_all());
         };
-        (self.is_busy, self.connection) = (false, Some(connection));
+        (self.in_flight, self.connection) = (None, Some(connection));
         if !exchanged.is_unsent {
             self.epoch = self.epoch.checked_add(1).unwrap_or(1);
         }
@@ -95,7 +101,8 @@ impl Session {
 
 #[derive(Clone, Copy)]
 pub(super) enum Purpose {
-    Fetch(ShareOptions),
+    /// With the time for which the broker waits for records.
+    Fetch(ShareOptions, Duration),
     Acknowledge,
     Close,
 }
@@ -140,12 +147,13 @@ impl Exchange {
         purpose: Purpose,
         assigned: Option<&Partitions>,
     ) -> Option<Self> {
-        if std::mem::replace(&mut session.is_busy, true) {
+        if session.is_busy() {
             return None;
         }
+        session.in_flight = Some(purpose);
         let acknowledgements = std::mem::take(&mut session.acknowledgements);
         let (mut added, mut removed) = (Vec::new(), Vec::new());
-        if let (Purpose::Fetch(_), Some(assigned)) = (purpose, assigned) {
+        if let (Purpose::Fetch(..), Some(assigned)) = (purpose, assigned) {
             let is_kept = |key: &&PartitionKey| {
                 assigned.contains_key(*key) || acknowledgements.contains(**key)
             };
@@ -178,7 +186,9 @@ impl Exchange {
                 None => client.broker(leader).await?,
             };
             match self.purpose {
-                Purpose::Fetch(options) => self.fetch(&connection, options, &mut result).await?,
+                Purpose::Fetch(options, wait) => {
+                    self.fetch(&connection, options, wait, &mut result).await?
+                }
                 _ => self.acknowledge(&connection, &mut result).await?,
             }
             Ok::<_, Error>(connection)
@@ -201,6 +211,7 @@ impl Exchange {
         &mut self,
         connection: &Connection,
         options: ShareOptions,
+        wait: Duration,
         result: &mut Exchanged,
     ) -> Result<(), Error> {
         let version = connection.version::<ShareFetchRequest<'_>>(i16::MAX);
@@ -217,7 +228,7 @@ impl Exchange {
             group_id: Some(member.group.as_str().into()),
             member_id: Some(member.id.as_str().into()),
             share_session_epoch: self.epoch,
-            max_wait_ms: MAX_WAIT.as_millis() as i32,
+            max_wait_ms: wait.as_millis() as i32,
             min_bytes: 1,
             max_bytes: RESPONSE_BYTES,
             max_records: options.max_records,
@@ -227,7 +238,7 @@ impl Exchange {
             topics: topics.collect(),
             forgotten_topics_data: removed.collect(),
         };
-        let reply = connection.call_up_to(i16::MAX, &request, MAX_WAIT).await?;
+        let reply = connection.call_up_to(i16::MAX, &request, wait).await?;
         let response = reply.decode()?;
         self.check(response.error_code, response.error_message.as_deref())?;
         let lock_ms = u64::try_from(response.acquisition_lock_timeout_ms).ok();
