@@ -204,6 +204,7 @@ pub(crate) async fn run(context: &Context, args: &ProduceArgs) -> Result<()> {
         offsets: BTreeMap::new(),
         failed: 0,
         failure: None,
+        empty_letters: 0,
     };
     // A missing topic is reported before the first line is read.
     if let Some(topic) = &args.topic {
@@ -240,6 +241,8 @@ struct Writer<'a> {
     /// The number of failed records and the first reason.
     failed: usize,
     failure: Option<Failure>,
+    /// The number of dead letters that were left out, because they do not contain their record.
+    empty_letters: usize,
 }
 
 /// The partitions of a topic, and the choice between them.
@@ -255,14 +258,21 @@ impl Writer<'_> {
         mut item: Item,
         line: Option<u64>,
     ) -> Result<()> {
-        if let Some(encoding) = &mut self.encoding {
-            encoding.encode(&mut item.record, line).await?;
-        }
         let topic = item.topic.as_deref().filter(|_| topic.is_none()).or(topic);
         let topic = topic.ok_or_else(|| {
             Failure::usage("the record contains no topic")
                 .help("Add the topic to the command line.")
         })?;
+        if let Some(original) = input::original_of_empty_letter(&item.record, topic) {
+            let line = line.map(|line| format!("line {line}: ")).unwrap_or_default();
+            let text = format!("{line}the dead letter has no copy of its record, {original}");
+            self.context.output.note(&text);
+            self.empty_letters += 1;
+            return Ok(());
+        }
+        if let Some(encoding) = &mut self.encoding {
+            encoding.encode(&mut item.record, line).await?;
+        }
         if !self.topics.contains_key(topic) {
             self.find_topic(topic).await?;
         }
@@ -389,6 +399,7 @@ impl Writer<'_> {
         while self.unacknowledged > 0 {
             self.acknowledge().await;
         }
+        let result = result.and_then(|()| refuse_empty_letters(self.empty_letters));
         let produced = plural(self.produced, "record");
         if self.producer.is_none() {
             result?;
@@ -424,6 +435,16 @@ impl Writer<'_> {
         }
         Err(failure)
     }
+}
+
+fn refuse_empty_letters(count: usize) -> Result<()> {
+    if count == 0 {
+        return Ok(());
+    }
+    let letters = plural(count, "dead letter");
+    Err(Failure::other(format!("refused {letters} without key and value")).help(
+        "Copy each original instead: chronik consume TOPIC -p PARTITION --from OFFSET -n 1 --json | chronik produce --json",
+    ))
 }
 
 /// `orders-0 offset 5, orders-1 offsets 7 to 9`.

@@ -37,10 +37,8 @@ impl Form {
     fn parse_json(&self, line: &[u8], now: Timestamp) -> Result<Item, String> {
         let mut item = parse(line, now)?;
         if let Some(name) = &self.to_header {
-            let header = item.record.headers.iter().rfind(|header| header.key == name.as_bytes());
-            let value = header.and_then(|header| header.value.as_deref());
-            let value = value.ok_or_else(|| format!("the record has no header {name}"))?;
-            item.topic = Some(String::from_utf8_lossy(value).into_owned());
+            let topic = header(&item.record, name);
+            item.topic = Some(topic.ok_or_else(|| format!("the record has no header {name}"))?);
         }
         Ok(item)
     }
@@ -73,6 +71,22 @@ impl Form {
         let record = Record { timestamp: now, key, value, headers: Vec::new() };
         Ok(Item { topic: None, partition: None, is_copy: false, record })
     }
+}
+
+/// The value of the last header with this name.
+fn header(record: &Record, name: &str) -> Option<String> {
+    let header = record.headers.iter().rfind(|header| header.key == name.as_bytes())?;
+    Some(String::from_utf8_lossy(header.value.as_deref()?).into_owned())
+}
+
+/// The position of a record of `topic`, if this is its dead letter and has neither its key nor its value.
+pub(super) fn original_of_empty_letter(record: &Record, topic: &str) -> Option<String> {
+    let field = |name: &str| header(record, &format!("__dlq.errors.{name}"));
+    if record.key.is_some() || record.value.is_some() || field("topic")? != topic {
+        return None;
+    }
+    let (partition, offset) = (field("partition")?, field("offset")?);
+    Some(format!("{topic}-{} offset {}", partition.escape_debug(), offset.escape_debug()))
 }
 
 #[cfg(test)]
