@@ -1,8 +1,9 @@
-//! Assignor `simple` of share groups: every partition has a member, and every member has a partition.
+//! Assignor `simple` of share groups: every partition has a member, and every member has a partition of each of its
+//! topics, because any one of them can have all the work.
 //!
-//! Topics with the same subscribers form a pool. In a pool, all partitions have the same number of members: the
-//! smallest that leaves no member idle. The numbers of partitions of the members differ by at most one, and
-//! members keep their partitions as far as these two rules permit.
+//! Each topic is a pool. In a pool, all partitions have the same number of members: the smallest that leaves no member
+//! idle. The numbers of partitions of the members differ by at most one, in favor of those with the fewest from earlier
+//! pools. Members keep their partitions as far as these rules permit.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,6 +14,9 @@ use super::{Assignment, Subscriber, into_assignments};
 
 /// The name in requests and configurations.
 pub(in crate::group) const NAME: &str = "simple";
+/// A group with more pairs of a member and a topic would need too large a target. Its topics with the same subscribers
+/// form one pool.
+const SUBSCRIPTIONS_MAX: usize = 10_000;
 
 /// The target assignment of each of the `members`, which are ordered by member ID. Only `initialized`
 /// partitions are assigned.
@@ -23,10 +27,12 @@ pub(in crate::group) fn assign(
     let subscriptions = Subscriptions::new(members);
     let mut pools: Vec<Pool> = Vec::new();
     let mut pool_numbers = BTreeMap::new();
+    let pairs: usize = members.iter().map(|member| member.topics.len()).sum();
     // The pool of each topic, the position of its first partition there, and its partitions.
     let mut places = Vec::with_capacity(subscriptions.topics.len());
     for topic in &subscriptions.topics {
-        let number = *pool_numbers.entry(&topic.subscriptions).or_insert_with(|| {
+        let pool = (&topic.subscriptions, (pairs <= SUBSCRIPTIONS_MAX).then_some(topic.id));
+        let number = *pool_numbers.entry(pool).or_insert_with(|| {
             let members = subscriptions.subscribers(topic).flatten().copied().collect();
             pools.push(Pool { members, ..Pool::default() });
             pools.len() - 1
@@ -77,6 +83,11 @@ impl Assigned {
         self.counts.get(member).copied().unwrap_or_default()
     }
 
+    /// The number of partitions from earlier pools.
+    fn earlier(&self, member: usize) -> usize {
+        self.partitions.get(member).map_or(0, Vec::len) - self.count(member)
+    }
+
     fn last(&self, member: usize) -> Option<&TopicPartition> {
         self.partitions.get(member)?.last()
     }
@@ -101,9 +112,20 @@ impl Pool {
         let places = members_each * self.partitions.len();
         // Each member gets `quota` partitions, and `extras` members one more.
         let quota = places / self.members.len();
-        let mut extras = places % self.members.len();
+        let extras = places % self.members.len();
         let mut vacancies: Vec<_> =
             self.partitions.iter().map(|partition| (*partition, members_each)).collect();
+
+        // The extras are for the members up to the `limit` of earlier partitions, and `ties` of those with exactly so many.
+        // Shared partitions do not count, because a member cannot have one twice.
+        let mut by_load = self.members.clone();
+        let load = |assigned: &Assigned, member| {
+            if members_each == 1 { assigned.earlier(member) } else { 0 }
+        };
+        by_load.sort_by_key(|member| load(assigned, *member));
+        let favored = by_load.iter().take(extras).map(|member| load(assigned, *member));
+        let limit = favored.clone().max().unwrap_or_default();
+        let mut ties = favored.filter(|load| *load == limit).count();
 
         let mut surplus = Vec::new();
         for &(member, position) in &self.previous {
@@ -114,12 +136,13 @@ impl Pool {
             }
         }
         for (member, position) in surplus {
-            if extras > 0
+            let is_tie = load(assigned, member) == limit;
+            if (load(assigned, member) < limit || is_tie && ties > 0)
                 && assigned.count(member) == quota
                 && let Some(partition) = occupy(&mut vacancies, position)
             {
                 assigned.add(member, partition);
-                extras -= 1;
+                ties -= usize::from(is_tie);
             }
         }
 
@@ -135,7 +158,7 @@ impl Pool {
                 queue.push_back(member);
             }
         }
-        queue.extend(self.members.iter().filter(|member| assigned.count(**member) == quota));
+        queue.extend(by_load.iter().filter(|member| assigned.count(**member) == quota));
         for partition in vacant {
             let position = queue.iter().position(|each| assigned.last(*each) != Some(&partition));
             if let Some(member) = position.and_then(|position| queue.remove(position)) {

@@ -163,15 +163,22 @@ proptest! {
         let mut previous = Target::new();
         for group in history {
             let target = group.checked(None, &previous);
-            prop_assert!(spread(target.values().map(Assignment::len)) <= 1);
             let all = group.subscribed();
-            for partition in all.iter() {
-                let members = target.values().filter(|each| each.contains(partition)).count();
-                prop_assert_eq!(members, group.members.len().div_ceil(all.len()));
+            for (id, partitions) in all.topics() {
+                let counts = target.values().map(|each| each.partitions(id).len());
+                prop_assert!(spread(counts.clone()) <= 1 && counts.min() > Some(0));
+                for &partition in partitions {
+                    let tp = TopicPartition { topic_id: id, partition };
+                    let members = target.values().filter(|each| each.contains(tp)).count();
+                    prop_assert_eq!(members, group.members.len().div_ceil(partitions.len()));
+                }
+            }
+            if target.values().map(Assignment::len).sum::<usize>() == all.len() {
+                prop_assert!(spread(target.values().map(Assignment::len)) <= 1);
             }
             let before: Vec<_> = previous.values().flat_map(Assignment::iter).collect();
             let was_shared = before.iter().collect::<BTreeSet<_>>().len() < before.len();
-            if !was_shared && group.members.len() <= all.len() {
+            if !was_shared && group.members.len() <= all.len() && group.counts.len() == 1 {
                 prop_assert_eq!(kept(&previous, &target), group.most_kept(&previous));
             }
             previous = target;
@@ -248,4 +255,6 @@ fn large_groups_are_balanced_within_the_step_limit() {
     let crowd = Group::equal(vec![7], 0..10_000).assign(None, &Target::new());
     assert_eq!(crowd.values().map(Assignment::len).sum::<usize>(), 10_003);
     assert!(crowd.values().all(|assigned| !assigned.is_empty()));
+    let pooled = Group::equal(vec![1; 1_000], 0..200).checked(None, &Target::new());
+    assert!(pooled.values().all(|assigned| assigned.len() == 5));
 }
