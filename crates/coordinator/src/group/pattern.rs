@@ -22,8 +22,9 @@ use characters::Characters;
 /// The longest pattern, in bytes: the longest string in a record key.
 const LENGTH_MAX: usize = i16::MAX as usize;
 const NFA_BYTES_MAX: usize = 1 << 20;
-/// The number of NFA states up to which the size of the DFA does not matter.
-const SMALL_NFA_STATES: usize = 128;
+/// The number of NFA states up to which the size of the DFA does not matter. An optional character has two, so a
+/// repetition can cover the longest topic name.
+const SMALL_NFA_STATES: usize = 600;
 /// The memory for DFA states during a scan.
 const DFA_BYTES_MAX: usize = 8 << 20;
 /// The work for the whole DFA of a large NFA: the bytes of its states times the transitions of each.

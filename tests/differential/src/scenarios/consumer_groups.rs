@@ -265,7 +265,7 @@ pub fn patterns(s: &mut Session) -> Result<(), Failure> {
     let (nested, long) = ("(".repeat(500) + &")".repeat(500), "a|".repeat(5000));
     let invalid = ["(", "a)|(b", "[a", "*", "a{1001}", "(?x)a", r"(a)\1", "(?=a)", r"\p{No such}"];
     let unusual = ["", r"\Qa.b\E", "a{,", "[[:alpha:]&&b]", "(?i)NONE", "(x+x+)+y", &long];
-    let expensive = ["(a{100}){100}", ".*a.{200}", &nested];
+    let expensive = ["(a{100}){100}", ".*a.{700}", &nested];
     for (number, pattern) in [&invalid[..], &unusual, &expensive].concat().into_iter().enumerate() {
         let member = Consumer::new(&format!("pattern-{number}"), "a");
         s.call_for(&["error"], &format!("pattern {}", brief(pattern)), 1, &join(&member, pattern))?;

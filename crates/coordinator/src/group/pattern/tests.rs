@@ -72,6 +72,8 @@ fn large_patterns_of_real_use_are_accepted() {
         (format!(".*({}).*", names[..20].join("|")), format!("eu.{}.v2", name(20))),
         (r"[\w.-]{1,249}".to_owned(), "x".repeat(249)),
         (r".*-\pL{200}".to_owned(), format!("a-{}", "x".repeat(200))),
+        (r"^.*\.orders\..{1,64}".to_owned(), "eu.orders.orders.paid".to_owned()),
+        (r".*\.orders\..{1,249}".to_owned(), "eu.orders.paid".to_owned()),
         (".*-.{36}".to_owned(), format!("a-{}", "-".repeat(36))),
     ];
     for (pattern, name) in cases {
@@ -83,7 +85,7 @@ fn large_patterns_of_real_use_are_accepted() {
 fn expensive_patterns_are_rejected() {
     let patterns = [
         "((a{1000}){1000}){1000}".to_owned(),
-        ".*a.{200}".to_owned(),
+        ".*a.{700}".to_owned(),
         "a".repeat(40_000),
         "(".repeat(30_000),
         format!("{}a{}", "(".repeat(65), ")".repeat(65)),
