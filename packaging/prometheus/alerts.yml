@@ -348,6 +348,15 @@ groups:
           description: >-
             Stop members that are not needed, or increase group.share.max.share.sessions and restart the broker.
 
+      - alert: ChronikUnsupportedClient
+        expr: max by (job) (chronik_problems{kind="unsupported_client"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a client sends requests in a version that is not supported"
+          description: >-
+            Its connections are closed. `chronik doctor` names the client, the API and the version.
+
       - alert: ChronikConsumerLag
         # Without the instance, the alert continues when another node becomes the coordinator.
         expr: max by (job, group, topic) (chronik_group_lag_seconds) > 900

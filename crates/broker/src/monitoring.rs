@@ -15,6 +15,7 @@ use crate::monitoring::event_log::EventLog;
 use crate::monitoring::lag::LagMeter;
 use crate::monitoring::metrics::Metrics;
 use crate::monitoring::problems::watch::ProblemWatch;
+use crate::request::unsupported::UnsupportedRequests;
 
 /// See the module.
 pub(crate) struct Monitoring {
@@ -25,6 +26,7 @@ pub(crate) struct Monitoring {
     pub problems: ProblemWatch,
     /// Limits log lines that clients can cause.
     pub client_log: LogLimit,
+    pub unsupported_requests: UnsupportedRequests,
 }
 
 impl Monitoring {
@@ -36,6 +38,7 @@ impl Monitoring {
             event_log: EventLog::default(),
             problems: ProblemWatch::default(),
             client_log: LogLimit::default(),
+            unsupported_requests: UnsupportedRequests::default(),
         }
     }
 }

@@ -13,3 +13,4 @@ pub(crate) mod router;
 
 #[cfg(test)]
 mod tests;
+pub(crate) mod unsupported;

@@ -2,7 +2,8 @@
 //! against Apache Kafka.
 
 use std::{
-    io::{BufRead, BufReader},
+    io::{BufRead, BufReader, Read, Write},
+    net::TcpStream,
     process::{Command, Stdio},
     thread::sleep,
     time::{Duration, Instant},
@@ -27,15 +28,15 @@ use crate::{
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Commands and requests for a node.
-struct Tools<'n> {
-    node: &'n Node,
-    directory: &'n Directory,
-    client: Client,
-    runtime: Runtime,
+pub struct Tools<'n> {
+    pub node: &'n Node,
+    pub directory: &'n Directory,
+    pub client: Client,
+    pub runtime: Runtime,
 }
 
 impl<'n> Tools<'n> {
-    fn new(node: &'n Node, directory: &'n Directory) -> Self {
+    pub fn new(node: &'n Node, directory: &'n Directory) -> Self {
         let runtime = Runtime::new().unwrap();
         let bootstrap = vec![HostPort::parse(&node.address).unwrap()];
         let options = Options { bootstrap, connection: ConnectionOptions::new("app", TIMEOUT) };
@@ -43,14 +44,14 @@ impl<'n> Tools<'n> {
         Self { node, directory, client, runtime }
     }
 
-    fn run(&self, command: &str) -> String {
+    pub fn run(&self, command: &str) -> String {
         let output = self.node.shell(command, &self.directory.0);
         assert_eq!(output.code, 0, "{command}: {}", output.text);
         output.text
     }
 
     /// Repeats a command until its output, with single spaces, contains a text.
-    fn expect(&self, command: &str, text: &str) {
+    pub fn expect(&self, command: &str, text: &str) {
         let mut output = String::new();
         let found = until(|| {
             output = self.node.shell(command, &self.directory.0).text;
@@ -59,7 +60,7 @@ impl<'n> Tools<'n> {
         assert!(found, "{command}: expected {text:?} in\n{output}");
     }
 
-    fn describe(&self, group: &str) -> Value {
+    pub fn describe(&self, group: &str) -> Value {
         serde_json::from_str(&self.run(&format!("chronik group describe {group} -f json"))).unwrap()
     }
 
@@ -134,7 +135,7 @@ fn is_served(code: i16) -> bool {
     !code.is_error()
 }
 
-fn until(mut condition: impl FnMut() -> bool) -> bool {
+pub fn until(mut condition: impl FnMut() -> bool) -> bool {
     let started = Instant::now();
     while !condition() {
         if started.elapsed() > TIMEOUT {
@@ -370,4 +371,18 @@ fn topics_that_a_user_may_not_describe_stay_hidden() {
     let group = browser.get("/groups/workers");
     assert_eq!(group["queue"]["total"]["in_flight"], 1);
     assert!(!group.to_string().contains("secret"), "{group}");
+}
+
+#[test]
+fn doctor_names_a_client_whose_requests_are_too_old() {
+    let directory = Directory::new("old-client");
+    let node = Node::start(&directory.0.join("data"));
+    let tools = Tools::new(&node, &directory);
+    let mut stream = TcpStream::connect(&node.address).unwrap();
+    // The header of OffsetCommit 1.
+    stream.write_all(b"\0\0\0\x11\0\x08\0\x01\0\0\0\0\0\x07billing").unwrap();
+    assert_eq!(stream.read(&mut [0]).unwrap(), 0);
+    let finding =
+        r#"Client "billing" at 127.0.0.1 sent OffsetCommit in version 1; supported are 2 to"#;
+    tools.expect("chronik doctor", finding);
 }

@@ -17,10 +17,10 @@ use crate::Broker;
 use crate::api;
 use crate::api::authentication::{login_frames, sasl_authenticate};
 use crate::authorization::LastDenial;
-use crate::request::client_relay;
 use crate::request::context::RequestContext;
 use crate::request::handler::{HandlerOutput, accept, authorize, close, respond};
 use crate::request::phase_timer::PhaseTimer;
+use crate::request::{client_relay, unsupported};
 
 pub(crate) use crate::api::cluster::relayed_requests::handle as route_relayed;
 
@@ -206,8 +206,11 @@ fn parse_header(
         last_denial: LastDenial::default(),
     };
     if !api_key.api().supports(prefix.api_version) {
-        let negotiation = api_key == ApiKey::ApiVersions;
-        return negotiation.then(|| Header::UnsupportedApiVersions(context(0, None)));
+        if api_key == ApiKey::ApiVersions {
+            return Some(Header::UnsupportedApiVersions(context(0, None)));
+        }
+        unsupported::refuse(broker, conn, (api_key, prefix), frame);
+        return None;
     }
     let (header, body) = parse_request_header(frame).ok()?;
     let client_id = header.client_id.as_deref().map(Arc::from);

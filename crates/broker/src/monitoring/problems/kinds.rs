@@ -84,6 +84,9 @@ kinds! {
     SHARE_SESSIONS_FULL: "share_sessions_full", Warn,
         "Stop members that are not needed, or increase group.share.max.share.sessions and restart the node.",
         "chronik group list --type share";
+    UNSUPPORTED_CLIENT: "unsupported_client", Notice,
+        "Upgrade the client, or set the Kafka version in its configuration to one from 2.1 to 4.4. The notice ends \
+         10 minutes after the last such request.";
     SCHEMAS_UNREADABLE: "schemas_unreadable", Warn,
         "Resolve the other problems of the topic _schemas and of its leader. Until then, the node serves the schemas \
          that it has (docs/schemas.md#storage-and-availability).",

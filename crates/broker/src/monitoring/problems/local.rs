@@ -10,7 +10,7 @@ use chronik_types::{BrokerId, Timestamp, TopicPartition};
 use super::kinds::{
     CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, DISK_FULL, DISK_NEARLY_FULL,
     DISK_STALLED, HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED,
-    VOTER_ABSTAINS,
+    UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
 };
 use super::{Problem, by_count, name_nodes};
 use crate::Broker;
@@ -31,6 +31,7 @@ pub(super) fn known(broker: &Broker) -> Vec<Problem> {
     faults.extend(awaited_replicas(broker));
     faults.extend(super::damaged_logs::of(broker));
     faults.extend(abstention(broker));
+    faults.extend(unsupported_clients(broker));
     let certificates = broker.options.certificates.validities();
     faults.extend(certificates.filter_map(|(name, valid)| certificate(node, name, &valid, now)));
     faults
@@ -57,6 +58,15 @@ fn abstention(broker: &Broker) -> Option<Problem> {
         "Node {node} may have lost entries of the metadata log, and does not vote: {status}."
     );
     Some(Problem { command: status.command(), ..Problem::of_node(&VOTER_ABSTAINS, node, text) })
+}
+
+fn unsupported_clients(broker: &Broker) -> Option<Problem> {
+    const SHOWN: usize = 3;
+    let mut recent = broker.monitoring.unsupported_requests.recent(broker.env.clock.monotonic());
+    recent.truncate(SHOWN);
+    let node = broker.options.node_id;
+    let text = format!("Node {node} disconnects clients. {}", recent.join(" "));
+    (!recent.is_empty()).then(|| Problem::new(&UNSUPPORTED_CLIENT, text).subject(node))
 }
 
 fn stalled_disk(broker: &Broker) -> Option<Problem> {
