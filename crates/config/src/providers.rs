@@ -7,7 +7,7 @@ use std::{
     path::{Component, Path},
 };
 
-use chronik_security::JavaRegex;
+use chronik_java_regex::JavaRegex;
 
 use crate::{Sources, properties};
 
@@ -50,6 +50,7 @@ fn look_up(
         ${directory:PATH:FILE}";
     const PATHS: &str = "param.allowed.paths";
     const PATTERN: &str = "param.allowlist.pattern";
+    const PATTERN_STEPS: usize = 1_000_000;
     let declared = |key: &str| declarations.get(&format!("{name}.{key}")).map(|value| value.trim());
     let read = |path: &Path| match sources.read_file {
         _ if !is_allowed(path, declared(PATHS).unwrap_or_default()) => {
@@ -64,8 +65,10 @@ fn look_up(
         ("env" | "EnvVarConfigProvider", None) => {
             if let Some(pattern) = declared(PATTERN) {
                 let key = format!("config.providers.{name}.{PATTERN}");
-                let pattern = JavaRegex::new(pattern);
-                if !pattern.map_err(|error| format!("{key}: {error}"))?.matches(argument) {
+                let pattern =
+                    JavaRegex::whole(pattern).map_err(|error| format!("{key}: {error}"))?;
+                let found = pattern.finds(argument, &mut { PATTERN_STEPS });
+                if !found.map_err(|error| format!("{key}: {error}"))? {
                     return Err(format!("{argument} does not match {key}"));
                 }
             }

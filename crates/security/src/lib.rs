@@ -7,7 +7,6 @@ pub mod certificate_name;
 mod der;
 pub mod envelope;
 pub mod jaas;
-mod java_regex;
 pub mod key_store;
 mod mapping_rules;
 mod mutations;
@@ -16,6 +15,5 @@ pub mod quota;
 pub mod sasl;
 pub mod tls;
 
-pub use java_regex::{InvalidPattern, JavaRegex};
 pub use mapping_rules::{InvalidRules, PrincipalMapping};
 pub use principal::{InvalidName, Principal};

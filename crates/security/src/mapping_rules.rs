@@ -7,9 +7,12 @@
 //! rejected. A slash within a part is written `\/`. Patterns and replacements have Java's syntax: `$1` and
 //! `${name}` are groups, and a backslash quotes the next character.
 
-use regex::Regex;
+use chronik_java_regex::{JavaRegex, OutOfSteps, is_line_break};
 
-use crate::{JavaRegex, java_regex::is_line_break, mutations};
+use crate::mutations;
+
+/// The work of all rules for one subject, which its client chooses: a few milliseconds.
+const STEPS_MAX: usize = 250_000;
 
 /// The rules cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -33,7 +36,8 @@ enum MappingRule {
     /// The name is the subject.
     Default,
     Replace {
-        pattern: JavaRegex,
+        /// The pattern for the whole subject, and for its parts.
+        patterns: Box<[JavaRegex; 2]>,
         replacement: Vec<ReplacementPart>,
         case: LetterCase,
     },
@@ -73,14 +77,15 @@ impl PrincipalMapping {
         Ok(Self { rules })
     }
 
-    /// The user name for a subject; `None` if no rule matches. A subject with a line break matches none, because
-    /// patterns could have another meaning for it than in Java.
+    /// The user name for a subject; `None` if no rule matches, or one needs too many steps to decide that. A subject
+    /// with a line break matches none.
     #[must_use]
     pub fn apply(&self, subject: &str) -> Option<String> {
         if subject.contains(is_line_break) {
             return None;
         }
-        self.rules.iter().find_map(|rule| rule.apply(subject))
+        let mut steps = STEPS_MAX;
+        self.rules.iter().find_map(|rule| rule.apply(subject, &mut steps).transpose())?.ok()
     }
 }
 
@@ -98,9 +103,11 @@ fn parse_rule(text: &str) -> Result<(MappingRule, &str), InvalidRules> {
         (_, Some(rest)) => (LetterCase::Upper, rest),
         (None, None) => (LetterCase::Unchanged, rest),
     };
-    let pattern = JavaRegex::new(pattern).map_err(|error| InvalidRules(error.to_string()))?;
-    let replacement = parse_replacement(replacement, &pattern.part)?;
-    Ok((MappingRule::Replace { pattern, replacement, case }, rest))
+    let [whole, part] = [JavaRegex::whole(pattern), JavaRegex::new(pattern)]
+        .map(|compiled| compiled.map_err(|error| InvalidRules(error.to_string())));
+    let (whole, part) = (whole?, part?);
+    let replacement = parse_replacement(replacement, &part)?;
+    Ok((MappingRule::Replace { patterns: Box::new([whole, part]), replacement, case }, rest))
 }
 
 /// The text before the next slash that is not quoted, and the text after it.
@@ -117,8 +124,11 @@ fn take_part(text: &str) -> Option<(&str, &str)> {
 
 /// Parses a replacement for a pattern. As in Kafka, a number includes as many
 /// digits as there are groups for, and a reference to a missing group is literal text.
-fn parse_replacement(text: &str, pattern: &Regex) -> Result<Vec<ReplacementPart>, InvalidRules> {
-    let groups = pattern.captures_len() - 1;
+fn parse_replacement(
+    text: &str,
+    pattern: &JavaRegex,
+) -> Result<Vec<ReplacementPart>, InvalidRules> {
+    let groups = pattern.group_count();
     let error = || {
         InvalidRules(format!("invalid replacement `{text}`: a `$` names no group of the pattern"))
     };
@@ -130,8 +140,7 @@ fn parse_replacement(text: &str, pattern: &Regex) -> Result<Vec<ReplacementPart>
             '$' if chars.next_if_eq(&'{').is_some() => {
                 let name: String = std::iter::from_fn(|| chars.next_if(|c| *c != '}')).collect();
                 chars.next().ok_or_else(error)?;
-                let group = pattern.capture_names().position(|known| known == Some(name.as_str()));
-                parts.push(ReplacementPart::Group(group.ok_or_else(error)?));
+                parts.push(ReplacementPart::Group(pattern.group_named(&name).ok_or_else(error)?));
             }
             '$' => {
                 let mut group = next_digit(&mut chars, usize::MAX, 0).ok_or_else(error)?;
@@ -170,50 +179,50 @@ fn next_digit(
 }
 
 impl MappingRule {
-    fn apply(&self, subject: &str) -> Option<String> {
-        match self {
-            Self::Default => Some(subject.to_owned()),
-            Self::Replace { pattern, .. } if !pattern.matches(subject) => None,
-            Self::Replace { pattern, replacement, case, .. } => {
-                let name = replace_all(&pattern.part, replacement, subject);
-                Some(match case {
-                    LetterCase::Unchanged => name,
-                    LetterCase::Lower => name.to_lowercase(),
-                    LetterCase::Upper => name.to_uppercase(),
-                })
-            }
+    fn apply(&self, subject: &str, steps: &mut usize) -> Result<Option<String>, OutOfSteps> {
+        let Self::Replace { patterns, replacement, case } = self else {
+            return Ok(Some(subject.to_owned()));
+        };
+        let [whole, part] = &**patterns;
+        if !whole.finds(subject, steps)? {
+            return Ok(None);
         }
+        let name = replace_all(part, replacement, subject, steps)?;
+        Ok(Some(match case {
+            LetterCase::Unchanged => name,
+            LetterCase::Lower => name.to_lowercase(),
+            LetterCase::Upper => name.to_uppercase(),
+        }))
     }
 }
 
-/// Java's `replaceAll`. Unlike `regex`, it also replaces an empty match directly after another match:
-/// `.*` matches a text twice.
-fn replace_all(pattern: &Regex, replacement: &[ReplacementPart], text: &str) -> String {
+/// Java's `replaceAll`. It also replaces an empty match directly after another match: `.*` matches a text twice.
+fn replace_all(
+    pattern: &JavaRegex,
+    replacement: &[ReplacementPart],
+    text: &str,
+    steps: &mut usize,
+) -> Result<String, OutOfSteps> {
     let mut result = String::new();
     let (mut copied, mut from) = (0, 0);
-    while let Some(captures) =
-        (from <= text.len()).then(|| pattern.captures_at(text, from)).flatten()
-        && let Some(found) = captures.get(0)
+    while let Some(groups) = pattern.groups_at(text, from, steps)?
+        && let Some(Some(found)) = groups.first()
     {
-        result.push_str(text.get(copied..found.start()).unwrap_or_default());
+        result.push_str(text.get(copied..found.start).unwrap_or_default());
         for part in replacement {
             match part {
                 ReplacementPart::Literal(c) => result.push(*c),
                 ReplacementPart::Group(group) => {
-                    result.push_str(captures.get(*group).map_or("", |group| group.as_str()));
+                    let bytes = groups.get(*group).cloned().flatten();
+                    result.push_str(bytes.and_then(|bytes| text.get(bytes)).unwrap_or_default());
                 }
             }
         }
-        copied = found.end();
-        let after = text.get(copied..).and_then(|rest| rest.chars().next());
-        from = match after {
-            _ if !found.is_empty() => copied,
-            Some(next) => copied + next.len_utf8(),
-            None => break,
-        };
+        copied = found.end;
+        from = copied + usize::from(found.is_empty());
     }
     result.push_str(text.get(copied..).unwrap_or_default());
-    result
+    Ok(result)
 }
 
 #[cfg(test)]
@@ -242,6 +251,8 @@ pub(crate) mod tests {
             ("RULE:^CN=(.*?)[,$].*/$1/L , DEFAULT", Some("kafka-admin")),
             (r"RULE:^CN=([\w-.]+),.*$/$1/", Some("kafka-admin")),
             (r"RULE:(?i)^cn=(?<user>.*?),ou=\QOps\E.*$/${user}/", Some("kafka-admin")),
+            ("RULE:^CN=(.*?)(?=,|$).*$/$1/", Some("kafka-admin")),
+            ("RULE:(.*)*(?=x)/slow/,DEFAULT", None),
             ("RULE:[^,]*,?/<$0>/", None),
             ("", None),
         ] {
@@ -263,8 +274,7 @@ pub(crate) mod tests {
             "RULE:a/$1/",
             "RULE:(a)/$/",
             "RULE:(a)/${b}/",
-            "RULE:(?=a)b/c/",
-            r"RULE:(a)\1/c/",
+            "RULE:(?x)a/c/",
         ] {
             assert!(PrincipalMapping::parse(rules).is_err(), "{rules}");
         }

@@ -11,12 +11,18 @@ const SHORT_CLASSES: [(char, &str); 5] = [
     ('v', r"\n-\r\x85\x{2028}\x{2029}"),
 ];
 
-/// The names of `\p{…}` that contain only ASCII characters, as their POSIX classes do in `regex`.
+/// The names of `\p{…}` that contain only ASCII characters, as their POSIX classes do in `regex-syntax`.
 const POSIX_CLASSES: &str =
     "Alnum Alpha ASCII Blank Cntrl Digit Graph Lower Print Punct Space Upper XDigit";
 
+pub(super) const UNKNOWN_PROPERTY: Rejection = "the properties are categories such as `\\p{L}`, scripts such as \
+    `\\p{IsLatin}`, and POSIX classes such as `\\p{Alnum}`";
+/// The bound for the text of one class, which is expanded as a whole.
+const CLASS_BYTES_MAX: usize = 32 << 10;
+
 enum Item {
-    Literal(char),
+    /// A character, or a half of a surrogate pair.
+    Literal(u32),
     /// A translated class.
     Class(String),
 }
@@ -34,7 +40,7 @@ impl Parser<'_> {
         match self.next().ok_or("a `[` is not closed")? {
             '[' => self.nested(Self::class).map(Item::Class),
             '\\' => self.escape(),
-            c => Ok(Item::Literal(c)),
+            c => Ok(Item::Literal(c.into())),
         }
     }
 
@@ -68,13 +74,22 @@ impl Parser<'_> {
                 }
             };
             members.push_str(&member);
+            if members.len() > CLASS_BYTES_MAX {
+                return Err("a class is too large");
+            }
         }
         Ok(format!("[{negation}{members}]"))
     }
 
     /// The members of a class for a range. Java ignores the case of ASCII letters only.
-    fn range(&self, first: char, last: char) -> String {
-        let letters = ('a'..='z').chain('A'..='Z').filter(|_| self.ignores_case);
+    fn range(&self, first: u32, last: u32) -> String {
+        // UTF-8 has no surrogates.
+        let first = char::from_u32(first).unwrap_or('\u{e000}');
+        let last = char::from_u32(last).unwrap_or('\u{d7ff}');
+        if first > last {
+            return "[a&&b]".to_owned();
+        }
+        let letters = ('a'..='z').chain('A'..='Z').filter(|_| self.flags.ignores_case);
         let contained = letters.filter(|letter| (first..=last).contains(letter));
         let cases = contained.flat_map(|c| [c.to_ascii_lowercase(), c.to_ascii_uppercase()]);
         format!("{}-{}{}", number(first), number(last), cases.collect::<String>())
@@ -97,35 +112,48 @@ impl Parser<'_> {
         }
         let literal = match c {
             'p' | 'P' => return Ok(class(&self.property()?)),
-            'a' => Some('\x07'),
-            'e' => Some('\x1b'),
-            'f' => Some('\x0c'),
-            'n' => Some('\n'),
-            'r' => Some('\r'),
-            't' => Some('\t'),
+            'a' => Some(0x07),
+            'e' => Some(0x1b),
+            'f' => Some(0x0c),
+            'n' => Some('\n'.into()),
+            'r' => Some('\r'.into()),
+            't' => Some('\t'.into()),
+            'c' => self.next().filter(char::is_ascii_uppercase).map(|c| u32::from(c) ^ 64),
             '0' => {
                 let length_max = if self.rest.starts_with(['0', '1', '2', '3']) { 3 } else { 2 };
                 let digits = self.rest.chars().take(length_max).take_while(|c| c.is_digit(8));
                 self.code(digits.count(), 8)
             }
-            'x' if self.eat("{") => {
+            'x' | 'u' if self.eat("{") => {
                 let length = self.rest.find('}').unwrap_or(0);
                 self.code(length, 16).filter(|_| self.eat("}"))
             }
             'x' => self.code(2, 16),
-            'u' => self.code(4, 16),
-            '1'..='9' | 'k' => return Err("back references require backtracking"),
-            c => Some(c).filter(|c| !c.is_ascii_alphabetic()),
+            'u' => self.code(4, 16).map(|unit| self.complete_pair(unit)),
+            c => (!c.is_ascii_alphanumeric()).then_some(c.into()),
         };
         literal.map(Item::Literal).ok_or("it has an unknown or incomplete escape")
     }
 
-    /// The character whose number is in the next digits.
-    fn code(&mut self, length: usize, radix: u32) -> Option<char> {
+    /// The number in the next digits.
+    fn code(&mut self, length: usize, radix: u32) -> Option<u32> {
         let (digits, rest) = self.rest.split_at_checked(length)?;
         self.rest = rest;
         let code = u32::from_str_radix(digits, radix).ok().filter(|_| !digits.starts_with('+'));
-        char::from_u32(code?)
+        code.filter(|code| *code <= char::MAX.into())
+    }
+
+    /// The character of a surrogate pair, if the escape of its second half follows `unit`.
+    fn complete_pair(&mut self, unit: u32) -> u32 {
+        let rest = self.rest;
+        if (0xd800..0xdc00).contains(&unit)
+            && self.eat(r"\u")
+            && let Some(low @ 0xdc00..0xe000) = self.code(4, 16)
+        {
+            return 0x10000 + ((unit - 0xd800) << 10) + (low - 0xdc00);
+        }
+        self.rest = rest;
+        unit
     }
 
     /// The members of a property, after `\p`.
@@ -134,12 +162,15 @@ impl Parser<'_> {
             true => self.until('}').map(str::to_owned),
             false => self.next().map(String::from),
         };
-        let name = name.filter(|name| name.chars().all(|c| c.is_ascii_alphabetic()));
-        let name = name.unwrap_or_default();
+        let name =
+            name.filter(|name| name.chars().all(|c| c.is_ascii_alphabetic() || "=_".contains(c)));
+        let name = name.ok_or(UNKNOWN_PROPERTY)?;
+        // Its ranges are copied before they are merged.
+        self.grow(8 << 10)?;
         let unicode = name.strip_prefix("Is");
         let category = unicode.unwrap_or(&name);
         let has_case = ["Lower", "Upper", "Lu", "Ll", "Lt"].contains(&category);
-        if has_case && self.ignores_case {
+        if has_case && self.flags.ignores_case {
             Err("with the flag i, write `\\p{Alpha}` or `\\p{L}` for letters")
         } else if POSIX_CLASSES.split(' ').any(|known| known == name) {
             Ok(format!("[:{}:]", name.to_lowercase()))
@@ -149,8 +180,8 @@ impl Parser<'_> {
             match unicode {
                 Some(property @ ("Alphabetic" | "Letter")) => Ok(format!(r"\p{{{property}}}")),
                 Some(script) => Ok(format!(r"\p{{sc={script}}}")),
-                None => Err("the properties are categories such as `\\p{L}`, scripts such as \
-                             `\\p{IsLatin}`, and POSIX classes such as `\\p{Alnum}`"),
+                // `\p{sc=Greek}`, and the names of ECMA 262, such as `\p{Letter}`.
+                None => Ok(format!(r"\p{{{name}}}")),
             }
         }
     }
