@@ -11,6 +11,7 @@ mod printer;
 #[cfg(test)]
 mod tests;
 mod types;
+mod union;
 mod validator;
 
 use crate::json::Json;
@@ -42,7 +43,7 @@ impl AvroSchema {
         Ok(Self {
             canonical: printer::print(&types, root, &referenced, Style::Canonical)?,
             normalized: printer::print(&types, root, &referenced, Style::Normalized)?,
-            identity: printer::identity(&types, root)?,
+            identity: printer::identity(&types, root, Style::Normalized)?,
             types,
             root,
         })
@@ -60,8 +61,12 @@ impl AvroSchema {
         printer::print(&self.types, self.root, &[], Style::Canonical)
     }
 
-    pub(crate) fn is_equivalent(&self, other: &Self) -> bool {
-        self.identity == other.identity
+    pub(crate) fn identity(&self) -> &str {
+        &self.identity
+    }
+
+    pub(crate) fn identity_at_confluent(&self) -> Option<String> {
+        printer::identity(&self.types, self.root, Style::NormalizedAtConfluent).ok()
     }
 
     pub(crate) fn differences(

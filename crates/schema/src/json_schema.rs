@@ -15,12 +15,15 @@ mod graph;
 mod keywords;
 mod load;
 mod number;
+mod pattern;
 mod resolve;
 mod rules;
 mod shape;
 #[cfg(test)]
 mod tests;
 mod validate;
+
+use std::sync::OnceLock;
 
 use self::graph::Graph;
 use crate::json::{self, Comments, Json};
@@ -32,6 +35,7 @@ pub(crate) struct JsonSchema {
     canonical: String,
     title: Option<String>,
     graph: Graph,
+    identity: OnceLock<String>,
 }
 
 impl JsonSchema {
@@ -51,7 +55,7 @@ impl JsonSchema {
         let graph = resolve::graph(&root, &documents, checks, budget)?;
         root.map_numbers(number::canonical);
         let title = root.get("title").and_then(Json::as_str).map(str::to_owned);
-        Ok(Self { canonical: root.to_string(), title, graph })
+        Ok(Self { canonical: root.to_string(), title, graph, identity: OnceLock::new() })
     }
 
     pub(crate) fn canonical(&self) -> String {
@@ -66,10 +70,8 @@ impl JsonSchema {
         root.to_string()
     }
 
-    pub(crate) fn is_equivalent(&self, other: &Self) -> bool {
-        self.canonical == other.canonical
-            || (self.canonical.len() == other.canonical.len()
-                && self.normalized() == other.normalized())
+    pub(crate) fn identity(&self) -> &str {
+        self.identity.get_or_init(|| self.normalized())
     }
 
     pub(crate) fn differences(

@@ -29,6 +29,11 @@ impl Budget {
         Self { steps: STEPS_MAX }
     }
 
+    /// The steps, for work that deducts them itself.
+    pub(crate) fn steps_left(&mut self) -> &mut usize {
+        &mut self.steps
+    }
+
     /// Takes steps from the budget. After the first failure, all further steps fail.
     pub(crate) fn spend(&mut self, steps: usize) -> Result<(), Error> {
         let left = self.steps.checked_sub(steps);

@@ -45,8 +45,6 @@ pub(crate) struct ProtobufSchema {
     types: Types,
     /// The text in [`Form::Compared`].
     compared: OnceLock<String>,
-    /// For a descriptor, the text in [`Form::ComparedWithoutCustomOptions`].
-    without_custom_options: Option<OnceLock<String>>,
 }
 
 impl ProtobufSchema {
@@ -90,8 +88,7 @@ impl ProtobufSchema {
         if checks == Checks::New {
             normalize(&file, &types, Form::Normalized)?;
         }
-        let without_custom_options = descriptor.map(|_| OnceLock::new());
-        Ok(Self { file, types, compared: OnceLock::new(), without_custom_options })
+        Ok(Self { file, types, compared: OnceLock::new() })
     }
 
     pub(crate) fn canonical(&self) -> String {
@@ -111,19 +108,11 @@ impl ProtobufSchema {
         descriptor::write(&self.file, &self.types)
     }
 
-    pub(crate) fn is_equivalent(&self, other: &Self) -> bool {
-        // A producer must also find the version that Confluent's registry has stored for its descriptor.
-        let is_stored_as = |sent: &Self, stored: &Self| {
-            let text = || sent.text_in(Form::ComparedWithoutCustomOptions);
-            let own = sent.without_custom_options.as_ref();
-            own.is_some_and(|own| own.get_or_init(text) == stored.compared())
-        };
-        self.compared() == other.compared()
-            || is_stored_as(self, other)
-            || is_stored_as(other, self)
+    pub(crate) fn identity_at_confluent(&self) -> String {
+        self.text_in(Form::ComparedWithoutCustomOptions)
     }
 
-    fn compared(&self) -> &str {
+    pub(crate) fn identity(&self) -> &str {
         self.compared.get_or_init(|| self.text_in(Form::Compared))
     }
 

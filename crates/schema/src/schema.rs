@@ -162,18 +162,38 @@ impl Schema {
         }
     }
 
-    /// Whether both are one schema in two spellings, so that they are the same version of a subject.
+    /// A text that all spellings of the schema share, so that they are the same version of a subject.
     ///
-    /// The caller compares the lists of references. Avro compares the referenced types too, so that a schema without
+    /// The caller compares the lists of references. That of Avro has the referenced types too, so that a schema without
     /// references can equal one with references.
     #[must_use]
-    pub fn is_equivalent(&self, other: &Self) -> bool {
-        match (&*self.0, &*other.0) {
-            (Parsed::Avro(one), Parsed::Avro(other)) => one.is_equivalent(other),
-            (Parsed::Json(one), Parsed::Json(other)) => one.is_equivalent(other),
-            (Parsed::Protobuf(one), Parsed::Protobuf(other)) => one.is_equivalent(other),
-            _ => false,
+    pub fn identity(&self) -> &str {
+        match &*self.0 {
+            Parsed::Avro(schema) => schema.identity(),
+            Parsed::Json(schema) => schema.identity(),
+            Parsed::Protobuf(schema) => schema.identity(),
         }
+    }
+
+    /// The identity of the version that Confluent's registry has stored for this schema, if that can lack parts of it:
+    /// the custom options of a descriptor, or Avro's defaults that normalization drops.
+    #[must_use]
+    pub fn identity_at_confluent(
+        &self,
+        was_descriptor: bool,
+        was_normalized: bool,
+    ) -> Option<String> {
+        match &*self.0 {
+            Parsed::Avro(schema) if was_normalized => schema.identity_at_confluent(),
+            Parsed::Protobuf(schema) if was_descriptor => Some(schema.identity_at_confluent()),
+            _ => None,
+        }
+    }
+
+    /// Whether both have the same format and [identity](Self::identity).
+    #[must_use]
+    pub fn is_equivalent(&self, other: &Self) -> bool {
+        self.format() == other.format() && self.identity() == other.identity()
     }
 
     /// The reasons why this schema, the reader, cannot read the records of `writer`; none if it can.

@@ -2,5 +2,6 @@
 
 mod framing;
 mod json;
+mod round_trip;
 mod time;
 mod vectors;

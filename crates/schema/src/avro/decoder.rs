@@ -6,13 +6,14 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 
 use super::input::{Blocks, Input};
 use super::types::{Id, Kind, Record, Type, Types};
+use super::union::needs_name;
 use crate::Error;
 use crate::json::write_string;
-use crate::limits::{OUTPUT_MAX, check_output, descend};
+use crate::limits::{Budget, OUTPUT_MAX, check_output, descend};
 
 pub(super) fn decode(types: &Types, root: Id, bytes: &[u8]) -> Result<String, Error> {
     let out = String::with_capacity((256 + 3 * bytes.len()).min(OUTPUT_MAX));
-    let mut decoder = Decoder { types, input: Input(bytes), out };
+    let mut decoder = Decoder { types, input: Input(bytes), out, budget: Budget::new() };
     let of = types.get(root);
     if matches!(of.kind, Kind::Bytes) {
         // Confluent's serializers write such a payload without its length.
@@ -29,6 +30,8 @@ struct Decoder<'d> {
     types: &'d Types,
     input: Input<'d>,
     out: String,
+    /// For the tests whether the values of unions are ambiguous.
+    budget: Budget,
 }
 
 impl Decoder<'_> {
@@ -52,12 +55,23 @@ impl Decoder<'_> {
             }
             Kind::String => self.input.string().and_then(|text| self.string(text))?,
             Kind::Enum(values) => write_string(&mut self.out, self.input.symbol(values)?),
-            Kind::Union(branches) => {
-                self.input.branch(branches).and_then(|id| self.value(id, depth))?
-            }
+            Kind::Union(branches) => self.union(id, branches, depth)?,
             Kind::Record(record) => self.record(record, descend(depth)?)?,
             Kind::Array(items) => self.entries(*items, false, descend(depth)?)?,
             Kind::Map(values) => self.entries(*values, true, descend(depth)?)?,
+        }
+        Ok(())
+    }
+
+    fn union(&mut self, id: Id, branches: &[Id], depth: usize) -> Result<(), Error> {
+        let (start, branch) = (self.out.len(), self.input.branch(branches)?);
+        self.value(branch, depth)?;
+        let text = self.out.get(start..).unwrap_or_default();
+        if needs_name(self.types, (id, branches), branch, text, &mut self.budget) {
+            let mut wrapper = String::from('{');
+            write_string(&mut wrapper, self.types.get(branch).full_name());
+            self.out.insert_str(start, &(wrapper + ":"));
+            self.out.push('}');
         }
         Ok(())
     }

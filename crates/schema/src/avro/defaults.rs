@@ -105,6 +105,18 @@ fn is_valid(
     Ok(true)
 }
 
+/// Whether Java converts a default to a value. For a number or string, it tries only the first type of a union.
+pub(super) fn is_read_by_java(types: &Types, id: Id, value: &Json) -> bool {
+    match (&types.get(id).kind, &value.value) {
+        (Kind::Union(all), _) => all.first().is_some_and(|of| is_read_by_java(types, *of, value)),
+        (Kind::Int | Kind::Long, Value::Number(_)) => value.as_i64().is_some(),
+        (Kind::Float | Kind::Double, Value::String(text)) => non_finite(text).is_some(),
+        (Kind::Float | Kind::Double, Value::Number(_))
+        | (Kind::String | Kind::Bytes | Kind::Fixed(_) | Kind::Enum(_), Value::String(_)) => true,
+        (_, value) => !matches!(value, Value::Number(_) | Value::String(_)),
+    }
+}
+
 /// Gives the numbers of floating-point types their precision and a fraction. For a union, the first type counts.
 pub(super) fn normalize(types: &Types, id: Id, value: &mut Json) {
     match (&types.get(id).kind, &mut value.value) {

@@ -7,6 +7,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use super::defaults::non_finite;
 use super::logical::Logical;
 use super::types::{Enum, Id, Kind, Record, Type, Types};
+use super::union::{Rank, rank};
 use crate::error::excerpt;
 use crate::framing::write_zigzag;
 use crate::json::{Json, Value};
@@ -36,13 +37,14 @@ struct Encoder<'e> {
     is_default: bool,
 }
 
-/// The degree to which a value has the form of a type.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Fit {
-    /// The decoder writes the type in this form.
-    Exact,
-    Possible,
-    None,
+/// The type of a union that a value would get, within the steps of `budget`.
+pub(super) fn branch_of(types: &Types, union: Id, value: &Json, budget: &mut Budget) -> Option<Id> {
+    let Kind::Union(branches) = &types.get(union).kind else { return None };
+    let own = std::mem::replace(budget, Budget::new());
+    let mut encoder = Encoder { types, out: Vec::new(), budget: own, is_default: false };
+    let branch = encoder.union(union, branches, value, 0);
+    *budget = encoder.budget;
+    branch.ok()
 }
 
 impl Encoder<'_> {
@@ -70,7 +72,7 @@ impl Encoder<'_> {
                 self.bytes(text.as_bytes());
             }
             (Kind::Enum(values), Value::String(symbol)) => self.symbol(values, symbol)?,
-            (Kind::Union(branches), _) => self.union(id, branches, value, depth)?,
+            (Kind::Union(branches), _) => self.union(id, branches, value, depth).map(drop)?,
             (Kind::Record(record), Value::Object(members)) => {
                 self.record(record, members, descend(depth)?)?
             }
@@ -142,37 +144,55 @@ impl Encoder<'_> {
         Ok(())
     }
 
-    /// Takes the first type that accepts the value, those with an exact fit first. After them, an object with one key
-    /// can name the type.
-    fn union(&mut self, id: Id, branches: &[Id], value: &Json, depth: usize) -> Result<(), Error> {
+    /// Takes the type that an object with one key names, or else the one that accepts the value and has the best
+    /// [`rank`]. A default takes the first of several.
+    fn union(&mut self, id: Id, branches: &[Id], value: &Json, depth: usize) -> Result<Id, Error> {
         let types = self.types;
         self.budget.spend(branches.len())?;
-        let numbered = || branches.iter().copied().enumerate();
-        let with = |wanted| numbered().filter(move |(_, of)| fit(types.get(*of), value) == wanted);
-        let wrapped = match value.as_object() {
-            Some([(name, inner)]) => {
-                self.budget.spend(branches.len().saturating_mul(name.len() / 128))?;
-                let branch = numbered().find(|(_, of)| types.get(*of).full_name() == name);
-                branch.map(|branch| (branch, inner))
+        let mut attempts = Vec::new();
+        for (index, &of) in branches.iter().enumerate() {
+            let branch = types.get(of);
+            if let Some([(name, inner)]) = value.as_object() {
+                self.budget.spend(name.len() / 128)?;
+                let rank = if self.is_default { Rank::Last } else { Rank::Named };
+                attempts.extend((branch.full_name() == name).then_some((rank, index, of, inner)));
             }
-            _ => None,
-        };
-        let unwrapped = with(Fit::Exact).chain(with(Fit::Possible)).map(|branch| (branch, value));
-        let (start, mut failures, mut last) = (self.out.len(), 0, None);
-        for ((index, of), value) in unwrapped.chain(wrapped) {
-            self.count(index);
-            match self.value(of, value, depth) {
-                Err(error) if error.kind() == ErrorKind::Invalid => last = Some((of, error)),
-                done => return done,
-            }
-            failures += 1;
-            self.out.truncate(start);
-            self.budget.spend(ATTEMPT_STEPS)?;
+            attempts
+                .extend(rank(branch, value, self.is_default).map(|rank| (rank, index, of, value)));
         }
-        Err(match last {
+        attempts.sort_by_key(|(rank, ..)| *rank);
+        let (mut chosen, mut failures) = (None, Vec::new());
+        for (rank, index, of, value) in attempts {
+            if chosen.is_some_and(|(best, _)| best < rank || self.is_default) {
+                break;
+            }
+            let start = self.out.len();
+            self.count(index);
+            match (self.value(of, value, depth), chosen) {
+                (Ok(()), None) => chosen = Some((rank, of)),
+                (Ok(()), Some((_, other))) => {
+                    let (one, two) = (types.describe(other), types.describe(of));
+                    let name = excerpt(types.get(of).full_name());
+                    return Err(Error::invalid(format!(
+                        r#"the value fits both {one} and {two}; to select one, wrap it as in {{"{name}":...}}"#
+                    )));
+                }
+                (Err(error), _) if error.kind() == ErrorKind::Invalid => {
+                    failures.push((rank, of, error));
+                    self.out.truncate(start);
+                    self.budget.spend(ATTEMPT_STEPS)?;
+                }
+                (Err(error), _) => return Err(error),
+            }
+        }
+        if let Some((_, of)) = chosen {
+            return Ok(of);
+        }
+        let is_alone = failures.len() == 1;
+        Err(match failures.into_iter().next() {
             None => self.unexpected(id, value),
-            Some((_, error)) if failures == 1 || wrapped.is_some() => error,
-            Some((of, _)) => Error::invalid(format!(
+            Some((rank, _, error)) if is_alone || rank == Rank::Named => error,
+            Some((_, of, _)) => Error::invalid(format!(
                 r#"the value fits no type of the union {}; to select a type and see the cause, wrap the value as in {{"{}":...}}"#,
                 types.describe(id),
                 excerpt(types.get(of).full_name()),
@@ -265,42 +285,9 @@ impl Encoder<'_> {
     }
 }
 
-fn base64_text(value: &Json) -> Option<&str> {
+pub(super) fn base64_text(value: &Json) -> Option<&str> {
     match value.as_object()? {
         [(key, text)] if key == "base64" => text.as_str(),
         _ => None,
-    }
-}
-
-fn fit(of: &Type, value: &Json) -> Fit {
-    let exact_if = |is_exact| if is_exact { Fit::Exact } else { Fit::Possible };
-    let has_fraction = |text: &str| text.contains(['.', 'e', 'E']);
-    let is_decimal = matches!(of.logical, Some(Logical::Decimal { .. } | Logical::BigDecimal));
-    match (&of.kind, &value.value) {
-        (Kind::Null, Value::Null)
-        | (Kind::Boolean, Value::Bool(_))
-        | (Kind::String | Kind::Enum(_), Value::String(_))
-        | (Kind::Array(_), Value::Array(_))
-        | (Kind::Map(_) | Kind::Record(_), Value::Object(_)) => Fit::Exact,
-        (Kind::Int | Kind::Long, Value::Number(_)) => exact_if(of.logical.is_none()),
-        (Kind::Int | Kind::Long, Value::String(_)) if of.logical.is_some() => Fit::Exact,
-        (Kind::Float, Value::Number(text)) => {
-            let narrowed = text.parse::<f32>().ok().and_then(|n| n.to_string().parse::<f64>().ok());
-            exact_if(has_fraction(text) && narrowed == text.parse().ok())
-        }
-        (Kind::Double, Value::Number(text)) => exact_if(has_fraction(text)),
-        (Kind::Float | Kind::Double, Value::String(text)) if non_finite(text).is_some() => {
-            Fit::Possible
-        }
-        (Kind::Bytes | Kind::Fixed(_), Value::Number(_)) if is_decimal => Fit::Exact,
-        (Kind::Bytes | Kind::Fixed(_), Value::String(_)) => {
-            exact_if(matches!(of.logical, Some(Logical::Uuid)))
-        }
-        (Kind::Bytes | Kind::Fixed(_), Value::Object(_))
-            if base64_text(value).is_some() || matches!(of.logical, Some(Logical::Duration)) =>
-        {
-            Fit::Exact
-        }
-        _ => Fit::None,
     }
 }

@@ -14,6 +14,8 @@ pub(super) enum Style {
     Canonical,
     /// Attributes and aliases are sorted.
     Normalized,
+    /// The same without the defaults that Confluent's normalization drops.
+    NormalizedAtConfluent,
     /// Normalized, with only that in which two definitions of one name must agree.
     Shape,
 }
@@ -34,8 +36,8 @@ pub(super) fn print(
 
 /// A text that all spellings of the schema share, with or without references. It lists the named types one after the
 /// other, so that a long chain of references needs no recursion.
-pub(super) fn identity(types: &Types, root: Id) -> Result<String, Error> {
-    let mut printer = Printer::flat(types, Style::Normalized);
+pub(super) fn identity(types: &Types, root: Id, style: Style) -> Result<String, Error> {
+    let mut printer = Printer::flat(types, style);
     let mut text = printer.schema(root, "", 0)?.to_string();
     while let Some(id) = printer.deferred.as_mut().and_then(Vec::pop) {
         printer.definition(types.get(id), "", 0)?.write(&mut text);
@@ -137,6 +139,9 @@ impl<'t> Printer<'t> {
         members.add("type", Some(self.schema(field.of, space, depth + 2)?));
         members.add_text("doc", self.annotation(field.doc.as_deref()));
         let mut default = field.default.clone();
+        if self.style == Style::NormalizedAtConfluent {
+            default.take_if(|default| !defaults::is_read_by_java(self.types, field.of, default));
+        }
         let mut aliases: Vec<_> = field.aliases.iter().map(String::as_str).collect();
         if self.style != Style::Canonical {
             aliases.sort_by(|one, other| compare_keys(one, other));

@@ -4,22 +4,16 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use jsonschema::error::ValidationErrorKind;
-use jsonschema::{Draft, PatternOptions, PatternSyntax, ValidationOptions, Validator};
-use serde_json::{Map, Number, Value, json};
+use jsonschema::{Draft, ValidationOptions, Validator};
+use serde_json::{Map, Number, Value};
 
 use super::graph::Node;
+use super::pattern::Pattern;
 use crate::Error;
 use crate::error::excerpt;
 use crate::json::{self, Json};
 use crate::limits::Budget;
 
-/// Backtracking steps of one match.
-const BACKTRACKING_MAX: usize = 100_000;
-/// The sizes with which a pattern is compiled until it fits, each with the steps for one byte of a match. The library
-/// does not report the size, and one short pattern can have megabytes.
-const PATTERN_SIZES: [(usize, usize); 3] = [(32 << 10, 1), (1 << 20, 4), (10 << 20, 32)];
-/// Bytes of compiled patterns for one step.
-const PATTERN_BYTES_PER_STEP: usize = 32;
 /// Steps for building one validator.
 const BUILD_STEPS: usize = 100;
 
@@ -30,14 +24,6 @@ pub(super) struct Assertions {
     needs_unique_items: bool,
 }
 
-/// A regular expression.
-pub(super) struct Pattern {
-    pub text: String,
-    validator: Validator,
-    steps_per_byte: usize,
-    backtracks: bool,
-}
-
 /// Builds each distinct pattern and set of assertions of a schema once.
 pub(super) struct Compiler {
     assertions: HashMap<String, Arc<Assertions>>,
@@ -46,7 +32,7 @@ pub(super) struct Compiler {
     budget: Budget,
 }
 
-fn options() -> ValidationOptions<'static> {
+pub(super) fn options() -> ValidationOptions<'static> {
     jsonschema::options().with_draft(Draft::Draft202012).offline()
 }
 
@@ -132,60 +118,6 @@ impl Assertions {
         }
         let text = error.masked_with(describe(value)).to_string();
         Error::invalid(text.chars().take(400).collect::<String>())
-    }
-}
-
-impl Pattern {
-    /// Prefers the engine that does not backtrack, and ECMA 262 to the extensions that Java's patterns have too.
-    fn compile(text: &str, budget: &mut Budget) -> Result<Self, Error> {
-        let schema = json!({ "pattern": text });
-        for (bytes, steps_per_byte) in PATTERN_SIZES {
-            let steps = bytes / PATTERN_BYTES_PER_STEP + text.len();
-            let linear = PatternOptions::regex().size_limit(bytes).dfa_size_limit(bytes);
-            let backtracking = |syntax| {
-                let engine = PatternOptions::fancy_regex().size_limit(bytes).dfa_size_limit(bytes);
-                options()
-                    .with_pattern_options(engine.backtrack_limit(BACKTRACKING_MAX).syntax(syntax))
-            };
-            for (options, backtracks) in [
-                (options().with_pattern_options(linear), false),
-                (backtracking(PatternSyntax::Ecma262), true),
-                (backtracking(PatternSyntax::Engine), true),
-            ] {
-                // With backtracking, the size applies to each part of the pattern.
-                let parts = if backtracks { 1 + text.len() / 64 } else { 1 };
-                budget.spend(steps.saturating_mul(parts))?;
-                if let Ok(validator) = options.build(&schema) {
-                    return Ok(Self {
-                        text: text.to_owned(),
-                        validator,
-                        steps_per_byte,
-                        backtracks,
-                    });
-                }
-            }
-        }
-        Err(Error::invalid(format!(
-            "the pattern `{}` is not a regular expression, or is too large",
-            excerpt(text)
-        )))
-    }
-
-    pub(super) fn finds(&self, text: &str, budget: &mut Budget) -> Result<bool, Error> {
-        let bytes = text.len();
-        // A lookahead can read the rest of the text from each position.
-        let backtracking = BACKTRACKING_MAX / 200 + bytes.saturating_mul(bytes) / 1_024;
-        budget.spend(1 + bytes * self.steps_per_byte)?;
-        budget.spend(if self.backtracks { backtracking } else { 0 })?;
-        let value = Value::from(text);
-        let Err(error) = self.validator.validate(&value) else { return Ok(true) };
-        if matches!(error.kind(), ValidationErrorKind::Pattern { .. }) {
-            return Ok(false);
-        }
-        Err(Error::limit(format!(
-            "the pattern `{}` needs more than {BACKTRACKING_MAX} steps of backtracking",
-            excerpt(&self.text)
-        )))
     }
 }
 

@@ -6,8 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::assertions::{Assertions, Pattern};
+use super::assertions::Assertions;
 use super::keywords::{Draft, Type};
+use super::pattern::Pattern;
 use crate::Error;
 use crate::json::Json;
 

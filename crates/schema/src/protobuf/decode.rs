@@ -40,6 +40,11 @@ impl Decoder<'_> {
             (Some(WellKnown::Value), Some(null)) => {
                 let set = items.fields().find_map(|(at, own)| Some((definition.field(at)?, own)));
                 let (field, own) = set.unwrap_or((null, &[]));
+                let last = own.last().filter(|_| field.kind == Kind::Scalar(Scalar::Double));
+                if last.is_some_and(|item| !f64::from_bits(item.bits).is_finite()) {
+                    // It would return as a string.
+                    return Err(Error::invalid("JSON has no such number for a Value"));
+                }
                 return self.single(field, own, depth);
             }
             (Some(WellKnown::Text(readable)), _) => {

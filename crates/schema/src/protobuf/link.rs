@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use super::scalar::Scalar;
 use super::syntax::{
-    self, Extend, FieldType, File, ImportKind, Label, Message, Value, entry_name, find, join,
+    self, Extend, FieldType, File, ImportKind, Label, Message, Value, entry_name, feature, find,
+    join,
 };
 use super::types::{BYTES_PER_STEP, Definition, Field, Id, Importable, Kind, Symbol, Types};
 use crate::error::excerpt;
@@ -224,9 +225,28 @@ impl Linker<'_> {
                 (Kind::Message(entry), format!("map<{key}, {value}>"), Some(Label::Repeated))
             }
         };
-        let is_proto3 = body.source.file.is_proto3();
+        let (file, is_proto3) = (body.source.file, body.source.file.is_proto3());
+        let has = |name, value| {
+            let own = feature(&declared.options, name).or(feature(&file.root.options, name));
+            !is_proto3 && own.is_some_and(|own| own.is(value))
+        };
+        let kind = match kind {
+            Kind::Message(id)
+                if has("message_encoding", "DELIMITED")
+                    && !body.message.is_map_entry()
+                    && !self.types.get(id).is_map_entry =>
+            {
+                Kind::Group(id)
+            }
+            _ => kind,
+        };
+        let label =
+            if has("field_presence", "LEGACY_REQUIRED") { Some(Label::Required) } else { label };
+        let is_implicit =
+            if is_proto3 { label.is_none() } else { has("field_presence", "IMPLICIT") };
         let is_message = matches!(kind, Kind::Message(_) | Kind::Group(_) | Kind::Unknown);
-        let packed = find(&declared.options, "packed").map_or(is_proto3, |value| value.is("true"));
+        let packs = is_proto3 || has("repeated_field_encoding", "PACKED");
+        let packed = find(&declared.options, "packed").map_or(packs, |value| value.is("true"));
         let mut field = Field {
             name: declared.name.clone(),
             json_name: match find(&declared.options, "json_name") {
@@ -238,7 +258,7 @@ impl Linker<'_> {
             type_name,
             label,
             oneof: None,
-            has_presence: !is_proto3 || is_message || label.is_some(),
+            has_presence: is_message || !is_implicit,
             is_packed: packed && kind.wire().is_number(),
             requires_utf8: is_proto3 && kind == Kind::Scalar(Scalar::String),
             default: None,
@@ -270,7 +290,11 @@ impl Linker<'_> {
         let mut entry = self.definition(body, &entry_name(&map.name), map.line)?;
         entry.is_map_entry = true;
         for declared in syntax::entry_fields(types) {
-            entry.fields.push(self.field(body, &declared)?);
+            let field = self.field(body, &declared)?;
+            // The encoding of the file does not apply to maps.
+            let kind =
+                if let Kind::Group(id) = field.kind { Kind::Message(id) } else { field.kind };
+            entry.fields.push(Field { kind, ..field });
         }
         Ok(self.add(entry))
     }

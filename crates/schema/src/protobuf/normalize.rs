@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::scalar::parse_integer;
 use super::syntax::{
-    ExtensionRanges, Field, FieldType, File, Label, Message, Setting, Span, Syntax, Value,
-    extension_name, join, join_extends, json_name,
+    ExtensionRanges, FEATURES, Field, FieldType, File, Label, Message, Setting, Span, Syntax,
+    Value, extension_name, join, join_extends, json_name,
 };
 use super::types::{Kind, Types};
 use crate::limits::Budget;
@@ -40,9 +40,10 @@ pub(super) fn normalize(file: &File, types: &Types, form: Form) -> Result<File, 
     Ok(file)
 }
 
-/// Replaces the map entries among the nested messages, from index `first` on, and their fields by `map<>` fields.
-pub(super) fn collapse_maps(scope: &str, message: &mut Message, first: usize) {
-    let candidates = message.messages.iter().skip(first);
+/// Replaces the last nested messages that are map entries, and their fields, by `map<>` fields. An entry before another
+/// message stays, because serializers count it in the index of that message.
+pub(super) fn collapse_maps(scope: &str, message: &mut Message) {
+    let candidates = message.messages.iter().rev().take_while(|nested| nested.is_map_entry());
     let entries: BTreeMap<_, _> =
         candidates.filter_map(|entry| Some((entry.name.as_str(), entry.map_types()?))).collect();
     let mut collapsed = BTreeSet::new();
@@ -89,7 +90,7 @@ impl Normalizer<'_> {
         for nested in &mut message.messages {
             self.message(&join(scope, &nested.name), nested)?;
         }
-        collapse_maps(scope, message, 0);
+        collapse_maps(scope, message);
         for declared in &mut message.enums {
             self.options(scope, &mut declared.options)?;
             split_reserved(&mut declared.reserved);
@@ -162,6 +163,9 @@ impl Normalizer<'_> {
                     self.types.resolve_extension(scope, &option.name, &mut self.budget)?
             {
                 (option.name, is_singular) = (name, Some(!field.is_repeated()));
+            }
+            if option.name == FEATURES && !option.is_custom && self.form != Form::Normalized {
+                is_singular = Some(true);
             }
             let is_foreign = option.is_custom && !option.name.starts_with("confluent.");
             if !is_foreign || self.form != Form::ComparedWithoutCustomOptions {

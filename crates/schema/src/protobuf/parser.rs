@@ -21,12 +21,9 @@ pub(super) const DECLARATION_STEPS: usize = 8;
 /// The bytes of a name, so that a step that compares names takes little time.
 const IDENTIFIER_MAX: usize = 1_024;
 
-/// The cause for a file or descriptor with `edition`.
-const EDITIONS: &str = "editions are not supported; use syntax = \"proto3\" or \"proto2\"";
-
 /// Parses a file. With 0 as the first `line`, errors have no line.
 pub(super) fn parse(text: &str, line: usize, budget: &mut Budget) -> Result<File, Error> {
-    let mut parser = Parser { lexer: Lexer::new(text, line, budget)?, depth: 0 };
+    let mut parser = Parser { lexer: Lexer::new(text, line, budget)?, depth: 0, is_edition: false };
     parser.file().map_err(|error| error.at_line(parser.lexer.line))
 }
 
@@ -34,7 +31,6 @@ pub(super) fn syntax_named(name: &[u8]) -> Result<Syntax, Error> {
     match name {
         b"proto2" => Ok(Syntax::Proto2),
         b"proto3" => Ok(Syntax::Proto3),
-        b"editions" => Err(Error::invalid(EDITIONS)),
         _ => Err(Error::invalid("the syntax must be \"proto2\" or \"proto3\"")),
     }
 }
@@ -43,6 +39,7 @@ struct Parser<'a> {
     lexer: Lexer<'a>,
     /// The open blocks and option values.
     depth: usize,
+    is_edition: bool,
 }
 
 impl Parser<'_> {
@@ -57,9 +54,14 @@ impl Parser<'_> {
                 file.services.push(self.service()?);
                 continue;
             }
-            if self.lexer.keyword("edition")? {
-                return Err(self.lexer.rejected(EDITIONS));
-            } else if file.syntax.is_none() && self.lexer.keyword("syntax")? {
+            let has_syntax = file.syntax.is_some() || self.is_edition;
+            if !has_syntax && self.lexer.keyword("edition")? {
+                self.lexer.require('=')?;
+                self.is_edition = matches!(&*self.lexer.text()?, b"2023" | b"2024");
+                if !self.is_edition {
+                    return Err(self.lexer.rejected("the edition must be \"2023\" or \"2024\""));
+                }
+            } else if !has_syntax && self.lexer.keyword("syntax")? {
                 self.lexer.require('=')?;
                 let syntax = syntax_named(&self.lexer.text()?);
                 file.syntax = Some(syntax.map_err(|error| self.lexer.rejected(error.cause()))?);
@@ -94,6 +96,10 @@ impl Parser<'_> {
     /// Reads a statement that both files and messages can have, if one follows.
     fn declaration(&mut self, parent: &mut Message) -> Result<bool, Error> {
         let line = self.lexer.line;
+        if self.is_edition {
+            // The visibility of a type concerns only compilers.
+            let _ = self.lexer.keyword("export")? || self.lexer.keyword("local")?;
+        }
         if self.lexer.keyword("message")? {
             let name = self.identifier("a message name")?;
             parent.messages.push(self.message(line, name)?);
@@ -102,7 +108,9 @@ impl Parser<'_> {
         } else if self.lexer.keyword("extend")? {
             let extendee = self.type_name("a message name")?;
             let mut fields = Vec::new();
-            self.block(|parser| parser.member("an extension").map(|field| fields.push(field)))?;
+            self.block(|parser| {
+                parser.member("an extension").map(|field| fields.push(parser.with_label(field)))
+            })?;
             parent.extends.push(Extend { line, extendee, fields });
         } else {
             return self.option_statement(&mut parent.options);
@@ -120,7 +128,8 @@ impl Parser<'_> {
             } else if parser.lexer.keyword("extensions")? {
                 message.extension_ranges.push(parser.extension_ranges()?);
             } else if !parser.declaration(&mut message)? {
-                message.fields.push(parser.field()?);
+                let field = parser.field()?;
+                message.fields.push(parser.with_label(field));
             }
             Ok(())
         })?;
@@ -141,6 +150,12 @@ impl Parser<'_> {
             Ok(())
         })?;
         Ok(oneof)
+    }
+
+    /// In an edition, a field without a label is optional.
+    fn with_label(&self, field: Field) -> Field {
+        let is_optional = self.is_edition && !matches!(field.of, FieldType::Map(..));
+        Field { label: field.label.or(is_optional.then_some(Label::Optional)), ..field }
     }
 
     /// A field that cannot be a map.
@@ -187,6 +202,9 @@ impl Parser<'_> {
     fn reserved(&mut self) -> Result<Vec<Span>, Error> {
         let spans = self.separated(|parser| match parser.lexer.token {
             Token::Text(_) => parser.string().map(Span::Name),
+            Token::Word(word) if parser.is_edition && is_identifier(word) => {
+                parser.identifier("a name").map(Span::Name)
+            }
             _ => parser.range("a number, or a name in quotes"),
         })?;
         self.lexer.require(';')?;

@@ -4,6 +4,8 @@ use super::scalar::Scalar;
 
 /// The highest field number.
 pub(super) const NUMBER_MAX: i32 = (1 << 29) - 1;
+/// The option with which a file of an edition chooses presence and encodings.
+pub(super) const FEATURES: &str = "features";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Syntax {
@@ -13,7 +15,8 @@ pub(super) enum Syntax {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct File {
-    /// `None` means proto2.
+    /// `None` means proto2 or an edition. The latter is stored as by Confluent, because the parser of Java's clients
+    /// knows no editions: its fields have labels, and only the option [`FEATURES`] remains of it.
     pub syntax: Option<Syntax>,
     pub package: String,
     pub imports: Vec<Import>,
@@ -250,6 +253,19 @@ impl Setting {
 /// The last value of a standard option.
 pub(super) fn find<'a>(options: &'a [Setting], name: &str) -> Option<&'a Value> {
     options.iter().rfind(|option| option.is(name)).map(|option| &option.value)
+}
+
+/// The last value of a feature.
+pub(super) fn feature<'a>(options: &'a [Setting], name: &str) -> Option<&'a Value> {
+    let mut all =
+        options.iter().rev().filter(|option| !option.is_custom && option.name == FEATURES);
+    all.find_map(|option| match (option.path.as_slice(), &option.value) {
+        ([key], value) => (key == name).then_some(value),
+        ([], Value::Message(all)) => {
+            all.iter().find(|(key, _)| key == name).map(|(_, value)| value)
+        }
+        _ => None,
+    })
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -106,6 +106,26 @@ fn a_union_takes_the_type_that_keeps_the_value() {
 }
 
 #[test]
+fn an_ambiguous_value_carries_the_name_of_its_type_and_needs_it() {
+    let [paid, refunded] =
+        ["Paid", "shop.Refunded"].map(|name| record(name, "{'name':'order','type':'int'}"));
+    let events = format!("[{paid},{refunded}]");
+    check(&events, "{'Paid':{'order':1}}", b"\0\x02");
+    check(&events, "{'shop.Refunded':{'order':1}}", b"\x02\x02");
+    let error = parse(&events).encode(&[], r#"{"order":1}"#).unwrap_err().to_string();
+    assert!(
+        error.starts_with("the value fits both record Paid and record shop.Refunded"),
+        "{error}"
+    );
+    check("['int','long']", "{'long':1}", b"\x02\x02");
+    let texts = "['string',{'type':'enum','name':'E','symbols':['A']}]";
+    check(texts, "{'E':'A'}", b"\x02\0");
+    check(texts, "{'string':'A'}", b"\0\x02A");
+    check(texts, "'B'", b"\0\x02B");
+    check("['int',{'type':'map','values':'int'}]", "{'map':{'int':1}}", b"\x02\x02\x06int\x02\0");
+}
+
+#[test]
 fn the_encoder_accepts_other_spellings() {
     let cases: [(&str, &str, &[u8]); 11] = [
         ("['null','int','long']", "{'a':{'long':1}}", b"\x04\x02"),

@@ -18,6 +18,9 @@ fn an_invalid_value_has_a_path_and_a_cause() {
         {'oneOf':[{'type':'integer'},{'type':'number'}]} | 1.5 | 1 | 1 matches more than one alternative of `oneOf`
         {'pattern':'^\\d+$','format':'email'} | '12' | '١٢' | "١٢" does not match the pattern `^\d+$`
         {'pattern':'^(?!a)\\p{L}{1,40}$'} | 'é' | 'a' | "a" does not match
+        {'pattern':'^[\\w-.]+$'} | 'a-b.c' | 'a,b' | "a,b" does not match
+        {'pattern':'\\Q.\\E'} | 'a.b' | 'ab' | "ab" does not match
+        {'pattern':'^[[a]$'} | '[' | 'b' | "b" does not match
         {'pattern':'(?i)^a\\z'} | 'A' | 'b' | "b" does not match
         {'$schema':'http://json-schema.org/draft-04/schema#','minimum':1,'exclusiveMinimum':true} | 2 | 1 | 1 is less than or equal to
         {'items':[{'type':'null'}],'additionalItems':false} | [null] | [null,1] | [1]: the schema allows no value here
@@ -64,6 +67,12 @@ fn cycles_alternatives_and_backtracking_end() {
     assert!(
         check(&backtracking, &format!("'{}'", "a".repeat(60))).contains("steps of backtracking")
     );
+}
+
+#[test]
+fn long_texts_pass_patterns_with_lookahead() {
+    let text = format!("'{}'", "some text ".repeat(100_000));
+    assert_eq!(check(&parse(r"{'pattern':'^(?!\\s*$).+'}"), &text), "ok");
 }
 
 #[test]

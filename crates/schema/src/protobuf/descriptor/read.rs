@@ -44,18 +44,20 @@ pub(in crate::protobuf) fn read(
     })?;
     let syntax = match items.bytes(12) {
         // Compilers omit "proto2", and people write it.
-        [] => Syntax::Proto2,
-        name => syntax_named(name)?,
+        [] => Some(Syntax::Proto2),
+        b"editions" => None,
+        name => Some(syntax_named(name)?),
     };
     let package = checked(items.bytes(2), |name| {
         name.is_empty() || is_type_name(name) && !name.starts_with('.')
     })?;
-    let mut reader = Reader { types, names, budget, package, is_proto3: syntax == Syntax::Proto3 };
+    let mut reader =
+        Reader { types, names, budget, package, is_proto3: syntax == Some(Syntax::Proto3) };
     let mut root = reader.declarations(package, &items, [4, 5, 7], 0)?;
     root.options = reader.options(package, &items, 8, "File")?;
     take_groups(&mut root)?;
     Ok(File {
-        syntax: Some(syntax),
+        syntax,
         package: package.to_owned(),
         imports: reader.imports(&items)?,
         root,
@@ -165,9 +167,7 @@ impl Reader<'_> {
         })?;
         message.oneofs.retain(|oneof| !oneof.fields.is_empty());
         take_groups(&mut message)?;
-        // Serializers count the entries of maps in message indexes. An entry before another message therefore stays.
-        let declared = message.messages.iter().rposition(|nested| !nested.is_map_entry());
-        collapse_maps(scope, &mut message, declared.map_or(0, |index| index + 1));
+        collapse_maps(scope, &mut message);
         Ok(message)
     }
 
@@ -299,11 +299,20 @@ impl Reader<'_> {
     }
 }
 
-/// Moves the body of each group from the nested messages into its field.
+/// Moves the body of each group from the nested messages into its field. Before another message, an empty one takes its
+/// place, so that the indexes stay.
 fn take_groups(parent: &mut Message) -> Result<(), Error> {
     let names: BTreeSet<_> = parent.groups().map(|group| group.name.clone()).collect();
-    let bodies = parent.messages.extract_if(.., |nested| names.contains(&nested.name));
-    let mut bodies: BTreeMap<_, _> = bodies.map(|body| (body.name.clone(), body)).collect();
+    let is_group = |nested: &Message| names.contains(&nested.name);
+    let last = parent.messages.iter().rposition(|one| !is_group(one) && !one.is_map_entry());
+    let mut bodies = Vec::new();
+    for group in parent.messages.iter_mut().take(last.unwrap_or(0)).filter(|one| is_group(one)) {
+        let empty = Message { name: format!("{}GroupIndex", group.name), ..Message::default() };
+        bodies.push(std::mem::replace(group, empty));
+    }
+    bodies.extend(parent.messages.extract_if(.., |nested| is_group(nested)));
+    let mut bodies: BTreeMap<_, _> =
+        bodies.into_iter().map(|body| (body.name.clone(), body)).collect();
     let in_oneofs = parent.oneofs.iter_mut().flat_map(|oneof| &mut oneof.fields);
     let extensions = parent.extends.iter_mut().flat_map(|extend| &mut extend.fields);
     for field in parent.fields.iter_mut().chain(in_oneofs).chain(extensions) {

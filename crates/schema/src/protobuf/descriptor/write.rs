@@ -9,14 +9,17 @@ use crate::limits::Budget;
 use crate::protobuf::link::{constant, unknown_type};
 use crate::protobuf::scalar::Scalar;
 use crate::protobuf::syntax::{
-    Enum, Field, FieldType, File, ImportKind, Label, Message, NUMBER_MAX, Service, Setting, Span,
-    Value, entry_fields, entry_name, find, join, json_name,
+    Enum, FEATURES, Field, FieldType, File, ImportKind, Label, Message, NUMBER_MAX, Service,
+    Setting, Span, Value, entry_fields, entry_name, find, join, json_name,
 };
 use crate::protobuf::types::{BYTES_PER_STEP, Kind, Types};
 use crate::protobuf::wire::Output;
 
+const EDITION_2023: i32 = 1_000;
+
 pub(super) fn file(file: &File, types: &Types) -> Result<Output, Error> {
-    let mut writer = Writer { file, types, budget: Budget::new(), used: BTreeSet::new() };
+    let mut writer =
+        Writer { file, types, budget: Budget::new(), used: BTreeSet::new(), has_features: false };
     let (scope, mut body) = (file.package.as_str(), Output::default());
     writer.declarations(&mut body, scope, &file.root, [4, 5, 7])?;
     for service in &file.services {
@@ -33,6 +36,9 @@ pub(super) fn file(file: &File, types: &Types) -> Result<Output, Error> {
     out.0.append(&mut body.0);
     if file.is_proto3() {
         out.bytes(12, "proto3");
+    } else if writer.has_features {
+        out.bytes(12, "editions");
+        out.int(14, EDITION_2023);
     }
     Ok(out)
 }
@@ -43,6 +49,8 @@ struct Writer<'a> {
     budget: Budget,
     /// The files whose types are used.
     used: BTreeSet<&'a str>,
+    /// Clients accept features only in an edition.
+    has_features: bool,
 }
 
 impl Writer<'_> {
@@ -75,6 +83,7 @@ impl Writer<'_> {
         options: &[Setting],
         owner: &str,
     ) -> Result<(), Error> {
+        self.has_features |= options.iter().any(|one| !one.is_custom && one.name == FEATURES);
         let encoded = options::write(self.types, scope, options, owner, &mut self.budget)?;
         if !encoded.0.is_empty() {
             out.bytes(number, encoded);

@@ -59,7 +59,8 @@ fn a_descriptor_finds_the_text_that_confluent_stores_for_it() {
         message A { repeated .p.A.ByIdEntry by_id = 1 [json_name = 'byId'];
           message ByIdEntry { option map_entry = true; string key = 1; .p.A value = 2; } }";
     let [text, stored] = [text, stored].map(|text| with_references(text, SHOP_REFERENCES));
-    assert!(with_references(&serialized(&text), SHOP_REFERENCES).is_equivalent(&stored));
+    let sent = with_references(&serialized(&text), SHOP_REFERENCES);
+    assert_eq!(sent.identity_at_confluent(true, false).unwrap(), stored.identity());
     assert!(!text.is_equivalent(&stored));
 }
 
@@ -90,14 +91,48 @@ fn a_map_entry_before_a_nested_message_keeps_its_index() {
     let mut file = decoded(&serialized(&text));
     file.message_type[0].nested_type.reverse();
     let sent = schema(&encoded(&file));
-    for form in [sent.canonical(), serialized(&sent)] {
+    for form in [sent.canonical(), sent.normalized(), serialized(&sent)] {
         assert_eq!(schema(&form).record_name(&[0, 1]).unwrap(), "A.B");
         assert_eq!(
             schema(&form).decode(&first(&[10, 2, 8, 1])).unwrap(),
             r#"{"m":{"true":{"m":{}}}}"#
         );
     }
-    assert!(sent.is_equivalent(&text));
+    assert!(!sent.is_equivalent(&text));
+    assert_ne!(sent.identity_at_confluent(true, true).unwrap(), text.identity());
+}
+
+#[test]
+fn a_group_before_a_nested_message_keeps_its_index() {
+    let text = schema("message A { optional group G = 1 { optional bool g = 2; } message B {} }");
+    let mut file = decoded(&serialized(&text));
+    file.message_type[0].nested_type.reverse();
+    let sent = schema(&encoded(&file));
+    assert_eq!(sent.record_name(&[0, 1]).unwrap(), "A.B");
+    assert_eq!(sent.decode(&first(&[11, 16, 1, 12])).unwrap(), r#"{"g":{"g":true}}"#);
+}
+
+#[test]
+fn the_features_of_an_edition_apply_in_all_forms() {
+    let text = schema(
+        "edition = '2023'; option features.message_encoding = DELIMITED;
+         message A { reserved old; int32 explicit = 1; int32 implicit = 2 [features.field_presence = IMPLICIT];
+           A delimited = 3; map<bool, A> map = 4; repeated int32 numbers = 5; }
+         message B { bool b = 1 [features.field_presence = LEGACY_REQUIRED]; }",
+    );
+    assert_eq!(decoded(&serialized(&text)).syntax(), "editions");
+    let sent = schema(&serialized(&text));
+    assert!(sent.is_equivalent(&text) && !sent.canonical().contains("edition"), "{sent:?}");
+    for stored in [text, schema(&sent.canonical()), schema(&sent.normalized())] {
+        let empty = r#"{"implicit":0,"map":{},"numbers":[]}"#;
+        let json = format!(
+            r#"{{"implicit":0,"delimited":{empty},"map":{{"true":{empty}}},"numbers":[7]}}"#
+        );
+        let bytes = [27, 28, 34, 4, 8, 1, 18, 0, 42, 1, 7];
+        assert_eq!(stored.decode(&first(&bytes)).unwrap(), json);
+        assert_eq!(stored.decode(&first(&stored.encode(&[], &json).unwrap())).unwrap(), json);
+        assert!(stored.validate(&Payload { message: vec![1], bytes: &[] }).is_err());
+    }
 }
 
 #[test]
@@ -120,7 +155,6 @@ fn an_invalid_descriptor_is_rejected_with_its_cause() {
         change(&mut file);
         parse(&encoded(&file), &[], Checks::New).unwrap_err().to_string()
     };
-    assert!(error(|file| file.syntax = Some("editions".into())).starts_with("editions are not"));
     assert_eq!(
         error(|file| file.message_type[0].name = Some("A {} message B".into())),
         "the descriptor is invalid: \"A {} message B\" is not a valid name or default"

@@ -181,7 +181,7 @@ fn a_mistake_is_reported_with_line_and_cause() {
     }
     for (text, expected) in [
         (" // nothing\n", "the schema is empty"),
-        ("edition = \"2023\";", "line 1: editions are not supported"),
+        ("edition = \"1999\";", "line 1: the edition must be"),
         ("syntax = \"proto4\";", "line 1: the syntax must be \"proto2\" or \"proto3\""),
         ("message A { bool a = 1; }", "line 1: the field a must be optional, required or repeated"),
         ("message A { optional int32 a = 1 [default = 1.5]; }", "line 1: the default does not fit"),
