@@ -8,6 +8,7 @@ mod incompatibility;
 
 use serde::{Deserialize, Deserializer, Serialize};
 
+pub(crate) use self::config::ConfigUpdate;
 pub use self::config::{Config, Level, Mode, ModeBody, Policy};
 pub use self::contract::{Metadata, Rule, RuleSet};
 pub use self::incompatibility::Incompatibility;

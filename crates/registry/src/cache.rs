@@ -90,6 +90,12 @@ impl SchemaCache {
         })
     }
 
+    /// The number of calls of a parser.
+    #[cfg(test)]
+    pub(crate) fn parses(&self) -> u64 {
+        self.next_serial.load(Ordering::Relaxed)
+    }
+
     /// The reasons why `reader` cannot read the records of `writer`.
     pub(crate) fn differences(
         &self,

@@ -7,7 +7,7 @@ mod route;
 use chronik_schema::framing::{Guid, SchemaId};
 
 pub(crate) use self::parameters::Parameters;
-use crate::api::{Config, Mode, SchemaBody};
+use crate::api::{ConfigUpdate, Mode, SchemaBody};
 use crate::{Error, Rights, SchemaImage, code};
 
 /// The largest body of a request.
@@ -74,10 +74,11 @@ pub(crate) enum Route {
     GetByGuid(Guid),
     ListIdsOfGuid(Guid),
     GetConfig,
-    SetConfig(Box<Config>),
+    SetConfig(Box<ConfigUpdate>),
     DeleteConfig,
     GetMode,
-    SetMode(Mode),
+    /// `None` removes the mode.
+    SetMode(Option<Mode>),
     DeleteMode,
     ListContexts,
     DeleteContext,

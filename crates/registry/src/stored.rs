@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use chronik_schema::Format;
 use chronik_schema::framing::Guid;
@@ -20,7 +22,36 @@ pub struct StoredSchema {
     text: Box<str>,
     /// Most schemas have none.
     extras: Option<Box<Extras>>,
+    pub(crate) fingerprint: Fingerprint,
 }
+
+/// The hash of the identity of a schema, from its first comparison on. It saves a search the parser for each version.
+/// It follows from the rest, so it does not count for equality.
+#[derive(Debug, Default)]
+pub(crate) struct Fingerprint(AtomicU64);
+
+impl Fingerprint {
+    /// The hash of an identity. 0 stands for an unknown one.
+    pub(crate) fn of(identity: &str) -> u64 {
+        BuildHasherDefault::<DefaultHasher>::default().hash_one(identity).max(1)
+    }
+
+    pub(crate) fn get(&self) -> Option<u64> {
+        Some(self.0.load(Ordering::Relaxed)).filter(|hash| *hash != 0)
+    }
+
+    pub(crate) fn set(&self, identity: &str) {
+        self.0.store(Self::of(identity), Ordering::Relaxed);
+    }
+}
+
+impl PartialEq for Fingerprint {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for Fingerprint {}
 
 #[derive(Debug, PartialEq, Eq)]
 struct Extras {
@@ -42,7 +73,7 @@ impl StoredSchema {
         let extras = (!references.is_empty() || metadata.is_some() || rule_set.is_some())
             .then(|| Box::new(Extras { context: context.into(), references, metadata, rule_set }));
         let guid = digest(&schema, extras.as_deref());
-        Self { guid, schema_type, text: schema.into(), extras }
+        Self { guid, schema_type, text: schema.into(), extras, fingerprint: Fingerprint::default() }
     }
 
     /// The schema with the GUID of its record. Confluent stores one if it encrypts the metadata.

@@ -149,6 +149,44 @@ pub struct Config {
     pub override_rule_set: Option<RuleSet>,
 }
 
+/// The body of `PUT /config`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ConfigUpdate {
+    pub set: Config,
+    /// The fields that are null.
+    pub cleared: Vec<&'static str>,
+}
+
+impl ConfigUpdate {
+    /// The names of the fields.
+    pub const FIELDS: [&str; 14] = [
+        "alias",
+        "aliasForDeks",
+        "normalize",
+        "validateFields",
+        "validateNewSchemas",
+        "validateRules",
+        "compatibility",
+        "compatibilityLevel",
+        "compatibilityPolicy",
+        "compatibilityGroup",
+        "defaultMetadata",
+        "overrideMetadata",
+        "defaultRuleSet",
+        "overrideRuleSet",
+    ];
+
+    /// The configuration after the update.
+    pub fn apply(&self, old: &Config) -> Config {
+        let mut fields = old.to_update();
+        for name in &self.cleared {
+            let name = name.strip_suffix("Level").unwrap_or(name);
+            fields.as_object_mut().map(|fields| fields.remove(name));
+        }
+        Config::deserialize(fields).unwrap_or_else(|_| old.clone()).updated(self.set.clone())
+    }
+}
+
 impl Config {
     /// The body of `PUT /config`, and of its response. It calls the level `compatibility`.
     #[must_use]
@@ -163,7 +201,7 @@ impl Config {
     }
 
     /// This configuration with the fields that `update` has. An empty text removes a field.
-    pub(crate) fn updated(self, update: Self) -> Self {
+    fn updated(self, update: Self) -> Self {
         let text = |new: Option<String>, old| new.or(old).filter(|text| !text.is_empty());
         Self {
             alias: text(update.alias, self.alias),

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use chronik_schema::limits::REFERENCES_MAX;
-use chronik_schema::{Checks, Format, Schema};
+use chronik_schema::{Checks, Format};
 
 use super::{Decider, Failure};
 use crate::api::{Config, Metadata, RuleSet, SchemaBody};
 use crate::cache::Parsed;
 use crate::image::Version;
 use crate::request::Selector;
+use crate::stored::Fingerprint;
 use crate::{Error, StoredSchema, subject};
 
 /// The metadata property with the number of its version. It lets one text have several versions.
@@ -20,8 +21,8 @@ pub(super) const VERSION_PROPERTY: &str = "confluent:version";
 pub(super) struct Candidate {
     pub(super) stored: Arc<StoredSchema>,
     pub(super) parsed: Parsed,
-    /// The Protobuf descriptor that was sent. It also equals the text that Confluent stores for it.
-    descriptor: Option<Schema>,
+    /// The other identity that a version can have which Confluent's registry has stored for the same request.
+    identity_at_confluent: Option<String>,
     /// The error of the checks for new schemas. An existing version need not pass them.
     pub(super) rejection: Option<Error>,
 }
@@ -119,8 +120,10 @@ impl<'a> Decider<'a> {
         }
         // Comparisons use the text that is stored, as they will when it is an earlier version.
         let stored = stored(subject, body);
-        let descriptor = is_descriptor(sent).then_some(parsed.schema);
-        Ok(Candidate { parsed: self.parse(&stored)?, descriptor, stored, rejection })
+        let parsed = self.parse(&stored)?;
+        let identity_at_confluent =
+            parsed.schema.identity_at_confluent(is_descriptor(sent), self.normalizes(config));
+        Ok(Candidate { parsed, identity_at_confluent, stored, rejection })
     }
 
     pub(super) fn parse(&self, schema: &Arc<StoredSchema>) -> Result<Parsed, Error> {
@@ -138,25 +141,32 @@ impl<'a> Decider<'a> {
         versions.find(|version| version.schema.is_same(sent)).filter(|_| !self.normalizes(config))
     }
 
-    /// The first version with the candidate's GUID, or else the first with another spelling of it.
+    /// The first version with the candidate's GUID, or else the first with another spelling of it, or else the first
+    /// with what Confluent keeps of it.
     pub(super) fn find_equal(
         &self,
-        mut versions: impl Iterator<Item = &'a Version> + Clone,
+        versions: impl Iterator<Item = &'a Version> + Clone,
         candidate: &Candidate,
     ) -> Option<&'a Version> {
         let new = &candidate.stored;
-        let forms = || std::iter::once(&candidate.parsed.schema).chain(&candidate.descriptor);
-        let is_equivalent = |version: &&Version| {
-            let old = &version.schema;
-            new.schema_type() == old.schema_type()
-                && (new.references().is_empty() || new.references() == old.references())
-                && new.rule_set() == old.rule_set()
-                && has_metadata_of(new, version)
-                && self
-                    .parse(old)
-                    .is_ok_and(|old| forms().any(|new| new.is_equivalent(&old.schema)))
+        let find = |identity: &str| {
+            let fingerprint = Fingerprint::of(identity);
+            versions.clone().find(|version| {
+                let old = &version.schema;
+                old.fingerprint.get().is_none_or(|known| known == fingerprint)
+                    && new.schema_type() == old.schema_type()
+                    && (new.references().is_empty() || new.references() == old.references())
+                    && new.rule_set() == old.rule_set()
+                    && has_metadata_of(new, version)
+                    && self.parse(old).is_ok_and(|parsed| {
+                        old.fingerprint.set(parsed.schema.identity());
+                        parsed.schema.identity() == identity
+                    })
+            })
         };
-        versions.clone().find(|it| it.schema.is_same(new)).or_else(|| versions.find(is_equivalent))
+        let same = versions.clone().find(|it| it.schema.is_same(new));
+        same.or_else(|| find(candidate.parsed.schema.identity()))
+            .or_else(|| find(candidate.identity_at_confluent.as_deref()?))
     }
 }
 

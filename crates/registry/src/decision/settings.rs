@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::batch::{Batch, title};
 use super::{Change, Decider, Failure, Outcome, respond};
-use crate::api::{Config, Mode, ModeBody};
+use crate::api::{Config, ConfigUpdate, Mode, ModeBody};
 use crate::record::{Key, Value};
 use crate::subject::{self, GLOBAL};
 use crate::{Error, Operation, Response, code};
@@ -29,12 +29,19 @@ impl Decider<'_> {
         respond(&with_level(config.ok_or_else(|| no_own(code::CONFIG_NOT_FOUND, scope))?))
     }
 
-    pub(super) fn set_config(&self, scope: &str, update: &Config) -> Outcome {
+    pub(super) fn set_config(&self, scope: &str, update: &ConfigUpdate) -> Outcome {
         let right = self.reader.require(Operation::AlterConfigs, scope)?;
         let mut batch = self.batch_in(scope)?;
-        let config = self.image.config(scope).cloned().unwrap_or_default().updated(update.clone());
+        let config = update.apply(self.image.config(scope).unwrap_or(&Config::default()));
         let response = Response::json(&config.to_update());
-        batch.put(&Key::Config(scope.into()), &Value::Config(Arc::new(config)));
+        if config != Config::default() {
+            batch.put(&Key::Config(scope.into()), &Value::Config(Arc::new(config)));
+        } else if self.image.config(scope).is_some() {
+            // An empty configuration would hide that of the context.
+            batch.delete(&Key::Config(scope.into()));
+        } else {
+            return Ok(response.into());
+        }
         let change = Change { right, subject: scope.to_owned(), description: describe(update) };
         self.commit(batch, change, response)
     }
@@ -59,7 +66,8 @@ impl Decider<'_> {
         respond(&ModeBody { mode })
     }
 
-    pub(super) fn set_mode(&self, scope: &str, mode: Mode) -> Outcome {
+    pub(super) fn set_mode(&self, scope: &str, mode: Option<Mode>) -> Outcome {
+        let Some(mode) = mode else { return self.clear_mode(scope) };
         let is_import = mode == Mode::Import;
         let right =
             self.reader.require(Operation::AlterConfigs, if is_import { "" } else { scope })?;
@@ -74,6 +82,17 @@ impl Decider<'_> {
         batch.put(&Key::Mode(scope.into()), &Value::Mode(mode));
         let change = Change { right, subject: scope.to_owned(), description };
         self.commit(batch, change, Response::json(&ModeBody { mode }))
+    }
+
+    fn clear_mode(&self, scope: &str) -> Outcome {
+        let right = self.reader.require(Operation::AlterConfigs, scope)?;
+        let (mut batch, response) = (self.batch()?, Response::json(&json!({"mode": null})));
+        if self.image.mode(scope).is_none() {
+            return Ok(response.into());
+        }
+        batch.delete(&Key::Mode(scope.into()));
+        let description = "deleted the mode".to_owned();
+        self.commit(batch, Change { right, subject: scope.to_owned(), description }, response)
     }
 
     /// Removes the versions of a scope in which all are soft-deleted, and returns their number.
@@ -142,10 +161,11 @@ fn no_own(code: u32, scope: &str) -> Error {
 }
 
 /// The settings of an update. Metadata and rules can be confidential, so only their names appear.
-fn describe(update: &Config) -> String {
-    let body = update.to_update();
+fn describe(update: &ConfigUpdate) -> String {
+    let body = update.set.to_update();
     let settings = body.as_object().into_iter().flatten().map(|(name, value)| {
         if value.is_object() { name.clone() } else { format!("{name}={:.200}", value.to_string()) }
     });
-    format!("set {}", settings.collect::<Vec<_>>().join(", "))
+    let cleared = update.cleared.iter().map(|name| format!("{name}=null"));
+    format!("set {}", cleared.chain(settings).collect::<Vec<_>>().join(", "))
 }

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::api::{Config, Level, Mode, Policy, SchemaBody};
+use crate::api::{Config, ConfigUpdate, Level, Mode, Policy, SchemaBody};
 use crate::{Error, code};
 
 type Object = Map<String, Value>;
@@ -11,6 +11,7 @@ type Object = Map<String, Value>;
 pub(super) fn schema(bytes: &[u8]) -> Result<Box<SchemaBody>, Error> {
     const EXAMPLE: &str = r#"{"schemaType":"AVRO","schema":"\"string\""}"#;
     let mut fields = object(bytes, EXAMPLE)?;
+    fields.retain(|_, value| !value.is_null());
     let is_set = |value: &Value| value == true || value.as_array().is_some_and(|it| !it.is_empty());
     for name in ["schemaTagsToAdd", "schemaTagsToRemove", "propagateSchemaTags"] {
         if fields.get(name).is_some_and(is_set) {
@@ -44,9 +45,12 @@ pub(super) fn schema(bytes: &[u8]) -> Result<Box<SchemaBody>, Error> {
     Ok(Box::new(body))
 }
 
-pub(super) fn config(bytes: &[u8]) -> Result<Box<Config>, Error> {
+pub(super) fn config(bytes: &[u8]) -> Result<Box<ConfigUpdate>, Error> {
     const EXAMPLE: &str = r#"{"compatibility":"BACKWARD"}"#;
     let mut fields = object(bytes, EXAMPLE)?;
+    let is_null = |name: &&str| fields.get(*name).is_some_and(Value::is_null);
+    let cleared: Vec<_> = ConfigUpdate::FIELDS.into_iter().filter(is_null).collect();
+    fields.retain(|_, value| !value.is_null());
     // Some clients send both names, and users send back what `GET` returned.
     let stored_name = take_name::<Level>(&mut fields, "compatibilityLevel");
     let level = take_name(&mut fields, "compatibility").or(stored_name).transpose()?;
@@ -54,35 +58,35 @@ pub(super) fn config(bytes: &[u8]) -> Result<Box<Config>, Error> {
     unquote(&mut fields, &["normalize", "validateFields", "validateNewSchemas", "validateRules"]);
     let mut config =
         Config { compatibility_level: level, compatibility_policy: policy, ..convert(fields)? };
-    if config == Config::default() {
+    if config == Config::default() && cleared.is_empty() {
         let message = format!("The body has no known setting. An example is {EXAMPLE}.");
         return Err(Error::new(code::INVALID_LEVEL, message));
     }
     let mut rule_sets = config.default_rule_set.iter_mut().chain(&mut config.override_rule_set);
     rule_sets.try_for_each(|rules| rules.complete())?;
-    Ok(Box::new(config))
+    Ok(Box::new(ConfigUpdate { set: config, cleared }))
 }
 
-pub(super) fn mode(bytes: &[u8]) -> Result<Mode, Error> {
+pub(super) fn mode(bytes: &[u8]) -> Result<Option<Mode>, Error> {
     let mut fields = object(bytes, r#"{"mode":"READONLY"}"#)?;
+    if fields.get("mode").is_some_and(Value::is_null) {
+        return Ok(None);
+    }
     match take_name(&mut fields, "mode") {
         Some(Ok(Mode::Forward) | Err(_)) | None => {
             Err(Error::new(code::INVALID_MODE, "Invalid mode. Use READWRITE, READONLY or IMPORT."))
         }
-        Some(mode) => mode,
+        Some(mode) => mode.map(Some),
     }
 }
 
-/// The fields that are not null.
 fn object(bytes: &[u8], example: &str) -> Result<Object, Error> {
     let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
-    let mut fields: Object = serde_json::from_slice(bytes).map_err(|error| {
+    serde_json::from_slice(bytes).map_err(|error| {
         let message =
             format!("The body must be a JSON object such as {example}: {}.", cause(&error));
         Error::new(code::BAD_REQUEST, message)
-    })?;
-    fields.retain(|_, value| !value.is_null());
-    Ok(fields)
+    })
 }
 
 fn convert<T: for<'de> Deserialize<'de>>(fields: Object) -> Result<T, Error> {

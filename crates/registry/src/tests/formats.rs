@@ -45,6 +45,41 @@ fn a_descriptor_finds_the_version_that_confluent_stored_without_its_options() {
 }
 
 #[test]
+fn a_normalized_lookup_finds_what_the_normalization_of_confluent_has_stored() {
+    let text = |fields| {
+        format!(
+            "syntax = 'proto3'; import 'google/protobuf/descriptor.proto';
+             extend google.protobuf.FieldOptions {{ string tag = 50000; }} message A {{ {fields} }}"
+        )
+    };
+    let mut r = Registry::new();
+    r.register("source", protobuf(&text("int32 b = 2; int32 a = 1 [(tag) = 'x'];")));
+    let descriptor = r.ok("GET /schemas/ids/1?format=serialized")["schema"].take();
+    let field = |default| {
+        let field = format!(r#"{{"name":"a","type":["null","string"]{default}}}"#);
+        json!({"schema": format!(r#"{{"type":"record","name":"R","fields":[{field}]}}"#)})
+    };
+    for (id, stored, sent) in [
+        (2, protobuf(&text("int32 a = 1; int32 b = 2;")), protobuf(descriptor.as_str().unwrap())),
+        (3, field(""), field(r#","default":"x""#)),
+    ] {
+        r.copy(&records::key(&format!("s{id}"), 1), &with(stored, json!({"id": id})).to_string());
+        assert_eq!(r.send(&format!("POST /subjects/s{id}?normalize=true"), sent.clone())["id"], id);
+        r.rejects(&format!("POST /subjects/s{id}"), sent, 40403);
+    }
+}
+
+#[test]
+fn a_registration_parses_no_version_that_it_does_not_follow() {
+    let mut r = Registry::new();
+    for number in 0..50 {
+        r.cache = SchemaCache::default();
+        r.register("s", avro(&[&format!("field{number}?")]));
+        assert!(r.cache.parses() <= 3, "{} at version {number}", r.cache.parses());
+    }
+}
+
+#[test]
 fn the_policy_applies_to_json_schemas() {
     let mut r = Registry::new();
     let object = |properties| json_schema(json!({"type": "object", "properties": properties}));

@@ -30,7 +30,7 @@ fn the_first_stored_configuration_applies() {
 fn an_update_merges() {
     let mut r = Registry::new();
     r.send("PUT /config/s", json!({"compatibility": "FULL", "compatibilityGroup": "g"}));
-    let update = json!({"normalize": "true", "compatibility": null, "compatibilityGroup": ""});
+    let update = json!({"normalize": "true", "compatibilityGroup": ""});
     assert_eq!(
         r.send("PUT /config/s", update),
         json!({"compatibility": "FULL", "normalize": true})
@@ -41,6 +41,28 @@ fn an_update_merges() {
     r.rejects("PUT /config", json!({"compatability": "NONE"}), 42203);
     r.rejects("PUT /config", json!({"compatibilityPolicy": 1}), 42203);
     r.rejects("PUT /config", json!({"normalize": "yes"}), 400);
+}
+
+#[test]
+fn null_clears_a_setting() {
+    let mut r = Registry::new();
+    r.send("PUT /config", json!({"compatibility": "NONE"}));
+    let all = json!({
+        "alias": "a", "aliasForDeks": "d", "normalize": true, "validateFields": true, "validateNewSchemas": true,
+        "validateRules": true, "compatibility": "FULL", "compatibilityPolicy": "STRICT", "compatibilityGroup": "g",
+        "defaultMetadata": {}, "overrideMetadata": {}, "defaultRuleSet": {}, "overrideRuleSet": {},
+    });
+    let mut left = r.send("PUT /config/s", all.clone());
+    for name in all.as_object().unwrap().keys() {
+        left.as_object_mut().unwrap().remove(name).unwrap();
+        assert_eq!(r.send("PUT /config/s", json!({name: null})), left);
+    }
+    assert_eq!(r.ok("GET /config/s?defaultToGlobal=true"), json!({"compatibilityLevel": "NONE"}));
+    r.send("PUT /mode/s", json!({"mode": "READONLY"}));
+    for _ in 0..2 {
+        assert_eq!(r.send("PUT /mode/s", json!({"mode": null})), json!({"mode": null}));
+        r.fails("GET /mode/s", 40409);
+    }
 }
 
 #[test]
