@@ -29,6 +29,7 @@ use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::partition_change::{PartitionChangeBuilder, TopicRules};
+use crate::unclean_recovery;
 
 /// Checks that a request is from the registered incarnation of a broker.
 pub(crate) fn check_epoch(
@@ -98,18 +99,22 @@ pub(crate) fn fence(options: &Options, update: &mut MetadataUpdate, id: BrokerId
     move_leaderships_away(options, update, id);
 }
 
-/// Unfences a broker, and elects it for partitions without a leader.
+/// Unfences a broker, and elects it for partitions without a leader. After a crash, those with other replicas are
+/// left to [`unclean_recovery`].
 pub(crate) fn unfence(
     options: &Options,
     update: &mut MetadataUpdate,
     id: BrokerId,
     epoch: BrokerEpoch,
+    has_crashed: bool,
 ) {
     update.push(Change::UnfenceBroker(BrokerIdAndEpoch { broker_id: id.0, broker_epoch: epoch.0 }));
+    let compares = has_crashed && unclean_recovery::is_enabled(update.image());
     let is_affected = |_: &Topic, partition: &Partition| {
-        !partition.has_leader() && partition.replicas.contains(&id)
+        let is_compared = compares && partition.replicas.len() > 1;
+        !partition.has_leader() && partition.replicas.contains(&id) && !is_compared
     };
-    change_partitions(options, update, is_affected, MetadataImage::is_active, |_, change| change);
+    change_partitions(options, update, is_affected, |_, replica| replica == id, |_, change| change);
 }
 
 /// Elects other leaders for the partitions of a broker that is no longer active, and removes it from

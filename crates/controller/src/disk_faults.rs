@@ -7,12 +7,13 @@
 //!   leadership moves.
 //! - A stall moves nothing before it is committed. If all disks stall, it is not committed, or all brokers have
 //!   reported theirs by the next heartbeat.
-//! - The broker joins no in-sync set until its disks work again (`alter_partition`), so no election prefers it.
+//! - The broker joins no in-sync set until its disks work again, so no election prefers it. After a stall, only a set
+//!   that is too small for `acks=all` does not wait for that.
 //! - Each heartbeat repeats the check, because other replicas can have recovered or caught up.
 
 use chronik_metadata::record::{BrokerDisk, BrokerIdAndEpoch, Change};
 use chronik_metadata::{MetadataImage, Partition, Topic};
-use chronik_types::BrokerId;
+use chronik_types::{BrokerId, TopicPartition};
 
 use crate::broker_lifecycle::change_partitions;
 use crate::features::{OPERATIONS_LEVEL, RECORD_VERSION, RECOVERY_LEVEL};
@@ -20,12 +21,34 @@ use crate::handlers::BrokerHeartbeat;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutations;
 use crate::options::Options;
+use crate::partition_change::TopicRules;
 
 /// Lets a stall that the `committed` image does not show yet only keep the broker out of further in-sync sets.
 pub(crate) fn defer_new_stall(committed: &MetadataImage, heartbeat: &mut BrokerHeartbeat) {
     if committed.broker(heartbeat.broker_id).is_none_or(|broker| !broker.disk_stalled) {
         heartbeat.disk_was_stalled |= std::mem::take(&mut heartbeat.disk_stalled);
     }
+}
+
+/// Whether the disks of a broker allow it in the in-sync set of a partition. Faulty ones would hold back the high
+/// watermark, which does not advance anyway while the set is too small.
+#[must_use]
+pub fn disks_allow_in_isr(
+    options: &Options,
+    image: &MetadataImage,
+    tp: TopicPartition,
+    id: BrokerId,
+) -> bool {
+    let Some((topic, partition)) = image.topic(tp.topic_id).zip(image.partition(tp)) else {
+        return false;
+    };
+    let is_too_small = || {
+        let minimum = TopicRules::of(options, image, topic).min_insync_replicas;
+        partition.isr.len() < minimum.min(partition.replicas.len())
+    };
+    partition.isr.contains(&id)
+        || image.accepts_records(id)
+        || (image.broker(id).is_some_and(|broker| !broker.disk_full) && is_too_small())
 }
 
 /// Applies the state of the disks from a heartbeat.
@@ -168,6 +191,18 @@ pub(crate) mod tests {
         assert!(cluster.propose_isr(partition, &[2, 1]).is_err());
         cluster.send_heartbeat(1);
         cluster.join(partition, 1);
+    }
+
+    #[test]
+    fn a_broker_whose_disk_has_just_recovered_returns_where_it_is_needed() {
+        let mut cluster = Cluster::new_cluster_of(3);
+        cluster.configure_broker("", "min.insync.replicas", "2");
+        let partition = cluster.create_on(1, &[1, 2, 3]);
+        (0..2).for_each(|_| stall(&mut cluster, 3));
+        cluster.send(BrokerHeartbeat { disk_was_stalled: true, ..cluster.heartbeat(3) }).unwrap();
+        assert!(cluster.propose_isr(partition, &[1, 2, 3]).is_err());
+        cluster.fence(2);
+        cluster.join(partition, 3);
     }
 
     #[test]

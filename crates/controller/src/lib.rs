@@ -87,6 +87,7 @@ pub mod unclean_recovery;
 
 pub use auto_rebalance::{REBALANCE_STATE, RebalanceState};
 pub use controller::{Controller, NotActive, Outcome};
+pub use disk_faults::disks_allow_in_isr;
 pub use durability::{Durability, LeaderGate, MetadataAcks, Release};
 pub use error::ApiError;
 pub use features::{

@@ -288,9 +288,7 @@ impl<'a> PartitionChangeBuilder<'a> {
 
     fn elect(&self, elr: &[BrokerId]) -> ElectionResult {
         let can_lead = |replica: &BrokerId| {
-            let has_all_records =
-                self.isr.contains(replica) || (self.isr.is_empty() && elr.contains(replica));
-            has_all_records && (self.is_acceptable)(*replica)
+            has_claim(&self.isr, elr, *replica) && (self.is_acceptable)(*replica)
         };
         let partition = self.partition;
         let clean = |leader| ElectionResult { leader, unclean: false };
@@ -323,6 +321,11 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
         clean(BrokerId::NONE)
     }
+}
+
+/// Whether a replica has every acknowledged record, according to these sets.
+pub(crate) fn has_claim(isr: &[BrokerId], elr: &[BrokerId], replica: BrokerId) -> bool {
+    if isr.is_empty() { elr } else { isr }.contains(&replica)
 }
 
 fn last_known_elr(partition: &Partition) -> &[BrokerId] {

@@ -6,6 +6,7 @@
 //! - Leader epochs, partition epochs, broker epochs and producer IDs continue far above the known ones.
 //! - A lost node is neither in sync nor eligible where a replica survives. Otherwise it could be elected with
 //!   an empty disk, and the surviving replica would discard its records.
+//! - Where several replicas survive, their logs decide, because the in-sync set can be stale.
 //!
 //! **Not here:** the term and the voters (`chronik-raft`).
 
@@ -69,8 +70,7 @@ pub fn recover_image(
         next.partition_epoch = next.partition_epoch.saturating_add(LEADER_EPOCH_STEP);
         if !next.replicas.iter().any(survives) {
             without_replica.push(format!("{}-{number}", topic.name));
-        } else if !next.replicas.iter().all(survives) && !keep_survivors(image, &mut next, survives)
-        {
+        } else if !keep_survivors(image, &mut next, survives) {
             incomplete.push(format!("{}-{number}", topic.name));
         }
         update.push(Change::Partition(next));
@@ -94,8 +94,12 @@ fn keep_survivors(
     }
     let is_complete = !partition.isr.is_empty() || !partition.elr.is_empty();
     let survivors = partition.replicas.iter().filter(|replica| survives(replica)).count();
-    let compares_logs = survivors > 1 && unclean_recovery::is_enabled(image);
-    if !is_complete && !compares_logs {
+    if survivors > 1 && unclean_recovery::is_enabled(image) {
+        partition.isr.clear();
+        partition.elr.clear();
+    } else if survivors == partition.replicas.len() {
+        return true;
+    } else if !is_complete {
         // The last leader has the most records, and a replica that is being added the fewest.
         let candidates = partition.last_known_elr.iter().chain(&partition.replicas).copied();
         let best =

@@ -252,6 +252,7 @@ impl Cluster {
             recovering: false,
         };
         let request = AlterPartition {
+            unconnected: Vec::new(),
             broker_id: state.leader,
             broker_epoch: self.committed.broker(state.leader).unwrap().epoch,
             partitions: vec![data],

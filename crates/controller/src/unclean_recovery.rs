@@ -1,8 +1,13 @@
 //! Unclean recovery (KIP-966): the choice of a leader for a partition of which no active replica is known to have
 //! every acknowledged record. The others truncate their logs to that of the new leader, so it must have the best one.
 //!
-//! **Invariant:** unless the topic or an operator allows the loss of records, no replica is elected before each one
-//! that could be better has reported its log.
+//! A disk that was restored from a snapshot of the running node looks like one after a power cut. So the claim of a
+//! broker that has crashed is compared with the other logs too.
+//!
+//! **Invariants**
+//! - Without a claim, no replica is elected before each one that could be better has reported its log, unless the
+//!   topic or an operator allows the loss of records.
+//! - A claim gives way only to a log that has all its committed records, so that election is clean.
 //!
 //! **Not here:** the requests for the logs (`chronik-broker`), the election (`handlers::elect_leaders`).
 
@@ -10,9 +15,10 @@ use chronik_metadata::{MetadataImage, Partition};
 use chronik_types::{BrokerId, DirectoryId, LeaderEpoch, Offset, TopicPartition};
 
 use crate::features::{RECORD_VERSION, RECOVERY_LEVEL};
+use crate::handlers::BestReplica;
 use crate::mutations;
 use crate::options::Options;
-use crate::partition_change::TopicRules;
+use crate::partition_change::{TopicRules, has_claim};
 
 /// The extent of the log of a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +42,7 @@ impl LogExtent {
 pub enum Required {
     /// All that can still have records: see [`possible_holders`].
     All,
-    /// Those that respond, because the topic has `unclean.leader.election.enable`.
+    /// Those that respond, because an active replica has a claim, or the topic has `unclean.leader.election.enable`.
     Responding,
 }
 
@@ -56,7 +62,8 @@ pub fn pending(options: &Options, image: &MetadataImage) -> Vec<(TopicPartition,
             let rules = *rules.get_or_insert_with(|| TopicRules::of(options, image, topic));
             let required = if !rules.compares_logs_of(&partition.replicas) {
                 continue;
-            } else if rules.unclean_election {
+            } else if rules.unclean_election || active_claimants(image, partition).next().is_some()
+            {
                 Required::Responding
             } else if partition.isr.is_empty() && partition.elr().is_empty() {
                 Required::All
@@ -82,12 +89,50 @@ pub fn possible_holders<'i>(
     })
 }
 
+/// The active replicas that have every acknowledged record, according to the metadata.
+fn active_claimants<'i>(
+    image: &'i MetadataImage,
+    partition: &'i Partition,
+) -> impl Iterator<Item = BrokerId> + 'i {
+    let has_claim = |id: &BrokerId| has_claim(&partition.isr, partition.elr(), *id);
+    partition.replicas.iter().copied().filter(move |id| has_claim(id) && image.is_active(*id))
+}
+
+/// The replica to elect after these logs were reported.
+#[must_use]
+pub fn choose(
+    image: &MetadataImage,
+    tp: TopicPartition,
+    logs: &[(BrokerId, LogExtent)],
+) -> Option<BestReplica> {
+    let partition = image.partition(tp)?;
+    let claimants: Vec<_> = active_claimants(image, partition).collect();
+    let (claimed, others): (Vec<_>, Vec<_>) =
+        logs.iter().partition(|(id, _)| claimants.contains(id));
+    let start = claimed.iter().map(|(_, log)| log.start).max();
+    let broker_id = match (claimants.first(), start) {
+        (None, _) => best(logs)?,
+        (Some(first), None) => *first,
+        // A log that starts earlier has missed a deletion of records.
+        (Some(_), Some(start)) => {
+            let others = others.into_iter().filter(|(_, log)| log.start >= start);
+            best(&claimed.into_iter().chain(others).collect::<Vec<_>>())?
+        }
+    };
+    Some(BestReplica {
+        tp,
+        leader_epoch: partition.leader_epoch,
+        broker_id,
+        broker_epoch: image.broker(broker_id)?.epoch,
+        is_complete: !claimants.is_empty(),
+    })
+}
+
 /// The replica with the best of these logs; of equal ones, the first.
 ///
 /// A record of a later epoch follows all records that were committed before that epoch, so the epoch counts before
 /// the length. A log that ends below the start of another one has only deleted records.
-#[must_use]
-pub fn best(logs: &[(BrokerId, LogExtent)]) -> Option<BrokerId> {
+fn best(logs: &[(BrokerId, LogExtent)]) -> Option<BrokerId> {
     let start = logs.iter().map(|(_, log)| log.start).max()?;
     let rank = |(_, log): &&(BrokerId, LogExtent)| (log.end >= start, log.last_epoch, log.end);
     logs.iter().rev().max_by_key(rank).map(|(id, _)| *id)

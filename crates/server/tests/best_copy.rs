@@ -1,6 +1,6 @@
 //! Elections after the last in-sync replica has lost its disk.
 
-use std::fs;
+use std::{fs, process::Command};
 
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -48,6 +48,29 @@ fn the_replica_with_the_most_records_leads_instead_of_an_empty_disk() {
     assert_eq!(cluster.run("consume orders --all").matches("record-").count(), 6);
 }
 
+#[test]
+fn a_snapshot_of_the_running_node_does_not_erase_longer_logs() {
+    let mut cluster = Cluster::start("running-snapshot", &ONE_REPLICA);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create orders -p 3 -r 3 --if-missing");
+    produce(&cluster, 3, "record-a");
+    let [disk, snapshot] = ["3", "snapshot"].map(|name| cluster.directory.0.join(name));
+    let node = Pid::from_child(cluster.nodes[2].as_ref().unwrap());
+    kill_process(node, Signal::STOP).unwrap();
+    assert!(Command::new("cp").arg("-a").args([&disk, &snapshot]).status().unwrap().success());
+    kill_process(node, Signal::CONT).unwrap();
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    produce(&cluster, 3, "record-b");
+    (1..=3).for_each(|id| stop(&mut cluster, id));
+    replace_disk(&cluster, 3);
+    fs::rename(snapshot, disk).unwrap();
+    (1..=2).for_each(|id| cluster.start_node(id, &ONE_REPLICA));
+    wait_for_problem(&cluster, "Node 3 ");
+    cluster.start_node(3, &ONE_REPLICA);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    assert_eq!(cluster.run("consume orders --all").matches("record-").count(), 6);
+}
+
 /// Node 4 was the last in-sync replica and has a new disk. Node 1 is down with one record, and node 2 runs with two.
 fn waiting_for_node_1(name: &str) -> Cluster {
     let mut cluster = Cluster::start(name, &ONE_REPLICA);
@@ -83,6 +106,7 @@ fn the_election_waits_for_a_replica_that_could_be_better() {
     let mut cluster = waiting_for_node_1("awaited-replica");
     cluster.start_node(1, &ONE_REPLICA);
     assert_complete(&cluster);
+    cluster.run_until("events", "orders-0 although it can lack acknowledged records");
 }
 
 #[test]

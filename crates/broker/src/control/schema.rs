@@ -142,7 +142,7 @@ messages! {
     struct IncrementalAlterConfigs { 1 = resources, 2 = validate_only }
     struct ConfigChange { 1 = name, 2 = operation, 3 = value }
     struct AlterConfigsResult { 1 = resource, 2 = result }
-    struct AlterPartition { 1 = broker_id, 2 = broker_epoch, 3 = partitions }
+    struct AlterPartition { 1 = broker_id, 2 = broker_epoch, 3 = partitions, 4 = unconnected }
     struct AlterPartitionData {
         1 = topic_id, 2 = partition, 3 = leader_epoch, 4 = partition_epoch, 5 = new_isr,
         6 = recovering,
@@ -159,7 +159,7 @@ messages! {
     struct Bootstrap { 1 = cluster_id, 2 = features, 3 = users, 4 = unknown_user_key }
     struct BrokerHeartbeat {
         1 = broker_id, 2 = broker_epoch, 3 = is_caught_up, 4 = wants_fence, 5 = wants_shutdown,
-        6 = disk_full, 7 = disk_stalled, 8 = disk_was_stalled,
+        6 = disk_full, 7 = disk_stalled, 8 = disk_was_stalled, 9 = has_crashed,
     }
     struct BrokerHeartbeatReply { 1 = is_caught_up, 2 = is_fenced, 3 = should_shut_down }
     struct CreateAcls { 1 = acls }
@@ -180,7 +180,7 @@ messages! {
     struct DeleteTopicResult { 1 = name, 2 = topic_id, 3 = result }
     enum ElectionType { 1 = Preferred, 2 = Unclean }
     struct ElectLeaders { 1 = election, 2 = partitions, 3 = best }
-    struct BestReplica { 1 = tp, 2 = leader_epoch, 3 = broker_id, 4 = broker_epoch }
+    struct BestReplica { 1 = tp, 2 = leader_epoch, 3 = broker_id, 4 = broker_epoch, 5 = is_complete }
     struct LogExtents { 1 = broker_epoch, 2 = logs }
     struct LogExtent { 1 = start, 2 = end, 3 = last_epoch }
     struct NewerImage { 1 = end, 2 = serves_clients }

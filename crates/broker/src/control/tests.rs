@@ -275,9 +275,9 @@ fn tier_samples(version: u32) -> Vec<Sample> {
     requests.chain([sample(kind::FORWARDED, "AlterTier", &response, version)]).collect()
 }
 
-fn recovery_samples(version: u32) -> [Sample; 10] {
+fn recovery_samples(version: u32) -> [Sample; 12] {
     use chronik_controller::unclean_recovery::LogExtent;
-    use chronik_controller::{BestReplica, ElectLeaders, ElectionType};
+    use chronik_controller::{AlterPartition, BestReplica, ElectLeaders, ElectionType};
     use chronik_types::{LeaderEpoch, TopicId, TopicPartition, Uuid};
 
     use crate::controller::unclean_recovery::logs::LogExtents;
@@ -287,9 +287,16 @@ fn recovery_samples(version: u32) -> [Sample; 10] {
     let (leader_epoch, broker_id, broker_epoch) = (LeaderEpoch(2), BrokerId(3), BrokerEpoch(4));
     let log = LogExtent { start: Offset(5), end: Offset(6), last_epoch: LeaderEpoch(7) };
     let extents = LogExtents { broker_epoch, logs: vec![Some(log), None, Some(LogExtent::EMPTY)] };
-    let best = vec![BestReplica { tp, leader_epoch, broker_id, broker_epoch }];
+    let best = vec![BestReplica { tp, leader_epoch, broker_id, broker_epoch, is_complete: true }];
     let election = ElectLeaders { election: ElectionType::Unclean, partitions: None, best };
     let stalled = BrokerHeartbeat { disk_stalled: true, disk_was_stalled: true, ..heartbeat() };
+    let crashed = BrokerHeartbeat { has_crashed: true, ..heartbeat() };
+    let alone = AlterPartition {
+        broker_id,
+        broker_epoch,
+        partitions: vec![],
+        unconnected: vec![BrokerId(9)],
+    };
     let forward = |name, request| {
         let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
         sample(kind::FORWARD, name, &request, version)
@@ -301,6 +308,8 @@ fn recovery_samples(version: u32) -> [Sample; 10] {
     [
         forward("ElectLeaders with best replicas", Request::ElectLeaders(election)),
         forward("BrokerHeartbeat with a stalled disk", Request::BrokerHeartbeat(stalled)),
+        forward("BrokerHeartbeat after a crash", Request::BrokerHeartbeat(crashed)),
+        forward("AlterPartition with unconnected brokers", Request::AlterPartition(alone)),
         sample(kind::DESCRIBE_LOG_EXTENTS, "", &vec![(tp, leader_epoch)], version),
         sample(kind::LOG_EXTENTS, "", &Ok::<_, ErrorCode>(extents), version),
         sample(kind::DESCRIBE_FENCING, "", &(), version),

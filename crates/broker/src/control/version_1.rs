@@ -198,7 +198,7 @@ layouts! {
     struct IncrementalAlterConfigs { resources, validate_only }
     struct ConfigChange { name, operation, value }
     struct AlterConfigsResult { resource, result }
-    struct AlterPartition { broker_id, broker_epoch, partitions }
+    struct AlterPartition { broker_id, broker_epoch, partitions; unconnected }
     struct AlterPartitionData {
         topic_id, partition, leader_epoch, partition_epoch, new_isr, recovering,
     }
@@ -210,7 +210,7 @@ layouts! {
     struct AlterScramCredentials { changes, unknown_user_key }
     struct ScramChange { user, mechanism, credential }
     struct Bootstrap { cluster_id, features, users, unknown_user_key }
-    struct BrokerHeartbeat { broker_id, broker_epoch, is_caught_up, wants_fence, wants_shutdown; disk_full; disk_stalled; disk_was_stalled }
+    struct BrokerHeartbeat { broker_id, broker_epoch, is_caught_up, wants_fence, wants_shutdown; disk_full; disk_stalled; disk_was_stalled; has_crashed }
     struct BrokerHeartbeatReply { is_caught_up, is_fenced, should_shut_down }
     struct CreateAcls { acls }
     struct DeleteAcls { filters }

@@ -25,8 +25,8 @@ const ROUND_INTERVAL: Duration = Duration::from_millis(250);
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of partitions in a request.
 const PARTITIONS_MAX: usize = 1_000;
-/// The wait for further replicas in a topic that allows unclean elections. Nodes that are started together do not
-/// become active at the same time.
+/// The wait for further replicas if not all are required. Nodes that are started together do not become active at the
+/// same time.
 const GRACE_TIME: Duration = Duration::from_secs(2);
 
 /// See the module.
@@ -82,12 +82,8 @@ async fn recover_all(broker: &Arc<Broker>) {
     let mut responding = BTreeMap::new();
     loop {
         let image = committed.borrow_and_update().image.clone();
-        let pending = if image.brokers().nth(1).is_some() {
-            let (options, image) = (broker.options.controller(), image.clone());
-            chronik_env::blocking(move || rules::pending(&options, &image)).await
-        } else {
-            Vec::new()
-        };
+        let (options, scanned) = (broker.options.controller(), image.clone());
+        let pending = chronik_env::blocking(move || rules::pending(&options, &scanned)).await;
         responding = round(broker, &image, &pending, &responding).await;
         tokio::time::sleep(ROUND_INTERVAL).await;
         if pending.is_empty() && committed.changed().await.is_err() {
@@ -148,10 +144,21 @@ async fn elect(broker: &Broker, image: &MetadataImage, decided: &[Comparison]) {
         Ok(Response::ElectLeaders(results)) => {
             let elected = named.iter().zip(results).filter(|(_, one)| one.result.is_ok());
             for ((topic, best, Comparison { logs, missing, .. }), _) in elected {
-                tracing::warn!(
-                    topic, partition = best.tp.partition, leader = %best.broker_id, ?logs, ?missing,
-                    "no replica was known to be complete; elected the one with the best log"
-                );
+                let (partition, leader) = (best.tp.partition, best.broker_id);
+                let has_claim = image.partition(best.tp).is_some_and(|state| {
+                    state.isr.contains(&leader) || state.elr().contains(&leader)
+                });
+                if !best.is_complete {
+                    tracing::warn!(
+                        topic, partition, %leader, ?logs, ?missing,
+                        "no replica was known to be complete; elected the one with the best log"
+                    );
+                } else if !has_claim {
+                    tracing::warn!(
+                        topic, partition, %leader, ?logs, ?missing,
+                        "elected a replica with more records than the last in-sync one has after its crash"
+                    );
+                }
             }
         }
         other => {
@@ -237,9 +244,6 @@ fn comparison(
             None => missing.push(replica),
         }
     }
-    let best = rules::best(&logs).and_then(|broker_id| {
-        let (leader_epoch, broker_epoch) = (state?.leader_epoch, image.broker(broker_id)?.epoch);
-        Some(BestReplica { tp, leader_epoch, broker_id, broker_epoch })
-    });
+    let best = rules::choose(image, tp, &logs);
     Comparison { logs, missing, best }
 }

@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use chronik_controller::{
     ApiError, BrokerHeartbeat, BrokerHeartbeatReply, OPERATIONS_LEVEL, RECORD_VERSION,
-    RegisterBroker, Request, Response, supported_features,
+    RECOVERY_LEVEL, RegisterBroker, Request, Response, supported_features,
 };
 use chronik_env::Env;
 use chronik_log::{RecoveryReport, Storage};
@@ -103,10 +103,13 @@ impl Lifecycle {
     /// When the controller rejects the registration permanently, or the node stops.
     pub async fn join(&self) -> Result<(), RegistrationError> {
         let mut progress = WaitLog::new(&self.env, "waiting for the registration of this broker");
+        let has_crashed = !self.registration().clean_shutdown;
         let mut epoch = self.register(&mut progress).await?;
         self.caught_up(&mut progress).await?;
         loop {
-            match self.heartbeat(|plain| plain).await {
+            let level = self.metadata.image().feature(RECORD_VERSION);
+            let has_crashed = has_crashed && level >= Some(RECOVERY_LEVEL);
+            match self.heartbeat(|plain| BrokerHeartbeat { has_crashed, ..plain }).await {
                 Ok((reply, _)) if !reply.is_fenced => {
                     // Without heartbeats, the broker can be fenced again before its image shows it as unfenced.
                     let interval = self.options.cluster.heartbeat_interval;

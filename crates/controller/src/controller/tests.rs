@@ -547,7 +547,8 @@ impl DelayedCluster {
         });
         let partitions = partitions.collect();
         let (broker_id, broker_epoch) = (registered.id, registered.epoch);
-        let request = AlterPartition { broker_id, broker_epoch, partitions };
+        let request =
+            AlterPartition { unconnected: Vec::new(), broker_id, broker_epoch, partitions };
         self.cluster.handle(Request::AlterPartition(request));
     }
 }

@@ -1,12 +1,17 @@
 //! AlterPartition: validates and records the in-sync sets that partition leaders propose.
+//!
+//! A leader without a connection to most replicas is replaced by them, if only they are enough for `acks=all`.
 
 use std::collections::BTreeMap;
 
 use chronik_metadata::record::{Change, PartitionChange};
 use chronik_metadata::{BrokerList, MetadataImage, Partition};
-use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, PartitionId, TopicId};
+use chronik_types::{
+    BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicPartition,
+};
 
 use crate::broker_lifecycle::check_epoch;
+use crate::disk_faults::disks_allow_in_isr;
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutations;
@@ -22,6 +27,8 @@ pub struct AlterPartition {
     pub broker_epoch: BrokerEpoch,
     /// Each is handled independently.
     pub partitions: Vec<AlterPartitionData>,
+    /// The brokers that do not replicate from this one. Set from [`crate::RECOVERY_LEVEL`] on.
+    pub unconnected: Vec<BrokerId>,
 }
 
 /// The proposed in-sync set of one partition.
@@ -78,8 +85,7 @@ pub(super) fn handle(
     let results = request.partitions.iter().map(|data| AlterPartitionResult {
         topic_id: data.topic_id,
         partition: data.partition,
-        result: alter_one(options, &mut rules, update, request.broker_id, data)
-            .map_err(ApiError::bare),
+        result: alter_one(options, &mut rules, update, &request, data).map_err(ApiError::bare),
     });
     Ok(results.collect())
 }
@@ -88,18 +94,20 @@ fn alter_one(
     options: &Options,
     rules: &mut BTreeMap<TopicId, TopicRules>,
     update: &mut MetadataUpdate,
-    leader: BrokerId,
+    request: &AlterPartition,
     data: &AlterPartitionData,
 ) -> Result<PartitionState, ErrorCode> {
+    let leader = request.broker_id;
     // A clone would make each change copy a part of the image.
     let image = update.image();
     let topic = image.topic(data.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
     let partition =
         topic.partitions.get(data.partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    check(image, partition, leader, data)?;
+    check(options, image, partition, leader, data)?;
     let is_acceptable = |replica| image.is_active(replica);
     let rules = *rules.entry(topic.id).or_insert_with(|| TopicRules::of(options, image, topic));
     let isr: Vec<_> = data.new_isr.iter().map(|(id, _)| *id).collect();
+    let isr = successors(image, partition, rules, &request.unconnected, &isr).unwrap_or(isr);
     let unchanged_isr = PartitionChange {
         topic_id: topic.id.into(),
         partition: data.partition,
@@ -115,12 +123,30 @@ fn alter_one(
         .unwrap_or(unchanged_isr);
     let other_leader = change.leader.is_some_and(|elected| elected != leader.0);
     update.push(Change::PartitionChange(change));
-    // The change has completed a reassignment that removes the leader. The former leader takes the new
-    // state from the metadata image.
+    // The leader has successors, or a reassignment that removes it is complete. It takes the new state from the
+    // metadata image.
     if other_leader {
         return Err(ErrorCode::NewLeaderElected);
     }
     state(update.image(), data).ok_or(ErrorCode::UnknownTopicOrPartition)
+}
+
+/// The in-sync replicas that replace the leader, instead of being removed by its proposal.
+fn successors(
+    image: &MetadataImage,
+    partition: &Partition,
+    rules: TopicRules,
+    unconnected: &[BrokerId],
+    proposed: &[BrokerId],
+) -> Option<Vec<BrokerId>> {
+    let working = partition.replicas.iter().filter(|replica| image.accepts_records(**replica));
+    let (mut apart, with_leader): (Vec<BrokerId>, Vec<BrokerId>) =
+        working.partition(|replica| unconnected.contains(replica));
+    let min_isr = rules.min_insync_replicas.min(partition.replicas.len());
+    let only_they_suffice =
+        with_leader.len().max(proposed.len()) < min_isr && apart.len() >= min_isr;
+    apart.retain(|replica| partition.isr.contains(replica) && !proposed.contains(replica));
+    (only_they_suffice && !apart.is_empty()).then_some(apart)
 }
 
 fn state(image: &MetadataImage, data: &AlterPartitionData) -> Option<PartitionState> {
@@ -135,6 +161,7 @@ fn state(image: &MetadataImage, data: &AlterPartitionData) -> Option<PartitionSt
 }
 
 fn check(
+    options: &Options,
     image: &MetadataImage,
     partition: &Partition,
     leader: BrokerId,
@@ -178,8 +205,8 @@ fn check(
             .broker(*id)
             .is_some_and(|broker| broker.is_active() && (epoch.0 == -1 || broker.epoch == *epoch))
     };
-    // A broker with a full or stalled disk would hold back the high watermark.
-    let has_space = |id: &BrokerId| partition.isr.contains(id) || image.accepts_records(*id);
+    let tp = TopicPartition { topic_id: data.topic_id, partition: data.partition };
+    let has_space = |id: &BrokerId| disks_allow_in_isr(options, image, tp, *id);
     if !data.new_isr.iter().all(is_eligible) || !members.iter().all(has_space) {
         return Err(ErrorCode::IneligibleReplica);
     }

@@ -30,6 +30,8 @@ pub struct BrokerHeartbeat {
     pub disk_stalled: bool,
     /// Whether such a stall has ended only recently, so that the broker should not get partitions yet.
     pub disk_was_stalled: bool,
+    /// Whether the broker starts after an unclean shutdown. Set from [`crate::RECOVERY_LEVEL`] on.
+    pub has_crashed: bool,
 }
 
 impl BrokerHeartbeat {
@@ -45,6 +47,7 @@ impl BrokerHeartbeat {
             disk_full: false,
             disk_stalled: false,
             disk_was_stalled: false,
+            has_crashed: false,
         }
     }
 }
@@ -79,7 +82,7 @@ pub(super) fn handle(
     if broker.fenced {
         should_shut_down = stops;
         if !stops && !request.wants_fence && request.is_caught_up {
-            unfence(options, update, id, epoch);
+            unfence(options, update, id, epoch, request.has_crashed);
         }
     } else if stops {
         if has_leaderships_to_move(update.image(), id) {

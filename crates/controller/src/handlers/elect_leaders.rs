@@ -41,6 +41,8 @@ pub struct BestReplica {
     pub broker_id: BrokerId,
     /// The registration that has reported the log.
     pub broker_epoch: BrokerEpoch,
+    /// Whether it is in sync or eligible, or has all committed records of such a replica.
+    pub is_complete: bool,
 }
 
 /// The result for one partition. The response to a request for all partitions omits those that need no
@@ -120,13 +122,14 @@ fn elect(
         image.is_active(replica) && best.is_none_or(is_best)
     };
     let rules = TopicRules::of(options, image, topic);
-    let change = PartitionChangeBuilder::new(partition, rules, &is_acceptable)
-        .election(match election {
-            ElectionType::Preferred => Election::Preferred,
-            ElectionType::Unclean => Election::Unclean,
-        })
-        .build(topic, number);
-    match (change, election) {
+    let change = PartitionChangeBuilder::new(partition, rules, &is_acceptable);
+    let complete = best.filter(|best| best.is_complete && is_acceptable(best.broker_id));
+    let change = match (election, complete) {
+        (ElectionType::Preferred, _) => change.election(Election::Preferred),
+        (ElectionType::Unclean, None) => change.election(Election::Unclean),
+        (ElectionType::Unclean, Some(best)) => change.isr(vec![best.broker_id]),
+    };
+    match (change.build(topic, number), election) {
         (Some(change), _) => {
             update.push(Change::PartitionChange(change));
             Ok(())

@@ -5,7 +5,7 @@ use super::*;
 use crate::partition_change::ELR_FEATURE;
 use crate::testing::{Cluster, brokers, directory};
 use crate::{
-    AlterPartitionReassignments, BestReplica, ElectLeaders, ElectionType, ReassignPartition,
+    AlterPartitionReassignments, BrokerHeartbeat, ElectLeaders, ElectionType, ReassignPartition,
     RegisterBroker, Request, Response, initial_features, recover_image,
 };
 
@@ -30,7 +30,13 @@ fn pending_in(cluster: &Cluster) -> Vec<(TopicPartition, Required)> {
 fn choice(cluster: &Cluster, tp: TopicPartition, broker: i32) -> BestReplica {
     let broker = cluster.committed.broker(BrokerId(broker)).unwrap();
     let leader_epoch = cluster.partition(tp).leader_epoch;
-    BestReplica { tp, leader_epoch, broker_id: broker.id, broker_epoch: broker.epoch }
+    BestReplica {
+        tp,
+        leader_epoch,
+        broker_id: broker.id,
+        broker_epoch: broker.epoch,
+        is_complete: false,
+    }
 }
 
 fn elect(cluster: &mut Cluster, best: BestReplica) -> Result<(), ErrorCode> {
@@ -57,6 +63,38 @@ pub(crate) fn the_last_in_sync_replica_has_no_claim_after_the_loss_of_its_disk()
         assert_eq!(elect(&mut cluster, best), Ok(()));
         assert_eq!(cluster.leader_state(tp), (2, 2, vec![2]));
         assert!(cluster.partition(tp).recovering && pending_in(&cluster).is_empty());
+    }
+}
+
+#[test]
+fn the_claim_of_a_crashed_broker_gives_way_only_to_a_better_log() {
+    let log = |start, end| LogExtent {
+        start: Offset(start),
+        end: Offset(end),
+        last_epoch: LeaderEpoch(0),
+    };
+    let cases: [(&[(i32, LogExtent)], i32); 5] = [
+        (&[(1, log(0, 30)), (3, log(0, 10))], 1),
+        (&[(1, log(0, 10)), (3, log(0, 10))], 3),
+        (&[(1, log(0, 30)), (3, log(5, 10))], 3),
+        (&[(1, log(0, 30))], 3),
+        (&[], 3),
+    ];
+    for has_elr in [true, false] {
+        for (logs, leader) in cases {
+            let mut cluster = cluster_of_three(has_elr);
+            let tp = cluster.create_on(1, &[1, 2, 3]);
+            [1, 2, 3].into_iter().for_each(|broker| cluster.fence(broker));
+            cluster.send(BrokerHeartbeat { has_crashed: true, ..cluster.heartbeat(3) }).unwrap();
+            cluster.send_heartbeat(1);
+            assert_eq!(pending_in(&cluster), [(tp, Required::Responding)]);
+            let logs: Vec<_> = logs.iter().map(|(id, log)| (BrokerId(*id), *log)).collect();
+            let best = choose(&cluster.committed, tp, &logs).unwrap();
+            assert_eq!(elect(&mut cluster, best), Ok(()));
+            let (elected, _, isr) = cluster.leader_state(tp);
+            assert_eq!((elected, isr), (leader, vec![leader]), "{logs:?}");
+            assert!(!cluster.partition(tp).recovering, "the election is clean");
+        }
     }
 }
 
@@ -117,9 +155,14 @@ fn the_survivors_of_a_lost_quorum_are_compared_without_the_lost_node() {
     let mut cluster = cluster_of_three(true);
     let tp = cluster.create_on(1, &[3, 1, 2]);
     cluster.propose_isr(tp, &[3]).unwrap();
+    // The survivor can have missed the end of these claims.
+    let claimed = [cluster.create_on(2, &[1, 2, 3]), cluster.create_on(3, &[1, 2])];
     let (options, lost) = (cluster.controller.options(), [(BrokerId(3), directory(3))]);
     let image = recover_image(options, &cluster.committed, 9, &lost).image;
-    assert_eq!(pending(options, &image), [(tp, Required::All)]);
+    assert_eq!(
+        pending(options, &image),
+        [tp, claimed[0], claimed[1]].map(|tp| (tp, Required::All))
+    );
     let holders: Vec<_> = possible_holders(&image, image.partition(tp).unwrap()).collect();
     assert_eq!(holders, brokers(&[1, 2]));
 }

@@ -240,6 +240,7 @@ pub(super) fn request(kind: usize, g: &mut Samples) -> Request {
             disk_full: false,
             disk_stalled: false,
             disk_was_stalled: false,
+            has_crashed: false,
         }),
         8 => Request::UnregisterBroker(g.broker()),
         9 => Request::AllocateProducerIds(AllocateProducerIds {
@@ -247,6 +248,7 @@ pub(super) fn request(kind: usize, g: &mut Samples) -> Request {
             broker_epoch: g.epoch(),
         }),
         10 => Request::AlterPartition(AlterPartition {
+            unconnected: Vec::new(),
             broker_id: g.broker(),
             broker_epoch: g.epoch(),
             partitions: g.list(|g| AlterPartitionData {

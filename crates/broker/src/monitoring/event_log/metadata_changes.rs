@@ -316,7 +316,12 @@ fn partition_changes(
     changes.extend(added.map(|id| PartitionEvent::ReplicaAdded(*id)));
     let removed = old.replicas.iter().filter(|id| !new.replicas.contains(id));
     changes.extend(removed.map(|id| PartitionEvent::ReplicaRemoved(*id)));
-    if new.recovering && !old.recovering {
+    // The new leader can have ended its recovery before this image.
+    let mut claimants = old.isr.iter().chain(old.elr());
+    let had_no_claim = !old.has_leader()
+        && new.has_leader()
+        && !claimants.any(|id| *id == new.leader || image.is_active(*id));
+    if (new.recovering && !old.recovering) || had_no_claim {
         changes.push(PartitionEvent::UncleanElection(new.leader));
     } else if !new.has_leader() && old.has_leader() {
         changes.push(PartitionEvent::Leaderless(old.leader));

@@ -48,6 +48,7 @@ async fn changes_of_partitions_are_summed_by_node_and_cause() {
         recovering: false,
     };
     controller.handle(Request::AlterPartition(AlterPartition {
+        unconnected: Vec::new(),
         broker_id: BrokerId(3),
         broker_epoch: created.broker(BrokerId(3)).unwrap().epoch,
         partitions: vec![change],

@@ -32,10 +32,10 @@ pub(crate) async fn run(broker: &Broker) {
 }
 
 async fn send(broker: &Broker, mut proposals: Vec<(TopicPartition, IsrProposal)>) {
-    let me = broker.options.node_id;
+    let (me, options) = (broker.options.node_id, broker.options.controller());
     let image = broker.committed.borrow().image.clone();
     proposals.retain_mut(|(tp, proposal)| {
-        let is_valid = remove_inactive(&image, me, *tp, proposal);
+        let is_valid = remove_inactive(&options, &image, me, *tp, proposal);
         if !is_valid {
             respond(broker, *tp, proposal, ProposalOutcome::Refused(ErrorCode::IneligibleReplica));
         }
@@ -45,7 +45,12 @@ async fn send(broker: &Broker, mut proposals: Vec<(TopicPartition, IsrProposal)>
         return;
     }
     let epoch = image.broker(me).map(|broker| broker.epoch);
+    let others = image.brokers().map(|other| other.id).filter(|other| *other != me);
+    let is_unconnected = |other: &BrokerId| {
+        broker.has_recovery_level() && broker.replication.leader.session(*other).is_none()
+    };
     let request = AlterPartition {
+        unconnected: others.filter(is_unconnected).collect(),
         broker_id: me,
         broker_epoch: epoch.unwrap_or(BrokerEpoch::NONE),
         partitions: proposals.iter().map(|(tp, proposal)| data(*tp, proposal)).collect(),
@@ -72,6 +77,7 @@ async fn send(broker: &Broker, mut proposals: Vec<(TopicPartition, IsrProposal)>
 /// Removes the replicas on inactive brokers, and new ones on full disks, from a proposal, because the controller
 /// would refuse the whole proposal. Returns `false` if the remaining proposal changes nothing.
 fn remove_inactive(
+    options: &chronik_controller::Options,
     image: &MetadataImage,
     me: BrokerId,
     tp: TopicPartition,
@@ -81,7 +87,7 @@ fn remove_inactive(
     let current = image.partition(tp).map_or(&[][..], |state| &state.isr);
     proposal.new_isr.retain(|(id, epoch)| {
         let is_same = |found: BrokerEpoch| *epoch == BrokerEpoch::NONE || found == *epoch;
-        let has_space = current.contains(id) || image.accepts_records(*id);
+        let has_space = chronik_controller::disks_allow_in_isr(options, image, tp, *id);
         *id == me
             || image.broker(*id).is_some_and(|b| b.is_active() && has_space && is_same(b.epoch))
     });

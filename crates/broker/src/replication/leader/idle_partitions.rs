@@ -86,6 +86,7 @@ async fn send(broker: &Broker, partitions: Vec<AlterPartitionData>) {
     let additions = &broker.replication.leader.idle_additions;
     let sent: Vec<_> = partitions.iter().map(Sent::of).collect();
     let request = AlterPartition {
+        unconnected: Vec::new(),
         broker_id: broker.options.node_id,
         broker_epoch: broker.controller.broker_epoch().borrow().unwrap_or(BrokerEpoch::NONE),
         partitions,

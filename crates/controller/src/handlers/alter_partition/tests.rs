@@ -10,6 +10,16 @@ fn alter(
     partition: TopicPartition,
     edit: impl FnOnce(&mut AlterPartitionData),
 ) -> Result<Vec<i32>, ErrorCode> {
+    alter_without(cluster, leader, &[], partition, edit)
+}
+
+fn alter_without(
+    cluster: &mut Cluster,
+    leader: i32,
+    unconnected: &[i32],
+    partition: TopicPartition,
+    edit: impl FnOnce(&mut AlterPartitionData),
+) -> Result<Vec<i32>, ErrorCode> {
     let state = cluster.partition(partition);
     let mut data = AlterPartitionData {
         topic_id: partition.topic_id,
@@ -21,6 +31,7 @@ fn alter(
     };
     edit(&mut data);
     let request = AlterPartition {
+        unconnected: brokers(unconnected),
         broker_id: BrokerId(leader),
         broker_epoch: cluster.committed.broker(BrokerId(leader)).unwrap().epoch,
         partitions: vec![data],
@@ -35,6 +46,29 @@ fn alter(
 
 fn members(ids: &[i32]) -> Vec<(BrokerId, BrokerEpoch)> {
     brokers(ids).into_iter().map(|id| (id, BrokerEpoch::NONE)).collect()
+}
+
+#[test]
+fn a_leader_without_connections_is_replaced_if_only_the_others_are_enough() {
+    // The minimum, the brokers without a connection, the proposals, and the leader and in-sync set after them.
+    type Ids = &'static [i32];
+    let cases: [(&str, Ids, &[Ids], _); 5] = [
+        ("2", &[2, 3], &[&[1]], (2, vec![2, 3])),
+        ("2", &[2, 3], &[&[1, 3], &[1]], (3, vec![3])),
+        ("2", &[3], &[&[1, 3], &[1]], (1, vec![1])),
+        ("1", &[2, 3], &[&[1]], (1, vec![1])),
+        ("3", &[2, 3], &[&[1]], (1, vec![1])),
+    ];
+    for (minimum, unconnected, proposals, expected) in cases {
+        let mut cluster = Cluster::new_cluster_of(3);
+        cluster.configure_broker("", "min.insync.replicas", minimum);
+        let tp = cluster.create_on(1, &[1, 2, 3]);
+        for isr in proposals {
+            let _ = alter_without(&mut cluster, 1, unconnected, tp, |d| d.new_isr = members(isr));
+        }
+        let (leader, _, isr) = cluster.leader_state(tp);
+        assert_eq!((leader, isr), expected, "{minimum} {unconnected:?} {proposals:?}");
+    }
 }
 
 #[test]

@@ -33,7 +33,7 @@ impl Operator {
         self.start(&[node]).await;
         self.wait_until_healthy("the copy").await;
         self.wait(1_000, 8_000).await;
-        if is_backup && self.rng.chance(0.6) {
+        if self.rng.chance(0.6) {
             self.stop_in_turn(nodes).await;
             self.start(&[one, other]).await;
         } else {
