@@ -575,6 +575,7 @@ async fn quorum_of_one(env: &Env, storage: &Storage, options: &Options) -> Metad
         snapshots: SnapshotSettings::default(),
         voters: vec![me],
         voters_are_configured: true,
+        given_up: Vec::new(),
         decision: BootstrapDecision {
             cluster_id: CLUSTER_ID,
             role: QuorumRole::Initialize(voters),

@@ -9,8 +9,8 @@
 //! - An abstaining node neither votes nor starts an election. A file keeps this state across restarts.
 //! - It acknowledges nothing before a leader has shown a lease of the other voters. It can have forgotten a
 //!   higher term, and would otherwise let a replaced leader commit entries.
-//! - One of two voters votes and acknowledges at once, because each majority contains the other one. It starts
-//!   elections if that one does not abstain.
+//! - One of two voters votes, acknowledges and starts elections, because each majority contains the other one. Only
+//!   the intact log of that one proves that there is no third voter.
 //!
 //! **Not here:** the override by an operator (`stored_quorum`).
 
@@ -42,8 +42,10 @@ pub struct AbstentionStatus {
     pub leader: Option<BrokerId>,
     /// The voters that abstain, as far as they respond, and this node.
     pub abstaining: Vec<BrokerId>,
-    /// The voters that do not respond.
+    /// The voters that do not respond, or have a new disk.
     pub silent: Vec<BrokerId>,
+    /// Whether the only other voter has confirmed that there is no third one.
+    pub is_one_of_two: bool,
     /// Whether the remaining voters cannot elect a leader.
     pub is_blocked: bool,
 }
@@ -73,6 +75,13 @@ impl fmt::Display for AbstentionStatus {
 
 fn list(nodes: &[BrokerId]) -> String {
     nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+}
+
+/// The nodes that the last responses have named.
+#[derive(Default)]
+struct Named {
+    leader: Option<BrokerId>,
+    voters: BTreeSet<BrokerId>,
 }
 
 /// The abstention of this node and its file. Clones share the state.
@@ -145,7 +154,8 @@ impl MetadataNode {
 
     /// Whether this node responds to requests for its vote.
     pub(crate) fn may_vote(&self) -> bool {
-        !self.abstention.is_active() || self.possible_voters().len() <= 1
+        self.abstention()
+            .is_none_or(|status| status.is_one_of_two || self.possible_voters().is_empty())
     }
 
     /// Whether this node acknowledges the entries of `leader`.
@@ -203,11 +213,11 @@ impl MetadataNode {
     async fn search_leader(&self) {
         let began = self.env.clock.monotonic();
         let mut next_log_at = began.after(FIRST_LOG_DELAY);
-        let mut named_leader = None;
+        let mut named = Named::default();
         while self.abstention.is_active() {
             // An earlier lease can depend on acknowledgements of this node.
-            let found = self.ask_voters(began.after(self.lease_time), &mut named_leader).await;
-            if !found.is_blocked && self.may_vote() {
+            let found = self.ask_voters(began.after(self.lease_time), &mut named).await;
+            if found.is_one_of_two {
                 // The other voter cannot win with a shorter log, and grants no vote with a longer one.
                 self.raft.runtime_config().elect(true);
             }
@@ -241,14 +251,11 @@ impl MetadataNode {
 
     /// Sends a join request to all voters. Only a leader with a lease accepts it, in every release. Its
     /// response counts if the request is sent after `earliest`.
-    async fn ask_voters(
-        &self,
-        earliest: Monotonic,
-        named_leader: &mut Option<BrokerId>,
-    ) -> AbstentionStatus {
+    async fn ask_voters(&self, earliest: Monotonic, named: &mut Named) -> AbstentionStatus {
         let counts = self.env.clock.monotonic() >= earliest;
         let mut voters = self.possible_voters();
-        voters.extend(named_leader.take().filter(|leader| *leader != self.node_id));
+        let Named { leader, voters: others } = std::mem::take(named);
+        voters.extend(others.into_iter().chain(leader).filter(|voter| *voter != self.node_id));
         let requests = voters.iter().map(|&voter| async move {
             (voter, self.send_join_request(voter, REQUEST_TIMEOUT).await)
         });
@@ -259,18 +266,25 @@ impl MetadataNode {
                 Err(_) => status.silent.push(voter),
                 Ok(response) if response.abstains => status.abstaining.push(voter),
                 Ok(response) => {
-                    intact += 1;
-                    *named_leader = response.leader.map(BrokerId).or(*named_leader);
+                    if response.is_no_voter {
+                        status.silent.push(voter);
+                    } else {
+                        intact += 1;
+                    }
+                    named.voters.extend(response.voters.into_iter().map(BrokerId));
+                    named.leader = response.leader.map(BrokerId).or(named.leader);
                     if response.error.is_empty() {
-                        (has_leader, *named_leader) = (true, Some(voter));
+                        (has_leader, named.leader) = (true, Some(voter));
                         status.leader = counts.then_some(voter);
                     }
                 }
             }
         }
         status.abstaining.sort();
-        let majority = if voters.len() == 1 { 1 } else { voters.len().div_ceil(2) + 1 };
-        status.is_blocked = !has_leader && intact < majority;
+        voters.extend(named.voters.iter().filter(|voter| **voter != self.node_id));
+        status.is_one_of_two = voters.len() == 1 && intact == 1;
+        let has_majority = status.is_one_of_two || intact > voters.len().div_ceil(2);
+        status.is_blocked = !has_leader && !has_majority;
         status
     }
 

@@ -5,12 +5,12 @@
 //! - A join request is idempotent: each one makes the leader perform the next missing step
 //!   (`membership`).
 //! - A node whose membership entry is up to date sends requests only while no leader contacts it, because the
-//!   leader can lack its address. These requests never replace another directory.
+//!   leader can lack its address. These requests replace another directory only if an operator has given it up.
 
 use std::time::Duration;
 
 use chronik_peer::{Channel, Identity, Message};
-use chronik_types::BrokerId;
+use chronik_types::{BrokerId, DirectoryId};
 use openraft::async_runtime::watch::WatchReceiver as _;
 
 use crate::membership::{MembershipError, RequestedRole};
@@ -19,7 +19,7 @@ use crate::network::messages::{
     parse_directory,
 };
 use crate::node::MetadataNode;
-use crate::type_config::{Member, node_of};
+use crate::type_config::{Member, broker_of, node_of};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -27,6 +27,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// must first elect a leader.
 const FIRST_LOG_DELAY: Duration = Duration::from_secs(3);
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
+/// The start of the refusal that needs an operator.
+const REPLACED: &str = "another data directory has replaced this member";
 /// A member sends its address after this time without a request from a leader.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -40,6 +42,7 @@ impl MetadataNode {
     async fn run_join_task(self) {
         let mut metrics = self.raft.server_metrics();
         let mut next_log_at = self.env.clock.monotonic().after(FIRST_LOG_DELAY);
+        let mut next_warning_at = self.started;
         let (mut attempt, mut named_leader) = (0, None);
         loop {
             if self.is_joined() && !self.lacks_contact() {
@@ -53,11 +56,16 @@ impl MetadataNode {
             let result = self.request_join(attempt, &mut named_leader).await;
             attempt += 1;
             let now = self.env.clock.monotonic();
-            if let Err(error) = result
-                && now >= next_log_at
-            {
-                next_log_at = now.after(LOG_INTERVAL);
-                tracing::info!(error, "waiting to join the metadata quorum");
+            match result {
+                Err(error) if error.starts_with(REPLACED) && now >= next_warning_at => {
+                    next_warning_at = now.after(LOG_INTERVAL);
+                    tracing::warn!("{error}");
+                }
+                Err(error) if now >= next_log_at => {
+                    next_log_at = now.after(LOG_INTERVAL);
+                    tracing::info!(error, "waiting to join the metadata quorum");
+                }
+                _ => {}
             }
             tokio::select! {
                 biased;
@@ -123,6 +131,7 @@ impl MetadataNode {
             endpoint: self.own.endpoint.clone(),
             promotable: self.own.promotable,
             is_member: self.is_joined(),
+            given_up: self.given_up.iter().copied().map(directory).collect(),
         };
         let deadline = self.env.clock.monotonic().after(timeout);
         let request = encode_message(kind::JOIN_REQUEST, &request);
@@ -151,16 +160,25 @@ impl MetadataNode {
             ));
         }
         let known = self.member(from.node_id).map(|known| known.member.directory);
-        if request.is_member && self.is_elected() && known.is_some_and(|known| known != directory) {
-            return Err(MessageError(
-                "another data directory has replaced this member; start it with empty data directories"
-                    .to_owned(),
-            ));
+        let given_up = request.given_up.iter().map(|id| parse_directory(id));
+        let given_up = given_up.collect::<Result<Vec<_>, _>>()?;
+        let other = known.filter(|known| *known != directory && !given_up.contains(known));
+        if let Some(DirectoryId(other)) = other.filter(|_| request.is_member && self.is_elected()) {
+            return Err(MessageError(format!(
+                "{REPLACED}, for example after a start without its disk; to keep this directory and give up the \
+                 other one, start once with log.dirs.lost={other} (docs/operations.md#data-directories)"
+            )));
         }
         let member =
             Member { directory, endpoint: request.endpoint, promotable: request.promotable };
-        let mut response =
-            JoinResponseHead { abstains: self.abstention.is_active(), ..Default::default() };
+        let voters: Vec<_> = self.raft.voter_ids().map(|id| broker_of(id).0).collect();
+        let own = self.member(self.node_id).map(|known| known.member.directory);
+        let mut response = JoinResponseHead {
+            abstains: self.abstention.is_active(),
+            is_no_voter: !voters.contains(&self.node_id.0) || own != Some(self.own.directory),
+            voters,
+            ..Default::default()
+        };
         match self.add_and_promote(Some(from), member).await {
             Ok(()) => {}
             Err(MembershipError::NotLeader(leader)) => {

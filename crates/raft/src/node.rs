@@ -14,7 +14,7 @@ use chronik_env::Env;
 use chronik_log::{LogConfig, Storage};
 use chronik_metadata::{MetadataBatch, MetadataImage};
 use chronik_peer::{Message, Peers, Suspicions, detect_crashes};
-use chronik_types::{BrokerId, LeaderEpoch, Monotonic, Offset, Uuid};
+use chronik_types::{BrokerId, DirectoryId, LeaderEpoch, Monotonic, Offset, Uuid};
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::{Fatal, InitializeError, RaftError};
 use openraft::impls::ProgressResponder;
@@ -56,6 +56,8 @@ pub struct Options {
     pub voters: Vec<BrokerId>,
     /// Whether the configuration contains the addresses of `voters`. Otherwise bootstrap servers have provided them.
     pub voters_are_configured: bool,
+    /// Directories that an operator has given up. This one replaces them, even if they have replaced it before.
+    pub given_up: Vec<DirectoryId>,
     /// The cluster id and the role of this node ([`crate::bootstrap`]).
     pub decision: BootstrapDecision,
     /// Connections to the other nodes.
@@ -99,8 +101,9 @@ pub enum StartError {
     /// Entries are damaged, and no other voter is configured.
     #[error(
         "the metadata log is damaged from offset {from} on: {cause}. If the cluster has other voters, add them to \
-         controller.quorum.voters. Otherwise restore the data directory from a backup, or give up the metadata changes \
-         from that offset on with `chronik quorum recover --abstaining {node}` (docs/operations.md#damaged-metadata)"
+         controller.quorum.voters. If it has other brokers, recover on the one with the best copy of this log \
+         (docs/operations.md#damaged-metadata). Otherwise restore the data directory from a backup, or give up the \
+         metadata changes from that offset on with `chronik quorum recover --abstaining {node}`"
     )]
     Damaged {
         /// This node.
@@ -112,8 +115,9 @@ pub enum StartError {
     },
     /// No entry can be read, and no other voter is configured.
     #[error(
-        "the metadata of this node is lost: {0}. If the cluster has other voters, add them to \
-         controller.quorum.voters. Otherwise restore the data directory from a backup \
+        "the metadata of this node is lost: {0}. If a data directory with __chronik_metadata-0 was removed from \
+         log.dirs, list it again. If the cluster has other voters, add them to controller.quorum.voters. If it has \
+         other brokers, recover on one of them. Otherwise restore the data directory from a backup \
          (docs/operations.md#damaged-metadata)"
     )]
     Lost(String),
@@ -148,6 +152,7 @@ pub struct MetadataNode {
     pub(crate) cluster_id: Uuid,
     pub(crate) voters: Arc<Vec<BrokerId>>,
     pub(crate) voters_are_configured: bool,
+    pub(crate) given_up: Arc<Vec<DirectoryId>>,
     pub(crate) peers: Peers,
     suspicions: Suspicions,
     /// Start time of this node. Its acknowledgements from an earlier run are older.
@@ -211,6 +216,7 @@ impl MetadataNode {
             cluster_id: options.decision.cluster_id,
             voters: Arc::new(options.voters),
             voters_are_configured: options.voters_are_configured,
+            given_up: Arc::new(options.given_up),
             peers: options.peers,
             started,
             had_leader,

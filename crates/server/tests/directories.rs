@@ -7,7 +7,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use crate::program::{Cluster, Directory, Node};
+use crate::program::{Cluster, Directory, Node, free_port};
 
 /// Records are in segments soon.
 const FLUSH_SOON: &str = "memory.unflushed.bytes=1048576";
@@ -128,6 +128,40 @@ fn a_missing_directory_or_journal_is_not_created_again() {
 }
 
 #[test]
+fn a_directory_with_the_only_metadata_is_not_given_up() {
+    let machine = Machine::with_records("dir-metadata", &[]);
+    let admin = format!("127.0.0.1:{}", free_port());
+    let node = machine.start("a,b", &[&format!("admin.listener={admin}")]);
+    chronik_env::http::post_form(&format!("http://{admin}/flush"), None, "").unwrap();
+    drop(node);
+    // Releases up to 0.10.0 put it in any directory.
+    machine.shell("mv a/__chronik_metadata-0 b");
+    let id = machine.shell("sed -n s/directory.id=//p b/meta.properties");
+    let lost = format!("log.dirs.lost={}", id.trim());
+    let settings = SETTINGS.into_iter().chain([&*lost]).flat_map(|setting| ["--override", setting]);
+    let output = machine.program().args(["start", "--data-dir=a"]).args(settings).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("list it again"), "{output:?}");
+    machine.has_all_records("a,b", &[]);
+}
+
+#[test]
+fn the_original_of_a_copied_journal_is_not_used_again() {
+    let machine = Machine::with_records("dir-copied-journal", &[]);
+    // Another name of the journal is no copy.
+    machine.shell("ln -s a/journal link");
+    machine.has_all_records("a,b", &["journal.dir=link"]);
+    machine.has_all_records("a,b", &[]);
+    machine.shell("cp -a a/journal fast");
+    machine.has_all_records("a,b", &["journal.dir=fast"]);
+    machine.shell("mv fast unmounted; mkdir fast");
+    for settings in [&["journal.dir=fast"][..], &[]] {
+        machine.refuses("a,b", settings, "a/journal is an outdated copy");
+    }
+    machine.shell("rm -r a/journal; mv unmounted a/journal");
+    machine.has_all_records("a,b", &[]);
+}
+
+#[test]
 fn a_second_journal_is_refused_until_it_is_removed() {
     const FILES: &str = "for name in journal metadata-snapshots incarnations features";
     let machine = Machine::with_records("dir-journals", &[]);
@@ -179,4 +213,31 @@ fn a_replaced_second_disk_is_filled_from_the_other_replicas() {
     cluster.run(&format!("partition move orders:{partition} --to 1 --yes"));
     cluster.run_until("partition list orders -f %{replicas}", "[1]");
     assert!(cluster.run(&format!("consume orders -p {partition} --all")) == lines);
+}
+
+#[test]
+fn a_disk_returns_after_a_start_without_it() {
+    let mut cluster = Cluster::start("dir-late-mount", &[]);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create orders -p 1 -r 1 --if-missing");
+    cluster.run("partition move orders:0 --to 3 --yes");
+    cluster.run_until("partition list orders -f %{replicas}", "[3]");
+    cluster.run("produce orders only-copy");
+    let [mount, disk] = ["3", "disk"].map(|name| cluster.directory.0.join(name));
+    cluster.kill(3);
+    fs::rename(&mount, &disk).unwrap();
+    cluster.start_node(3, &[]);
+    cluster.wait_for_log(3, "ready");
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.kill(3);
+    fs::remove_dir_all(&mount).unwrap();
+    fs::rename(&disk, &mount).unwrap();
+    cluster.start_node(3, &[]);
+    cluster.wait_for_log(3, "docs/operations.md#data-directories");
+    let log = fs::read_to_string(cluster.directory.0.join("3.log")).unwrap();
+    let remedy = log.split(' ').find(|word| word.starts_with("log.dirs.lost=")).unwrap();
+    cluster.kill(3);
+    cluster.start_node(3, &[remedy]);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run_until("consume orders --all", "only-copy");
 }

@@ -92,6 +92,9 @@ pub enum IdentityError {
         /// `journal.dir`.
         configured: PathBuf,
     },
+    /// A copy of this journal has been used since.
+    #[error("{} is an outdated copy of the journal that journal.dir has named since; mount that disk, and restore the key. To move the journal back, replace this whole directory with it", .0.display())]
+    OutdatedJournal(PathBuf),
     /// This data directory has been used, and the journal is missing.
     #[error("{} has been used by this node, but neither log.dirs nor journal.dir has its journal; mount the disk with the journal, and restore these keys. If that disk is lost, empty all data directories (docs/operations.md#replace-a-disk-or-a-node)", .0.display())]
     NoJournal(PathBuf),
@@ -136,6 +139,8 @@ pub(crate) struct DataDirectories {
     /// The directories without a cluster ID in `meta.properties`.
     incomplete: Vec<(PathBuf, DirectoryId)>,
     lost: Vec<DirectoryId>,
+    /// Whether this start gives up a directory.
+    pub gives_up: bool,
 }
 
 impl DataDirectories {
@@ -161,6 +166,7 @@ impl DataDirectories {
             node_id,
             incomplete: Vec::new(),
             lost: Vec::new(),
+            gives_up: false,
         };
         let mut formatted = Vec::new();
         for dir in &paths {
@@ -193,9 +199,7 @@ impl DataDirectories {
                 }
             }
         }
-        let given_up = configs.get(LOST_KEY).map_or("", |ids| ids).split(',');
-        let given_up = given_up.filter_map(|id| id.trim().parse().ok().map(DirectoryId));
-        this.check_lists(env, given_up.collect(), journal.is_some())?;
+        this.check_lists(env, given_up(configs), journal.is_some())?;
         Ok(this)
     }
 
@@ -228,6 +232,7 @@ impl DataDirectories {
                         "the data directory {path} is given up; its records count as lost"
                     );
                     self.lost.push(id);
+                    self.gives_up = true;
                 }
                 (false, false) => return Err(IdentityError::Missing { path, id: id.0 }),
             }
@@ -290,6 +295,12 @@ impl DataDirectories {
             MetaProperties { cluster_id, node_id, directory_id }.write(&*env.disk, dir)
         })
     }
+}
+
+/// The directories that an operator has given up.
+pub(super) fn given_up(configs: &ConfigMap) -> Vec<DirectoryId> {
+    let ids = configs.get(LOST_KEY).map_or("", |ids| ids).split(',');
+    ids.filter_map(|id| id.trim().parse().ok().map(DirectoryId)).collect()
 }
 
 /// Whether a data directory has files that are written only after the journal.

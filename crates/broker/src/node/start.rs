@@ -34,11 +34,11 @@ use crate::node::Node;
 use crate::node::background;
 use crate::node::broker_lifecycle::{Lifecycle, RegistrationError};
 use crate::node::feature_levels::FeatureFile;
-use crate::node::identity::{DataDirectories, Identity, IdentityError};
+use crate::node::identity::{self, DataDirectories, Identity, IdentityError};
 use crate::node::incarnations::Incarnations;
 use crate::node::lost_quorum;
 use crate::node::options::{Endpoint, Options};
-use crate::node::releases;
+use crate::node::{primary_directory, releases};
 use crate::replication::Replication;
 use crate::request::connection_dispatcher::ConnectionDispatcher;
 
@@ -199,7 +199,14 @@ impl Starting {
         let (env, options) = (self.env, self.options);
         let (storage, completions, report) =
             Storage::open(env.clone(), storage_options(&options, &identity, &self.features))?;
-        self.data_directories.write_list(&env).inspect_err(|_| storage.shutdown())?;
+        primary_directory::mark_originals(&*env.disk, &options.log_dirs, &journal_dir(&options))
+            .inspect_err(|_| storage.shutdown())?;
+        let write_list =
+            || self.data_directories.write_list(&env).inspect_err(|_| storage.shutdown());
+        // A directory with the only metadata log must remain usable after the start without it has failed.
+        if !self.data_directories.gives_up {
+            write_list()?;
+        }
         log_recovery(&report);
         let completions = tokio::spawn(chronik_env::wake_through_io(completions.run()));
         let (stop, stopped) = watch::channel(false);
@@ -217,10 +224,14 @@ impl Starting {
             snapshots: SnapshotSettings::with_interval(options.cluster.snapshot_every),
             voters: options.cluster.quorum.voters.iter().map(|voter| voter.id).collect(),
             voters_are_configured: options.cluster.quorum.bootstrap_servers.is_empty(),
+            given_up: identity::given_up(&options.static_configs),
             decision,
             peers: self.peers.clone(),
         };
         let metadata = MetadataNode::start(env.clone(), storage.clone(), quorum).await?;
+        if self.data_directories.gives_up {
+            write_list()?;
+        }
         let follow_features =
             self.features.follow(env.clone(), self.peers.clone(), metadata.committed());
         tokio::spawn(background::until(stopped.clone(), follow_features));

@@ -511,6 +511,9 @@ pub(crate) struct JoinRequestHead {
     /// The log of the sender lists it as a member, so the request must not replace another directory.
     #[prost(bool, tag = "4")]
     pub is_member: bool,
+    /// The directories that it can replace nevertheless.
+    #[prost(bytes = "bytes", repeated, tag = "5")]
+    pub given_up: Vec<Bytes>,
 }
 
 /// Response to [`JoinRequestHead`].
@@ -528,6 +531,12 @@ pub(crate) struct JoinResponseHead {
     /// Whether the receiver abstains.
     #[prost(bool, tag = "4")]
     pub abstains: bool,
+    /// The voters in the log of the receiver.
+    #[prost(int32, repeated, tag = "5")]
+    pub voters: Vec<i32>,
+    /// Whether the directory of the receiver is none of them, as after the replacement of its disk.
+    #[prost(bool, tag = "6")]
+    pub is_no_voter: bool,
 }
 
 /// Encodes a directory id.

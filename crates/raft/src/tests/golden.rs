@@ -155,13 +155,13 @@ impl Samples {
         let leader_endpoint = endpoint.clone();
         self.head(
             kind::JOIN_REQUEST,
-            JoinRequestHead { directory, endpoint, promotable: true, is_member: false },
+            JoinRequestHead { directory, endpoint, promotable: true, ..Default::default() },
         );
         let head = JoinResponseHead {
             leader: Some(3),
             leader_endpoint,
             error: "why".to_owned(),
-            abstains: false,
+            ..Default::default()
         };
         self.head(kind::JOIN_RESPONSE, head);
     }
@@ -202,11 +202,26 @@ fn fields_for_abstentions_and_moves() {
     let (directory, endpoint) = (directory(DIRECTORY), "host:9093".to_owned());
     let open = StreamOpenHead::new(DIRECTORY, Some((7, id(5, 13))));
     assert_eq!(open.acknowledged().unwrap(), Some((7, id(5, 13))));
-    let request = JoinRequestHead { directory, endpoint, promotable: true, is_member: true };
-    let response = JoinResponseHead { abstains: true, ..Default::default() };
+    let request = JoinRequestHead {
+        directory,
+        endpoint,
+        promotable: true,
+        is_member: true,
+        given_up: vec![Bytes::from_static(&[9])],
+    };
+    let response = JoinResponseHead {
+        abstains: true,
+        voters: vec![1, 2],
+        is_no_voter: true,
+        ..Default::default()
+    };
     let heads = [open.encode_to_vec(), request.encode_to_vec(), response.encode_to_vec()];
     // The new fields are the last ones.
-    let fields: [&[u8]; 3] = [&[0x12, 4, 0x08, 5, 0x10, 13, 0x18, 7], &[0x20, 1], &[0x20, 1]];
+    let fields: [&[u8]; 3] = [
+        &[0x12, 4, 0x08, 5, 0x10, 13, 0x18, 7],
+        &[0x20, 1, 0x2a, 1, 9],
+        &[0x20, 1, 0x2a, 2, 1, 2, 0x30, 1],
+    ];
     for (head, fields) in heads.iter().zip(fields) {
         assert!(head.ends_with(fields), "{head:?}");
     }

@@ -226,6 +226,7 @@ async fn run(
         snapshots,
         voters,
         voters_are_configured: true,
+        given_up: Vec::new(),
         decision,
         peers,
     };

@@ -140,6 +140,47 @@ fn a_leader_gets_no_majority_from_a_voter_that_abstains_and_health_has_the_remed
 }
 
 #[test]
+fn a_recovery_keeps_the_records_that_only_the_abstaining_voter_has() {
+    let mut cluster = start("abstain-records", &[]);
+    cluster.run("partition move orders:0 --to 3,1,2 --yes");
+    wait_until_healthy(&cluster);
+    cluster.kill(3);
+    cluster.run_until("partition list --under-replicated", "orders");
+    write_more(&cluster, 2);
+    kill_all(&mut cluster);
+    skip_entry(&cluster, 2);
+    std::fs::remove_dir_all(data(&cluster, 1)).unwrap();
+    (1..=3).for_each(|id| cluster.start_node(id, &[]));
+    // The node with the new disk responds, and is no help.
+    let command = "quorum recover --abstaining 2 --lost 1";
+    cluster.wait_for_log(2, command);
+    kill_all(&mut cluster);
+    cluster.run(&format!("{command} {}", offline(3)));
+    (1..=3).for_each(|id| cluster.start_node(id, &[]));
+    wait_until_healthy(&cluster);
+    assert_eq!(records(&cluster, "orders"), 200);
+}
+
+#[test]
+fn a_voter_that_knows_only_one_other_learns_of_the_third() {
+    let mut cluster = start("abstain-grown", &[]);
+    cluster.kill(1);
+    cluster.run_until("partition list --under-replicated", "orders");
+    write_more(&cluster, 2);
+    kill_all(&mut cluster);
+    // The first entry of the log has the voters.
+    assert!(damage(&data(&cluster, 2).join("journal"), "journal", "127.0.0.1:"));
+    cluster.run(&format!("journal skip {}", offline(2)));
+    let [one, two] = [1, 2].map(|id| format!("{id}@127.0.0.1:{}", cluster.ports[id - 1].1));
+    cluster.start_node(2, &[&format!("controller.quorum.voters={one},{two}")]);
+    cluster.start_node(1, &[]);
+    cluster.wait_for_log(2, "does not vote; it waits for node 3");
+    assert!(!log(&cluster, 1).contains(ELECTED));
+    cluster.start_node(3, &[]);
+    assert_complete(&cluster);
+}
+
+#[test]
 fn the_only_voter_continues_after_a_skip() {
     let mut cluster = Cluster::start_single("abstain-single", &[]);
     cluster.run("topic create orders -p 1 -r 1 --if-missing");

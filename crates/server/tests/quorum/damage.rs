@@ -5,9 +5,10 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
 use super::{
-    damage, data, log, offline, printed_command, produce, records, roles, start, wait_until_healthy,
+    damage, data, kill_all, log, offline, printed_command, produce, records, roles, start,
+    wait_until_healthy,
 };
-use crate::program::Cluster;
+use crate::program::{Cluster, free_port};
 
 const FLUSH: &str = "admin.listener=127.0.0.1:0";
 const LOG: &str = "__chronik_metadata-0";
@@ -112,4 +113,25 @@ fn a_single_node_with_damage_prints_a_remedy_that_keeps_the_earlier_topics() {
     wait_until_healthy(&cluster);
     assert_eq!(records(&cluster, "orders"), 100);
     assert_eq!(cluster.run("partition verify"), "");
+}
+
+#[test]
+fn the_only_voter_gets_its_metadata_back_from_a_broker() {
+    let mut cluster = Cluster::start_single("metadata-from-broker", &[FLUSH]);
+    let voter = format!("controller.quorum.voters=1@127.0.0.1:{}", cluster.ports[0].1);
+    cluster.ports.push((free_port(), free_port()));
+    cluster.nodes.push(None);
+    let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[1].0);
+    cluster.start_node(2, &["process.roles=broker", &listeners, &voter]);
+    wait_until_healthy(&cluster);
+    cluster.run("topic create orders -p 1 -r 2 --if-missing");
+    produce(&cluster, "orders", 100, 1);
+    damage_segment(&cluster, 1, 2);
+    kill_all(&mut cluster);
+    cluster.start_node(1, &[&voter]);
+    cluster.wait_for_log(1, "If it has other brokers, recover on the one with the best copy");
+    cluster.kill(1);
+    cluster.run(&format!("quorum recover --abstaining 1 {}", offline(2)));
+    [2, 1].into_iter().for_each(|id| cluster.start_node(id, &[]));
+    assert_complete(&cluster);
 }
