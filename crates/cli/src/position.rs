@@ -99,6 +99,14 @@ impl Moment {
             |(at, c): &(usize, char)| *at > start && !c.is_ascii_digit() && !":.,".contains(*c);
         let (time, zone) =
             text.split_at(text.char_indices().find(is_zone).map_or(text.len(), |(at, _)| at));
+        // ISO 8601 has no hour with one digit.
+        let mut time = time.to_owned();
+        let hour = time.split_once(':').map(|(before, _)| before);
+        let short =
+            hour.filter(|hour| hour.bytes().rev().take_while(u8::is_ascii_digit).count() == 1);
+        if let Some(length) = short.map(str::len) {
+            time.insert(length - 1, '0');
+        }
         let offset = if zone.is_empty() { None } else { Some(parse_zone(zone.trim())?) };
         match (time.parse::<civil::DateTime>(), offset) {
             (Ok(time), None) => Some(Self::Local(time)),
@@ -209,6 +217,7 @@ mod tests {
             ("-100", Place::Back(100)),
             ("+5", Place::Forward(5)),
             ("15m", Place::Time(Moment::Ago(Duration::from_secs(900)))),
+            ("8:05", Place::Time(Moment::Clock(civil::time(8, 5, 0, 0), None))),
             ("14:05", Place::Time(Moment::Clock(civil::time(14, 5, 0, 0), None))),
             ("2026-01-31", Place::Time(Moment::Local(civil::date(2026, 1, 31).into()))),
         ] {
@@ -251,6 +260,7 @@ mod tests {
         let now = at("2026-01-31T13:00:00Z");
         for (text, expected) in [
             ("2h", "2026-01-31T11:00:00Z"),
+            ("2026-01-30 8:05:30Z", "2026-01-30T08:05:30Z"),
             ("14:00", "2026-01-31T13:00:00Z"),
             ("14:05", "2026-01-30T13:05:00Z"),
             ("2026-01-31T08:00", "2026-01-31T07:00:00Z"),

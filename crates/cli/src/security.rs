@@ -6,7 +6,7 @@ use chronik_client::{ClientTls, Security, TlsSettings};
 use chronik_env::Env;
 use chronik_security::{
     jaas,
-    key_store::{StoreContents, parse_store},
+    key_store::{STORE_BYTES_MAX, StoreContents, parse_store},
     sasl::{ClientCredentials, Mechanism},
 };
 use chronik_types::Secret;
@@ -16,9 +16,6 @@ use crate::{
     failure::{Failure, Result},
     properties::Properties,
 };
-
-/// Size limit of a store.
-const STORE_BYTES_MAX: u64 = 16 << 20;
 
 /// The supported properties. The types of stores are recognized by their content.
 pub(crate) const PROPERTIES: &[&str] = &[

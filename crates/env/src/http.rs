@@ -33,6 +33,14 @@ pub fn get(url: &str) -> Result<Vec<u8>, String> {
     Client::new().get(url, None)
 }
 
+/// Like [`get`], but trusts only these certificates, in DER.
+///
+/// # Errors
+/// As [`get`].
+pub fn get_trusting(url: &str, roots: &[impl AsRef<[u8]>]) -> Result<Vec<u8>, String> {
+    Client::trusting(roots).get(url, None)
+}
+
 /// Sends an encoded form, with an `Authorization` header if there is one. Returns the response.
 ///
 /// # Errors
@@ -122,8 +130,12 @@ struct Client {
 
 impl Client {
     fn new() -> Self {
-        let roots = rustls_native_certs::load_native_certs().certs;
-        let roots = roots.iter().map(|root| Certificate::from_der(root).to_owned()).collect();
+        Self::trusting(&rustls_native_certs::load_native_certs().certs)
+    }
+
+    fn trusting(roots: &[impl AsRef<[u8]>]) -> Self {
+        let roots =
+            roots.iter().map(|root| Certificate::from_der(root.as_ref()).to_owned()).collect();
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let tls = TlsConfig::builder()
             .root_certs(RootCerts::Specific(Arc::new(roots)))

@@ -80,6 +80,9 @@ pub enum StoreError {
     KeyFormat,
 }
 
+/// The size limit of a file with a store.
+pub const STORE_BYTES_MAX: u64 = 16 << 20;
+
 /// Parses a store. `key_password` is the password of the keys, if it differs from that of the store.
 ///
 /// # Errors

@@ -19,7 +19,7 @@ use chronik_console::{IdentityProvider, Options};
 use chronik_env::{DecompressionBudget, Env};
 use chronik_net::ListenerInfo;
 use chronik_security::{
-    key_store::{StoreContents, parse_store},
+    key_store::{STORE_BYTES_MAX, StoreContents, parse_store},
     sasl::Mechanism,
 };
 use chronik_types::CONSOLE_CLIENT_ID;
@@ -35,8 +35,6 @@ use crate::{
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Limit of the connections of `chronik console`.
 const CONNECTIONS_MAX: usize = 256;
-/// Size limit of a store.
-const STORE_BYTES_MAX: u64 = 16 << 20;
 
 /// The console of a node; `None` if it is disabled, or if clients cannot use the node.
 pub(crate) fn of_node(

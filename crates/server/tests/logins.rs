@@ -7,7 +7,7 @@ use chronik_protocol::messages::MetadataRequest;
 use chronik_security::sasl::{ClientCredentials, Mechanism};
 use chronik_types::{HostPort, Secret};
 
-use crate::program::{Directory, Node, Output, SETTINGS};
+use crate::program::{Cluster, Directory, Node, Output, SETTINGS, free_port};
 
 const STORES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../security/src/tls/tests/stores");
 
@@ -97,4 +97,35 @@ fn a_range_of_addresses_is_denied() {
     assert_output(run("acl explain ann write topic:t --host 127.1.2.3"), 0, "may not");
     assert_output(run("acl revoke '*' --deny --host 127.0.0.1/8"), 0, "from 127.0.0.0/8");
     assert_output(run("produce t third"), 0, "");
+}
+
+#[test]
+fn the_trust_store_of_the_login_module_applies_to_the_identity_provider() {
+    let stores = concat!(env!("CARGO_MANIFEST_DIR"), "/../net/src/tls/tests/stores");
+    // The admin listener of another node stands in for the provider. Its response is no set of keys.
+    let (directory, address) =
+        (Directory::new("provider-tls"), format!("127.0.0.1:{}", free_port()));
+    let listener = format!("admin.listener=https://{address}");
+    let keys = format!("listener.name.admin.ssl.keystore.location={stores}/server.pem");
+    let _provider = start(&directory, "PLAINTEXT", &[&listener, &keys]);
+    for (store, expected) in
+        [("trust.jks", "404"), ("other-ca.pem", "certificate"), ("missing", "its trust store")]
+    {
+        let mut cluster = Cluster::start_single("provider-trust", &[]);
+        cluster.kill(1);
+        let (client, controller) = cluster.ports[0];
+        let listeners = format!(
+            "listeners=SASL_PLAINTEXT://127.0.0.1:{client},CONTROLLER://127.0.0.1:{controller}"
+        );
+        let module = format!(
+            "listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.\
+             OAuthBearerLoginModule required ssl.truststore.location=\"{stores}/{store}\" ssl.truststore.password=secret;"
+        );
+        let url = format!("sasl.oauthbearer.jwks.endpoint.url=https://{address}/api/v1/keys");
+        cluster.start_node(1, &[&listeners, "sasl.enabled.mechanisms=OAUTHBEARER", &module, &url]);
+        cluster.wait_for_log(1, "cannot read the keys of the identity provider");
+        let log = std::fs::read_to_string(cluster.directory.0.join("1.log")).unwrap();
+        let line = log.lines().find(|line| line.contains("cannot read the keys")).unwrap();
+        assert!(line.contains(expected), "{store}: {line}");
+    }
 }

@@ -8,8 +8,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_config::IdentityProvider;
+use chronik_config::{IdentityProvider, Store};
 use chronik_env::{Env, blocking, http};
+use chronik_security::key_store::{STORE_BYTES_MAX, StoreContents, parse_store};
 use chronik_security::sasl::{TokenKeys, TokenVerifier};
 use chronik_types::Monotonic;
 use parking_lot::RwLock;
@@ -75,8 +76,8 @@ impl ProviderKeys {
 
     /// Replaces the keys. Returns `false` if the request fails.
     async fn refresh(&self) -> bool {
-        let (env, url) = (self.env.clone(), self.provider.keys_url.clone());
-        let keys = blocking(move || TokenKeys::parse(&read(&env, &url)?)).await;
+        let (env, provider) = (self.env.clone(), self.provider.clone());
+        let keys = blocking(move || TokenKeys::parse(&read(&env, &provider)?)).await;
         match keys {
             Ok(keys) => {
                 *self.keys.write() = Arc::new(keys);
@@ -92,12 +93,31 @@ impl ProviderKeys {
 }
 
 /// The text at an http, https or file URL.
-fn read(env: &Env, url: &str) -> Result<Vec<u8>, String> {
+fn read(env: &Env, provider: &IdentityProvider) -> Result<Vec<u8>, String> {
+    let url = &provider.keys_url;
     if let Some(path) = url.strip_prefix("file://") {
         let text = env.disk.read(Path::new(path), KEYS_BYTES_MAX);
         return text.map_err(|error| error.to_string());
     }
-    http::get(url)
+    let trusted = match &provider.trust_store {
+        Some(store) if url.starts_with("https:") => read_store(env, store),
+        _ => return http::get(url),
+    };
+    let trusted = trusted.map_err(|error| format!("its trust store: {error}"))?;
+    http::get_trusting(url, &trusted.into_trusted().collect::<Vec<_>>())
+}
+
+fn read_store(env: &Env, store: &Store) -> Result<StoreContents, String> {
+    match store {
+        Store::File { path, password } => {
+            let at = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
+            let bytes = env.disk.read(path, STORE_BYTES_MAX).map_err(|error| at(&error))?;
+            parse_store(&bytes, password.as_ref(), None).map_err(|error| at(&error))
+        }
+        Store::Pem(text) => {
+            parse_store(text.expose().as_bytes(), None, None).map_err(|error| error.to_string())
+        }
+    }
 }
 
 #[cfg(test)]
@@ -125,6 +145,7 @@ pub(crate) mod tests {
         let (clock, disk) = (Arc::new(ManualClock::default()), Arc::new(SimDisk::new(1)));
         let env = Env { clock: clock.clone(), disk: disk.clone(), ..Env::real() };
         let provider = IdentityProvider {
+            trust_store: None,
             keys_url: "file:///keys".to_owned(),
             refresh_interval: Duration::MAX,
             retry_backoff: Duration::MAX,

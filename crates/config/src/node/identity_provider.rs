@@ -5,16 +5,19 @@
 use std::time::Duration;
 
 use chronik_security::sasl::TokenRules;
+use chronik_types::Secret;
 
-use super::values::ListenerValues;
+use super::{tls::Store, values::ListenerValues};
 
 const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 
 /// An identity provider, whose tokens clients use to log in.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone)]
 pub struct IdentityProvider {
     /// `sasl.oauthbearer.jwks.endpoint.url`: an http, https or file URL of its keys.
     pub keys_url: String,
+    /// `ssl.truststore.*` of the login module: the authorities of that URL, instead of those of the system.
+    pub trust_store: Option<Store>,
     /// `sasl.oauthbearer.jwks.endpoint.refresh.ms`.
     pub refresh_interval: Duration,
     /// `sasl.oauthbearer.jwks.endpoint.retry.backoff.ms`.
@@ -25,14 +28,14 @@ pub struct IdentityProvider {
     pub rules: TokenRules,
 }
 
-/// The settings of the listener `name`. `options` are the names of the options of its login module.
-pub(super) fn resolve<'o>(
+/// The settings of the listener `name`. `options` are those of its login module.
+pub(super) fn resolve(
     values: &mut ListenerValues<'_, '_>,
     name: &str,
-    options: impl Iterator<Item = &'o str>,
+    options: &[&(String, Secret)],
 ) -> Option<IdentityProvider> {
     let keys_url = keys_url(values, name)?;
-    check_options(values, name, options, &keys_url);
+    check_options(values, name, options.iter().map(|(name, _)| name.as_str()), &keys_url);
     let mut time = |key, unit: Duration| {
         let number = values.number(key);
         if number < 0 {
@@ -53,8 +56,18 @@ pub(super) fn resolve<'o>(
         retry_backoff: pause("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"),
         retry_backoff_max: pause("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"),
         rules: rules(values, name, clock_skew),
+        trust_store: trust_store(options),
         keys_url,
     })
+}
+
+fn trust_store(options: &[&(String, Secret)]) -> Option<Store> {
+    let option = |name: &str| options.iter().find(|(key, _)| key == name).map(|(_, value)| value);
+    let file = option("ssl.truststore.location").map(|path| Store::File {
+        path: path.expose().into(),
+        password: option("ssl.truststore.password").cloned(),
+    });
+    file.or_else(|| option("ssl.truststore.certificates").cloned().map(Store::Pem))
 }
 
 fn keys_url(values: &mut ListenerValues<'_, '_>, name: &str) -> Option<String> {
@@ -121,10 +134,14 @@ fn check_options<'o>(
 ) {
     const CHECKS: [&str; 4] = ["unsecuredValidator", "oauth.", "sasl.", "publicKeyPath"];
     for option in options {
+        // The protocol only selects the implementation in Java.
+        let is_unsupported = |name: &str| !name.starts_with("truststore.") && name != "protocol";
         let remedy = if CHECKS.iter().any(|prefix| option.starts_with(prefix)) {
             "tokens are checked only as the keys sasl.oauthbearer.* of the configuration say"
-        } else if option.starts_with("ssl.") && keys_url.starts_with("https:") {
-            "the environment variable SSL_CERT_FILE names the authorities of the identity provider"
+        } else if option.strip_prefix("ssl.").is_some_and(is_unsupported)
+            && keys_url.starts_with("https:")
+        {
+            "only ssl.truststore.* applies to the connection to the identity provider"
         } else {
             continue;
         };

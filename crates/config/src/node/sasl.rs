@@ -46,9 +46,9 @@ pub(super) fn resolve(values: &mut ListenerValues<'_, '_>, name: &str, jaas: &[S
         reject_java_classes(values, *mechanism, &modules);
         if *mechanism == Mechanism::OAuthBearer {
             let own = modules.iter().filter(|module| module.class == TOKEN_MODULE);
-            let options = own.flat_map(|module| &module.options).map(|(name, _)| name.as_str());
+            let options: Vec<_> = own.flat_map(|module| &module.options).collect();
             provider =
-                identity_provider::resolve(&mut values.for_mechanism(*mechanism), name, options);
+                identity_provider::resolve(&mut values.for_mechanism(*mechanism), name, &options);
         }
         if *mechanism == Mechanism::Plain {
             plain_users = users(&modules);

@@ -3,7 +3,6 @@
 use chronik_config_keys::{broker_key, listener_key};
 
 use super::values::Values;
-use crate::Origin;
 
 /// The beginnings of the keys that can have the prefix of a listener.
 const PER_LISTENER: [&str; 5] =
@@ -44,17 +43,5 @@ pub(super) fn reject_dangerous(values: &mut Values<'_>) {
             );
             values.reject_name(&name, reason);
         }
-    }
-    let is_chosen = |key| !matches!(values.origin(key), Origin::Default | Origin::Image);
-    if let Some(dir) = values.set_text("metadata.log.dir")
-        && !is_chosen("log.dirs")
-        && !is_chosen("log.dir")
-    {
-        let reason = format!(
-            "the metadata log is in the first of log.dirs, which is not set; set log.dirs={dir}, or \
-             log.dirs={} if this node has run before",
-            values.text("log.dir")
-        );
-        values.reject("metadata.log.dir", reason);
     }
 }

@@ -10,7 +10,7 @@ use std::{
 use chronik_config::{ClientAuth, Store, Tls};
 use chronik_env::Disk;
 use chronik_security::{
-    key_store::{StoreContents, StoreError, parse_store},
+    key_store::{STORE_BYTES_MAX, StoreContents, StoreError, parse_store},
     tls::{InvalidKey, NoTrustedCertificates, OwnKeys, Trust},
 };
 use chronik_types::Timestamp;
@@ -26,9 +26,6 @@ use zeroize::Zeroizing;
 
 use super::{client_verifier::ClientVerifier, node_client};
 use crate::mutations;
-
-/// Maximum size of a store.
-const STORE_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
 /// The stores of a listener are not usable.
 #[derive(Debug, thiserror::Error)]

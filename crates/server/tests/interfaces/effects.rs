@@ -54,11 +54,9 @@ const GROUP_CONFIG: &str = "config-keys/src/group_config.rs";
 #[test]
 fn a_node_key_is_used_exactly_if_code_reads_it() {
     let code = code(&["config/src", "controller/src", "broker/src", GROUP_CONFIG]) + &bounds();
-    // These names are read only for an error.
-    let in_errors = ["metadata.log.dir"];
     let wrong = broker_keys().filter(|key| match key.has_effect() {
         true => !reads_key(&code, key),
-        false if key.config_type == ConfigType::Class || in_errors.contains(&key.name) => false,
+        false if key.config_type == ConfigType::Class => false,
         false => reads_key(&code, key),
     });
     assert_eq!(names(wrong), NONE, "exactly the unread keys are \"Accepted for compatibility\"");

@@ -112,11 +112,13 @@ fn keys_that_would_protect_records_are_not_ignored() {
         ("", "KAFKA_TLS_CLIENT_AUTH=required", "set ssl.client.auth"),
         ("create.topic.policy.class.name=x.Y", "", "checks would not apply"),
         ("", "KAFKA_ALTER_CONFIG_POLICY_CLASS_NAME=x.Y", "checks would not apply"),
-        ("metadata.log.dir=/m", "CHRONIK_IMAGE=true", "set log.dirs=/m"),
     ] {
         assert!(error(file, variables).contains(text), "{file} {variables}");
     }
     assert_eq!(notices("metadata.log.dir=/m\nlog.dirs=/d", "").len(), 1);
+    assert!(
+        notices("metadata.log.dir=/m", "").concat().contains("without effect: metadata.log.dir")
+    );
 }
 
 #[test]

@@ -156,7 +156,7 @@ fn checks_that_would_vanish_prevent_the_start() {
             "would have no effect",
         ),
         (OF_TOKENS, &format!("{module} oauth.custom.claim.check=a;"), "would have no effect"),
-        (OF_TOKENS, &format!("{module} ssl.truststore.location=a;"), "SSL_CERT_FILE"),
+        (OF_TOKENS, &format!("{module} ssl.keystore.location=a;"), "only ssl.truststore.*"),
         ("", "security.providers=x.P", "x.P cannot be loaded"),
         ("", "ssl.provider=BCJSSE", "BCJSSE cannot be loaded"),
         ("listener.name.sasl_plaintext.", "ssl.trustmanager.algorithm=Spiffe", "cannot be loaded"),
