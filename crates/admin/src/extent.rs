@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use chronik_client::{Client, Isolation, PartitionName, Position, Topic};
 use chronik_types::Timestamp;
 
-use crate::Result;
+use crate::{Result, sum::Sum};
 
 /// The offsets of a partition; `None` if it has no leader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub struct Extent {
 }
 
 impl Extent {
-    /// The number of offsets. Compacted topics have fewer records.
+    /// The number of known offsets. Compacted topics have fewer records.
     #[must_use]
     pub fn records(self) -> i64 {
         self.end.unwrap_or(0).saturating_sub(self.start.unwrap_or(0)).max(0)
@@ -43,7 +43,16 @@ pub async fn read(
             }
         }
     }
+    // A leader can have failed or returned between the two requests.
+    for extent in extents.values_mut().filter(|extent| extent.start.zip(extent.end).is_none()) {
+        *extent = Extent::default();
+    }
     Ok(extents)
+}
+
+/// The number of offsets in these partitions.
+pub fn records<'e>(extents: impl IntoIterator<Item = &'e Extent>) -> Sum {
+    extents.into_iter().map(|extent| extent.end.map(|_| extent.records())).collect()
 }
 
 /// A position for a change that a partition does not have.

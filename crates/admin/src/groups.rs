@@ -89,6 +89,15 @@ async fn positions(client: &Client, group: &str, kind: GroupType) -> Result<Grou
     found.map_err(|rejection| about(group, rejection))
 }
 
+/// The positions of several groups.
+#[derive(Debug, Default)]
+pub struct Positions {
+    /// By group.
+    pub groups: BTreeMap<String, GroupPositions>,
+    /// The number of groups whose coordinator has failed.
+    pub unknown_groups: usize,
+}
+
 /// Requests the positions of groups. Those that the user may not read are left out.
 ///
 /// # Errors
@@ -96,20 +105,29 @@ async fn positions(client: &Client, group: &str, kind: GroupType) -> Result<Grou
 pub async fn positions_of<'g>(
     client: &Client,
     groups: impl IntoIterator<Item = (&'g str, GroupType)>,
-) -> Result<BTreeMap<String, GroupPositions>> {
+) -> Result<Positions> {
     let groups = groups.into_iter().map(|(id, kind)| (id.to_owned(), kind)).collect();
-    let results = client.group_positions(groups).await?.into_iter();
-    Ok(results.filter_map(|(group, positions)| Some((group, positions.ok()?))).collect())
+    let mut positions = Positions::default();
+    for (group, result) in client.group_positions(groups).await? {
+        match result.map_err(|rejection| rejection.code) {
+            Ok(found) => drop(positions.groups.insert(group, found)),
+            Err(
+                ErrorCode::GroupAuthorizationFailed
+                | ErrorCode::TopicAuthorizationFailed
+                | ErrorCode::GroupIdNotFound
+                | ErrorCode::UnsupportedVersion,
+            ) => {}
+            Err(_) => positions.unknown_groups += 1,
+        }
+    }
+    Ok(positions)
 }
 
 /// Like [`positions_of`], for the groups of a list.
 ///
 /// # Errors
 /// See [`Error`].
-pub async fn positions_of_listed(
-    client: &Client,
-    groups: &[GroupListing],
-) -> Result<BTreeMap<String, GroupPositions>> {
+pub async fn positions_of_listed(client: &Client, groups: &[GroupListing]) -> Result<Positions> {
     positions_of(client, Vec::from_iter(groups.iter().map(|one| (&*one.id, one.kind)))).await
 }
 

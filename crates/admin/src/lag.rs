@@ -13,7 +13,7 @@ use chronik_types::Timestamp;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::Result;
+use crate::{Result, sum::Sum};
 
 /// Limit of the offsets whose timestamps are read, because each one requires a read from the log.
 const TIMESTAMPS_MAX: usize = 1000;
@@ -59,8 +59,10 @@ impl PartitionLag {
 /// The lag of several partitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Total {
-    /// The sum of the lags.
+    /// The [`Sum`] of the lags.
     pub lag: Option<i64>,
+    /// The partitions whose lag is unknown.
+    pub unknown_partitions: usize,
     /// The age of the oldest unread record.
     pub behind_ms: Option<i64>,
 }
@@ -68,11 +70,33 @@ pub struct Total {
 impl Total {
     /// The total of these partitions.
     pub fn of<'a>(partitions: impl IntoIterator<Item = &'a PartitionLag>) -> Self {
-        partitions.into_iter().fold(Self::default(), |total, one| Self {
-            lag: total.lag.map_or(one.lag, |sum| Some(sum.saturating_add(one.lag.unwrap_or(0)))),
-            behind_ms: total.behind_ms.max(one.behind_ms),
-        })
+        let mut behind_ms = None;
+        let partitions =
+            partitions.into_iter().inspect(|one| behind_ms = behind_ms.max(one.behind_ms));
+        let Sum { value: lag, unknown } = partitions.map(|one| one.lag).collect();
+        // Partitions without unread records say nothing about the age of those in the others.
+        let behind_ms = behind_ms.filter(|age| *age > 0 || unknown == 0);
+        Self { lag, unknown_partitions: unknown, behind_ms }
     }
+
+    /// Whether there are unread records, or partitions for which that is unknown.
+    #[must_use]
+    pub fn can_be_behind(self) -> bool {
+        self.lag > Some(0) || self.unknown_partitions > 0
+    }
+
+    /// The lag, unless it is only a lower bound.
+    #[must_use]
+    pub fn exact(self) -> Option<i64> {
+        self.lag.filter(|_| self.unknown_partitions == 0)
+    }
+}
+
+/// The number of partitions in which the lag of one of these groups is unknown.
+#[must_use]
+pub fn unknown_partitions(groups: &BTreeMap<String, Vec<PartitionLag>>) -> usize {
+    let unknown = groups.values().flatten().filter(|one| one.lag.is_none());
+    unknown.map(PartitionLag::name).collect::<BTreeSet<_>>().len()
 }
 
 /// The offset after the last record of each partition.

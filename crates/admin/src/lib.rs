@@ -29,6 +29,7 @@ pub mod schemas;
 pub mod settings;
 pub mod sizes;
 pub mod status;
+pub mod sum;
 pub mod throttle;
 pub mod tier;
 pub mod topics;

@@ -338,6 +338,17 @@ pub async fn usage(client: &Client, topic: &str) -> Option<Usage> {
     Some(status(client, Some(&[topic])).await.ok()?.topics.pop()?.usage)
 }
 
+/// The bytes of each topic whose disks have only a part of its records; `None` while a leader is missing. Empty in the
+/// cases of [`usage`].
+pub async fn tiered_bytes(client: &Client) -> BTreeMap<String, Option<i64>> {
+    let has_store = status(client, Some(&[])).await.is_ok_and(|status| status.url.is_some());
+    let status = if has_store { status(client, None).await.ok() } else { None };
+    let topics = status.into_iter().flat_map(|status| status.topics);
+    let tiered = topics.filter(|topic| topic.usage.mode == "tiered");
+    let whole = |usage: &Usage| Some(usage.remote_bytes?.saturating_add(usage.pending_bytes?));
+    tiered.map(|topic| (topic.name, whole(&topic.usage))).collect()
+}
+
 /// The catalogs of one cluster, or the newest one of each cluster; the oldest first.
 ///
 /// # Errors

@@ -15,12 +15,14 @@ use std::{
     collections::BTreeMap,
     io::{self, IsTerminal},
     path::PathBuf,
+    time::Duration,
 };
 
 use chronik_admin::filter::Filter;
 use chronik_client::{
     Client, Error, Fetched, Isolation, PartitionName, Position, Range, ReadOptions, Reader,
 };
+use chronik_types::Monotonic;
 use clap::Args;
 use futures_util::FutureExt as _;
 
@@ -36,7 +38,7 @@ use crate::{
     extent::{self, Extent, OutOfRange},
     failure::{Failure, Result},
     output::closed_pipe,
-    position::Place,
+    position::{Moment, Place},
     records::print::RecordPrinter,
     schema::file::FileOptions,
     style,
@@ -170,6 +172,9 @@ struct Consumption<'a> {
     sink: Sink,
 }
 
+/// The time between two checks whether a partition has a leader again.
+const OFFLINE_INTERVAL: Duration = Duration::from_secs(2);
+
 /// An offset of each partition.
 type Offsets = BTreeMap<PartitionName, i64>;
 
@@ -177,13 +182,13 @@ impl Consumption<'_> {
     async fn run(&mut self) -> Result<()> {
         let partitions = self.partitions().await?;
         let extents = extent::read(&self.client, &partitions, self.args.isolation()).await?;
-        let offset = |of: fn(&Extent) -> Option<i64>| -> Offsets {
-            extents.iter().filter_map(|(name, extent)| Some((name.clone(), of(extent)?))).collect()
-        };
-        let (starts, ends) = (offset(|extent| extent.start), offset(|extent| extent.end));
-        for partition in partitions.iter().filter(|partition| !ends.contains_key(partition)) {
-            self.context.output.note(&format!("{partition} has no leader and is skipped."));
+        let (starts, ends) = bounds(&extents);
+        let mut offline = partitions;
+        offline.retain(|partition| !ends.contains_key(partition));
+        for partition in &offline {
+            self.context.output.note(&format!("{partition} has no leader."));
         }
+        let began = self.context.env.clock.monotonic();
         let ConsumeArgs { all, number, .. } = self.args;
         let is_bounded = *all || self.args.to.is_some();
         for place in self.args.from.iter().chain(&self.args.to) {
@@ -202,20 +207,25 @@ impl Consumption<'_> {
             self.introduce(number.is_none());
             self.print_newest(ranges, number.unwrap_or(NEWEST)).await?;
             if number.is_some() {
-                return self.sink.printer.flush();
+                return Failure::if_incomplete(offline.len(), 0);
             }
         } else {
             self.introduce(!is_bounded);
             if self.sink.left == 0 || !self.print_merged(ranges).await? || is_bounded {
-                return self.sink.printer.flush();
+                self.sink.printer.flush()?;
+                return Failure::if_incomplete(if is_bounded { offline.len() } else { 0 }, 0);
             }
         }
-        let next = |(partition, end): (&PartitionName, &i64)| Range {
-            partition: partition.clone(),
-            from: *end,
-            end: None,
-        };
-        self.follow(ends.iter().map(next).collect()).await
+        self.follow(ends.into_iter().map(endless).collect(), offline, began).await
+    }
+
+    /// The positions of those of these partitions that have a leader again.
+    async fn returned(&self, offline: &[PartitionName], began: Monotonic) -> Result<Offsets> {
+        let extents = extent::read(&self.client, offline, self.args.isolation()).await;
+        let (starts, ends) = bounds(&extents.unwrap_or_default());
+        let since = Place::Time(Moment::Ago(self.context.env.clock.monotonic().since(began)));
+        let place = self.args.from.as_ref().filter(|place| **place != Place::End);
+        self.resolve(place.unwrap_or(&since), &starts, &ends).await
     }
 
     /// Reports an offset that no partition has reached. One that looks like a time is an error.
@@ -319,15 +329,36 @@ impl Consumption<'_> {
         Ok(true)
     }
 
-    /// Prints new records as they arrive.
-    async fn follow(&mut self, ranges: Vec<Range>) -> Result<()> {
+    /// Prints new records as they arrive, also those of partitions that are `offline` now.
+    async fn follow(
+        &mut self,
+        ranges: Vec<Range>,
+        mut offline: Vec<PartitionName>,
+        began: Monotonic,
+    ) -> Result<()> {
+        let mut next_check = began;
         let mut reader = Reader::new(&self.client, ranges, self.args.read_options());
         loop {
+            let now = self.context.env.clock.monotonic();
+            if !offline.is_empty() && now >= next_check {
+                for position in self.returned(&offline, began).await? {
+                    offline.retain(|partition| *partition != position.0);
+                    reader.add(endless(position));
+                }
+                next_check = now.after(OFFLINE_INTERVAL);
+            }
             let fetched = match reader.next().now_or_never() {
+                Some(Ok(None)) if !offline.is_empty() => {
+                    tokio::time::sleep(OFFLINE_INTERVAL).await;
+                    continue;
+                }
                 Some(fetched) => fetched,
                 None => {
                     self.sink.printer.flush()?;
-                    reader.next().await
+                    tokio::select! {
+                        fetched = reader.next() => fetched,
+                        () = tokio::time::sleep(OFFLINE_INTERVAL), if !offline.is_empty() => continue,
+                    }
                 }
             };
             match fetched {
@@ -353,6 +384,18 @@ impl Consumption<'_> {
             }
         }
     }
+}
+
+/// The starts and the ends of the partitions that have a leader.
+fn bounds(extents: &BTreeMap<PartitionName, Extent>) -> (Offsets, Offsets) {
+    let offsets = |of: fn(&Extent) -> Option<i64>| -> Offsets {
+        extents.iter().filter_map(|(name, extent)| Some((name.clone(), of(extent)?))).collect()
+    };
+    (offsets(|extent| extent.start), offsets(|extent| extent.end))
+}
+
+fn endless((partition, from): (PartitionName, i64)) -> Range {
+    Range { partition, from, end: None }
 }
 
 /// The ranges between two offsets of each partition.

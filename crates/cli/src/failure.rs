@@ -8,7 +8,7 @@ use chronik_admin::{
 };
 use chronik_client::Error;
 
-use crate::exit::Exit;
+use crate::{exit::Exit, units};
 
 /// The number of failed objects that an error names.
 const LINES_MAX: usize = 50;
@@ -66,6 +66,23 @@ impl Failure {
         }
         let message = format!("{failed} of {total} failed\n  {}", lines.join("\n  "));
         Err(Self { exit, message, help })
+    }
+
+    /// The end of a command whose output lacks the figures or records of these numbers of partitions and groups.
+    ///
+    /// # Errors
+    /// Unless both are 0.
+    pub(crate) fn if_incomplete(partitions: usize, groups: usize) -> Result<()> {
+        let parts = [(partitions, "partition"), (groups, "group")]
+            .into_iter()
+            .filter(|(count, _)| *count > 0);
+        let parts: Vec<_> = parts.map(|(count, noun)| units::plural(count, noun)).collect();
+        if parts.is_empty() {
+            return Ok(());
+        }
+        let message =
+            format!("the result is incomplete, because {} did not respond", parts.join(" and "));
+        Err(Self::new(Exit::Partial, message).help("`chronik cluster health` shows the cause."))
     }
 
     /// The failure of a command that has changed something before, if `has_changes`.

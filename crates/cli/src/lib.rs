@@ -65,7 +65,7 @@ mod user;
 mod watch;
 mod why;
 
-use chronik_admin::{extent, lag, sizes, units};
+use chronik_admin::{extent, lag, sizes, sum, units};
 use clap::{CommandFactory, FromArgMatches, error::ErrorKind, parser::ValueSource};
 
 pub use args::{Cli, Command, ConsoleArgs, Global, JournalCommand, NodeArgs, QuorumCommand};

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::{context::Context, failure::Result, output::closed_pipe};
+use crate::{context::Context, exit::Exit, failure::Result, output::closed_pipe};
 
 /// Moves the cursor to the top left corner and deletes everything after it.
 const CLEAR: &str = "\x1b[H\x1b[J";
 
-/// Runs `print` once, or at this interval until Ctrl-C.
+/// Runs `print` once, or at this interval until Ctrl-C. An incomplete result does not end the repetition.
 pub(crate) async fn watch(
     context: &Context,
     interval: Option<Duration>,
@@ -25,6 +25,9 @@ pub(crate) async fn watch(
         if context.output.is_terminal() {
             context.output.bytes(CLEAR.as_bytes())?;
         }
-        print().await?;
+        match print().await {
+            Err(failure) if failure.exit == Exit::Partial => context.output.note(&failure.message),
+            result => result?,
+        }
     }
 }

@@ -120,21 +120,10 @@ impl Reader {
     /// new records before it responds.
     #[must_use]
     pub fn with_connections_of(client: Client, ranges: Vec<Range>, options: ReadOptions) -> Self {
-        let cursor = |range: Range| {
-            let cursor = Cursor {
-                next_offset: range.from,
-                end: range.end,
-                leader: None,
-                is_paused: false,
-                is_failing: false,
-                served: 0,
-            };
-            (!cursor.is_complete()).then_some((range.partition, cursor))
-        };
         Self {
             client,
             options,
-            cursors: ranges.into_iter().filter_map(cursor).collect(),
+            cursors: ranges.into_iter().filter_map(Cursor::of).collect(),
             busy: HashSet::new(),
             tasks: JoinSet::new(),
             ready: VecDeque::new(),
@@ -142,6 +131,11 @@ impl Reader {
             retry: None,
             error: None,
         }
+    }
+
+    /// Also reads a range of another partition.
+    pub fn add(&mut self, range: Range) {
+        self.cursors.extend(Cursor::of(range));
     }
 
     /// Stops or continues fetching a partition. A fetch that is in flight still returns its records.
@@ -343,6 +337,19 @@ impl Reader {
 }
 
 impl Cursor {
+    /// `None` for an empty range.
+    fn of(range: Range) -> Option<(PartitionName, Self)> {
+        let cursor = Self {
+            next_offset: range.from,
+            end: range.end,
+            leader: None,
+            is_paused: false,
+            is_failing: false,
+            served: 0,
+        };
+        (!cursor.is_complete()).then_some((range.partition, cursor))
+    }
+
     fn is_complete(&self) -> bool {
         self.end.is_some_and(|end| self.next_offset >= end)
     }

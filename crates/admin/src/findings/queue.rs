@@ -59,8 +59,10 @@ mod tests {
     fn each_state_has_its_finding() {
         let texts = |one: QueuePartition| {
             let one = QueuePartition { topic: "jobs".to_owned(), ..one };
-            let found =
-                findings_of_queue("g", &Queue { total: one.records, partitions: vec![one] });
+            let found = findings_of_queue(
+                "g",
+                &Queue { total: one.records, partitions: vec![one], ..Queue::default() },
+            );
             found.into_iter().map(|finding| finding.text).collect::<Vec<_>>()
         };
         // A full window without waiting records delays nothing.

@@ -27,6 +27,8 @@ pub struct Description {
     pub target_epoch: Option<i32>,
     /// The number of unread records; `None` without committed offsets.
     pub lag: Option<i64>,
+    /// The partitions whose lag is unknown. If there are any, `lag` is a lower bound, or `None` instead of 0.
+    pub unknown_partitions: usize,
     /// The age of the oldest unread record.
     pub behind_ms: Option<i64>,
     /// The topics with committed offsets.
@@ -50,6 +52,8 @@ pub struct TopicLag {
     pub partitions: usize,
     /// The number of unread records.
     pub lag: Option<i64>,
+    /// The partitions that `lag` does not include.
+    pub unknown_partitions: usize,
     /// The age of the oldest unread record.
     pub behind_ms: Option<i64>,
 }
@@ -69,6 +73,8 @@ pub struct MemberLag {
     pub partitions: usize,
     /// The number of unread records.
     pub lag: Option<i64>,
+    /// The partitions that `lag` does not include.
+    pub unknown_partitions: usize,
     /// The configured ID of a static member.
     pub instance_id: Option<String>,
     /// The epoch of its assignment; `None` in classic groups, and -2 while a static member is away.
@@ -174,8 +180,8 @@ impl Description {
         }
         let topics = topics.into_iter().map(|(topic, lags)| {
             let partitions = lags.len();
-            let Total { lag, behind_ms } = Total::of(lags);
-            TopicLag { topic: topic.to_owned(), partitions, lag, behind_ms }
+            let Total { lag, unknown_partitions, behind_ms } = Total::of(lags);
+            TopicLag { topic: topic.to_owned(), partitions, lag, unknown_partitions, behind_ms }
         });
         let topics = topics.collect();
         let by_name: HashMap<_, _> = lags.iter().map(|one| (one.name(), one)).collect();
@@ -186,7 +192,7 @@ impl Description {
                 readers.entry(name).or_default().push(&member.client_id);
             }
             let own = member.partitions.iter().filter_map(|name| by_name.get(name).copied());
-            members.push(MemberLag::new(member, Total::of(own).lag));
+            members.push(MemberLag::new(member, Total::of(own)));
         }
         members.sort_by(|a, b| (&a.client_id, &a.member).cmp(&(&b.client_id, &b.member)));
         let partitions = lags.into_iter().map(|lag| {
@@ -202,6 +208,7 @@ impl Description {
             epoch: group.epoch,
             target_epoch: group.target_epoch,
             lag: total.lag,
+            unknown_partitions: total.unknown_partitions,
             behind_ms: total.behind_ms,
             topics,
             members,
@@ -224,7 +231,7 @@ impl Description {
 }
 
 impl MemberLag {
-    fn new(member: &GroupMember, lag: Option<i64>) -> Self {
+    fn new(member: &GroupMember, total: Total) -> Self {
         let tasks = |member: &StreamsMember| MemberTasks {
             process_id: member.process_id.clone(),
             topology_epoch: member.topology_epoch,
@@ -236,7 +243,8 @@ impl MemberLag {
             client_id: member.client_id.clone(),
             host: member.host.clone(),
             partitions: member.partitions.len(),
-            lag,
+            lag: total.lag,
+            unknown_partitions: total.unknown_partitions,
             instance_id: member.instance_id.clone(),
             epoch: member.epoch,
             is_classic: member.is_classic,

@@ -6,13 +6,17 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{AssignedLag, Description};
+use crate::sum::Sum;
 
 /// The records of a share group, by their state.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Queue {
-    /// The sums of the known values of all partitions.
+    /// The sums of the known values of all partitions; `None` instead of a lower bound of 0.
     pub total: QueueCounts,
+    /// The fields of `total` that are lower bounds, because a partition does not know its value.
+    #[serde(default)]
+    pub lower_bounds: Vec<String>,
     /// The partitions with start offsets.
     pub partitions: Vec<QueuePartition>,
 }
@@ -69,16 +73,19 @@ impl Queue {
             })
         };
         let partitions: Vec<_> = group.partitions.iter().map(partition).collect();
-        let sum = |value: fn(&QueueCounts) -> Option<i64>| {
-            partitions.iter().filter_map(|one| value(&one.records)).reduce(i64::saturating_add)
+        let mut lower_bounds = Vec::new();
+        let mut sum = |field: &str, value: fn(&QueueCounts) -> Option<i64>| {
+            let sum: Sum = partitions.iter().map(|one| value(&one.records)).collect();
+            lower_bounds.extend(sum.value.filter(|_| sum.unknown > 0).map(|_| field.to_owned()));
+            sum.value
         };
         let total = QueueCounts {
-            waiting: sum(|records| records.waiting),
-            in_flight: sum(|records| records.in_flight),
-            retried: sum(|records| records.retried),
-            dead: sum(|records| records.dead),
+            waiting: sum("waiting", |records| records.waiting),
+            in_flight: sum("in_flight", |records| records.in_flight),
+            retried: sum("retried", |records| records.retried),
+            dead: sum("dead", |records| records.dead),
         };
-        Self { total, partitions }
+        Self { total, lower_bounds, partitions }
     }
 }
 
@@ -110,6 +117,12 @@ mod tests {
         });
         let complete = Queue::new(&group, &reports, true);
         assert_eq!(complete.total, QueueCounts { waiting: Some(14), ..records });
+        assert_eq!(complete.lower_bounds, ["retried", "dead"]);
+        let idle = QueuePartition {
+            records: QueueCounts { retried: Some(0), ..records },
+            ..reports[0].clone()
+        };
+        assert_eq!(Queue::new(&group, &[idle], true).total.retried, None);
         let partial = Queue::new(&group, &reports, false);
         assert_eq!((partial.total, partial.partitions[1].records), (records, Default::default()));
     }

@@ -167,6 +167,8 @@ pub struct Totals {
     pub lag_ms: Option<i64>,
     /// The partitions whose lag is unknown.
     pub unknown_partitions: usize,
+    /// Whether the mirror is paused or does not reach its source, so that `lag` is that of its last response.
+    pub is_lag_stale: bool,
     /// The share of the offsets that are copied; `None` while a lag is unknown.
     pub copied_percent: Option<f64>,
     /// The transactions that were open at the cutover.
@@ -190,6 +192,18 @@ impl Totals {
         totals.copied_percent = totals.lag.filter(|_| totals.unknown_partitions == 0).map(percent);
         totals
     }
+
+    /// The lag, unless it is only a lower bound.
+    #[must_use]
+    pub fn exact_lag(&self) -> Option<i64> {
+        self.lag.filter(|_| self.unknown_partitions == 0 && !self.is_lag_stale)
+    }
+
+    /// The source can have received any number of records since its last response.
+    fn mark_stale(&mut self) {
+        (self.is_lag_stale, self.lag, self.copied_percent) =
+            (true, self.lag.filter(|lag| *lag > 0), None);
+    }
 }
 
 fn known(number: i64) -> Option<i64> {
@@ -208,9 +222,18 @@ impl Mirror {
             None | Some(State::Copying) if mirror.is_paused => State::Paused,
             least => least.unwrap_or(State::Copying),
         };
+        let causes: Vec<_> = mirror.causes.iter().map(Cause::new).collect();
+        let is_unreachable =
+            causes.iter().any(|one| one.kind == CauseKind::SourceUnreachable.name());
         let is_open = |topic: &&MirroredTopic| topic.state != State::Promoted;
         let has_open = topics.iter().any(|topic| is_open(&topic));
         let counted = topics.iter().filter(|topic| !has_open || is_open(topic));
+        let mut totals = Totals::of(counted.flat_map(|topic| &topic.partitions));
+        if has_open && (mirror.is_paused || is_unreachable) {
+            totals.mark_stale();
+            let open = topics.iter_mut().filter(|topic| topic.state != State::Promoted);
+            open.for_each(|topic| topic.totals.mark_stale());
+        }
         Self {
             mirror: mirror.name.to_string(),
             state,
@@ -225,11 +248,11 @@ impl Mirror {
             has_ended: mirror.has_ended,
             created_ms: mirror.created_ms,
             bytes_per_second: mirror.bytes_per_second,
-            remaining_ms: known(mirror.remaining_ms),
+            remaining_ms: known(mirror.remaining_ms).filter(|_| !totals.is_lag_stale),
             copied_acls: mirror.copied_acls,
             copied_quotas: mirror.copied_quotas,
-            totals: Totals::of(counted.flat_map(|topic| &topic.partitions)),
-            causes: mirror.causes.iter().map(Cause::new).collect(),
+            totals,
+            causes,
             topics,
         }
     }
@@ -300,6 +323,21 @@ mod tests {
         let partly = mirror(false, &[("copying", 20, 20), ("copying", 20, -1)]).totals;
         assert_eq!((partly.unknown_partitions, partly.copied_percent), (1, None));
         assert_eq!(mirror(false, &[("copying", 20, -1)]).totals.lag, None);
+    }
+
+    #[test]
+    fn the_lag_is_unknown_without_the_source() {
+        let partitions =
+            vec![DescribedMirrorPartition { end: 20, source_end: 20, ..Default::default() }];
+        let topics = vec![DescribedMirrorTopic { partitions, ..Default::default() }];
+        let causes = vec![MirrorCause { kind: "source_unreachable".into(), ..Default::default() }];
+        let mirror = Mirror::new(&DescribedMirror { topics, causes, ..Default::default() });
+        for totals in [mirror.totals, mirror.topics[0].totals] {
+            assert_eq!(
+                (totals.lag, totals.copied_percent, totals.is_lag_stale),
+                (None, None, true)
+            );
+        }
     }
 
     #[test]

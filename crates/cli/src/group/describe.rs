@@ -12,9 +12,9 @@ use crate::{
     columns::{Align, Cell, Column, table},
     console_api,
     context::Context,
-    failure::Result,
+    failure::{Failure, Result},
     records::highlight::printable,
-    style, units,
+    style, sum, units,
     watch::watch,
 };
 
@@ -51,7 +51,7 @@ const TOPICS: [Column<TopicLag>; 4] = [
     Column {
         title: "LAG",
         align: Align::Right,
-        cell: |row| Cell::known(row.lag.map(units::count)),
+        cell: |row| Cell::known(sum::text(row.lag, row.unknown_partitions)),
     },
     Column {
         title: "BEHIND",
@@ -114,8 +114,9 @@ pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
             context.output.note(&format!("Deleted before the group has read them: {records}."));
         }
         let mut described = Description::new(&args.group, group, lags);
-        let is_behind =
-            |one: &AssignedLag| args.lag_over.is_none_or(|limit| one.lag.lag.unwrap_or(0) > limit);
+        let is_behind = |one: &AssignedLag| {
+            args.lag_over.is_none_or(|limit| one.lag.lag.is_none_or(|lag| lag > limit))
+        };
         described.partitions.retain(is_behind);
         if described.hides_members() {
             context
@@ -132,7 +133,8 @@ pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
         };
         let with_partitions = args.partitions || args.topic.is_some() || args.lag_over.is_some();
         let described = Described { group: described, queue };
-        context.output.object(&described, || text(context, &described, with_partitions))
+        context.output.object(&described, || text(context, &described, with_partitions))?;
+        Failure::if_incomplete(described.group.unknown_partitions, 0)
     })
     .await
 }
@@ -146,10 +148,17 @@ fn text(
     let name = style::NAME;
     let mut text =
         format!("{name}{}{name:#}: {}\n{}\n", group.group, summary(group), protocol(group));
-    if let Some(Queue { total, .. }) = queue {
-        let counts = [total.waiting, total.in_flight, total.retried, total.dead];
-        let [waiting, in_flight, retried, dead] =
-            counts.map(|count| count.map_or("-".to_owned(), units::count));
+    if let Some(Queue { total, lower_bounds, .. }) = queue {
+        let counts = [
+            ("waiting", total.waiting),
+            ("in_flight", total.in_flight),
+            ("retried", total.retried),
+            ("dead", total.dead),
+        ];
+        let [waiting, in_flight, retried, dead] = counts.map(|(field, count)| {
+            let unknown = lower_bounds.iter().filter(|bound| *bound == field).count();
+            sum::text(count, unknown).unwrap_or_else(|| "-".to_owned())
+        });
         let _ = writeln!(
             text,
             "Records: {waiting} waiting, {in_flight} in flight, {retried} retried, {dead} dead"
@@ -194,8 +203,10 @@ pub(crate) fn summary(described: &Description) -> String {
             let records = units::plural(usize::try_from(*lag).unwrap_or(0), "record");
             let age = behind.map(units::duration);
             let age = age.map(|age| format!("; the oldest unread record is {age} old"));
-            format!("{records} behind{}", age.unwrap_or_default())
+            let bound = if described.unknown_partitions > 0 { "at least " } else { "" };
+            format!("{bound}{records} behind{}", age.unwrap_or_default())
         }
+        (None, _) if described.unknown_partitions > 0 => "unknown lag".to_owned(),
         (None, _) => format!("no {}", groups::offsets_name(described.group_type())),
     };
     format!("{state}, {members}, {behind}")

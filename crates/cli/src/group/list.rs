@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use chronik_admin::groups;
+use chronik_admin::groups::{self, Positions};
 use chronik_client::{Client, GroupType};
 use clap::{Args, builder::PossibleValuesParser};
 use regex::Regex;
@@ -11,9 +11,9 @@ use serde::Serialize;
 use crate::{
     columns::{Align, Cell, Column},
     context::Context,
-    failure::Result,
+    failure::{Failure, Result},
     lag::{self, Total},
-    style, units,
+    style, sum, units,
     watch::watch,
 };
 
@@ -43,6 +43,7 @@ struct Listed {
     state: Option<String>,
     members: Option<usize>,
     lag: Option<i64>,
+    unknown_partitions: usize,
     behind_ms: Option<i64>,
     kind: &'static str,
 }
@@ -54,7 +55,7 @@ const COLUMNS: [Column<Listed>; 6] = [
     Column {
         title: "LAG",
         align: Align::Right,
-        cell: |row| Cell::known(row.lag.map(units::count)),
+        cell: |row| Cell::known(sum::text(row.lag, row.unknown_partitions)),
     },
     Column {
         title: "BEHIND",
@@ -82,24 +83,31 @@ pub(super) fn state(state: Option<&str>) -> Cell {
 pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
     let client = context.client().await?;
     watch(context, args.watch, async || {
-        let mut listed = listed(context, &client, args).await?;
+        let (mut listed, completeness) = listed(context, &client, args).await?;
         listed.sort_by(|a, b| b.lag.cmp(&a.lag).then_with(|| a.group.cmp(&b.group)));
         if listed.is_empty() {
             context.output.note("No group matches.");
         }
-        context.output.rows(&COLUMNS, &listed)
+        context.output.rows(&COLUMNS, &listed)?;
+        completeness
     })
     .await
 }
 
-async fn listed(context: &Context, client: &Client, args: &ListArgs) -> Result<Vec<Listed>> {
+/// The rows, and the failure if figures are missing.
+async fn listed(
+    context: &Context,
+    client: &Client,
+    args: &ListArgs,
+) -> Result<(Vec<Listed>, Result<()>)> {
     let mut groups = client.list_groups().await?;
     groups.retain(|group| args.pattern.as_ref().is_none_or(|pattern| pattern.is_match(&group.id)));
     let types: Vec<_> = args.types.iter().filter_map(|name| GroupType::from_name(name)).collect();
     groups.retain(|group| types.is_empty() || types.contains(&group.kind));
     let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
     let described: BTreeMap<_, _> = client.describe_groups(&ids).await?.into_iter().collect();
-    let mut offsets = groups::positions_of_listed(client, &groups).await?;
+    let Positions { groups: mut offsets, unknown_groups } =
+        groups::positions_of_listed(client, &groups).await?;
     if let Some(topic) = &args.topic {
         for offsets in offsets.values_mut() {
             offsets.retain(|partition, _| *partition.topic == **topic);
@@ -117,11 +125,15 @@ async fn listed(context: &Context, client: &Client, args: &ListArgs) -> Result<V
             state: details.map(|group| group.state.clone()).or(group.state),
             members: details.map(|group| group.members.len()),
             lag: total.lag,
+            unknown_partitions: total.unknown_partitions,
             behind_ms: total.behind_ms,
             kind: group.kind.name(),
             group: group.id,
         }
     };
-    let is_behind = |row: &Listed| args.lag_over.is_none_or(|limit| row.lag.unwrap_or(0) > limit);
-    Ok(groups.into_iter().map(row).filter(is_behind).collect())
+    let can_be_behind = |row: &Listed| {
+        row.unknown_partitions > 0 || args.lag_over.is_none_or(|limit| row.lag.unwrap_or(0) > limit)
+    };
+    let completeness = Failure::if_incomplete(lag::unknown_partitions(&lags), unknown_groups);
+    Ok((groups.into_iter().map(row).filter(can_be_behind).collect(), completeness))
 }

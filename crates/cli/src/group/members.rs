@@ -6,7 +6,7 @@ use chronik_client::GroupType;
 use crate::{
     columns::{Align, Cell, Column, table},
     records::highlight::printable,
-    style, units,
+    style, sum,
 };
 
 const MEMBER: Column<MemberLag> =
@@ -37,7 +37,7 @@ const PARTITIONS: Column<MemberLag> = Column {
 const LAG: Column<MemberLag> = Column {
     title: "LAG",
     align: Align::Right,
-    cell: |row| Cell::known(row.lag.map(units::count)),
+    cell: |row| Cell::known(sum::text(row.lag, row.unknown_partitions)),
 };
 const ASSIGNMENT: Column<MemberLag> = Column {
     title: "ASSIGNMENT",

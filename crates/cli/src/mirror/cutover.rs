@@ -55,9 +55,7 @@ const LOSSES: [Column<MirroredTopic>; 4] = [
     Column {
         title: "LOST RECORDS",
         align: Align::Right,
-        cell: |one| {
-            Cell::known(one.totals.lag.filter(|_| one.totals.unknown_partitions == 0).map(count))
-        },
+        cell: |one| Cell::known(one.totals.exact_lag().map(count)),
     },
     Column {
         title: "ABORTED TRANSACTIONS",

@@ -2,7 +2,10 @@
 
 use std::{cmp::Reverse, fmt::Write as _, time::Duration};
 
-use chronik_admin::mirrors::{self, Cause, Mirror, MirroredTopic, State, Totals};
+use chronik_admin::{
+    mirrors::{self, Cause, Mirror, MirroredTopic, State, Totals},
+    sum,
+};
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 
@@ -14,7 +17,7 @@ use crate::{
     failure::Result,
     output::Format,
     style,
-    units::{self, bytes, count, duration, plural},
+    units::{self, bytes, duration, plural},
     watch::watch,
 };
 
@@ -47,11 +50,7 @@ const MIRRORS: [Column<Mirror>; 7] = [
         align: Align::Right,
         cell: |one| one.topics.len().to_string().into(),
     },
-    Column {
-        title: "LAG",
-        align: Align::Right,
-        cell: |one| Cell::known(one.totals.lag.map(count)),
-    },
+    Column { title: "LAG", align: Align::Right, cell: |one| lag(&one.totals) },
     Column {
         title: "BEHIND",
         align: Align::Right,
@@ -91,17 +90,17 @@ const TOPICS: [Column<MirroredTopic>; 6] = [
         align: Align::Right,
         cell: |one| Cell::known(one.totals.copied_percent.map(percent)),
     },
-    Column {
-        title: "LAG",
-        align: Align::Right,
-        cell: |one| Cell::known(one.totals.lag.map(count)),
-    },
+    Column { title: "LAG", align: Align::Right, cell: |one| lag(&one.totals) },
     Column {
         title: "BEHIND",
         align: Align::Right,
         cell: |one| Cell::known(one.totals.lag_ms.map(duration)),
     },
 ];
+
+fn lag(totals: &Totals) -> Cell {
+    Cell::known(sum::text(totals.lag, usize::from(totals.exact_lag().is_none())))
+}
 
 pub(super) async fn list(context: &Context) -> Result<()> {
     let mirrors = mirrors::list(&context.client().await?).await?;
@@ -162,22 +161,22 @@ fn percent(percent: f64) -> String {
 }
 
 fn progress(mirror: &Mirror) -> String {
-    let Totals { lag, copied_percent, unknown_partitions, .. } = mirror.totals;
+    let Totals { lag, copied_percent, unknown_partitions, is_lag_stale, .. } = mirror.totals;
+    let records = |lag| plural(usize::try_from(lag).unwrap_or(usize::MAX), "record");
+    if is_lag_stale {
+        let last =
+            lag.map(|lag| format!("; {} behind at the last response of the source", records(lag)));
+        return format!("The lag is unknown{}.", last.unwrap_or_default());
+    }
     let (Some(lag), Some(copied)) = (lag, copied_percent) else {
         return format!("The lag of {} is unknown.", plural(unknown_partitions, "partition"));
     };
     let filled = ((copied / 100.0 * BAR_WIDTH as f64) as usize).min(BAR_WIDTH);
     let bar =
         format!("{}{}  {}", "█".repeat(filled), "░".repeat(BAR_WIDTH - filled), percent(copied));
-    let behind = format!("{} behind", plural(usize::try_from(lag).unwrap_or(usize::MAX), "record"));
+    let behind = format!("{} behind", records(lag));
     let rate = bytes(mirror.bytes_per_second);
     match mirror.remaining_ms {
-        // Without responses of the source, there is no known lag either.
-        _ if mirror.state == State::Paused
-            || mirror.causes.iter().any(|one| one.kind == "source_unreachable") =>
-        {
-            format!("{bar}, {behind} at the last response of the source")
-        }
         _ if lag == 0 => format!("{bar}, no lag"),
         Some(millis) => format!("{bar}, {behind}, {rate}/s, {} left", duration(millis)),
         None => format!("{bar}, {behind}, {rate}/s; the lag does not decrease"),

@@ -12,6 +12,7 @@ use crate::{
     extent,
     failure::Result,
     lag::{self, Ends, PartitionLag, Total},
+    sum::{self, Sum},
     topic::ids,
     units::count,
 };
@@ -43,7 +44,7 @@ pub(super) struct Snapshot {
     lags: BTreeMap<String, Vec<PartitionLag>>,
     groups: BTreeMap<String, GroupListing>,
     /// New records per second, by topic.
-    rates: BTreeMap<String, i64>,
+    rates: BTreeMap<String, Sum>,
     /// Change of the lag per second, by group.
     lag_changes: BTreeMap<String, i64>,
 }
@@ -56,7 +57,7 @@ impl Snapshot {
         let ends = lag::read_ends(client, partitions).await?;
         let groups = client.list_groups_once().await?;
         let committed = groups::positions_of_listed(client, &groups).await?;
-        let mut lags = lag::compare(&committed, |partition| ends.get(partition).copied());
+        let mut lags = lag::compare(&committed.groups, |partition| ends.get(partition).copied());
         lag::exclude_deleted(client, &mut lags).await?;
         let groups = groups.into_iter().map(|group| (group.id.clone(), group));
         let mut snapshot = Self {
@@ -84,12 +85,13 @@ impl Snapshot {
             let change = |partition: &PartitionName| {
                 Some((self.ends.get(partition)? - previous.ends.get(partition)?).max(0))
             };
-            let new = extent::partitions(topic).iter().filter_map(change).sum();
-            self.rates.insert(topic.name.to_string(), per_second(new));
+            let new: Sum = extent::partitions(topic).iter().map(change).collect();
+            self.rates
+                .insert(topic.name.to_string(), Sum { value: new.value.map(per_second), ..new });
         }
         for (group, lags) in &self.lags {
-            let old = previous.lags.get(group).and_then(|lags| Total::of(lags).lag);
-            if let (Some(old), Some(new)) = (old, Total::of(lags).lag) {
+            let old = previous.lags.get(group).and_then(|lags| Total::of(lags).exact());
+            if let (Some(old), Some(new)) = (old, Total::of(lags).exact()) {
                 self.lag_changes.insert(group.clone(), per_second(new - old));
             }
         }
@@ -107,24 +109,26 @@ impl Snapshot {
     /// The lines of a list. Topics and groups with the largest lag come first.
     pub fn lines(&self, view: View) -> Vec<Line> {
         let known = |number: Option<i64>| number.map_or_else(|| "-".to_owned(), count);
+        let bound = |value, unknown| sum::text(value, unknown).unwrap_or_else(|| "-".to_owned());
         match view {
             View::Nodes => self.nodes.iter().map(node).collect(),
             View::Topics => {
                 let topics = self.metadata.topics.iter().filter(|topic| !topic.is_internal);
                 let mut topics: Vec<_> = topics
                     .map(|topic| {
-                        let lags = self.lags.values().filter_map(|lags| {
-                            let of_topic = lags.iter().filter(|one| *one.topic == *topic.name);
-                            Total::of(of_topic).lag
-                        });
-                        let lags: Vec<i64> = lags.collect();
-                        let lag = (!lags.is_empty()).then(|| lags.iter().sum::<i64>());
-                        let rate = self.rates.get(&*topic.name).copied();
+                        let is_of_topic = |one: &&PartitionLag| *one.topic == *topic.name;
+                        let groups = self
+                            .lags
+                            .values()
+                            .filter(|lags| lags.iter().any(|one| is_of_topic(&one)));
+                        let Total { lag, unknown_partitions, .. } =
+                            Total::of(groups.clone().flatten().filter(is_of_topic));
+                        let rate = self.rates.get(&*topic.name).copied().unwrap_or_default();
                         let cells = vec![
                             topic.partitions.len().to_string(),
-                            known(rate),
-                            lags.len().to_string(),
-                            known(lag),
+                            bound(rate.value, rate.unknown),
+                            groups.count().to_string(),
+                            bound(lag, unknown_partitions),
                         ];
                         (lag, Line { name: topic.name.to_string(), cells })
                     })
@@ -134,7 +138,7 @@ impl Snapshot {
             }
             View::Groups => {
                 let group = |(name, lags): (&String, &Vec<PartitionLag>)| {
-                    let lag = Total::of(lags).lag;
+                    let Total { lag, unknown_partitions, .. } = Total::of(lags);
                     let mut topics: Vec<&str> = lags.iter().map(|one| one.topic.as_str()).collect();
                     topics.dedup();
                     let change = self.lag_changes.get(name).copied();
@@ -144,7 +148,7 @@ impl Snapshot {
                         listed.map_or("-", |group| group.kind.name()).to_owned(),
                         listed.and_then(|group| group.state.clone()).unwrap_or_default(),
                         topics.len().to_string(),
-                        known(lag),
+                        bound(lag, unknown_partitions),
                         format!("{sign}{}", known(change)),
                     ];
                     (lag, Line { name: name.clone(), cells })

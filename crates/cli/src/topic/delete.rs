@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use chronik_admin::topics::delete_topics;
+use chronik_admin::{tier, topics::delete_topics};
 use chronik_client::{Client, Isolation, Topic};
 use clap::Args;
 
@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     context::Context,
-    extent::{self, Extent},
+    extent,
     failure::{Failure, Result},
     sizes,
     units::{bytes, plural},
@@ -67,29 +67,29 @@ pub(super) async fn run(context: &Context, args: &DeleteArgs) -> Result<()> {
 /// One sentence about the content of each topic and its readers, as far as they can be found in time.
 async fn effects(client: &Client, topics: &[Topic]) -> String {
     let sizes = in_time(sizes::read(client)).await.unwrap_or_default();
+    let tiered = tokio::time::timeout(LOOKUP_TIMEOUT, tier::tiered_bytes(client)).await.ok();
     let mut lines = Vec::new();
     let mut has_coordinators = true;
     for topic in topics {
         let partitions = extent::partitions(topic);
         let extents = extent::read(client, &partitions, Isolation::ReadUncommitted);
         let extents = in_time(extents).await.unwrap_or_default();
-        let known: Vec<_> = extents.into_values().filter(|extent| extent.end.is_some()).collect();
-        let records = match partitions.len() - known.len() {
-            0 => {
-                count_records(client, &topic.name, known.into_iter().map(Extent::records).sum())
-                    .await
-            }
+        let offsets = extent::records(extents.values());
+        let records = match partitions.len() - extents.len() + offsets.unknown {
+            0 => count_records(client, &topic.name, offsets.value.unwrap_or(0)).await,
             unknown => format!(
                 "an unknown number of records, because {} did not respond",
                 plural(unknown, "partition")
             ),
         };
-        let size: Option<i64> = partitions.iter().map(|partition| sizes.get(partition)).sum();
+        let local: Option<i64> = partitions.iter().map(|partition| sizes.get(partition)).sum();
+        let size = tiered.as_ref().and_then(|tiered| *tiered.get(&*topic.name).unwrap_or(&local));
         let size = size.map(|size| format!(" ({})", bytes(size))).unwrap_or_default();
         let offsets =
             if has_coordinators { in_time(group_offsets(client, &topic.name)).await } else { None };
         has_coordinators = offsets.is_some();
-        let readers = match offsets.map(|offsets| BTreeSet::from_iter(offsets.into_keys())) {
+        let offsets = offsets.filter(|offsets| offsets.unknown_groups == 0);
+        let readers = match offsets.map(|offsets| BTreeSet::from_iter(offsets.groups.into_keys())) {
             None => " It is unknown which groups are reading it.".to_owned(),
             Some(groups) if groups.is_empty() => String::new(),
             Some(groups) if groups.len() == 1 => format!(" Group {} is reading it.", list(&groups)),

@@ -21,7 +21,9 @@ use crate::{
     lag::{self, Total},
     schema::{self, list},
     settings::{self, Setting, Target},
-    sizes, style, units,
+    sizes, style,
+    sum::{self, Sum},
+    units,
 };
 
 /// Arguments of `topic describe`.
@@ -40,7 +42,10 @@ struct Described {
     topic: String,
     id: String,
     replicas: usize,
+    /// Of the partitions that have responded.
     records: i64,
+    /// The number of the others.
+    unknown_partitions: usize,
     size_bytes: Option<i64>,
     /// `None` unless the topic is known to be in an object store.
     tier: Option<Usage>,
@@ -68,6 +73,7 @@ struct PartitionRow {
 struct GroupRow {
     group: String,
     lag: Option<i64>,
+    unknown_partitions: usize,
     behind_ms: Option<i64>,
 }
 
@@ -108,7 +114,7 @@ const GROUP_COLUMNS: [Column<GroupRow>; 3] = [
     Column {
         title: "LAG",
         align: Align::Right,
-        cell: |row| Cell::known(row.lag.map(units::count)),
+        cell: |row| Cell::known(sum::text(row.lag, row.unknown_partitions)),
     },
     Column {
         title: "BEHIND",
@@ -132,25 +138,36 @@ pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
         Vec::new()
     });
     let partitions = partition_rows(&client, &topic).await?;
+    let records: Sum = partitions.iter().map(|row| Some(row.end? - row.start?)).collect();
+    let positions = group_offsets(&client, &topic.name).await?;
     let described = Described {
         topic: topic.name.to_string(),
         id: topic.id.to_string(),
         replicas: topic.partitions.first().map_or(0, |partition| partition.replicas.len()),
-        records: partitions.iter().filter_map(|row| Some(row.end? - row.start?)).sum(),
+        records: records.value.unwrap_or(0),
+        unknown_partitions: records.unknown,
         size_bytes: partitions.iter().map(|row| row.size_bytes).sum(),
         tier: tier::usage(&client, &args.name).await,
         under_replicated: topic.partitions.iter().filter(|one| one.is_under_replicated()).count(),
         offline: topic.partitions.iter().filter(|one| one.leader.is_none()).count(),
         partitions,
         settings,
-        groups: group_rows(context, &client, &topic).await?,
+        groups: group_rows(context, &client, &positions.groups).await?,
         schemas: schema_rows(context, &client, &args.name).await.unwrap_or_else(|failure| {
             context.output.note(&format!("The schemas are unknown: {}", failure.message));
             None
         }),
     };
-    let records = count_records(&client, &args.name, described.records).await;
-    context.output.object(&described, || text(context, &described, &records, args.partitions))
+    let count = match (records.value, records.unknown) {
+        (_, 0) => count_records(&client, &args.name, described.records).await,
+        (Some(known), _) => format!(
+            "{} in the partitions that respond",
+            count_records(&client, &args.name, known).await
+        ),
+        (None, _) => "an unknown number of records".to_owned(),
+    };
+    context.output.object(&described, || text(context, &described, &count, args.partitions))?;
+    Failure::if_incomplete(records.unknown, positions.unknown_groups)
 }
 
 /// The records in a number of offsets, such as `5 records`. Compaction leaves offsets without a record.
@@ -201,28 +218,28 @@ async fn schema_rows(
 }
 
 /// The groups with committed offsets of the topic.
-async fn group_rows(context: &Context, client: &Client, topic: &Topic) -> Result<Vec<GroupRow>> {
-    let offsets = group_offsets(client, &topic.name).await?;
-    let mut lags = lag::read(client, &offsets).await?;
+async fn group_rows(
+    context: &Context,
+    client: &Client,
+    offsets: &BTreeMap<String, GroupPositions>,
+) -> Result<Vec<GroupRow>> {
+    let mut lags = lag::read(client, offsets).await?;
     lag::add_ages(client, &mut lags, context.now()).await;
     let row = |(group, partitions): (String, Vec<lag::PartitionLag>)| {
-        let total = Total::of(&partitions);
-        GroupRow { group, lag: total.lag, behind_ms: total.behind_ms }
+        let Total { lag, unknown_partitions, behind_ms } = Total::of(&partitions);
+        GroupRow { group, lag, unknown_partitions, behind_ms }
     };
     Ok(lags.into_iter().map(row).collect())
 }
 
 /// The committed offsets of a topic, by group.
-pub(super) async fn group_offsets(
-    client: &Client,
-    topic: &str,
-) -> Result<BTreeMap<String, GroupPositions>> {
-    let committed = groups::positions_of_listed(client, &client.list_groups().await?).await?;
-    let of_topic = committed.into_iter().filter_map(|(group, mut offsets)| {
+pub(super) async fn group_offsets(client: &Client, topic: &str) -> Result<groups::Positions> {
+    let mut committed = groups::positions_of_listed(client, &client.list_groups().await?).await?;
+    committed.groups.retain(|_, offsets| {
         offsets.retain(|partition, _| *partition.topic == *topic);
-        (!offsets.is_empty()).then_some((group, offsets))
+        !offsets.is_empty()
     });
-    Ok(of_topic.collect())
+    Ok(committed)
 }
 
 fn text(context: &Context, described: &Described, records: &str, with_partitions: bool) -> String {

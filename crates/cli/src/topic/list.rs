@@ -1,8 +1,8 @@
 //! `chronik topic list`.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
-use chronik_admin::groups;
+use chronik_admin::{groups, tier};
 use chronik_client::{Client, PartitionName, Topics};
 use clap::{Args, ValueEnum};
 use regex::Regex;
@@ -11,10 +11,10 @@ use serde::Serialize;
 use crate::{
     columns::{Align, Cell, Column},
     context::Context,
-    failure::Result,
-    lag,
+    failure::{Failure, Result},
+    lag::{self, PartitionLag, Total},
     settings::{self, Target},
-    sizes, units,
+    sizes, sum, units,
 };
 
 /// Arguments of `topic list`.
@@ -42,13 +42,18 @@ struct Listed {
     topic: String,
     partitions: usize,
     replicas: usize,
+    /// On the disks.
     size_bytes: Option<i64>,
+    /// With the records that only the object store has.
+    total_bytes: Option<i64>,
     cleanup_policy: Option<String>,
     groups: Option<usize>,
     lag: Option<i64>,
+    /// The partitions that `lag` does not include.
+    unknown_partitions: Option<usize>,
 }
 
-const COLUMNS: [Column<Listed>; 7] = [
+const COLUMNS: [Column<Listed>; 8] = [
     Column { title: "NAME", align: Align::Left, cell: |row| row.topic.as_str().into() },
     Column {
         title: "PARTITIONS",
@@ -59,7 +64,7 @@ const COLUMNS: [Column<Listed>; 7] = [
     Column {
         title: "SIZE",
         align: Align::Right,
-        cell: |row| Cell::known(row.size_bytes.map(units::bytes)),
+        cell: |row| Cell::known(row.total_bytes.map(units::bytes)),
     },
     Column {
         title: "CLEANUP",
@@ -70,12 +75,18 @@ const COLUMNS: [Column<Listed>; 7] = [
     Column {
         title: "LAG",
         align: Align::Right,
-        cell: |row| Cell::known(row.lag.map(units::count)),
+        cell: |row| Cell::known(sum::text(row.lag, row.unknown_partitions.unwrap_or(0))),
+    },
+    Column {
+        title: "ON DISK",
+        align: Align::Right,
+        cell: |row| Cell::known(row.size_bytes.map(units::bytes)),
     },
 ];
 /// Fields that need one request, and their columns.
 const QUICK: usize = 3;
-const SLOW_FIELDS: [&str; 4] = ["size_bytes", "cleanup_policy", "groups", "lag"];
+const SLOW_FIELDS: [&str; 6] =
+    ["size_bytes", "total_bytes", "cleanup_policy", "groups", "lag", "unknown_partitions"];
 
 pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
     let client = context.client().await?;
@@ -89,6 +100,8 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
         partitions: topic.partitions.len(),
         replicas: topic.partitions.first().map_or(0, |partition| partition.replicas.len()),
         size_bytes: None,
+        total_bytes: None,
+        unknown_partitions: None,
         cleanup_policy: None,
         groups: None,
         lag: None,
@@ -98,7 +111,9 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
     // The sizes are needed when disks are full, and coordinators fail. So the list comes before the error.
     let details = if is_wide { add_details(&client, &mut listed).await } else { Ok(()) };
     match args.sort {
-        Some(Order::Size) => listed.sort_by_key(|row| std::cmp::Reverse(row.size_bytes)),
+        Some(Order::Size) => {
+            listed.sort_by_key(|row| std::cmp::Reverse((row.total_bytes, row.size_bytes)))
+        }
         Some(Order::Lag) => listed.sort_by_key(|row| std::cmp::Reverse(row.lag)),
         None => {}
     }
@@ -106,38 +121,41 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
         let what = if args.pattern.is_some() { "matches the pattern" } else { "exists" };
         context.output.note(&format!("No topic {what}. `chronik topic create NAME` creates one."));
     }
-    let columns = if is_wide { COLUMNS.as_slice() } else { COLUMNS.split_at(QUICK).0 };
-    context.output.rows(columns, &listed)?;
+    let has_tier = listed.iter().any(|row| row.total_bytes != row.size_bytes);
+    let columns = if is_wide { COLUMNS.len() - usize::from(!has_tier) } else { QUICK };
+    context.output.rows(COLUMNS.split_at(columns).0, &listed)?;
     details
 }
 
 async fn add_details(client: &Client, listed: &mut [Listed]) -> Result<()> {
     let sizes = sizes::read(client).await?;
+    let tiered = tier::tiered_bytes(client).await;
     let targets: Vec<Target> = listed.iter().map(|row| Target::Topic(row.topic.clone())).collect();
     let policies = settings::describe(client, &targets, Some(&["cleanup.policy"])).await?;
     for (row, policy) in listed.iter_mut().zip(policies) {
         let size = |index| sizes.get(&PartitionName::new(row.topic.as_str(), index));
         row.size_bytes = (0..).take(row.partitions).map(size).sum();
+        row.total_bytes = *tiered.get(&row.topic).unwrap_or(&row.size_bytes);
         row.cleanup_policy =
             policy.ok().and_then(|settings| settings.into_iter().next()).and_then(|one| one.value);
     }
     let committed = groups::positions_of_listed(client, &client.list_groups().await?).await?;
-    let mut lags: HashMap<String, (usize, i64)> = HashMap::new();
-    for partitions in lag::read(client, &committed).await?.values() {
-        let mut topics: BTreeMap<&str, i64> = BTreeMap::new();
-        for one in partitions {
-            *topics.entry(&one.topic).or_default() += one.lag.unwrap_or(0);
-        }
-        for (topic, lag) in topics {
-            let (count, total) = lags.entry(topic.to_owned()).or_default();
-            *count += 1;
-            *total += lag;
+    let lags = lag::read(client, &committed.groups).await?;
+    let mut readers: HashMap<&str, Vec<&[PartitionLag]>> = HashMap::new();
+    for of_topic in lags.values().flat_map(|lags| lags.chunk_by(|a, b| a.topic == b.topic)) {
+        if let Some(first) = of_topic.first() {
+            readers.entry(&first.topic).or_default().push(of_topic);
         }
     }
+    let mut unknown_partitions = 0;
     for row in listed {
-        let (groups, lag) = lags.get(&row.topic).copied().unwrap_or_default();
-        row.groups = Some(groups);
-        row.lag = (groups > 0).then_some(lag);
+        let groups = readers.remove(&*row.topic).unwrap_or_default();
+        let total = Total::of(groups.iter().copied().flatten());
+        let unknown =
+            groups.iter().map(|lags| Total::of(*lags).unknown_partitions).max().unwrap_or(0);
+        (row.groups, row.lag, row.unknown_partitions) =
+            (Some(groups.len()), total.lag, Some(unknown));
+        unknown_partitions += unknown;
     }
-    Ok(())
+    Failure::if_incomplete(unknown_partitions, committed.unknown_groups)
 }

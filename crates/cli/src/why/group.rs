@@ -45,7 +45,8 @@ pub(super) async fn diagnose(context: &Context, args: &GroupArgs) -> Result<Diag
         observe(context, args.time).await;
         group = describe(context, &client, &args.group).await?;
         let time = context.env.clock.monotonic().since(begin);
-        trend = Some(compare(&before, &group, time));
+        let is_known = before.unknown_partitions + group.unknown_partitions == 0;
+        trend = is_known.then(|| compare(&before, &group, time));
     }
     let topics: Vec<&str> = group.topics.iter().map(|topic| topic.topic.as_str()).collect();
     // Not all users may read settings.
