@@ -367,7 +367,7 @@ impl Sampler {
 
     /// Reads the committed offsets of groups, and compares them with the ends in the snapshot.
     async fn read_lags(
-        &self,
+        &mut self,
         groups: &mut [GroupState],
         times: &mut Times,
     ) -> Result<Readers, ApiError> {
@@ -375,7 +375,12 @@ impl Sampler {
         for part in groups.chunks_mut(GROUPS_AT_ONCE) {
             let ids: Vec<_> = part.iter().map(|group| (&*group.id, group.kind)).collect();
             let committed = groups::positions_of(&self.client, ids).await?;
-            let mut lags = lag::compare(&committed, |partition| self.snapshot.end(partition));
+            if committed.unknown_groups > 0 {
+                let groups = chronik_admin::units::plural(committed.unknown_groups, "group");
+                self.snapshot.missing.push(format!("The offsets of {groups} are missing."));
+            }
+            let mut lags =
+                lag::compare(&committed.groups, |partition| self.snapshot.end(partition));
             // A leader that does not respond is reported with the ends.
             let _ = timeout(LEADER_TIMEOUT, lag::exclude_deleted(&self.client, &mut lags)).await;
             self.add_ages(&mut lags, times).await;
@@ -434,6 +439,7 @@ impl Sampler {
     async fn read_sizes(&mut self) {
         let mut sizes = PartitionValues::default();
         let mut disks = HashMap::new();
+        let tiered = timeout(LEADER_TIMEOUT, chronik_admin::tier::tiered_bytes(&self.client)).await;
         for node in self.snapshot.nodes.iter().filter(|node| node.fenced == Some(false)) {
             // Users without the right to describe the cluster see no sizes.
             let Ok(found) = sizes::of_broker(&self.client, node.id).await else { continue };
@@ -443,7 +449,12 @@ impl Sampler {
             sizes.add(&self.snapshot.topics, &found.replicas);
         }
         for position in 0..self.snapshot.topics.len() {
-            self.snapshot.topics.update(position, |topic| topic.sizes = sizes.take(topic));
+            self.snapshot.topics.update(position, |topic| {
+                topic.sizes = sizes.take(topic);
+                if let Ok(tiered) = &tiered {
+                    topic.tiered_bytes = tiered.get(&**topic.name()).copied();
+                }
+            });
         }
         self.snapshot.disks = disks;
     }

@@ -56,6 +56,8 @@ pub(crate) struct TopicState {
     pub rates: Vec<Option<f64>>,
     /// The bytes of each partition; empty if unknown.
     pub sizes: Vec<Option<i64>>,
+    /// `Some` if the disks have only a part of the records: the bytes of all, if they are known.
+    pub tiered_bytes: Option<Option<i64>>,
     pub retention: Retention,
     /// Calculated from the partitions by [`TopicState::summarize`].
     pub totals: Totals,
@@ -68,7 +70,10 @@ pub(crate) struct TopicState {
 pub(crate) struct Totals {
     /// New records per second; `None` if no partition is known.
     pub records_in: Option<f64>,
+    /// On the disks; `None` unless all partitions are known.
     pub size_bytes: Option<i64>,
+    /// With the records that only the object store has.
+    pub total_bytes: Option<i64>,
     pub under_replicated: usize,
     pub offline: usize,
 }
@@ -100,6 +105,7 @@ impl TopicState {
             ends_time: Monotonic::default(),
             rates: vec![None; partitions],
             sizes: Vec::new(),
+            tiered_bytes: None,
             retention: Retention::default(),
             totals: Totals::default(),
             groups: None,
@@ -125,9 +131,12 @@ impl TopicState {
 
     pub fn summarize(&mut self) {
         let partitions = &self.topic.partitions;
+        let size_bytes =
+            self.sizes.iter().copied().sum::<Option<i64>>().filter(|_| !self.sizes.is_empty());
         self.totals = Totals {
             records_in: sum(self.rates.iter().copied()),
-            size_bytes: sum(self.sizes.iter().copied()),
+            size_bytes,
+            total_bytes: self.tiered_bytes.unwrap_or(size_bytes),
             under_replicated: partitions.iter().filter(|one| one.is_under_replicated()).count(),
             offline: partitions.iter().filter(|one| one.leader.is_none()).count(),
         };
@@ -143,7 +152,9 @@ impl TopicState {
 
     /// Replaces the groups with committed offsets.
     pub fn set_groups(&mut self, mut groups: Vec<(Arc<str>, Total)>) {
-        groups.sort_by_key(|(_, total)| std::cmp::Reverse((total.lag, total.behind_ms)));
+        groups.sort_by_key(|(_, total)| {
+            std::cmp::Reverse((total.lag.or(Some(0)), total.unknown_partitions, total.behind_ms))
+        });
         self.groups = Some(groups);
     }
 }

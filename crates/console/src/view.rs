@@ -249,7 +249,7 @@ impl View {
     /// The size of a topic in the last snapshot, if there is one.
     pub fn size_bytes(&self, topic: &str) -> Option<i64> {
         match &*self.latest.borrow() {
-            Latest::Known(snapshot) => snapshot.topic(topic)?.totals.size_bytes,
+            Latest::Known(snapshot) => snapshot.topic(topic)?.totals.total_bytes,
             _ => None,
         }
     }
@@ -347,7 +347,7 @@ fn record(history: &mut History, now: &Snapshot) {
     for key in keys {
         let value = match &key {
             Key::RecordsIn(name) => now.topic(name).and_then(|topic| topic.totals.records_in),
-            Key::Lag(id) => now.group(id).and_then(|group| Some(group.total.lag? as f64)),
+            Key::Lag(id) => now.group(id).and_then(|group| Some(group.total.exact()? as f64)),
             _ => None,
         };
         if let Some(value) = value {
@@ -388,7 +388,7 @@ mod tests {
     fn series_of_a_group_continues_after_it_has_caught_up() {
         let mut history = History::new(Arc::default());
         let lags = [(0, 0), (10_000, 7), (20_000, 0)].map(|(time, lag)| {
-            let total = Total { lag: Some(lag), behind_ms: None };
+            let total = Total { lag: Some(lag), ..Total::default() };
             let group = GroupState { id: "g".into(), total, ..GroupState::default() };
             let groups = [group].into_iter().collect();
             record(

@@ -164,7 +164,15 @@ export type TopicRow = { topic: string, partitions: number, replicas: number,
 /**
  * The in-sync replicas of the partition with the fewest; 0 if one has no leader.
  */
-in_sync: number, size_bytes: number | null, 
+in_sync: number, 
+/**
+ * On the disks.
+ */
+size_bytes: number | null, 
+/**
+ * With the records that only the object store has.
+ */
+total_bytes: number | null, 
 /**
  * New records per second.
  */
@@ -180,7 +188,11 @@ groups: number | null,
 /**
  * The lag of the group with the largest one.
  */
-lag: number | null, lag_group: string | null, behind_ms: number | null, cleanup_policy: string | null, 
+lag: number | null, 
+/**
+ * The partitions that `lag` does not include.
+ */
+unknown_partitions: number, lag_group: string | null, behind_ms: number | null, cleanup_policy: string | null, 
 /**
  * -1 means unlimited.
  */
@@ -191,9 +203,17 @@ retention_ms: number | null, under_replicated: number, offline: number, };
  */
 export type TopicDetail = { topic: string, id: string, replicas: number, 
 /**
- * The number of offsets. Compacted topics have fewer records.
+ * The number of offsets. Compacted topics have fewer records. `null` unless all partitions are known.
  */
-records: number | null, size_bytes: number | null, records_in: Figure, under_replicated: number, offline: number, 
+records: number | null, 
+/**
+ * On the disks.
+ */
+size_bytes: number | null, 
+/**
+ * With the records that only the object store has.
+ */
+total_bytes: number | null, records_in: Figure, under_replicated: number, offline: number, 
 /**
  * Reasons why partitions are impaired.
  */
@@ -201,7 +221,11 @@ findings: Array<Finding>,
 /**
  * At most 1,000.
  */
-partitions: Array<PartitionRow>, partition_count: number, settings: Array<Setting>, groups: Array<GroupLag>, };
+partitions: Array<PartitionRow>, partition_count: number, settings: Array<Setting>, groups: Array<GroupLag>, 
+/**
+ * Whether `groups` is known to be complete.
+ */
+has_all_groups: boolean, };
 
 /**
  * A partition of a topic.
@@ -211,7 +235,11 @@ export type PartitionRow = { partition: number, leader: number | null, replicas:
 /**
  * The lag of a group in a topic.
  */
-export type GroupLag = { group: string, lag: number | null, behind_ms: number | null, };
+export type GroupLag = { group: string, lag: number | null, 
+/**
+ * The partitions that `lag` does not include.
+ */
+unknown_partitions: number, behind_ms: number | null, };
 
 /**
  * The use of the object store by a topic. It is null without a tier, and if the user cannot describe the cluster.
@@ -284,7 +312,11 @@ total: number,
 /**
  * Continues the search; `null` if it is complete.
  */
-cursor: string | null, };
+cursor: string | null, 
+/**
+ * In the first part of a search: the partitions that are left out, because they did not respond.
+ */
+unknown_partitions: number, };
 
 /**
  * A record.
@@ -374,7 +406,11 @@ export type GroupRow = { group: string,
 /**
  * `classic`, `consumer`, `share` or `streams`.
  */
-kind: string, state: string | null, members: number | null, topics: number | null, lag: number | null, behind_ms: number | null, 
+kind: string, state: string | null, members: number | null, topics: number | null, lag: number | null, 
+/**
+ * The partitions whose lag is unknown. If there are any, `lag` is a lower bound, or `null` instead of 0.
+ */
+unknown_partitions: number, behind_ms: number | null, 
 /**
  * The lag; `null` if there was none.
  */
@@ -424,6 +460,10 @@ target_epoch: number | null,
  * The number of unread records; `None` without committed offsets.
  */
 lag: number | null, 
+/**
+ * The partitions whose lag is unknown. If there are any, `lag` is a lower bound, or `None` instead of 0.
+ */
+unknown_partitions: number, 
 /**
  * The age of the oldest unread record.
  */
@@ -495,6 +535,10 @@ target_epoch: number | null,
  */
 lag: number | null, 
 /**
+ * The partitions whose lag is unknown. If there are any, `lag` is a lower bound, or `None` instead of 0.
+ */
+unknown_partitions: number, 
+/**
  * The age of the oldest unread record.
  */
 behind_ms: number | null, 
@@ -532,6 +576,10 @@ partitions: number,
  */
 lag: number | null, 
 /**
+ * The partitions that `lag` does not include.
+ */
+unknown_partitions: number, 
+/**
  * The age of the oldest unread record.
  */
 behind_ms: number | null, };
@@ -560,6 +608,10 @@ partitions: number,
  * The number of unread records.
  */
 lag: number | null, 
+/**
+ * The partitions that `lag` does not include.
+ */
+unknown_partitions: number, 
 /**
  * The configured ID of a static member.
  */
@@ -687,9 +739,13 @@ changelog_topics: Array<string>, };
  */
 export type Queue = { 
 /**
- * The sums of the known values of all partitions.
+ * The sums of the known values of all partitions; `None` instead of a lower bound of 0.
  */
 total: QueueCounts, 
+/**
+ * The fields of `total` that are lower bounds, because a partition does not know its value.
+ */
+lower_bounds: Array<string>, 
 /**
  * The partitions with start offsets.
  */

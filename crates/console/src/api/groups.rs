@@ -60,6 +60,8 @@ pub(crate) struct GroupRow {
     members: Option<usize>,
     topics: Option<usize>,
     lag: Option<i64>,
+    /// The partitions whose lag is unknown. If there are any, `lag` is a lower bound, or `null` instead of 0.
+    unknown_partitions: usize,
     behind_ms: Option<i64>,
     /// The lag; `null` if there was none.
     history: Option<Series>,
@@ -105,7 +107,7 @@ async fn list(
     let snapshot = view.snapshot_with_groups().await?;
     let history = view.history.lock();
     let matches = |group: &GroupState| {
-        (!query.with_lag || group.total.lag > Some(0)) && query.finds(&group.id)
+        (!query.with_lag || group.total.can_be_behind()) && query.finds(&group.id)
     };
     let row = |group: &GroupState| GroupRow {
         group: group.id.to_string(),
@@ -114,6 +116,7 @@ async fn list(
         members: group.members,
         topics: group.topics,
         lag: group.total.lag,
+        unknown_partitions: group.total.unknown_partitions,
         behind_ms: group.total.behind_ms,
         history: history.short(&Key::Lag(group.id.clone())),
     };

@@ -127,17 +127,12 @@ fn row(mirror: &Mirror) -> MirrorRow {
             .iter()
             .filter(|topic| topic.state == State::Promoted)
             .count(),
-        lag: whole_lag(&mirror.totals),
+        lag: mirror.totals.exact_lag(),
         lag_ms: mirror.totals.lag_ms,
         copied_percent: mirror.totals.copied_percent,
         bytes_per_second: mirror.bytes_per_second,
         remaining_ms: mirror.remaining_ms,
     }
-}
-
-/// The lag of some partitions would look like that of all.
-fn whole_lag(totals: &Totals) -> Option<i64> {
-    totals.lag.filter(|_| totals.unknown_partitions == 0)
 }
 
 fn failover(mirror: &Mirror) -> Option<MirrorFailover> {

@@ -56,6 +56,8 @@ pub(crate) struct Records {
     total: i64,
     /// Continues the search; `null` if it is complete.
     cursor: Option<String>,
+    /// In the first part of a search: the partitions that are left out, because they did not respond.
+    unknown_partitions: usize,
 }
 
 /// A record.
@@ -204,8 +206,9 @@ async fn list(
         if found.error.is_error() { Err(found.error) } else { Ok(found) }
     });
     let known = known.map_err(|code| Rejection::from(code).about(format!("topic {topic}")))?;
-    let cursor = match query.cursor.as_deref().filter(|text| !text.is_empty()) {
-        Some(text) => Cursor::parse(text).ok_or_else(|| ApiError::invalid("invalid cursor"))?,
+    let (cursor, unknown_partitions) = match query.cursor.as_deref().filter(|text| !text.is_empty())
+    {
+        Some(text) => (Cursor::parse(text).ok_or_else(|| ApiError::invalid("invalid cursor"))?, 0),
         None => {
             let mut partitions = extent::partitions(known);
             partitions.retain(|name| query.partition.is_none_or(|one| name.partition == one));
@@ -239,16 +242,17 @@ async fn list(
         scanned: found.rest.total - left,
         total: found.rest.total,
         cursor: (left > 0).then(|| found.rest.to_string()),
+        unknown_partitions,
     }))
 }
 
-/// The ranges of a new search.
+/// The ranges of a new search, and the number of partitions that did not respond.
 async fn begin(
     client: &Client,
     topic: &str,
     partitions: Vec<PartitionName>,
     query: &Search,
-) -> Result<Cursor> {
+) -> Result<(Cursor, usize)> {
     if partitions.is_empty() {
         return Err(ApiError::new(
             StatusCode::NOT_FOUND,
@@ -287,10 +291,12 @@ async fn begin(
                 let request = partitions.into_iter().map(|name| (name, position)).collect();
                 let found = client.list_offsets(request, Isolation::ReadUncommitted).await?;
                 for (name, offset) in found {
-                    let offset = offset.ok().flatten().map(|found| found.offset);
                     let part = parts.iter_mut().find(|part| part.partition == name.partition);
-                    if let Some(part) = part {
-                        limit(part, offset.unwrap_or(part.end));
+                    match (part, offset) {
+                        (Some(part), Ok(found)) => {
+                            limit(part, found.map_or(part.end, |found| found.offset))
+                        }
+                        _ => parts.retain(|part| part.partition != name.partition),
                     }
                 }
             }
@@ -301,7 +307,8 @@ async fn begin(
             }
         },
     }
-    Ok(Cursor::new(is_newest_first, parts))
+    let unknown = extents.len() - parts.len();
+    Ok((Cursor::new(is_newest_first, parts), unknown))
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, ToSchema)]

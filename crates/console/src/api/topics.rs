@@ -55,7 +55,10 @@ pub(crate) struct TopicRow {
     replicas: usize,
     /// The in-sync replicas of the partition with the fewest; 0 if one has no leader.
     in_sync: usize,
+    /// On the disks.
     size_bytes: Option<i64>,
+    /// With the records that only the object store has.
+    total_bytes: Option<i64>,
     /// New records per second.
     records_in: Option<Measure>,
     /// New records per second; `null` without traffic.
@@ -64,6 +67,8 @@ pub(crate) struct TopicRow {
     groups: Option<usize>,
     /// The lag of the group with the largest one.
     lag: Option<i64>,
+    /// The partitions that `lag` does not include.
+    unknown_partitions: usize,
     lag_group: Option<String>,
     behind_ms: Option<i64>,
     cleanup_policy: Option<String>,
@@ -80,9 +85,12 @@ pub(crate) struct TopicDetail {
     topic: String,
     id: String,
     replicas: usize,
-    /// The number of offsets. Compacted topics have fewer records.
+    /// The number of offsets. Compacted topics have fewer records. `null` unless all partitions are known.
     records: Option<i64>,
+    /// On the disks.
     size_bytes: Option<i64>,
+    /// With the records that only the object store has.
+    total_bytes: Option<i64>,
     records_in: Figure,
     under_replicated: usize,
     offline: usize,
@@ -93,6 +101,8 @@ pub(crate) struct TopicDetail {
     partition_count: usize,
     settings: Vec<Setting>,
     groups: Vec<GroupLag>,
+    /// Whether `groups` is known to be complete.
+    has_all_groups: bool,
 }
 
 /// A partition of a topic.
@@ -115,6 +125,8 @@ pub(crate) struct PartitionRow {
 pub(crate) struct GroupLag {
     group: String,
     lag: Option<i64>,
+    /// The partitions that `lag` does not include.
+    unknown_partitions: usize,
     behind_ms: Option<i64>,
 }
 
@@ -151,7 +163,8 @@ async fn list(
     let total = if query.internal { snapshot.topics.len() } else { snapshot.user_topics };
     let topics = (snapshot.topics.iter().filter(is_shown), total);
     let matches = |topic: &TopicState| {
-        (!query.with_lag || largest_lag(topic) > Some(0)) && query.finds(topic.name())
+        let can_be_behind = topic.groups.iter().flatten().any(|(_, total)| total.can_be_behind());
+        (!query.with_lag || can_be_behind) && query.finds(topic.name())
     };
     let is_by_activity = matches!(query.sort, Sort::RecordsIn | Sort::Lag);
     let busy = is_by_activity.then(|| snapshot.topics.busy().filter(is_shown).collect());
@@ -167,7 +180,7 @@ fn largest_lag(topic: &TopicState) -> Option<i64> {
 fn order(sort: Sort, topic: &TopicState) -> Order<'_> {
     match sort {
         Sort::Topic => Order::Text(topic.name()),
-        Sort::SizeBytes => Order::of(topic.totals.size_bytes),
+        Sort::SizeBytes => Order::of(topic.totals.total_bytes),
         Sort::RecordsIn => topic.totals.records_in.map_or(Order::Unknown, Order::Number),
         Sort::Lag => Order::of(largest_lag(topic)),
         Sort::Partitions => Order::Number(topic.ends.len() as f64),
@@ -188,10 +201,12 @@ fn row(topic: &TopicState, history: &History) -> TopicRow {
         replicas: replicas(topic),
         in_sync: in_sync(topic),
         size_bytes: totals.size_bytes,
+        total_bytes: totals.total_bytes,
         records_in: totals.records_in.map(Measure),
         history: history.short(&Key::RecordsIn(topic.name().clone())),
         groups: topic.groups.as_ref().map(Vec::len),
         lag: largest.and_then(|(_, total)| total.lag),
+        unknown_partitions: largest.map_or(0, |(_, total)| total.unknown_partitions),
         lag_group: largest.map(|(group, _)| group.to_string()),
         behind_ms: largest.and_then(|(_, total)| total.behind_ms),
         cleanup_policy: topic.retention.cleanup_policy.clone(),
@@ -260,15 +275,17 @@ async fn describe(
     let groups = topic.groups.iter().flatten().map(|(group, total)| GroupLag {
         group: group.to_string(),
         lag: total.lag,
+        unknown_partitions: total.unknown_partitions,
         behind_ms: total.behind_ms,
     });
+    let records = extent::records(extents.values());
     let (totals, key) = (topic.totals, Key::RecordsIn(topic.name().clone()));
     Ok(Json(TopicDetail {
         id: topic.topic.id.to_string(),
         replicas: replicas(topic),
-        records: (names.len() == topic.ends.len())
-            .then(|| extents.values().map(|extent| extent.records()).sum()),
+        records: records.value.filter(|_| names.len() == topic.ends.len() && records.unknown == 0),
         size_bytes: totals.size_bytes,
+        total_bytes: totals.total_bytes,
         records_in: view.history.lock().figure(&key, totals.records_in, query.hours),
         under_replicated: totals.under_replicated,
         offline: totals.offline,
@@ -283,6 +300,7 @@ async fn describe(
         ),
         settings,
         groups: groups.collect(),
+        has_all_groups: topic.groups.is_some() && snapshot.incomplete().is_none(),
         topic: name,
     }))
 }

@@ -13,9 +13,10 @@ import { Field } from "../parts/field.js";
 /** @typedef {{ detail: import("../api").TopicDetail }} Properties */
 
 /** @param {Properties} properties */
-export function DeleteTopic({ detail: { topic, records, size_bytes: size, groups } }) {
+export function DeleteTopic({ detail: { topic, records, total_bytes: size, groups, has_all_groups: hasAllGroups } }) {
   const [name, setName] = useState("");
-  const readers = groups.map((row) => row.group);
+  const content = (records === null ? "an unknown number of records" : plural(records, "record")) + (size === null ? "" : ` (${bytes(size)})`);
+  const readers = hasAllGroups || groups.length > 0 ? readersOf(groups.map((row) => row.group)) : "It is unknown which groups read it.";
   const run = async () => {
     await send("DELETE", path("topics", topic));
     navigate("/topics");
@@ -29,11 +30,7 @@ export function DeleteTopic({ detail: { topic, records, size_bytes: size, groups
     command: command("topic", "delete", topic),
     run,
     children: [
-      el(
-        "p",
-        null,
-        `The topic contains ${plural(records, "record")} (${bytes(size)}). ${readersOf(readers)} Deletion cannot be undone.`,
-      ),
+      el("p", null, `The topic contains ${content}. ${readers} Deletion cannot be undone.`),
       use(Field, { label: "Type the name of the topic to delete it", value: name, change: setName }),
     ],
   });

@@ -18,6 +18,14 @@ export function count(value) {
         .replace(/\B(?=(\d{3})+$)/g, ",");
 }
 
+/** A sum, with `+` if it is only a lower bound. @param {Value} value @param {boolean} isLowerBound */
+export function bound(value, isLowerBound) {
+  return value != null && isLowerBound ? `${count(value)}+` : count(value);
+}
+
+/** @param {{ lag: Value, unknown_partitions: number }} row */
+export const lagOf = ({ lag, unknown_partitions: unknown }) => bound(lag, unknown > 0);
+
 /** A number with its noun: `1 record`, `2 records`. @param {Value} value @param {string} noun */
 export function plural(value, noun) {
   return `${count(value)} ${noun}${value === 1 ? "" : "s"}`;

@@ -5,7 +5,7 @@ import { el, use } from "../lib/element.js";
 import { GROUP_TABS, path } from "../lib/route.js";
 import { writable } from "../lib/session.js";
 import { forecast, maximum } from "../lib/series.js";
-import { count, duration, plural, rate } from "../lib/units.js";
+import { count, duration, lagOf, plural, rate } from "../lib/units.js";
 import { DeleteGroup } from "../dialogs/delete-group.js";
 import { DeleteOffsets } from "../dialogs/delete-offsets.js";
 import { MoveOffsets } from "../dialogs/move-offsets.js";
@@ -45,10 +45,11 @@ export function Group({ group, tab }) {
 
 /** @param {GroupDetail} detail */
 function overview(detail) {
+  const largest = largestLag(detail);
   return [
     detail.queue && queueFigures(detail.queue),
     use(Chart, {
-      sentence: `The largest lag in the chart is ${plural(largestLag(detail), "record")}.${trendOf(detail)}`,
+      sentence: largest === null ? "The lag is not measured." : `The largest lag in the chart is ${plural(largest, "record")}.${trendOf(detail)}`,
       lines: [{ label: "Lag", series: detail.lag_history }],
       format: count,
       about: `group/${detail.group}`,
@@ -78,7 +79,9 @@ function stateOf(detail) {
   const { kind, state, lag, behind_ms: behind } = detail;
   const size = hidesMembers(detail) ? "" : `, ${plural(detail.members.length, "member")}`;
   const oldest = lag && behind !== null ? `; the oldest unread record is ${duration(behind)} old` : "";
-  return `${state} ${kind} group${size}. ${plural(lag, "record")} behind${oldest}.`;
+  const isBound = detail.unknown_partitions > 0;
+  const unread = isBound && lag === null ? "The lag is unknown" : `${isBound ? "At least " : ""}${plural(lag, "record")} behind`;
+  return `${state} ${kind} group${size}. ${unread}${oldest}.`;
 }
 
 /** @param {GroupDetail} detail */
@@ -89,7 +92,7 @@ function trendOf({ lag, lag_growth: growth }) {
 }
 
 /** @param {GroupDetail} detail */
-const largestLag = ({ lag, lag_history: history }) => Math.max(lag ?? 0, maximum(history) ?? 0);
+const largestLag = ({ lag, lag_history: history }) => (lag === null ? maximum(history) : Math.max(lag, maximum(history) ?? 0));
 
 /** @param {GroupDetail} detail */
 function topics(detail) {
@@ -100,7 +103,7 @@ function topics(detail) {
     columns: [
       { title: "TOPIC", cell: (row) => use(RowLink, { href: path("topics", row.topic), name: row.topic }) },
       { title: "PARTITIONS", width: 120, number: true, from: 720, cell: (row) => count(row.partitions) },
-      { title: "LAG", width: 120, number: true, cell: (row) => count(row.lag) },
+      { title: "LAG", width: 120, number: true, cell: lagOf },
       { title: "BEHIND", width: 120, number: true, cell: behindCell },
     ],
   });

@@ -5,7 +5,7 @@ import { el, use } from "../lib/element.js";
 import { place, setQuery } from "../lib/location.js";
 import { useList } from "../lib/paging.js";
 import { path } from "../lib/route.js";
-import { count, duration, short, UNKNOWN } from "../lib/units.js";
+import { count, duration, lagOf, short, UNKNOWN } from "../lib/units.js";
 import { Command } from "../parts/command.js";
 import { Check, Filter } from "../parts/field.js";
 import { Head } from "../parts/page.js";
@@ -23,7 +23,7 @@ const COLUMNS = [
   { title: "STATE", width: 160, from: 720, sort: "state", cell: (row) => row.state ?? UNKNOWN },
   { title: "MEMBERS", width: 96, number: true, from: 1100, sort: "members", cell: (row) => count(row.members) },
   { title: "TOPICS", width: 84, number: true, from: 1100, cell: (row) => count(row.topics) },
-  { title: "LAG", width: 112, number: true, sort: "lag", cell: (row) => count(row.lag) },
+  { title: "LAG", width: 112, number: true, sort: "lag", cell: lagOf },
   { title: "LAST HOUR", width: 184, from: 720, cell: (row) => use(Sparkline, { series: row.history, label: "Lag, last hour", format: short }) },
   {
     title: "BEHIND",

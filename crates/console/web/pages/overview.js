@@ -3,7 +3,7 @@
 import { useOnce } from "../lib/data.js";
 import { el, use } from "../lib/element.js";
 import { path } from "../lib/route.js";
-import { bytes, byteRate, count, duration, latency, plural, rate, short, UNKNOWN } from "../lib/units.js";
+import { byteRate, bytes, count, duration, lagOf, latency, plural, rate, short, UNKNOWN } from "../lib/units.js";
 import { FirstRecord } from "../parts/first-record.js";
 import { Head, section } from "../parts/page.js";
 import { Problems } from "../parts/problems.js";
@@ -96,7 +96,7 @@ function BusyTopics({ data }) {
           from: 720,
           cell: (row) => use(Sparkline, { series: row.history, label: "Records in, last hour", format: rate }),
         },
-        { title: "SIZE", width: 88, number: true, cell: (row) => bytes(row.size_bytes) },
+        { title: "SIZE", width: 88, number: true, cell: (row) => bytes(row.total_bytes) },
       ],
     });
   return section(
@@ -114,7 +114,7 @@ function LateGroups({ data }) {
       id: (row) => row.group,
       columns: [
         { title: "GROUP", cell: (row) => use(RowLink, { href: path("groups", row.group), name: row.group }) },
-        { title: "LAG", width: 96, number: true, cell: (row) => count(row.lag) },
+        { title: "LAG", width: 96, number: true, cell: lagOf },
         {
           title: "LAST HOUR",
           width: 184,

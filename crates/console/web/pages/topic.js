@@ -63,8 +63,8 @@ export function Topic({ topic, tab, partition, offset }) {
 
 /** @param {TopicDetail} detail @param {boolean} hasTier the disks then have only a part of the records */
 function stateOf({ records, size_bytes: local, partition_count: partitions, replicas, offline, under_replicated: lacking }, hasTier) {
-  const size = hasTier ? "" : ` (${bytes(local)})`;
-  const content = `${plural(records, "record")}${size} in ${plural(partitions, "partition")} with ${plural(replicas, "replica")}.`;
+  const size = hasTier || local === null ? "" : ` (${bytes(local)})`;
+  const content = `${records === null ? "An unknown number of records" : plural(records, "record")}${size} in ${plural(partitions, "partition")} with ${plural(replicas, "replica")}.`;
   if (offline > 0) return [content, " ", el("span", { class: "bad" }, `${plural(offline, "partition")} without a leader.`)];
   if (lacking > 0)
     return [content, " ", el("span", { class: "warn" }, `${plural(lacking, "partition")} without all in-sync replicas.`)];

@@ -5,7 +5,7 @@ import { place, setQuery } from "../lib/location.js";
 import { useList } from "../lib/paging.js";
 import { path } from "../lib/route.js";
 import { writable } from "../lib/session.js";
-import { bytes, count, duration, plural, rate, UNKNOWN } from "../lib/units.js";
+import { bytes, count, duration, lagOf, plural, rate } from "../lib/units.js";
 import { CreateTopic } from "../dialogs/create-topic.js";
 import { openDialog } from "../parts/dialog.js";
 import { Check, Filter } from "../parts/field.js";
@@ -23,7 +23,7 @@ const COLUMNS = [
   { title: "TOPIC", sort: "topic", cell: (row) => use(RowLink, { href: path("topics", row.topic), name: row.topic }) },
   { title: "PARTITIONS", width: 104, number: true, from: 720, sort: "partitions", cell: (row) => count(row.partitions) },
   { title: "REPLICAS", width: 92, number: true, from: 720, cell: replicas },
-  { title: "SIZE", width: 84, number: true, sort: "size_bytes", cell: (row) => bytes(row.size_bytes) },
+  { title: "SIZE", width: 84, number: true, sort: "size_bytes", cell: (row) => bytes(row.total_bytes) },
   { title: "RECORDS IN", width: 112, number: true, sort: "records_in", cell: (row) => rate(row.records_in) },
   {
     title: "LAST HOUR",
@@ -79,9 +79,11 @@ function replicas({ replicas: all, in_sync: synced, offline, under_replicated: l
 }
 
 /** @param {TopicRow} row */
-function largestLag({ lag, lag_group: group, behind_ms: behind }) {
-  if (!lag || group === null) return lag === 0 || group !== null ? "0" : UNKNOWN;
-  return el("a", { href: path("groups", group) }, `${group}, ${behind === null ? count(lag) : duration(behind)}`);
+function largestLag(row) {
+  const { lag, lag_group: group, behind_ms: behind } = row;
+  if (!lag || group === null) return count(lag);
+  const isAgeKnown = behind !== null && row.unknown_partitions === 0;
+  return el("a", { href: path("groups", group) }, `${group}, ${isAgeKnown ? duration(behind) : lagOf(row)}`);
 }
 
 /** @param {TopicRow} row */

@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::whole_lag;
 use crate::{
     api::{
         Caller,
@@ -73,7 +72,7 @@ async fn topics(
         (mirror.topics.iter(), mirror.topics.len()),
         None,
         |topic| {
-            query.finds(&topic.topic) && !(query.with_lag && whole_lag(&topic.totals) == Some(0))
+            query.finds(&topic.topic) && !(query.with_lag && topic.totals.exact_lag() == Some(0))
         },
         |topic| match query.sort {
             Sort::Topic => Order::Text(&topic.topic),
@@ -81,7 +80,7 @@ async fn topics(
             Sort::CopiedPercent => {
                 topic.totals.copied_percent.map_or(Order::Unknown, Order::Number)
             }
-            Sort::Lag => Order::of(whole_lag(&topic.totals)),
+            Sort::Lag => Order::of(topic.totals.exact_lag()),
             Sort::LagMs => Order::of(topic.totals.lag_ms),
         },
         |topic| row(&mirror, topic),
@@ -105,7 +104,7 @@ fn row(mirror: &Mirror, topic: &MirroredTopic) -> MirrorTopicRow {
         state: topic.state.name().to_owned(),
         fault: causes.find(|cause| cause.is_fault()).map(|cause| cause.text.clone()),
         partitions: topic.partitions.len(),
-        lag: whole_lag(&topic.totals),
+        lag: topic.totals.exact_lag(),
         lag_ms: topic.totals.lag_ms,
         copied_percent: topic.totals.copied_percent,
         is_failover: topic.is_failover,

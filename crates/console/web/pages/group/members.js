@@ -2,7 +2,7 @@
 
 import { el } from "../../lib/element.js";
 import { assignmentText, tasksText } from "../../lib/group.js";
-import { count, UNKNOWN } from "../../lib/units.js";
+import { count, lagOf, UNKNOWN } from "../../lib/units.js";
 import { table } from "../../parts/table.js";
 
 /** @typedef {import("../../api").GroupDetail} GroupDetail */
@@ -35,7 +35,7 @@ const PARTITIONS = {
   cell: (row) => (row.partitions === 0 ? el("span", { class: "warn" }, "! idle") : count(row.partitions)),
 };
 /** @type {Column} */
-const LAG = { title: "LAG", width: 120, number: true, cell: (row) => count(row.lag) };
+const LAG = { title: "LAG", width: 120, number: true, cell: lagOf };
 /** @type {Column} */
 const EPOCH = {
   title: "EPOCH",

@@ -3,7 +3,7 @@
 import { el, use } from "../../lib/element.js";
 import { isShare } from "../../lib/group.js";
 import { path } from "../../lib/route.js";
-import { count, duration, UNKNOWN } from "../../lib/units.js";
+import { bound, count, duration, UNKNOWN } from "../../lib/units.js";
 import { table } from "../../parts/table.js";
 import { RowLink } from "../../parts/text.js";
 
@@ -25,7 +25,7 @@ const nameOf = (row) => `${row.topic}-${row.partition}`;
 export const behindCell = (row) => (row.lag === 0 ? UNKNOWN : duration(row.behind_ms));
 
 /** @param {import("../../api").Queue} queue */
-export function queueFigures({ total }) {
+export function queueFigures({ total, lower_bounds: bounds }) {
   return el(
     "div",
     { class: "figures records", role: "group", "aria-label": "Records" },
@@ -34,7 +34,7 @@ export function queueFigures({ total }) {
         "div",
         { key: field, class: "figure" },
         el("span", { class: "label" }, label),
-        el("strong", null, count(total[field])),
+        el("strong", null, bound(total[field], bounds.includes(field))),
         el("span", { class: "label" }, meaning),
       ),
     ),

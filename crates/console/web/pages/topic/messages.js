@@ -14,7 +14,7 @@ import { count, plural, short } from "../../lib/units.js";
 import { Preview } from "../../parts/content.js";
 import { CopyButton } from "../../parts/command.js";
 import { AppliedField } from "../../parts/field.js";
-import { Empty, FailureMessage, whenLoaded } from "../../parts/states.js";
+import { Empty, FailureMessage, Incomplete, whenLoaded } from "../../parts/states.js";
 import { table } from "../../parts/table.js";
 import { Record } from "./record.js";
 
@@ -51,6 +51,8 @@ export function Messages({ detail: { topic, partition_count: partitions }, parti
   return [
     use(Toolbar, { view, change, partitions, equivalent: equivalentOf(topic, view, from, key) }),
     whenLoaded(data, (first) => [
+      first.unknown_partitions > 0 &&
+        use(Incomplete, { text: `The records of ${plural(first.unknown_partitions, "partition")} without a leader are missing.` }),
       use(Summary, { topic, rows, first, more, filtered, pending: data.pending }),
       rows.length === 0 && first.cursor === null
         ? use(Empty, {

@@ -3,7 +3,7 @@
 import { el, use } from "../../lib/element.js";
 import { path } from "../../lib/route.js";
 import { maximum } from "../../lib/series.js";
-import { count, duration, rate, UNKNOWN } from "../../lib/units.js";
+import { duration, lagOf, rate, UNKNOWN } from "../../lib/units.js";
 import { Chart } from "../../parts/chart.js";
 import { Diagnosis } from "../../parts/findings.js";
 import { FirstRecord } from "../../parts/first-record.js";
@@ -26,14 +26,14 @@ export function TopicOverview({ detail, isReadOnly }) {
     section(
       "Consumer groups",
       groups.length === 0
-        ? el("p", { class: "quiet" }, "No group has committed offsets for this topic.")
+        ? el("p", { class: "quiet" }, detail.has_all_groups ? "No group has committed offsets for this topic." : "The groups are unknown.")
         : table({
             label: "Consumer groups",
             rows: groups,
             id: (row) => row.group,
             columns: [
               { title: "GROUP", cell: (row) => use(RowLink, { href: path("groups", row.group), name: row.group }) },
-              { title: "LAG", width: 120, number: true, cell: (row) => count(row.lag) },
+              { title: "LAG", width: 120, number: true, cell: lagOf },
               { title: "BEHIND", width: 120, number: true, cell: (row) => (row.lag === 0 ? UNKNOWN : duration(row.behind_ms)) },
             ],
           }),
