@@ -126,6 +126,10 @@ fn old_records_leave_the_disk_and_are_read_from_the_store() {
     site.expect("topic describe orders", 0, "6,000 records\nMode tiered: ");
     assert_eq!(json(&site, "topic describe orders")["tier"]["remote_bytes"], topic["remote_bytes"]);
     assert_eq!(json(&site, "topic describe plain")["tier"], Value::Null);
+    let listed = json(&site, "topic list orders");
+    assert!(listed[0]["total_bytes"].as_i64() > Some(6_000_000), "{listed}");
+    assert!(listed[0]["size_bytes"].as_i64() < Some(4_000_000), "{listed}");
+    site.expect("topic delete orders --dry-run", 0, "6,000 records (6.");
     site.expect("tier status orders -f wide", 0, "orders-0");
     site.expect("tier status plain", 8, "remote.storage.enable=true");
     site.expect("tier verify order", 8, "Did you mean orders?");
@@ -157,6 +161,7 @@ fn the_console_shows_the_sizes_and_searches_the_store() {
         size("remote_bytes") > Some(6_000_000) && size("local_bytes") < Some(3_000_000)
     });
     assert!(found["tier"]["mode"] == "tiered" && found["tier"]["pending_bytes"].is_i64());
+    browser.wait("/topics", |page| page["rows"][0]["total_bytes"].as_i64() > Some(6_000_000));
     assert_eq!(browser.get("/topics/orders/records?order=oldest&limit=1")["rows"][0]["offset"], 0);
     assert_eq!(browser.get("/topics/orders/records/0/2000")["offset"], 2000);
 }

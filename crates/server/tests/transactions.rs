@@ -33,6 +33,17 @@ pub async fn until_accepted<T>(attempt: impl AsyncFn() -> (i16, T)) -> T {
 
 /// Leaves a transaction open in `orders-0`, with a record of this age in minutes.
 pub fn begin(node: &Node, id: &str, age: i64) {
+    transact(node, id, ("orders", "uncommitted"), age, None);
+}
+
+/// Writes a record to partition 0 of a topic, and commits it, aborts it or leaves its transaction open.
+pub fn transact(
+    node: &Node,
+    id: &str,
+    (name, value): (&str, &str),
+    age: i64,
+    commit: Option<bool>,
+) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let (env, connection) = (Env::real(), ConnectionOptions::new("test", TIMEOUT));
@@ -51,7 +62,7 @@ pub fn begin(node: &Node, id: &str, age: i64) {
             (response.error_code, (response.producer_id, response.producer_epoch))
         })
         .await;
-        let topic = AddPartitionsToTxnTopic { name: "orders".into(), partitions: vec![0] };
+        let topic = AddPartitionsToTxnTopic { name: name.into(), partitions: vec![0] };
         let add = AddPartitionsToTxnRequest {
             v3_and_below_transactional_id: id.into(),
             v3_and_below_producer_id: producer_id,
@@ -63,11 +74,10 @@ pub fn begin(node: &Node, id: &str, age: i64) {
             BatchBuilder::new().producer(ProducerId(producer_id), ProducerEpoch(epoch), 0);
         let mut builder = builder.transactional();
         let time = Timestamp(env.clock.wall().0 - age * 60_000);
-        builder.append(time, None, Some(b"uncommitted"), &[]).unwrap();
+        builder.append(time, None, Some(value.as_bytes()), &[]).unwrap();
         let records = Records::Chunks(vec![builder.build().unwrap().freeze()]);
         let partition_data = vec![PartitionProduceData { index: 0, records }];
-        let topic =
-            TopicProduceData { name: "orders".into(), partition_data, ..Default::default() };
+        let topic = TopicProduceData { name: name.into(), partition_data, ..Default::default() };
         let produce = ProduceRequest {
             transactional_id: Some(id.into()),
             acks: -1,
@@ -78,6 +88,13 @@ pub fn begin(node: &Node, id: &str, age: i64) {
             broker.call_up_to(3, &add, TIMEOUT).await.unwrap();
             let reply = broker.call_up_to(11, &produce, TIMEOUT).await.unwrap();
             (reply.decode().unwrap().responses[0].partition_responses[0].error_code, ())
+        })
+        .await;
+        let Some(committed) = commit else { return };
+        let (transactional_id, producer_epoch) = (id.into(), epoch);
+        let end = EndTxnRequest { transactional_id, producer_id, producer_epoch, committed };
+        until_accepted(async || {
+            (broker.call_up_to(3, &end, TIMEOUT).await.unwrap().decode().unwrap().error_code, ())
         })
         .await;
     });
