@@ -217,7 +217,8 @@ impl MetadataNode {
         while self.abstention.is_active() {
             // An earlier lease can depend on acknowledgements of this node.
             let found = self.ask_voters(began.after(self.lease_time), &mut named).await;
-            if found.is_one_of_two {
+            // A log that has lost the addition of the other voter would elect this node alone.
+            if found.is_one_of_two && self.raft.voter_ids().count() > 1 {
                 // The other voter cannot win with a shorter log, and grants no vote with a longer one.
                 self.raft.runtime_config().elect(true);
             }
@@ -282,8 +283,11 @@ impl MetadataNode {
         }
         status.abstaining.sort();
         voters.extend(named.voters.iter().filter(|voter| **voter != self.node_id));
-        status.is_one_of_two = voters.len() == 1 && intact == 1;
-        let has_majority = status.is_one_of_two || intact > voters.len().div_ceil(2);
+        // Releases before 0.11.0 name no voters.
+        let is_voter = named.voters.is_empty() || named.voters.contains(&self.node_id);
+        let has_only_other = voters.len() == 1 && intact == 1;
+        status.is_one_of_two = has_only_other && is_voter;
+        let has_majority = has_only_other || intact > voters.len().div_ceil(2);
         status.is_blocked = !has_leader && !has_majority;
         status
     }
