@@ -219,6 +219,7 @@ fn a_replaced_second_disk_is_filled_from_the_other_replicas() {
 fn a_disk_returns_after_a_start_without_it() {
     let mut cluster = Cluster::start("dir-late-mount", &[]);
     cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create replicated -p 1 -r 3 --if-missing");
     cluster.run("topic create orders -p 1 -r 1 --if-missing");
     cluster.run("partition move orders:0 --to 3 --yes");
     cluster.run_until("partition list orders -f %{replicas}", "[3]");
@@ -227,7 +228,7 @@ fn a_disk_returns_after_a_start_without_it() {
     cluster.kill(3);
     fs::rename(&mount, &disk).unwrap();
     cluster.start_node(3, &[]);
-    cluster.wait_for_log(3, "ready");
+    cluster.wait_for_log(3, "connected to a leader");
     cluster.run("cluster health --nodes 3 --wait 40s");
     cluster.kill(3);
     fs::remove_dir_all(&mount).unwrap();

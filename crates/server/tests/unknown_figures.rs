@@ -23,7 +23,9 @@ fn half_offline(name: &str, settings: &[&str]) -> Cluster {
             "partition list orders -f %{partition}:%{replicas}",
             &format!("{partition}:[{node}]"),
         );
-        cluster.run(&format!("produce orders -p {partition} {records}"));
+        for record in records.split(' ') {
+            cluster.run(&format!("produce orders -p {partition} {record}"));
+        }
     }
     cluster.run("group seek billing --topic orders --to 1 --yes");
     cluster.run("group seek audit --topic orders --to end --yes");

@@ -72,7 +72,7 @@ fn a_broker_that_keeps_its_address_follows_controllers_that_have_moved() {
 
 #[test]
 fn copies_of_the_disks_leave_the_original_cluster_alone() {
-    let mut copied = Cluster::start("copy", &[]);
+    let mut copied = Cluster::start("copied-disks", &[]);
     kill_all(&mut copied);
     let mut original = start("original", &[]);
     kill_all(&mut original);
