@@ -7,11 +7,11 @@
 //! **Invariants**
 //! - Without a claim, no replica is elected before each one that could be better has reported its log, unless the
 //!   topic or an operator allows the loss of records.
-//! - A claim gives way only to a log that has all its committed records, so that election is clean.
+//! - A claim gives way only to a log that continues that of the claimant, so that election is clean.
 //!
 //! **Not here:** the requests for the logs (`chronik-broker`), the election (`handlers::elect_leaders`).
 
-use chronik_metadata::{MetadataImage, Partition};
+use chronik_metadata::{MetadataImage, Partition, StorageHealth};
 use chronik_types::{BrokerId, DirectoryId, LeaderEpoch, Offset, TopicPartition};
 
 use crate::features::{RECORD_VERSION, RECOVERY_LEVEL};
@@ -21,7 +21,7 @@ use crate::options::Options;
 use crate::partition_change::{TopicRules, has_claim};
 
 /// The extent of the log of a replica.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogExtent {
     /// The log start offset.
     pub start: Offset,
@@ -29,12 +29,27 @@ pub struct LogExtent {
     pub end: Offset,
     /// The leader epoch of the last record.
     pub last_epoch: LeaderEpoch,
+    /// The last epochs with their first offsets, in ascending order.
+    pub epoch_starts: Vec<(LeaderEpoch, Offset)>,
 }
 
 impl LogExtent {
     /// A log that was never written.
-    pub const EMPTY: Self =
-        Self { start: Offset::ZERO, end: Offset::ZERO, last_epoch: LeaderEpoch::NONE };
+    pub const EMPTY: Self = Self {
+        start: Offset::ZERO,
+        end: Offset::ZERO,
+        last_epoch: LeaderEpoch::NONE,
+        epoch_starts: Vec::new(),
+    };
+
+    /// Whether this log has all records of `other` that were not deleted, and further ones. One leader has written the
+    /// records of an epoch, so two logs are equal up to an offset that has the same epoch in both.
+    fn continues(&self, other: &Self) -> bool {
+        let epoch = self.epoch_starts.iter().rfind(|(_, start)| *start < other.end);
+        let has_all =
+            other.end <= self.start || epoch.is_some_and(|(epoch, _)| *epoch == other.last_epoch);
+        has_all && self.end > other.end && self.start >= other.start
+    }
 }
 
 /// The replicas whose logs an election needs.
@@ -107,16 +122,16 @@ pub fn choose(
 ) -> Option<BestReplica> {
     let partition = image.partition(tp)?;
     let claimants: Vec<_> = active_claimants(image, partition).collect();
-    let (claimed, others): (Vec<_>, Vec<_>) =
-        logs.iter().partition(|(id, _)| claimants.contains(id));
-    let start = claimed.iter().map(|(_, log)| log.start).max();
-    let broker_id = match (claimants.first(), start) {
-        (None, _) => best(logs)?,
+    let claimed = best(logs.iter().filter(|(id, _)| claimants.contains(id)));
+    let broker_id = match (claimants.first(), claimed) {
+        (None, _) => best(logs.iter())?.0,
         (Some(first), None) => *first,
-        // A log that starts earlier has missed a deletion of records.
-        (Some(_), Some(start)) => {
-            let others = others.into_iter().filter(|(_, log)| log.start >= start);
-            best(&claimed.into_iter().chain(others).collect::<Vec<_>>())?
+        (Some(_), Some((claimant, own))) => {
+            // After a loss, a log can lack records within its extent.
+            let is_intact =
+                |id| image.broker(id).is_some_and(|it| it.storage == StorageHealth::Intact);
+            let longer = logs.iter().filter(|(id, log)| log.continues(own) && is_intact(*id));
+            best(longer).map_or(*claimant, |(id, _)| *id)
         }
     };
     Some(BestReplica {
@@ -131,11 +146,13 @@ pub fn choose(
 /// The replica with the best of these logs; of equal ones, the first.
 ///
 /// A record of a later epoch follows all records that were committed before that epoch, so the epoch counts before
-/// the length. A log that ends below the start of another one has only deleted records.
-fn best(logs: &[(BrokerId, LogExtent)]) -> Option<BrokerId> {
-    let start = logs.iter().map(|(_, log)| log.start).max()?;
-    let rank = |(_, log): &&(BrokerId, LogExtent)| (log.end >= start, log.last_epoch, log.end);
-    logs.iter().rev().max_by_key(rank).map(|(id, _)| *id)
+/// the length. That can lose records of an earlier epoch that were committed later, which no log shows. A log that ends
+/// below the start of another one has only deleted records, and one with an earlier start has missed their deletion.
+fn best<'l>(
+    logs: impl DoubleEndedIterator<Item = &'l (BrokerId, LogExtent)> + Clone,
+) -> Option<&'l (BrokerId, LogExtent)> {
+    let start = logs.clone().map(|(_, log)| log.start).max()?;
+    logs.rev().max_by_key(|(_, log)| (log.end >= start, log.last_epoch, log.end, log.start))
 }
 
 #[cfg(test)]

@@ -49,6 +49,21 @@ fn the_replica_with_the_most_records_leads_instead_of_an_empty_disk() {
 }
 
 #[test]
+fn an_election_that_can_lose_records_is_an_event() {
+    let mut cluster = Cluster::start("lossy-election", &ONE_REPLICA);
+    cluster.add_broker();
+    let broker_4 = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
+    cluster.run("topic create orders -p 1 -r 2 --if-missing");
+    cluster.run("partition move orders:0 --to 4,3 --yes");
+    cluster.run_until("partition list orders -f %{replicas}", "[4,3]");
+    [3, 4].into_iter().for_each(|id| stop(&mut cluster, id));
+    replace_disk(&cluster, 4);
+    cluster.start_node(3, &ONE_REPLICA);
+    cluster.start_node(4, &["process.roles=broker", &broker_4]);
+    cluster.run_until("events", "although it can lack acknowledged records");
+}
+
+#[test]
 fn a_snapshot_of_the_running_node_does_not_erase_longer_logs() {
     let mut cluster = Cluster::start("running-snapshot", &ONE_REPLICA);
     cluster.run("cluster health --nodes 3 --wait 40s");

@@ -285,7 +285,12 @@ fn recovery_samples(version: u32) -> [Sample; 12] {
     use crate::request::client_relay::ClientRequest;
     let tp = TopicPartition { topic_id: TopicId(Uuid([7; 16])), partition: 1 };
     let (leader_epoch, broker_id, broker_epoch) = (LeaderEpoch(2), BrokerId(3), BrokerEpoch(4));
-    let log = LogExtent { start: Offset(5), end: Offset(6), last_epoch: LeaderEpoch(7) };
+    let log = LogExtent {
+        start: Offset(5),
+        end: Offset(6),
+        last_epoch: LeaderEpoch(7),
+        epoch_starts: vec![(LeaderEpoch(7), Offset(1))],
+    };
     let extents = LogExtents { broker_epoch, logs: vec![Some(log), None, Some(LogExtent::EMPTY)] };
     let best = vec![BestReplica { tp, leader_epoch, broker_id, broker_epoch, is_complete: true }];
     let election = ElectLeaders { election: ElectionType::Unclean, partitions: None, best };

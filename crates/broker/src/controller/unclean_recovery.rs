@@ -240,7 +240,7 @@ fn comparison(
     let state = image.partition(tp);
     for replica in state.into_iter().flat_map(|state| rules::possible_holders(image, state)) {
         match reported.get(&(tp, replica)) {
-            Some(log) => logs.push((replica, *log)),
+            Some(log) => logs.push((replica, log.clone())),
             None => missing.push(replica),
         }
     }

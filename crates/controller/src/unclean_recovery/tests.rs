@@ -1,4 +1,3 @@
-use chronik_metadata::StorageHealth;
 use chronik_types::{BrokerEpoch, ErrorCode};
 
 use super::*;
@@ -68,27 +67,37 @@ pub(crate) fn the_last_in_sync_replica_has_no_claim_after_the_loss_of_its_disk()
 
 #[test]
 fn the_claim_of_a_crashed_broker_gives_way_only_to_a_better_log() {
-    let log = |start, end| LogExtent {
-        start: Offset(start),
-        end: Offset(end),
-        last_epoch: LeaderEpoch(0),
+    let log = |start, end, epochs: &[(i32, i64)]| {
+        let epoch_starts: Vec<_> =
+            epochs.iter().map(|(epoch, at)| (LeaderEpoch(*epoch), Offset(*at))).collect();
+        let last_epoch = epoch_starts.last().unwrap().0;
+        LogExtent { start: Offset(start), end: Offset(end), last_epoch, epoch_starts }
     };
-    let cases: [(&[(i32, LogExtent)], i32); 5] = [
-        (&[(1, log(0, 30)), (3, log(0, 10))], 1),
-        (&[(1, log(0, 10)), (3, log(0, 10))], 3),
-        (&[(1, log(0, 30)), (3, log(5, 10))], 3),
-        (&[(1, log(0, 30))], 3),
-        (&[], 3),
+    let own = || (3, log(5, 10, &[(0, 0)]));
+    let cases = [
+        (vec![(1, log(5, 30, &[(0, 0)])), own()], 1),
+        (vec![(1, log(5, 30, &[(0, 0), (1, 10), (2, 20)])), own()], 1),
+        (vec![(1, log(20, 30, &[(2, 20)])), own()], 1),
+        (vec![(1, log(5, 10, &[(0, 0)])), own()], 3),
+        // The claimant can have committed its last records after these were written.
+        (vec![(1, log(5, 9, &[(0, 0), (1, 8)])), own()], 3),
+        (vec![(1, log(5, 30, &[(0, 0), (1, 9)])), own()], 3),
+        (vec![(1, log(0, 30, &[(0, 0)])), own()], 3),
+        (vec![(2, log(5, 30, &[(0, 0)])), own()], 3),
+        (vec![(1, log(5, 30, &[(0, 0)]))], 3),
+        (vec![], 3),
     ];
     for has_elr in [true, false] {
-        for (logs, leader) in cases {
+        for (logs, leader) in cases.clone() {
             let mut cluster = cluster_of_three(has_elr);
+            cluster.start(1, None);
+            replace_disk(&mut cluster, 2);
             let tp = cluster.create_on(1, &[1, 2, 3]);
             [1, 2, 3].into_iter().for_each(|broker| cluster.fence(broker));
             cluster.send(BrokerHeartbeat { has_crashed: true, ..cluster.heartbeat(3) }).unwrap();
-            cluster.send_heartbeat(1);
+            (1..=2).for_each(|broker| cluster.send_heartbeat(broker));
             assert_eq!(pending_in(&cluster), [(tp, Required::Responding)]);
-            let logs: Vec<_> = logs.iter().map(|(id, log)| (BrokerId(*id), *log)).collect();
+            let logs: Vec<_> = logs.iter().map(|(id, log)| (BrokerId(*id), log.clone())).collect();
             let best = choose(&cluster.committed, tp, &logs).unwrap();
             assert_eq!(elect(&mut cluster, best), Ok(()));
             let (elected, _, isr) = cluster.leader_state(tp);
@@ -172,13 +181,14 @@ fn the_best_log_has_the_latest_epoch_and_then_the_most_records() {
     let best_of = |logs: &[(i64, i64, i32)]| {
         let extent = |(id, &(start, end, epoch))| {
             let (start, end, last_epoch) = (Offset(start), Offset(end), LeaderEpoch(epoch));
-            (BrokerId(id), LogExtent { start, end, last_epoch })
+            (BrokerId(id), LogExtent { start, end, last_epoch, ..LogExtent::EMPTY })
         };
-        best(&(1..).zip(logs).map(extent).collect::<Vec<_>>()).map(|id| id.0)
+        best((1..).zip(logs).map(extent).collect::<Vec<_>>().iter()).map(|(id, _)| id.0)
     };
     assert_eq!(best_of(&[]), None);
     assert_eq!(best_of(&[(0, 0, -1), (0, 20, 1), (0, 30, 1)]), Some(3));
     assert_eq!(best_of(&[(0, 99, 1), (0, 30, 2)]), Some(2));
     assert_eq!(best_of(&[(0, 30, 2), (0, 30, 2)]), Some(1));
+    assert_eq!(best_of(&[(0, 30, 2), (20, 30, 2)]), Some(2), "the first has missed a deletion");
     assert_eq!(best_of(&[(0, 10, 2), (30, 30, -1)]), Some(2), "all records were deleted");
 }

@@ -14,6 +14,9 @@ use chronik_types::{
 use crate::Broker;
 use crate::control::{self, kind};
 
+/// The number of epochs of a log in a response. A log that is further behind is not recognized as a part of it.
+const EPOCHS_MAX: usize = 32;
+
 /// Partitions, each with the leader epoch in which it has no leader.
 pub(super) type LeaderlessPartitions = Vec<(TopicPartition, LeaderEpoch)>;
 
@@ -79,5 +82,7 @@ fn extent(broker: &Broker, tp: TopicPartition) -> Option<LogExtent> {
     let last = if offsets.end > offsets.start { Offset(offsets.end.0 - 1) } else { offsets.end };
     let last_epoch =
         if offsets.end == Offset::ZERO { LeaderEpoch::NONE } else { partition.log.epoch_at(last) };
-    Some(LogExtent { start: offsets.start, end: offsets.end, last_epoch })
+    let mut epoch_starts = partition.log.epoch_starts();
+    epoch_starts.drain(..epoch_starts.len().saturating_sub(EPOCHS_MAX));
+    Some(LogExtent { start: offsets.start, end: offsets.end, last_epoch, epoch_starts })
 }

@@ -40,7 +40,7 @@ pub(super) fn events(
         for &index in &topic.partitions {
             let states = (topic.old.partitions.get(index), topic.new.partitions.get(index));
             let (Some(before), Some(now)) = states else { continue };
-            for change in partition_changes(new, before, now) {
+            for change in partition_changes(old, new, before, now) {
                 sums.entry(change).or_default().add(&topic.new.name, index);
             }
         }
@@ -299,7 +299,26 @@ fn inactivity(image: &MetadataImage, id: BrokerId) -> Option<Cause> {
     }
 }
 
+/// The new leader can have ended its recovery before the second image, so the claims of the first one count too.
+fn is_unclean_election(
+    (old_image, old): (&MetadataImage, &Partition),
+    (image, new): (&MetadataImage, &Partition),
+) -> bool {
+    let has_lost_records = |id: &BrokerId| {
+        let states = old_image.broker(*id).zip(image.broker(*id));
+        states
+            .is_some_and(|(old, new)| old.epoch != new.epoch && new.storage == StorageHealth::Lossy)
+    };
+    let is_passed_over =
+        |id: &BrokerId| !old.has_leader() && *id != new.leader && !image.is_active(*id);
+    let mut claimants = old.isr.iter().chain(old.elr());
+    let is_elected = new.has_leader() && new.leader_epoch != old.leader_epoch;
+    (new.recovering && !old.recovering)
+        || (is_elected && claimants.all(|id| has_lost_records(id) || is_passed_over(id)))
+}
+
 fn partition_changes(
+    old_image: &MetadataImage,
     image: &MetadataImage,
     old: &Partition,
     new: &Partition,
@@ -316,12 +335,7 @@ fn partition_changes(
     changes.extend(added.map(|id| PartitionEvent::ReplicaAdded(*id)));
     let removed = old.replicas.iter().filter(|id| !new.replicas.contains(id));
     changes.extend(removed.map(|id| PartitionEvent::ReplicaRemoved(*id)));
-    // The new leader can have ended its recovery before this image.
-    let mut claimants = old.isr.iter().chain(old.elr());
-    let had_no_claim = !old.has_leader()
-        && new.has_leader()
-        && !claimants.any(|id| *id == new.leader || image.is_active(*id));
-    if (new.recovering && !old.recovering) || had_no_claim {
+    if is_unclean_election((old_image, old), (image, new)) {
         changes.push(PartitionEvent::UncleanElection(new.leader));
     } else if !new.has_leader() && old.has_leader() {
         changes.push(PartitionEvent::Leaderless(old.leader));
