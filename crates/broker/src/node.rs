@@ -18,6 +18,7 @@ pub(crate) mod feature_levels;
 pub(crate) mod flush_watch;
 pub(crate) mod identity;
 pub(crate) mod incarnations;
+mod journal_starts;
 pub(crate) mod lost_quorum;
 pub(crate) mod measurements;
 pub(crate) mod meta_properties;

@@ -112,6 +112,9 @@ fn a_missing_directory_or_journal_is_not_created_again() {
         machine.refuses("a,b", &[], text);
         machine.shell(&format!("rmdir {dir}; mv disk {dir}"));
     }
+    machine.shell("mv b disk; mkdir b; cp a/directories list; echo x > a/directories");
+    machine.refuses("a,b", &[], "b is empty, and a/directories is corrupt");
+    machine.shell("rmdir b; mv disk b; mv list a/directories");
     machine.shell("mv a/journal fast");
     machine.refuses("a,b", &[], "has its journal");
     machine.refuses("b", &["journal.dir=fast"], "which is none of log.dirs");
@@ -153,7 +156,10 @@ fn the_original_of_a_copied_journal_is_not_used_again() {
     machine.has_all_records("a,b", &[]);
     machine.shell("cp -a a/journal fast");
     machine.has_all_records("a,b", &["journal.dir=fast"]);
-    machine.shell("mv fast unmounted; mkdir fast");
+    machine.shell("cp -a fast faster");
+    machine.has_all_records("a,b", &["journal.dir=faster"]);
+    machine.refuses("a,b", &["journal.dir=fast"], "fast is an outdated copy");
+    machine.shell("mv faster unmounted; rm -r fast; mkdir fast");
     for settings in [&["journal.dir=fast"][..], &[]] {
         machine.refuses("a,b", settings, "a/journal is an outdated copy");
     }

@@ -37,7 +37,7 @@ impl DirectoryList {
             _ => None,
         };
         let mut list = Self::default();
-        for (id, path) in versioned_text::read(env, &Self::path(dir), parse)? {
+        for (id, path) in versioned_text::read(&*env.disk, &Self::path(dir), parse)? {
             match path {
                 Some(path) => list.directories.push((id, path)),
                 None => list.lost.push(id),

@@ -41,7 +41,7 @@ impl FeatureFile {
         let path = dir.join(FILE);
         let level = |name: &str, level: &str| Some((name.to_owned(), level.parse().ok()?));
         let levels: BTreeMap<_, i16> =
-            versioned_text::read(env, &path, level)?.into_iter().collect();
+            versioned_text::read(&*env.disk, &path, level)?.into_iter().collect();
         for (name, level) in &levels {
             let supported = FEATURES.iter().find(|feature| feature.name == name);
             let supported = supported.map_or(0, |feature| feature.max);

@@ -93,8 +93,13 @@ pub enum IdentityError {
         configured: PathBuf,
     },
     /// A copy of this journal has been used since.
-    #[error("{} is an outdated copy of the journal that journal.dir has named since; mount that disk, and restore the key. To move the journal back, replace this whole directory with it", .0.display())]
-    OutdatedJournal(PathBuf),
+    #[error("{} is an outdated copy of the journal, or lacks its file journal-starts; mount the disk of the one that was used last, and name it in journal.dir. Only if this is that one, remove {}", journal.display(), record.display())]
+    OutdatedJournal {
+        /// The directory of the journal.
+        journal: PathBuf,
+        /// The file that has recorded later starts.
+        record: PathBuf,
+    },
     /// This data directory has been used, and the journal is missing.
     #[error("{} has been used by this node, but neither log.dirs nor journal.dir has its journal; mount the disk with the journal, and restore these keys. If that disk is lost, empty all data directories (docs/operations.md#replace-a-disk-or-a-node)", .0.display())]
     NoJournal(PathBuf),
@@ -119,6 +124,14 @@ pub enum IdentityError {
     /// The journal does not describe the logs of this directory any more.
     #[error("{} was given up as lost, or belongs to a journal that was replaced; empty it, or remove it from log.dirs. If only {LOST_KEY} names it by mistake, remove that key", .0.display())]
     Stale(PathBuf),
+    /// The directory list is corrupt, so an empty directory can be a missing one.
+    #[error("{} is empty, and {} is corrupt; mount its disk. If it is a new directory, remove that file", dir.display(), list.display())]
+    UnknownDirectory {
+        /// The empty directory.
+        dir: PathBuf,
+        /// The file of the list.
+        list: PathBuf,
+    },
     /// Two directories have the same ID.
     #[error("{} and {} are the same data directory, or copies of it; list only one of them in log.dirs", .0.display(), .1.display())]
     Duplicate(PathBuf, PathBuf),
@@ -213,6 +226,14 @@ impl DataDirectories {
         let lists = self.paths.iter().map(|dir| DirectoryList::read(env, dir));
         let lists = lists.collect::<Result<Vec<_>, _>>().map_err(IdentityError::List)?;
         let known = lists.first().cloned().unwrap_or_default();
+        let path =
+            self.paths.first().map(|primary| DirectoryList::path(primary)).unwrap_or_default();
+        if let Some((new, _)) = self.incomplete.first()
+            && known.directories.is_empty()
+            && env.disk.exists(&path)
+        {
+            return Err(IdentityError::UnknownDirectory { dir: new.clone(), list: path });
+        }
         for ((dir, id), list) in self.each().zip(&lists) {
             let primary = list.directories.first();
             let lacks_primary = primary.is_some_and(|(id, _)| !self.directories.contains(id));

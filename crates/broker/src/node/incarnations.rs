@@ -79,7 +79,7 @@ fn format(incarnations: &[Uuid]) -> Vec<u8> {
 
 /// A corrupt file counts as empty. The controller then assumes that data is missing, which is safe.
 fn read(env: &Env, path: &Path) -> io::Result<Vec<Uuid>> {
-    versioned_text::read(env, path, |key, value| value.parse().ok().filter(|_| key == KEY))
+    versioned_text::read(&*env.disk, path, |key, value| value.parse().ok().filter(|_| key == KEY))
 }
 
 #[cfg(test)]

@@ -9,12 +9,9 @@ use chronik_env::Disk;
 use chronik_journal::FoundJournal;
 
 use crate::node::identity::IdentityError;
-use crate::node::incarnations;
 use crate::node::meta_properties::MetaProperties;
 use crate::node::start::JOURNAL_DIR;
-
-/// Marks a journal that was copied to `journal.dir`, and has not been written since.
-const OUTDATED: &str = "outdated";
+use crate::node::{incarnations, journal_starts};
 
 /// The journal of a node; `None` before it has written one. `configured` is `journal.dir`.
 ///
@@ -38,9 +35,8 @@ pub fn find_journal(
         configured.is_some_and(|dir| dir == other.dir || (owner.is_some() && other.owner == owner))
     };
     let other = others.find(|other| !is_original(other));
-    let at_default = if configured.is_none() { journal.as_ref() } else { other.as_ref() };
-    if let Some(found) = at_default.filter(|found| disk.exists(&found.dir.join(OUTDATED))) {
-        return Err(IdentityError::OutdatedJournal(found.dir.clone()));
+    if let Some(found) = journal.as_ref().or(other.as_ref()) {
+        journal_starts::check(disk, log_dirs, &found.dir)?;
     }
     match (journal, other) {
         (journal, None) => Ok(journal),
@@ -50,32 +46,6 @@ pub fn find_journal(
             configured: configured.map(Path::to_owned).unwrap_or_default(),
         }),
     }
-}
-
-/// Marks the journals in `log_dirs` as outdated, except that in `used`. It must be locked.
-///
-/// # Errors
-/// When a mark cannot be written.
-pub(super) fn mark_originals(
-    disk: &dyn Disk,
-    log_dirs: &[PathBuf],
-    used: &Path,
-) -> Result<(), IdentityError> {
-    let originals = log_dirs.iter().map(|dir| dir.join(JOURNAL_DIR));
-    for dir in originals.filter(|dir| dir != used) {
-        let path = dir.join(OUTDATED);
-        if chronik_journal::find(disk, &dir)?.is_some() && !disk.exists(&path) {
-            disk.write_atomically(&path, b"")
-                .map_err(|source| IdentityError::Io { path, source })?;
-        }
-    }
-    // Two paths can lead to one directory.
-    let path = used.join(OUTDATED);
-    if disk.exists(&path) {
-        let removed = disk.remove_file(&path).and_then(|()| disk.sync_dir(used));
-        removed.map_err(|source| IdentityError::Io { path, source })?;
-    }
-    Ok(())
 }
 
 /// The primary directory among `log_dirs`, and the journal as [`find_journal`] returns it. Changes nothing.

@@ -38,7 +38,7 @@ use crate::node::identity::{self, DataDirectories, Identity, IdentityError};
 use crate::node::incarnations::Incarnations;
 use crate::node::lost_quorum;
 use crate::node::options::{Endpoint, Options};
-use crate::node::{primary_directory, releases};
+use crate::node::{journal_starts, releases};
 use crate::replication::Replication;
 use crate::request::connection_dispatcher::ConnectionDispatcher;
 
@@ -199,8 +199,13 @@ impl Starting {
         let (env, options) = (self.env, self.options);
         let (storage, completions, report) =
             Storage::open(env.clone(), storage_options(&options, &identity, &self.features))?;
-        primary_directory::mark_originals(&*env.disk, &options.log_dirs, &journal_dir(&options))
-            .inspect_err(|_| storage.shutdown())?;
+        journal_starts::count(
+            &*env.disk,
+            primary_dir(&options),
+            &journal_dir(&options),
+            options.journal_dir.is_some(),
+        )
+        .inspect_err(|_| storage.shutdown())?;
         let write_list =
             || self.data_directories.write_list(&env).inspect_err(|_| storage.shutdown());
         // A directory with the only metadata log must remain usable after the start without it has failed.

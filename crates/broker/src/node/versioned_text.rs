@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::io;
 use std::path::Path;
 
-use chronik_env::Env;
+use chronik_env::Disk;
 use chronik_types::NewerFormat;
 
 const VERSION: u32 = 1;
@@ -23,14 +23,14 @@ pub(crate) fn format(lines: impl IntoIterator<Item = (impl Display, impl Display
 /// # Errors
 /// When the file cannot be read, or a newer version wrote it.
 pub(crate) fn read<T>(
-    env: &Env,
+    disk: &dyn Disk,
     path: &Path,
     parse: impl Fn(&str, &str) -> Option<T>,
 ) -> io::Result<Vec<T>> {
-    if !env.disk.exists(path) {
+    if !disk.exists(path) {
         return Ok(Vec::new());
     }
-    let bytes = env.disk.read(path, FILE_BYTES_MAX)?;
+    let bytes = disk.read(path, FILE_BYTES_MAX)?;
     let text = String::from_utf8_lossy(&bytes);
     let mut lines = text.lines();
     let parsed = match lines.next().and_then(|line| line.strip_prefix("version=")?.parse().ok()) {

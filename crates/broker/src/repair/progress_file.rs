@@ -45,7 +45,8 @@ impl ProgressFile {
     /// Reads the file. Returns the damaged segments.
     pub async fn load(&self, broker: &Broker) -> Vec<Place> {
         let (env, path) = (broker.env.clone(), path(broker));
-        let lines = chronik_env::blocking(move || versioned_text::read(&env, &path, parse)).await;
+        let lines =
+            chronik_env::blocking(move || versioned_text::read(&*env.disk, &path, parse)).await;
         let lines = lines.unwrap_or_else(|error| {
             tracing::warn!(%error, "the scrubber starts again");
             Vec::new()

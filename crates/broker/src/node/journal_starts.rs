@@ -1,0 +1,71 @@
+//! The number of starts with `journal.dir`, in the file `journal-starts` of the journal and of the primary directory.
+//!
+//! A journal that was copied to another disk has the same identity as its original. A start with the one that has not
+//! been used since would cut off all later records. Earlier releases ignore the file.
+//!
+//! **Invariant:** the journal gets a number before the primary directory, so only an outdated one has a lower number.
+
+use std::path::{Path, PathBuf};
+
+use chronik_env::Disk;
+
+use crate::node::identity::IdentityError;
+use crate::node::versioned_text;
+
+const FILE: &str = "journal-starts";
+const KEY: &str = "starts";
+
+/// Refuses a journal if a copy of it has been used since.
+pub(super) fn check(
+    disk: &dyn Disk,
+    log_dirs: &[PathBuf],
+    journal: &Path,
+) -> Result<(), IdentityError> {
+    let own = read(disk, journal)?;
+    for dir in log_dirs {
+        if read(disk, dir)? > own {
+            return Err(IdentityError::OutdatedJournal {
+                journal: journal.to_owned(),
+                record: dir.join(FILE),
+            });
+        }
+    }
+    Ok(())
+}
+
+/// Counts this start, if the journal is or has been in `journal.dir`. The directories must be locked.
+pub(super) fn count(
+    disk: &dyn Disk,
+    primary: &Path,
+    journal: &Path,
+    has_journal_dir: bool,
+) -> Result<(), IdentityError> {
+    let starts = read(disk, journal)?;
+    if !has_journal_dir && starts == 0 {
+        return Ok(());
+    }
+    [journal, primary].into_iter().try_for_each(|dir| {
+        let path = dir.join(FILE);
+        let written = disk.write_atomically(&path, &format(starts.saturating_add(1)));
+        written.map_err(|source| IdentityError::Io { path, source })
+    })
+}
+
+fn read(disk: &dyn Disk, dir: &Path) -> Result<u64, IdentityError> {
+    let path = dir.join(FILE);
+    let lines =
+        versioned_text::read(disk, &path, |key, value| value.parse().ok().filter(|_| key == KEY));
+    Ok(lines.map_err(|source| IdentityError::Io { path, source })?.pop().unwrap_or(0))
+}
+
+fn format(starts: u64) -> Vec<u8> {
+    versioned_text::format([(KEY, starts)])
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_file_matches_its_golden_file() {
+        chronik_golden::check("node/journal-starts-1", "file", &super::format(7));
+    }
+}
