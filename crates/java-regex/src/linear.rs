@@ -13,6 +13,7 @@ const SIZES: [(usize, usize); 2] = [(32 << 10, 1), (1 << 20, 4)];
 pub(crate) struct Automaton {
     regex: Regex,
     steps_per_byte: usize,
+    has_end: bool,
 }
 
 impl Automaton {
@@ -27,15 +28,19 @@ impl Automaton {
                 .onepass(false)
                 .hybrid_cache_capacity(size);
             let regex = Regex::builder().configure(config).build_from_hir(&hir).ok()?;
-            Some(Self { regex, steps_per_byte })
+            Some(Self {
+                regex,
+                steps_per_byte,
+                has_end: hir.properties().look_set().contains(Look::End),
+            })
         })
     }
 
-    /// `None` if the steps may not suffice, or if `$` could match before the end of this text.
+    /// `None` if the steps may not suffice, or if the only match could need `$` before the end of this text.
     pub fn finds(&self, text: &str, steps: &mut usize) -> Option<bool> {
-        let left = steps.checked_sub(text.len().saturating_mul(self.steps_per_byte));
-        *steps = left.filter(|_| !text.ends_with(is_line_break))?;
-        Some(self.regex.is_match(text))
+        *steps = steps.checked_sub(text.len().saturating_mul(self.steps_per_byte))?;
+        let is_certain = !(self.has_end && text.ends_with(is_line_break));
+        Some(self.regex.is_match(text)).filter(|is_match| *is_match || is_certain)
     }
 }
 

@@ -52,6 +52,20 @@ fn patterns_have_the_meaning_of_java() {
 }
 
 #[test]
+fn a_final_line_break_needs_no_backtracking() {
+    let text = "a".repeat(100_000) + " END\n";
+    for (pattern, expected) in
+        [(".*END", true), (r"^(.|\n)*$", true), ("a+b", false), ("^a+ END$", true)]
+    {
+        assert_eq!(
+            JavaRegex::new(pattern).unwrap().finds(&text, &mut 1_000_000),
+            Ok(expected),
+            "{pattern}"
+        );
+    }
+}
+
+#[test]
 fn groups_are_those_of_java() {
     for (pattern, text, expected) in [
         ("(a|ab)(c|bcd)(d*)", "xabcd", "abcd a bcd "),
