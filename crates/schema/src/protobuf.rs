@@ -14,6 +14,7 @@ mod descriptor;
 mod encode;
 mod lexer;
 mod link;
+mod loose_indexes;
 mod normalize;
 mod parser;
 mod printer;
@@ -35,9 +36,12 @@ use self::printer::print;
 use self::syntax::{File, ImportKind};
 use self::types::{Id, Types};
 use crate::error::excerpt;
-use crate::json::Json;
+use crate::json::{self, Comments, Json};
 use crate::limits::Budget;
 use crate::{Checks, Difference, Error, Reference};
+
+/// The member that names the message of a value which the first message of its file would accept too.
+const TYPE_KEY: &str = "@type";
 
 /// A parsed schema with its references. [`Schema`](crate::Schema) documents the functions.
 pub(crate) struct ProtobufSchema {
@@ -112,6 +116,12 @@ impl ProtobufSchema {
         self.text_in(Form::ComparedWithoutCustomOptions)
     }
 
+    pub(crate) fn lookup_identities(&self) -> Vec<String> {
+        let Some(file) = loose_indexes::of(&self.file) else { return Vec::new() };
+        let forms = [Form::Compared, Form::ComparedWithoutCustomOptions].into_iter();
+        forms.filter_map(|form| Some(print(&normalize(&file, &self.types, form).ok()?))).collect()
+    }
+
     pub(crate) fn identity(&self) -> &str {
         self.compared.get_or_init(|| self.text_in(Form::Compared))
     }
@@ -158,7 +168,20 @@ impl ProtobufSchema {
     }
 
     pub(crate) fn decode(&self, message: &[usize], bytes: &[u8]) -> Result<String, Error> {
-        decode::decode(&self.types, self.message(message)?, bytes)
+        let id = self.message(message)?;
+        let text = decode::decode(&self.types, id, bytes)?;
+        let fits_first = || {
+            json::parse(&text, Comments::Rejected)
+                .is_ok_and(|value| self.encode(&[0], &value).is_ok())
+        };
+        Ok(match text.strip_prefix('{').filter(|_| message != [0] && fits_first()) {
+            Some(rest) => {
+                let (name, comma) =
+                    (&self.types.get(id).full_name, if rest == "}" { "" } else { "," });
+                format!(r#"{{"{TYPE_KEY}":"{name}"{comma}{rest}"#)
+            }
+            None => text,
+        })
     }
 
     pub(crate) fn validate(&self, message: &[usize], bytes: &[u8]) -> Result<(), Error> {
@@ -166,7 +189,15 @@ impl ProtobufSchema {
     }
 
     pub(crate) fn encode(&self, message: &[usize], value: &Json) -> Result<Vec<u8>, Error> {
-        encode::encode(&self.types, self.message(message)?, value)
+        let id = self.message(message)?;
+        let (Some(name), Some(members)) = (named_message(value), value.as_object()) else {
+            return encode::encode(&self.types, id, value);
+        };
+        if self.message(&self.message_indexes(name)?)? != id {
+            return Err(Error::invalid(format!("the value is of the message {}", excerpt(name))));
+        }
+        let members = members.iter().filter(|(key, _)| key != TYPE_KEY).cloned();
+        encode::encode(&self.types, id, &json::Value::Object(members.collect()).into())
     }
 
     fn message(&self, indexes: &[usize]) -> Result<Id, Error> {
@@ -189,6 +220,11 @@ impl ProtobufSchema {
             _ => &self.types.messages,
         }
     }
+}
+
+/// The name of the message that a value has. That of a `google.protobuf.Any` is a URL.
+pub(crate) fn named_message(value: &Json) -> Option<&str> {
+    value.get(TYPE_KEY)?.as_str().filter(|name| !name.contains('/'))
 }
 
 /// The tree of a text, or that of a descriptor with its bytes. The latter has full names and no custom options.

@@ -190,6 +190,16 @@ impl Schema {
         }
     }
 
+    /// The identities of versions that a lookup finds too: texts of a Protobuf descriptor in which only types of fields
+    /// have other indexes.
+    #[must_use]
+    pub fn lookup_identities(&self) -> Vec<String> {
+        match &*self.0 {
+            Parsed::Protobuf(schema) => schema.lookup_identities(),
+            Parsed::Avro(_) | Parsed::Json(_) => Vec::new(),
+        }
+    }
+
     /// Whether both have the same format and [identity](Self::identity).
     #[must_use]
     pub fn is_equivalent(&self, other: &Self) -> bool {
@@ -266,6 +276,14 @@ impl Schema {
                 Err(Error::invalid("only Protobuf schemas have messages"))
             }
         }
+    }
+
+    /// The indexes of the Protobuf message that a value from [`decode`](Self::decode) names, if the schema has it.
+    #[must_use]
+    pub fn message_of(&self, text: &str) -> Option<Vec<usize>> {
+        let is_named = self.format() == Format::Protobuf && text.contains("@type");
+        let value = is_named.then(|| json::parse(text, Comments::Rejected).ok())??;
+        self.message_indexes(crate::protobuf::named_message(&value)?).ok()
     }
 
     /// The payload as one line of JSON.

@@ -10,7 +10,7 @@ pub struct Encoder {
 }
 
 impl Encoder {
-    /// An encoder. `message` names one of a Protobuf file; the default is the first.
+    /// An encoder. `message` names one of a Protobuf file; the default is the first. A value can name its own.
     ///
     /// # Errors
     /// The schema has no such message.
@@ -24,14 +24,43 @@ impl Encoder {
     /// # Errors
     /// The path and cause, if the text is not a value of the schema.
     pub fn encode(&self, id: i32, text: &str) -> Result<Vec<u8>, Error> {
-        let payload = self.schema.encode(&self.message, text).or_else(|error| {
+        let named = self.schema.message_of(text);
+        let message = named.as_ref().unwrap_or(&self.message);
+        let payload = self.schema.encode(message, text).or_else(|error| {
             if text.trim_start().starts_with(['{', '[', '"']) {
                 return Err(error);
             }
             let mut quoted = String::new();
             json::write_string(&mut quoted, text);
-            self.schema.encode(&self.message, &quoted).map_err(|_| error)
+            self.schema.encode(message, &quoted).map_err(|_| error)
         })?;
-        Ok([SchemaId::Id(id).to_bytes(self.schema.format(), &self.message), payload].concat())
+        Ok([SchemaId::Id(id).to_bytes(self.schema.format(), message), payload].concat())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use chronik_schema::{Checks, Format, framing};
+
+    use super::*;
+
+    #[test]
+    fn a_decoded_value_keeps_its_message() {
+        let text = "syntax = 'proto3'; package shop; message Paid { string id = 1; } message Refunded { string id = 1; }";
+        let schema = Schema::parse(Format::Protobuf, text, &[], Checks::New).unwrap();
+        let first = Encoder::new(schema.clone(), None).unwrap();
+        for (message, json) in
+            [("Paid", r#"{"id":"a"}"#), ("Refunded", r#"{"@type":"shop.Refunded","id":"a"}"#)]
+        {
+            let bytes = Encoder::new(schema.clone(), Some(message))
+                .unwrap()
+                .encode(1, r#"{"id":"a"}"#)
+                .unwrap();
+            let payload =
+                framing::Framed::read(None, &bytes).unwrap().payload(Format::Protobuf).unwrap();
+            assert_eq!(schema.decode(&payload).unwrap(), json);
+            assert_eq!(first.encode(1, json).unwrap(), bytes);
+        }
+        assert!(first.encode(1, r#"{"@type":"shop.Other"}"#).is_err());
     }
 }

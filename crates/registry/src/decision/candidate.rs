@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use chronik_schema::limits::REFERENCES_MAX;
-use chronik_schema::{Checks, Format};
+use chronik_schema::{Checks, Format, Schema};
 
 use super::{Decider, Failure};
 use crate::api::{Config, Metadata, RuleSet, SchemaBody};
@@ -21,8 +21,10 @@ pub(super) const VERSION_PROPERTY: &str = "confluent:version";
 pub(super) struct Candidate {
     pub(super) stored: Arc<StoredSchema>,
     pub(super) parsed: Parsed,
-    /// The other identity that a version can have which Confluent's registry has stored for the same request.
-    identity_at_confluent: Option<String>,
+    as_sent: Schema,
+    /// The identities of a descriptor before its normalization, and of the versions that Confluent's registry stores for
+    /// the same request.
+    other_identities: Vec<String>,
     /// The error of the checks for new schemas. An existing version need not pass them.
     pub(super) rejection: Option<Error>,
 }
@@ -120,10 +122,15 @@ impl<'a> Decider<'a> {
         }
         // Comparisons use the text that is stored, as they will when it is an earlier version.
         let stored = stored(subject, body);
-        let parsed = self.parse(&stored)?;
-        let identity_at_confluent =
-            parsed.schema.identity_at_confluent(is_descriptor(sent), self.normalizes(config));
-        Ok(Candidate { parsed, identity_at_confluent, stored, rejection })
+        let (as_sent, parsed) = (parsed.schema, self.parse(&stored)?);
+        let (is_descriptor, normalizes) = (is_descriptor(sent), self.normalizes(config));
+        let mut other_identities =
+            Vec::from_iter(parsed.schema.identity_at_confluent(is_descriptor, normalizes));
+        if is_descriptor && normalizes {
+            other_identities.push(as_sent.identity().to_owned());
+            other_identities.extend(as_sent.identity_at_confluent(true, false));
+        }
+        Ok(Candidate { parsed, as_sent, other_identities, stored, rejection })
     }
 
     pub(super) fn parse(&self, schema: &Arc<StoredSchema>) -> Result<Parsed, Error> {
@@ -148,25 +155,45 @@ impl<'a> Decider<'a> {
         versions: impl Iterator<Item = &'a Version> + Clone,
         candidate: &Candidate,
     ) -> Option<&'a Version> {
-        let new = &candidate.stored;
-        let find = |identity: &str| {
-            let fingerprint = Fingerprint::of(identity);
-            versions.clone().find(|version| {
-                let old = &version.schema;
-                old.fingerprint.get().is_none_or(|known| known == fingerprint)
-                    && new.schema_type() == old.schema_type()
-                    && (new.references().is_empty() || new.references() == old.references())
-                    && new.rule_set() == old.rule_set()
-                    && has_metadata_of(new, version)
-                    && self.parse(old).is_ok_and(|parsed| {
-                        old.fingerprint.set(parsed.schema.identity());
-                        parsed.schema.identity() == identity
-                    })
-            })
-        };
-        let same = versions.clone().find(|it| it.schema.is_same(new));
+        let find = |identity: &str| self.find_identity(versions.clone(), candidate, identity);
+        let same = versions.clone().find(|it| it.schema.is_same(&candidate.stored));
         same.or_else(|| find(candidate.parsed.schema.identity()))
-            .or_else(|| find(candidate.identity_at_confluent.as_deref()?))
+            .or_else(|| candidate.other_identities.iter().find_map(|identity| find(identity)))
+    }
+
+    /// As [`Self::find_equal`], or else the first version that only a lookup takes for the candidate.
+    pub(super) fn find_for_lookup(
+        &self,
+        versions: impl Iterator<Item = &'a Version> + Clone,
+        candidate: &Candidate,
+    ) -> Option<&'a Version> {
+        self.find_equal(versions.clone(), candidate).or_else(|| {
+            let forms = [&candidate.parsed.schema, &candidate.as_sent];
+            let mut identities = forms.into_iter().flat_map(Schema::lookup_identities);
+            identities
+                .find_map(|identity| self.find_identity(versions.clone(), candidate, &identity))
+        })
+    }
+
+    fn find_identity(
+        &self,
+        mut versions: impl Iterator<Item = &'a Version>,
+        candidate: &Candidate,
+        identity: &str,
+    ) -> Option<&'a Version> {
+        let (new, fingerprint) = (&candidate.stored, Fingerprint::of(identity));
+        versions.find(|version| {
+            let old = &version.schema;
+            old.fingerprint.get().is_none_or(|known| known == fingerprint)
+                && new.schema_type() == old.schema_type()
+                && (new.references().is_empty() || new.references() == old.references())
+                && new.rule_set() == old.rule_set()
+                && has_metadata_of(new, version)
+                && self.parse(old).is_ok_and(|parsed| {
+                    old.fingerprint.set(parsed.schema.identity());
+                    parsed.schema.identity() == identity
+                })
+        })
     }
 }
 

@@ -107,9 +107,9 @@ impl<'a> Decider<'a> {
             return Ok(Some(version));
         }
         let plain = self.candidate(subject, &sent, &config)?;
-        Ok(self.find_equal(versions.clone(), &plain).or_else(|| {
+        Ok(self.find_for_lookup(versions.clone(), &plain).or_else(|| {
             let full = plain.inherit(subject, &config, self.image.latest(subject));
-            self.find_equal(versions.filter(|_| !full.stored.is_same(&plain.stored)), &full)
+            self.find_for_lookup(versions.filter(|_| !full.stored.is_same(&plain.stored)), &full)
         }))
     }
 

@@ -67,6 +67,39 @@ fn a_normalized_lookup_finds_what_the_normalization_of_confluent_has_stored() {
         assert_eq!(r.send(&format!("POST /subjects/s{id}?normalize=true"), sent.clone())["id"], id);
         r.rejects(&format!("POST /subjects/s{id}"), sent, 40403);
     }
+    let sent = protobuf(descriptor.as_str().unwrap());
+    assert_eq!(
+        r.send("POST /subjects/source?normalize=true", sent)["id"],
+        1,
+        "it is stored unsorted"
+    );
+}
+
+#[test]
+fn a_lookup_finds_a_text_with_other_indexes_only_for_the_types_of_fields() {
+    let entry = "repeated MEntry m = 1; message MEntry { option map_entry = true; optional int32 key = 1; optional int32 value = 2; }";
+    let group = "optional group Item = 1 { optional int32 i = 3; }";
+    let forms = [
+        ("map<int32, int32> m = 1;".to_owned(), entry.to_owned()),
+        (group.to_owned(), format!("{group} message ItemGroupIndex {{}}")),
+    ];
+    for (written, of_descriptor) in forms {
+        let file = |first: &str, field: &str| {
+            protobuf(&format!("message A {{ {first} {field} message B {{}} }}"))
+        };
+        let (mut r, field) = (Registry::new(), "optional B b = 2;");
+        r.register("field", file(&written, field));
+        r.register("record", file(&written, ""));
+        for query in ["", "?normalize=true"] {
+            assert_eq!(
+                r.send(&format!("POST /subjects/field{query}"), file(&of_descriptor, field))["version"],
+                1
+            );
+            r.rejects(&format!("POST /subjects/record{query}"), file(&of_descriptor, ""), 40403);
+        }
+        r.register("record", file(&of_descriptor, ""));
+        r.register("record", file(&written, field));
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::scalar::Scalar;
+use super::syntax::GROUP_INDEX;
 use super::syntax::Label;
 use super::types::{BYTES_PER_STEP, Definition, Field, Id, Kind, Types};
 use crate::error::excerpt;
@@ -98,6 +99,8 @@ impl<'a> Comparison<'a> {
         for (id, message) in writers.iter().map(|id| (*id, writer.get(*id))) {
             match by_name.get(message.simple_name()) {
                 _ if message.is_map_entry => {}
+                None if message.fields.is_empty()
+                    && message.simple_name().ends_with(GROUP_INDEX) => {}
                 Some(own) => self.queue(*own, id, self.origin),
                 None => {
                     let reason = "the writer has this message, the reader does not".to_owned();

@@ -6,6 +6,8 @@ use super::scalar::Scalar;
 pub(super) const NUMBER_MAX: i32 = (1 << 29) - 1;
 /// The option with which a file of an edition chooses presence and encodings.
 pub(super) const FEATURES: &str = "features";
+/// Ends the name of an empty message that keeps the index of a group in a descriptor.
+pub(super) const GROUP_INDEX: &str = "GroupIndex";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Syntax {

@@ -12,9 +12,9 @@ use crate::protobuf::normalize::collapse_maps;
 use crate::protobuf::parser::{DECLARATION_STEPS, syntax_named};
 use crate::protobuf::scalar::Scalar;
 use crate::protobuf::syntax::{
-    Constant, Enum, Extend, ExtensionRanges, Field, FieldType, File, Import, ImportKind, Label,
-    Message, Method, Oneof, Service, Setting, Span, Syntax, Value, is_identifier, is_type_name,
-    join, join_extends, json_name,
+    Constant, Enum, Extend, ExtensionRanges, Field, FieldType, File, GROUP_INDEX, Import,
+    ImportKind, Label, Message, Method, Oneof, Service, Setting, Span, Syntax, Value,
+    is_identifier, is_type_name, join, join_extends, json_name,
 };
 use crate::protobuf::types::{BYTES_PER_STEP, Symbol, Types};
 use crate::protobuf::wire::{Item, Items, Wire, unpack};
@@ -307,7 +307,7 @@ fn take_groups(parent: &mut Message) -> Result<(), Error> {
     let last = parent.messages.iter().rposition(|one| !is_group(one) && !one.is_map_entry());
     let mut bodies = Vec::new();
     for group in parent.messages.iter_mut().take(last.unwrap_or(0)).filter(|one| is_group(one)) {
-        let empty = Message { name: format!("{}GroupIndex", group.name), ..Message::default() };
+        let empty = Message { name: format!("{}{GROUP_INDEX}", group.name), ..Message::default() };
         bodies.push(std::mem::replace(group, empty));
     }
     bodies.extend(parent.messages.extract_if(.., |nested| is_group(nested)));
