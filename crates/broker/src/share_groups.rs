@@ -22,6 +22,7 @@ use chronik_coordinator::group::{ChangeSharePartitions, ShareChange, SharePartit
 use chronik_coordinator::share_state::{
     InitialState, Replace, SharePartitionKey, SharePosition, StateSummary, coordinator_epoch,
 };
+use chronik_metadata::MetadataImage;
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 use futures_util::future::join_all;
 
@@ -102,6 +103,19 @@ pub(crate) async fn initialized(
     change(broker, group, ShareChange::None).await.map(|lists| lists.initialized)
 }
 
+/// The other partitions of the topics of these sorted ones. The next heartbeat initializes them with offset 0.
+pub(crate) fn added(image: &MetadataImage, initialized: &[TopicPartition]) -> Vec<TopicPartition> {
+    let topics = initialized.chunk_by(|a, b| a.topic_id == b.topic_id);
+    let topics = topics.filter_map(|of_topic| image.topic(of_topic.first()?.topic_id));
+    let all = topics.flat_map(|topic| {
+        topic
+            .partitions
+            .iter()
+            .map(|(partition, _)| TopicPartition { topic_id: topic.id, partition })
+    });
+    all.filter(|tp| initialized.binary_search(tp).is_err()).collect()
+}
+
 /// The state of partitions of a group, in the same order.
 pub(crate) async fn describe(
     broker: &Arc<Broker>,
@@ -120,7 +134,16 @@ pub(crate) async fn positions(broker: &Arc<Broker>) -> Vec<SharePosition> {
     };
     let image = broker.committed.borrow().image.clone();
     let keys = broker.groups.share_partitions(&image).await;
-    for_each(keys, position).await.into_iter().flatten().collect()
+    let mut positions = Vec::new();
+    for of_group in keys.chunk_by(|a, b| a.group == b.group) {
+        let initialized: Vec<_> = of_group.iter().map(|key| key.tp).collect();
+        let key = |tp| Some(SharePartitionKey { group: Arc::clone(&of_group.first()?.group), tp });
+        let added = added(&image, &initialized).into_iter().filter_map(key);
+        positions.extend(added.map(|key| SharePosition { key, start: Offset::ZERO, completed: 0 }));
+    }
+    positions.extend(for_each(keys, position).await.into_iter().flatten());
+    positions.sort_by(|a, b| a.key.cmp(&b.key));
+    positions
 }
 
 async fn change(

@@ -443,7 +443,7 @@ fn refuse_empty_letters(count: usize) -> Result<()> {
     }
     let letters = plural(count, "dead letter");
     Err(Failure::other(format!("refused {letters} without key and value")).help(
-        "Copy each original instead: chronik consume TOPIC -p PARTITION --from OFFSET -n 1 --json | chronik produce --json",
+        "Copy each original instead: chronik consume TOPIC -p PARTITION --from OFFSET --to NEXT_OFFSET --json | chronik produce --json",
     ))
 }
 

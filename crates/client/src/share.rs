@@ -125,8 +125,8 @@ pub struct ShareConsumer {
     /// By leader.
     sessions: BTreeMap<i32, Session>,
     session_count: u64,
-    /// The leader of the last fetch.
-    last_asked: i32,
+    /// The leader of the last fetch. The first one is random, so that members with a short life serve all.
+    last_asked: Option<i32>,
     tasks: JoinSet<Completed>,
     ready: VecDeque<Vec<Delivery>>,
     confirmations: Confirmations,
@@ -165,7 +165,7 @@ impl ShareConsumer {
             assigned: BTreeMap::new(),
             sessions: BTreeMap::new(),
             session_count: 0,
-            last_asked: 0,
+            last_asked: None,
             tasks: JoinSet::new(),
             ready: VecDeque::new(),
             confirmations: Confirmations::default(),
@@ -279,7 +279,10 @@ impl ShareConsumer {
         let ShareOptions { max_records, is_exact } = self.options;
         let is_idle = |leader: &i32| !self.sessions.get(leader).is_some_and(Session::is_busy);
         let mut idle = Vec::from_iter(self.assigned.keys().copied().filter(is_idle));
-        idle.sort_by_key(|leader| *leader <= self.last_asked);
+        let any =
+            || idle.get(self.control.env().rng.below(idle.len().max(1) as u64) as usize).copied();
+        let last_asked = self.last_asked.or_else(any);
+        idle.sort_by_key(|leader| Some(*leader) <= last_asked);
         let requested = self.sessions.values().map(Session::requested_records);
         let requested = requested.fold(0, i32::saturating_add);
         let mut left = usize::try_from(max_records.saturating_sub(requested)).unwrap_or(0);
@@ -291,7 +294,7 @@ impl ShareConsumer {
             left -= part;
             let max_records = if is_exact { i32::try_from(part).unwrap_or(0) } else { max_records };
             if max_records > 0 {
-                self.last_asked = *leader;
+                self.last_asked = Some(*leader);
                 self.start(*leader, Purpose::Fetch(ShareOptions { max_records, is_exact }, wait));
             }
         }

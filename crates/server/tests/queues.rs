@@ -154,6 +154,8 @@ fn model_of_a_growing_topic() {
     check_model("growing", "", |tools, round| {
         tools.run(&format!("chronik topic alter growing -p {} --yes", round + 1));
         tools.run(&format!("seq -f added-{round}-%g 10 | chronik produce growing -p {round}"));
+        let lags = r"chronik group describe growing --partitions | tr -s ' '";
+        tools.expect(lags, &format!("growing {round} 0 10 10 "));
     });
 }
 
@@ -222,7 +224,12 @@ fn a_letter_without_its_job_is_not_sent_back_and_the_remedy_copies_the_original(
     assert!(output.code == 9 && output.text.contains("jobs-0 offset 1\n"), "{}", output.text);
     let (_, remedy) = output.text.split_once("instead: ").unwrap();
     tools.run(
-        &remedy.trim().replace("TOPIC", "jobs").replace("PARTITION", "0").replace("OFFSET", "1"),
+        &remedy
+            .trim()
+            .replace("TOPIC", "jobs")
+            .replace("PARTITION", "0")
+            .replace("NEXT_OFFSET", "2")
+            .replace("OFFSET", "1"),
     );
     assert_eq!(values(&tools, "jobs")[3..], ["a", "b", &large]);
 }

@@ -80,11 +80,18 @@ async fn describe_group(
     request: DescribeShareGroupOffsetsRequestGroup<'_>,
 ) -> Result<Vec<DescribeShareGroupOffsetsResponseTopic<'static>>, ErrorCode> {
     let (broker, group) = (&ctx.broker, Arc::from(&*request.group_id));
+    let mut added = Vec::new();
     let topics = match request.topics {
         Some(topics) => topics,
         None => match share_groups::initialized(broker, &group).await {
             Err(ErrorCode::GroupIdNotFound | ErrorCode::InvalidGroupId) => Vec::new(),
-            initialized => by_topic(image, &initialized?),
+            initialized => {
+                let mut partitions = initialized?;
+                added = share_groups::added(image, &partitions);
+                partitions.extend(&added);
+                partitions.sort();
+                by_topic(image, &partitions)
+            }
         },
     };
     let mut existing = BTreeSet::new();
@@ -104,10 +111,14 @@ async fn describe_group(
         let result = summaries.get(&tp).copied().unwrap_or(Ok(None));
         let (error_code, error_message) = error_fields(result.map(drop));
         let summary = result.ok().flatten();
-        let lag = || Some(ends.get(&tp)?.since(summary?.start?).saturating_sub(summary?.completed));
+        let is_added = result == Ok(None) && added.binary_search(&tp).is_ok();
+        let start =
+            if is_added { Some(Offset::ZERO) } else { summary.and_then(|summary| summary.start) };
+        let completed = summary.map_or(0, |summary| summary.completed);
+        let lag = || Some(ends.get(&tp)?.since(start?).saturating_sub(completed));
         DescribeShareGroupOffsetsResponsePartition {
             partition_index: tp.partition,
-            start_offset: summary.and_then(|summary| summary.start).unwrap_or(Offset::UNKNOWN).0,
+            start_offset: start.unwrap_or(Offset::UNKNOWN).0,
             leader_epoch: summary.map_or(0, |summary| summary.leader_epoch.0.max(0)),
             lag: lag().unwrap_or(-1),
             error_code,
