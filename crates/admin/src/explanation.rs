@@ -178,6 +178,11 @@ fn rejected(about: &str, rejection: &Rejection) -> Explanation {
             Some("Set authorizer.class.name in the configuration of all nodes."),
         ),
         ErrorCode::TopicAuthorizationFailed
+            if about.starts_with("group ") && rejection.message.is_some() =>
+        {
+            return Explanation::new(Cause::NotAuthorized, format!("{about}: {rejection}"));
+        }
+        ErrorCode::TopicAuthorizationFailed
         | ErrorCode::GroupAuthorizationFailed
         | ErrorCode::ClusterAuthorizationFailed
         | ErrorCode::TransactionalIdAuthorizationFailed

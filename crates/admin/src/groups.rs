@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 
 use chronik_client::{
     Client, Connection, Error, Group, GroupListing, GroupPositions, GroupType, Rejection, Results,
-    Topic,
+    Topic, Topics,
 };
 use chronik_protocol::messages::{
     DeleteGroupsRequest, DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequestTopic,
     OffsetDeleteRequest, OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
 };
-use chronik_types::{ErrorCode, Timestamp};
+use chronik_types::{ErrorCode, Timestamp, internal_topics::CONSUMER_OFFSETS};
 
 pub use self::{
     description::{
@@ -94,8 +94,8 @@ async fn positions(client: &Client, group: &str, kind: GroupType) -> Result<Grou
 pub struct Positions {
     /// By group.
     pub groups: BTreeMap<String, GroupPositions>,
-    /// The number of groups whose coordinator has failed.
-    pub unknown_groups: usize,
+    /// Whether a coordinator has failed or is missing.
+    pub lacks_groups: bool,
 }
 
 /// Requests the positions of groups. Those that the user may not read are left out.
@@ -117,7 +117,7 @@ pub async fn positions_of<'g>(
                 | ErrorCode::GroupIdNotFound
                 | ErrorCode::UnsupportedVersion,
             ) => {}
-            Err(_) => positions.unknown_groups += 1,
+            Err(_) => positions.lacks_groups = true,
         }
     }
     Ok(positions)
@@ -128,7 +128,14 @@ pub async fn positions_of<'g>(
 /// # Errors
 /// See [`Error`].
 pub async fn positions_of_listed(client: &Client, groups: &[GroupListing]) -> Result<Positions> {
-    positions_of(client, Vec::from_iter(groups.iter().map(|one| (&*one.id, one.kind)))).await
+    let mut positions =
+        positions_of(client, Vec::from_iter(groups.iter().map(|one| (&*one.id, one.kind)))).await?;
+    // No broker lists the groups of a partition without a leader.
+    let metadata = client.metadata(Topics::Named(&[CONSUMER_OFFSETS])).await?;
+    let mut partitions =
+        metadata.topic(CONSUMER_OFFSETS).into_iter().flat_map(|topic| &topic.partitions);
+    positions.lacks_groups |= partitions.any(|partition| partition.leader.is_none());
+    Ok(positions)
 }
 
 /// The name of the offsets of a group in messages.

@@ -207,13 +207,13 @@ impl Consumption<'_> {
             self.introduce(number.is_none());
             self.print_newest(ranges, number.unwrap_or(NEWEST)).await?;
             if number.is_some() {
-                return Failure::if_incomplete(offline.len(), 0);
+                return Failure::if_incomplete(offline.len(), false);
             }
         } else {
             self.introduce(!is_bounded);
             if self.sink.left == 0 || !self.print_merged(ranges).await? || is_bounded {
                 self.sink.printer.flush()?;
-                return Failure::if_incomplete(if is_bounded { offline.len() } else { 0 }, 0);
+                return Failure::if_incomplete(if is_bounded { offline.len() } else { 0 }, false);
             }
         }
         self.follow(ends.into_iter().map(endless).collect(), offline, began).await
@@ -224,8 +224,8 @@ impl Consumption<'_> {
         let extents = extent::read(&self.client, offline, self.args.isolation()).await;
         let (starts, ends) = bounds(&extents.unwrap_or_default());
         let since = Place::Time(Moment::Ago(self.context.env.clock.monotonic().since(began)));
-        let place = self.args.from.as_ref().filter(|place| **place != Place::End);
-        self.resolve(place.unwrap_or(&since), &starts, &ends).await
+        let earlier_ends = self.resolve(&since, &starts, &ends).await?;
+        self.resolve(self.args.from.as_ref().unwrap_or(&Place::End), &starts, &earlier_ends).await
     }
 
     /// Reports an offset that no partition has reached. One that looks like a time is an error.

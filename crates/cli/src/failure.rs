@@ -68,15 +68,14 @@ impl Failure {
         Err(Self { exit, message, help })
     }
 
-    /// The end of a command whose output lacks the figures or records of these numbers of partitions and groups.
+    /// The end of a command whose output lacks the figures or records of a number of partitions, or groups.
     ///
     /// # Errors
-    /// Unless both are 0.
-    pub(crate) fn if_incomplete(partitions: usize, groups: usize) -> Result<()> {
-        let parts = [(partitions, "partition"), (groups, "group")]
-            .into_iter()
-            .filter(|(count, _)| *count > 0);
-        let parts: Vec<_> = parts.map(|(count, noun)| units::plural(count, noun)).collect();
+    /// If it lacks any.
+    pub(crate) fn if_incomplete(partitions: usize, lacks_groups: bool) -> Result<()> {
+        let partitions = (partitions > 0).then(|| units::plural(partitions, "partition"));
+        let groups = lacks_groups.then(|| "a coordinator of groups".to_owned());
+        let parts: Vec<_> = groups.into_iter().chain(partitions).collect();
         if parts.is_empty() {
             return Ok(());
         }

@@ -375,9 +375,8 @@ impl Sampler {
         for part in groups.chunks_mut(GROUPS_AT_ONCE) {
             let ids: Vec<_> = part.iter().map(|group| (&*group.id, group.kind)).collect();
             let committed = groups::positions_of(&self.client, ids).await?;
-            if committed.unknown_groups > 0 {
-                let groups = chronik_admin::units::plural(committed.unknown_groups, "group");
-                self.snapshot.missing.push(format!("The offsets of {groups} are missing."));
+            if committed.lacks_groups {
+                self.snapshot.missing.push("The offsets of some groups are missing.".to_owned());
             }
             let mut lags =
                 lag::compare(&committed.groups, |partition| self.snapshot.end(partition));

@@ -77,6 +77,22 @@ fn commands_show_lower_bounds_and_fail() {
 }
 
 #[test]
+fn groups_without_a_coordinator_make_a_list_incomplete() {
+    let mut cluster = Cluster::start(
+        "unknown-groups",
+        &["offsets.topic.replication.factor=1", "min.insync.replicas=1"],
+    );
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create orders -p 1 -r 3 --if-missing");
+    cluster.run("group seek billing --topic orders --to start --yes");
+    cluster.kill(3);
+    for command in ["group list", "topic describe orders", "topic list -f wide"] {
+        cluster.wait_for_output(command, "a coordinator of groups did not respond");
+    }
+    assert!(cluster.run("topic delete orders --dry-run").contains("It is unknown which groups"));
+}
+
+#[test]
 fn the_console_shows_lower_bounds() {
     let address = format!("127.0.0.1:{}", free_port());
     let _cluster = half_offline("unknown-console", &[&format!("admin.listener={address}")]);

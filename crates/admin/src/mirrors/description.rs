@@ -62,6 +62,14 @@ impl Cause {
         }
     }
 
+    /// Whether the end of the source is no longer learned. A denial without a topic concerns groups or rights.
+    fn stops_fetches(&self) -> bool {
+        let is = |kind: CauseKind| self.kind == kind.name();
+        is(CauseKind::SourceUnreachable)
+            || is(CauseKind::Credentials)
+            || (self.topic.is_some() && self.is_fault())
+    }
+
     /// Whether it needs an operator. The copy continues after skipped records.
     #[must_use]
     pub fn is_fault(&self) -> bool {
@@ -167,7 +175,7 @@ pub struct Totals {
     pub lag_ms: Option<i64>,
     /// The partitions whose lag is unknown.
     pub unknown_partitions: usize,
-    /// Whether the mirror is paused or does not reach its source, so that `lag` is that of its last response.
+    /// Whether the copy is paused or stopped, so that `lag` is that of the last response of the source.
     pub is_lag_stale: bool,
     /// The share of the offsets that are copied; `None` while a lag is unknown.
     pub copied_percent: Option<f64>,
@@ -223,16 +231,19 @@ impl Mirror {
             least => least.unwrap_or(State::Copying),
         };
         let causes: Vec<_> = mirror.causes.iter().map(Cause::new).collect();
-        let is_unreachable =
-            causes.iter().any(|one| one.kind == CauseKind::SourceUnreachable.name());
+        let stops: Vec<_> = causes.iter().filter(|cause| cause.stops_fetches()).collect();
+        let is_stale = |topic: &MirroredTopic| {
+            let is_stopped =
+                |cause: &&Cause| cause.topic.as_ref().is_none_or(|name| *name == topic.topic);
+            topic.state != State::Promoted && (mirror.is_paused || stops.iter().any(is_stopped))
+        };
         let is_open = |topic: &&MirroredTopic| topic.state != State::Promoted;
         let has_open = topics.iter().any(|topic| is_open(&topic));
         let counted = topics.iter().filter(|topic| !has_open || is_open(topic));
         let mut totals = Totals::of(counted.flat_map(|topic| &topic.partitions));
-        if has_open && (mirror.is_paused || is_unreachable) {
+        for topic in topics.iter_mut().filter(|topic| is_stale(topic)) {
+            topic.totals.mark_stale();
             totals.mark_stale();
-            let open = topics.iter_mut().filter(|topic| topic.state != State::Promoted);
-            open.for_each(|topic| topic.totals.mark_stale());
         }
         Self {
             mirror: mirror.name.to_string(),
@@ -329,14 +340,28 @@ mod tests {
     fn the_lag_is_unknown_without_the_source() {
         let partitions =
             vec![DescribedMirrorPartition { end: 20, source_end: 20, ..Default::default() }];
-        let topics = vec![DescribedMirrorTopic { partitions, ..Default::default() }];
-        let causes = vec![MirrorCause { kind: "source_unreachable".into(), ..Default::default() }];
-        let mirror = Mirror::new(&DescribedMirror { topics, causes, ..Default::default() });
-        for totals in [mirror.totals, mirror.topics[0].totals] {
-            assert_eq!(
-                (totals.lag, totals.copied_percent, totals.is_lag_stale),
-                (None, None, true)
-            );
+        let topics =
+            vec![DescribedMirrorTopic { name: "t".into(), partitions, ..Default::default() }];
+        for (kind, topic, lag) in [
+            ("source_unreachable", "", None),
+            ("denied", "t", None),
+            ("denied", "other", Some(0)),
+            ("skipped", "t", Some(0)),
+        ] {
+            let causes =
+                vec![MirrorCause { kind: kind.into(), topic: topic.into(), ..Default::default() }];
+            let mirror = Mirror::new(&DescribedMirror {
+                topics: topics.clone(),
+                causes,
+                ..Default::default()
+            });
+            for totals in [mirror.totals, mirror.topics[0].totals] {
+                assert_eq!(
+                    (totals.lag, totals.is_lag_stale),
+                    (lag, lag.is_none()),
+                    "{kind} {topic}"
+                );
+            }
         }
     }
 

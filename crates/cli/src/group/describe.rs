@@ -134,7 +134,7 @@ pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
         let with_partitions = args.partitions || args.topic.is_some() || args.lag_over.is_some();
         let described = Described { group: described, queue };
         context.output.object(&described, || text(context, &described, with_partitions))?;
-        Failure::if_incomplete(described.group.unknown_partitions, 0)
+        Failure::if_incomplete(described.group.unknown_partitions, false)
     })
     .await
 }

@@ -106,7 +106,7 @@ async fn listed(
     groups.retain(|group| types.is_empty() || types.contains(&group.kind));
     let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
     let described: BTreeMap<_, _> = client.describe_groups(&ids).await?.into_iter().collect();
-    let Positions { groups: mut offsets, unknown_groups } =
+    let Positions { groups: mut offsets, lacks_groups } =
         groups::positions_of_listed(client, &groups).await?;
     if let Some(topic) = &args.topic {
         for offsets in offsets.values_mut() {
@@ -134,6 +134,6 @@ async fn listed(
     let can_be_behind = |row: &Listed| {
         row.unknown_partitions > 0 || args.lag_over.is_none_or(|limit| row.lag.unwrap_or(0) > limit)
     };
-    let completeness = Failure::if_incomplete(lag::unknown_partitions(&lags), unknown_groups);
+    let completeness = Failure::if_incomplete(lag::unknown_partitions(&lags), lacks_groups);
     Ok((groups.into_iter().map(row).filter(can_be_behind).collect(), completeness))
 }

@@ -88,7 +88,7 @@ async fn effects(client: &Client, topics: &[Topic]) -> String {
         let offsets =
             if has_coordinators { in_time(group_offsets(client, &topic.name)).await } else { None };
         has_coordinators = offsets.is_some();
-        let offsets = offsets.filter(|offsets| offsets.unknown_groups == 0);
+        let offsets = offsets.filter(|offsets| !offsets.lacks_groups);
         let readers = match offsets.map(|offsets| BTreeSet::from_iter(offsets.groups.into_keys())) {
             None => " It is unknown which groups are reading it.".to_owned(),
             Some(groups) if groups.is_empty() => String::new(),

@@ -167,7 +167,7 @@ pub(super) async fn run(context: &Context, args: &DescribeArgs) -> Result<()> {
         (None, _) => "an unknown number of records".to_owned(),
     };
     context.output.object(&described, || text(context, &described, &count, args.partitions))?;
-    Failure::if_incomplete(records.unknown, positions.unknown_groups)
+    Failure::if_incomplete(records.unknown, positions.lacks_groups)
 }
 
 /// The records in a number of offsets, such as `5 records`. Compaction leaves offsets without a record.

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use chronik_admin::{groups, tier};
-use chronik_client::{Client, PartitionName, Topics};
+use chronik_client::{Client, Metadata, PartitionName, Topics};
 use clap::{Args, ValueEnum};
 use regex::Regex;
 use serde::Serialize;
@@ -109,7 +109,7 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
     let mut listed: Vec<Listed> = listed.collect();
     let is_wide = args.sort.is_some() || context.output.needs(&SLOW_FIELDS);
     // The sizes are needed when disks are full, and coordinators fail. So the list comes before the error.
-    let details = if is_wide { add_details(&client, &mut listed).await } else { Ok(()) };
+    let details = if is_wide { add_details(&client, &metadata, &mut listed).await } else { Ok(()) };
     match args.sort {
         Some(Order::Size) => {
             listed.sort_by_key(|row| std::cmp::Reverse((row.total_bytes, row.size_bytes)))
@@ -127,7 +127,7 @@ pub(super) async fn run(context: &Context, args: &ListArgs) -> Result<()> {
     details
 }
 
-async fn add_details(client: &Client, listed: &mut [Listed]) -> Result<()> {
+async fn add_details(client: &Client, metadata: &Metadata, listed: &mut [Listed]) -> Result<()> {
     let sizes = sizes::read(client).await?;
     let tiered = tier::tiered_bytes(client).await;
     let targets: Vec<Target> = listed.iter().map(|row| Target::Topic(row.topic.clone())).collect();
@@ -155,7 +155,8 @@ async fn add_details(client: &Client, listed: &mut [Listed]) -> Result<()> {
             groups.iter().map(|lags| Total::of(*lags).unknown_partitions).max().unwrap_or(0);
         (row.groups, row.lag, row.unknown_partitions) =
             (Some(groups.len()), total.lag, Some(unknown));
-        unknown_partitions += unknown;
+        let partitions = metadata.topic(&row.topic).into_iter().flat_map(|topic| &topic.partitions);
+        unknown_partitions += partitions.filter(|one| one.leader.is_none()).count().max(unknown);
     }
-    Failure::if_incomplete(unknown_partitions, committed.unknown_groups)
+    Failure::if_incomplete(unknown_partitions, committed.lacks_groups)
 }
