@@ -43,6 +43,9 @@ use crate::{Checks, Difference, Error, Reference};
 /// The member that names the message of a value which the first message of its file would accept too.
 const TYPE_KEY: &str = "@type";
 
+/// The parts of a name that are tried as its package.
+const PACKAGE_PARTS_MAX: usize = 16;
+
 /// A parsed schema with its references. [`Schema`](crate::Schema) documents the functions.
 pub(crate) struct ProtobufSchema {
     file: File,
@@ -190,14 +193,21 @@ impl ProtobufSchema {
 
     pub(crate) fn encode(&self, message: &[usize], value: &Json) -> Result<Vec<u8>, Error> {
         let id = self.message(message)?;
-        let (Some(name), Some(members)) = (named_message(value), value.as_object()) else {
-            return encode::encode(&self.types, id, value);
-        };
-        if self.message(&self.message_indexes(name)?)? != id {
-            return Err(Error::invalid(format!("the value is of the message {}", excerpt(name))));
-        }
-        let members = members.iter().filter(|(key, _)| key != TYPE_KEY).cloned();
-        encode::encode(&self.types, id, &json::Value::Object(members.collect()).into())
+        // A field can have the name of the member.
+        encode::encode(&self.types, id, value).or_else(|error| {
+            let is_named = self.message_of(value).is_some_and(|named| named == message);
+            let members = value.as_object().filter(|_| is_named).ok_or(error)?;
+            let members = members.iter().filter(|(key, _)| key != TYPE_KEY).cloned();
+            encode::encode(&self.types, id, &json::Value::Object(members.collect()).into())
+        })
+    }
+
+    /// The message that a value names. It can come from a file with another package.
+    pub(crate) fn message_of(&self, value: &Json) -> Option<Vec<usize>> {
+        let name = value.get(TYPE_KEY)?.as_str()?;
+        let suffixes = name.match_indices('.').filter_map(|(at, _)| name.get(at + 1..));
+        let mut names = std::iter::once(name).chain(suffixes.take(PACKAGE_PARTS_MAX));
+        names.find_map(|name| self.message_indexes(name).ok())
     }
 
     fn message(&self, indexes: &[usize]) -> Result<Id, Error> {
@@ -220,11 +230,6 @@ impl ProtobufSchema {
             _ => &self.types.messages,
         }
     }
-}
-
-/// The name of the message that a value has. That of a `google.protobuf.Any` is a URL.
-pub(crate) fn named_message(value: &Json) -> Option<&str> {
-    value.get(TYPE_KEY)?.as_str().filter(|name| !name.contains('/'))
 }
 
 /// The tree of a text, or that of a descriptor with its bytes. The latter has full names and no custom options.

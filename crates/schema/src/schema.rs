@@ -190,8 +190,8 @@ impl Schema {
         }
     }
 
-    /// The identities of versions that a lookup finds too: texts of a Protobuf descriptor in which only types of fields
-    /// have other indexes.
+    /// The identities of versions that a lookup finds too: texts of a Protobuf descriptor in which none of its
+    /// indexes names another message.
     #[must_use]
     pub fn lookup_identities(&self) -> Vec<String> {
         match &*self.0 {
@@ -281,9 +281,8 @@ impl Schema {
     /// The indexes of the Protobuf message that a value from [`decode`](Self::decode) names, if the schema has it.
     #[must_use]
     pub fn message_of(&self, text: &str) -> Option<Vec<usize>> {
-        let is_named = self.format() == Format::Protobuf && text.contains("@type");
-        let value = is_named.then(|| json::parse(text, Comments::Rejected).ok())??;
-        self.message_indexes(crate::protobuf::named_message(&value)?).ok()
+        let Parsed::Protobuf(schema) = &*self.0 else { return None };
+        schema.message_of(&json::parse(text, Comments::Rejected).ok()?)
     }
 
     /// The payload as one line of JSON.

@@ -24,8 +24,11 @@ impl Encoder {
     /// # Errors
     /// The path and cause, if the text is not a value of the schema.
     pub fn encode(&self, id: i32, text: &str) -> Result<Vec<u8>, Error> {
-        let named = self.schema.message_of(text);
-        let message = named.as_ref().unwrap_or(&self.message);
+        self.encode_as(&self.message, id, text)
+            .or_else(|error| self.encode_as(&self.schema.message_of(text).ok_or(error)?, id, text))
+    }
+
+    fn encode_as(&self, message: &[usize], id: i32, text: &str) -> Result<Vec<u8>, Error> {
         let payload = self.schema.encode(message, text).or_else(|error| {
             if text.trim_start().starts_with(['{', '[', '"']) {
                 return Err(error);
@@ -62,5 +65,21 @@ mod tests {
             assert_eq!(first.encode(1, json).unwrap(), bytes);
         }
         assert!(first.encode(1, r#"{"@type":"shop.Other"}"#).is_err());
+        let refunded =
+            |package| first.encode(1, &format!(r#"{{"@type":"{package}.Refunded"}}"#)).unwrap();
+        assert_eq!(refunded("other.v1"), refunded("shop"));
+    }
+
+    #[test]
+    fn a_field_can_have_the_name_of_that_member() {
+        let text =
+            "syntax = 'proto3'; message A { string kind = 1 [json_name = '@type']; } message B {}";
+        let encoder =
+            Encoder::new(Schema::parse(Format::Protobuf, text, &[], Checks::New).unwrap(), None)
+                .unwrap();
+        for kind in ["A", "B", "C"] {
+            let bytes = encoder.encode(1, &format!(r#"{{"@type":"{kind}"}}"#)).unwrap();
+            assert!(bytes.ends_with(kind.as_bytes()), "{bytes:?}");
+        }
     }
 }

@@ -76,7 +76,7 @@ fn a_normalized_lookup_finds_what_the_normalization_of_confluent_has_stored() {
 }
 
 #[test]
-fn a_lookup_finds_a_text_with_other_indexes_only_for_the_types_of_fields() {
+fn a_lookup_finds_a_text_with_other_indexes_only_if_no_type_is_mistaken() {
     let entry = "repeated MEntry m = 1; message MEntry { option map_entry = true; optional int32 key = 1; optional int32 value = 2; }";
     let group = "optional group Item = 1 { optional int32 i = 3; }";
     let forms = [
@@ -84,21 +84,21 @@ fn a_lookup_finds_a_text_with_other_indexes_only_for_the_types_of_fields() {
         (group.to_owned(), format!("{group} message ItemGroupIndex {{}}")),
     ];
     for (written, of_descriptor) in forms {
-        let file = |first: &str, field: &str| {
-            protobuf(&format!("message A {{ {first} {field} message B {{}} }}"))
+        let file = |first: &str, other: &str| {
+            protobuf(&format!("message A {{ {first} {other} message B {{}} }}"))
         };
-        let (mut r, field) = (Registry::new(), "optional B b = 2;");
-        r.register("field", file(&written, field));
-        r.register("record", file(&written, ""));
+        let (mut r, other) = (Registry::new(), "message C {}");
+        r.register("one", file(&written, ""));
+        r.register("two", file(&written, other));
         for query in ["", "?normalize=true"] {
             assert_eq!(
-                r.send(&format!("POST /subjects/field{query}"), file(&of_descriptor, field))["version"],
+                r.send(&format!("POST /subjects/one{query}"), file(&of_descriptor, ""))["version"],
                 1
             );
-            r.rejects(&format!("POST /subjects/record{query}"), file(&of_descriptor, ""), 40403);
+            r.rejects(&format!("POST /subjects/two{query}"), file(&of_descriptor, other), 40403);
         }
-        r.register("record", file(&of_descriptor, ""));
-        r.register("record", file(&written, field));
+        r.register("two", file(&of_descriptor, other));
+        r.register("two", file(&written, "message C {} message D {}"));
     }
 }
 

@@ -97,10 +97,11 @@ impl<'a> Comparison<'a> {
         let by_name: BTreeMap<_, _> =
             readers.iter().map(|id| (reader.get(*id).simple_name(), *id)).collect();
         for (id, message) in writers.iter().map(|id| (*id, writer.get(*id))) {
+            let group = message.full_name.strip_suffix(GROUP_INDEX);
             match by_name.get(message.simple_name()) {
                 _ if message.is_map_entry => {}
                 None if message.fields.is_empty()
-                    && message.simple_name().ends_with(GROUP_INDEX) => {}
+                    && group.is_some_and(|name| writer.message_named(name).is_some()) => {}
                 Some(own) => self.queue(*own, id, self.origin),
                 None => {
                     let reason = "the writer has this message, the reader does not".to_owned();

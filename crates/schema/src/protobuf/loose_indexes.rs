@@ -1,45 +1,35 @@
 //! The text of a descriptor without the map entries and groups that it counts in the indexes of later messages.
 //!
-//! Confluent's registry and earlier releases take both for one version. That is harmless while no record has the type of
-//! such a later message, which is assumed if it is the type of a field.
+//! Confluent's registry and earlier releases take both for one version, and serializers that do not register rely on that.
+//!
+//! **Invariant:** no index of the descriptor names another message in that text.
 
 use std::collections::BTreeSet;
 
-use super::syntax::{FieldType, File, GROUP_INDEX, Message};
+use super::syntax::{File, GROUP_INDEX, Message};
 
-/// `None` if no index differs from that in the text, or one of a message that can be the type of records.
+/// `None` if no index differs from that in the text, or a record could get another type there.
 pub(super) fn of(file: &File) -> Option<File> {
-    let (mut used, mut moved, mut loose) = (BTreeSet::new(), Vec::new(), file.clone());
-    field_types(&file.root, &mut used);
-    loosen(&mut loose.root, false, &mut moved);
-    (!moved.is_empty() && moved.iter().all(|name| used.contains(&**name))).then_some(loose)
+    let mut loose = file.clone();
+    loosen(&mut loose.root)?.then_some(loose)
 }
 
-/// Adds the simple names of the types of all fields.
-fn field_types<'m>(message: &'m Message, names: &mut BTreeSet<&'m str>) {
-    for field in message.declared_fields() {
-        match &field.of {
-            FieldType::Named(name) | FieldType::Map(_, name) => {
-                names.extend(name.rsplit('.').next())
-            }
-            FieldType::Group(body) => field_types(body, names),
-        }
-    }
-    message.messages.iter().for_each(|nested| field_types(nested, names));
-}
-
-/// Puts map entries last, where normalization removes them. Adds the messages whose indexes change to `moved`.
-fn loosen(message: &mut Message, mut is_moved: bool, moved: &mut Vec<String>) {
+/// Puts map entries last, where normalization removes them. Returns whether an index has changed.
+fn loosen(message: &mut Message) -> Option<bool> {
     let groups: BTreeSet<_> =
         message.groups().map(|group| format!("{}{GROUP_INDEX}", group.name)).collect();
-    for nested in &mut message.messages {
-        if nested.is_map_entry() || groups.contains(&nested.name) {
-            is_moved = true;
-        } else {
-            moved.extend(is_moved.then(|| nested.name.clone()));
-            loosen(nested, is_moved, moved);
+    let is_declared = |nested: &Message| !nested.is_map_entry() && !groups.contains(&nested.name);
+    let count = message.messages.iter().filter(|nested| is_declared(nested)).count();
+    let declared =
+        message.messages.iter_mut().enumerate().filter(|(_, nested)| is_declared(nested));
+    let mut has_changed = false;
+    for (in_text, (in_descriptor, nested)) in declared.enumerate() {
+        if in_descriptor != in_text && in_descriptor < count {
+            return None;
         }
+        has_changed |= loosen(nested)? || in_descriptor != in_text;
     }
     message.messages.retain(|nested| !groups.contains(&nested.name));
     message.messages.sort_by_key(Message::is_map_entry);
+    Some(has_changed)
 }
