@@ -224,15 +224,24 @@ impl Consumption<'_> {
         let extents = extent::read(&self.client, offline, self.args.isolation()).await;
         let (starts, ends) = bounds(&extents.unwrap_or_default());
         let since = Place::Time(Moment::Ago(self.context.env.clock.monotonic().since(began)));
-        let earlier_ends = self.resolve(&since, &starts, &ends).await?;
-        self.resolve(self.args.from.as_ref().unwrap_or(&Place::End), &starts, &earlier_ends).await
+        let place = self.args.from.as_ref().unwrap_or(&Place::End);
+        let is_from_end = matches!(place, Place::End | Place::Back(_));
+        let ends = if is_from_end { self.resolve(&since, &starts, &ends).await? } else { ends };
+        self.resolve(place, &starts, &ends).await
     }
 
-    /// Reports an offset that no partition has reached. One that looks like a time is an error.
+    /// Reports an offset that no partition has. One that looks like a time is an error.
     fn check_offset(&self, place: &Place, extents: &BTreeMap<PartitionName, Extent>) -> Result<()> {
         /// The years 2001 to 2096 in milliseconds.
         const TIMES: std::ops::Range<i64> = 1_000_000_000_000..4_000_000_000_000;
         let Place::Offset(offset) = *place else { return Ok(()) };
+        if let Some(start) = extents.values().filter_map(|extent| extent.start).min()
+            && start > offset
+        {
+            self.context
+                .output
+                .note(&format!("Offset {offset} has been deleted; the first one is {start}."));
+        }
         let longest = extents.iter().max_by_key(|(_, extent)| extent.end);
         let Some((partition, extent)) = longest.filter(|(_, extent)| extent.end < Some(offset))
         else {
