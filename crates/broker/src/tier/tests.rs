@@ -140,7 +140,11 @@ impl Test {
     /// Reads all offsets from `from` to `end`, and checks that none is missing.
     async fn consume(&self, node: i32, mut from: i64, end: Offset) {
         while from < end.0 {
-            let (records, _) = self.fetch(node, from).await.unwrap();
+            // The first read reports a download that has failed before, also one that has read ahead.
+            let (records, _) = match self.fetch(node, from).await {
+                Err(ErrorCode::KafkaStorageError) => self.fetch(node, from).await.unwrap(),
+                result => result.unwrap(),
+            };
             assert!(!records.is_empty(), "no records at {from}");
             for (header, _) in batches(&records).map(Result::unwrap) {
                 assert!(
