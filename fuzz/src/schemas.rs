@@ -18,7 +18,7 @@ const AVRO: [(&str, &str); 3] = [
             {"name":"hash","type":["bytes",{"type":"fixed","name":"F","namespace":"","size":2}]},
             {"name":"parts","type":{"type":"array","items":"Order"},"default":[],"aliases":["p"]}]}"#,
         r#"{"id":-7,"state":"B","tags":{"a":true,"b":0.5,"c":"é"},"hash":{"F":"ab"},
-            "parts":[{"id":1,"state":"A","tags":{},"hash":{"base64":"AQI="}}]}"#,
+            "parts":[{"id":1,"state":"A","tags":{},"hash":{"base64":"AQID"}}]}"#,
     ),
     (
         r#"{"type":"array","items":[
