@@ -387,7 +387,7 @@ fn really(s: &mut Session) -> Result<(), Failure> {
             ("cleanup.policy", "delete,compact"),
         ),
         ("subtracted", change("cleanup.policy", 3, Some("delete")), ("cleanup.policy", "compact")),
-        ("deleted", change("retention.ms", 1, None), ("retention.ms", "604800000")),
+        ("deleted", change("retention.ms", 1, None), ("retention.ms", "-1")),
     ];
     for (label, change, (key, value)) in steps {
         s.call(label, 1, &alter(vec![resource(TOPIC, "altered", vec![change])], false))?;
