@@ -36,6 +36,8 @@ fn damage_segment(cluster: &Cluster, id: usize, replicas: usize) {
         damage(&data(cluster, id).join(LOG), "log", "late-topic")
     };
     assert!((0..100).any(is_damaged), "the metadata log is not flushed");
+    // Until the journal has a later record, a start repeats the flush and overwrites the damage.
+    produce(cluster, "late-topic", 1, 1);
 }
 
 fn assert_complete(cluster: &Cluster) {
