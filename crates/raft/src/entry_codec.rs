@@ -172,7 +172,7 @@ pub(crate) fn decode(chunk: &Bytes) -> Result<Vec<StoredEntry>, EntryError> {
     Ok(entries)
 }
 
-fn payload(body: EntryBody) -> Result<EntryPayload<Proposal, u64, Member>, String> {
+fn payload(body: EntryBody) -> Result<EntryPayload<Proposal, Membership<u64, Member>>, String> {
     match body.kind {
         Some(PayloadBody::Blank(_)) => Ok(EntryPayload::Blank),
         Some(PayloadBody::Changes(bytes)) => {

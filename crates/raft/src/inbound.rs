@@ -20,7 +20,7 @@ use chronik_peer::{Identity, Message, PeerStream};
 use chronik_types::DirectoryId;
 use openraft::SnapshotMeta;
 use openraft::errors::RaftError;
-use openraft::raft::{AppendEntriesResponse, StreamAppendError, TransferLeaderRequest};
+use openraft::raft::{AppendResult, TransferLeaderRequest};
 use openraft::type_config::alias::SnapshotOf;
 
 use crate::network::messages::{
@@ -110,13 +110,18 @@ impl MetadataNode {
     ) -> Result<Message, MessageError> {
         let head: VoteRequestHead = decode_head(request, request.kind)?;
         self.check_destination(from, &head.to)?;
-        let vote_request = head.request()?;
+        let own = match head.leadership_transfer {
+            true => self.raft.with_raft_state(|state| *state.vote_ref()).await.ok(),
+            false => None,
+        };
+        let vote_request = head.request(own)?;
         Self::check_sender(from, &vote_request.vote)?;
         if !self.may_vote() {
             return Err(abstains());
         }
         let started = self.env.clock.monotonic().since(self.started);
-        if self.had_leader && !vote_request.leadership_transfer && started < self.lease_time {
+        let is_transfer = vote_request.leadership_transfer_from.is_some();
+        if self.had_leader && !is_transfer && started < self.lease_time {
             return Err(MessageError(
                 "vote rejected: this node has restarted and waits for one leader lease".to_owned(),
             ));
@@ -187,7 +192,7 @@ impl MetadataNode {
                 outcome = oldest_outcome(&mut pending), if !pending.is_empty() => {
                     let outcome = outcome.map_err(|error| MessageError(error.to_string()))?;
                     let Some(finished) = pending.pop_front() else { continue };
-                    let succeeded = matches!(outcome, AppendEntriesResponse::Success);
+                    let succeeded = outcome.is_ok();
                     if !entries_accepted && succeeded && finished.last != finished.prev {
                         entries_accepted = true;
                         let leader = stream.peer.node_id.0;
@@ -200,7 +205,8 @@ impl MetadataNode {
                     if finished.suppress_success && succeeded {
                         continue;
                     }
-                    if stream.sender.send(finished.response(outcome)).await.is_err() {
+                    let response = AppendResponseHead::new(finished.number, &outcome);
+                    if stream.sender.send(encode_message(kind::APPEND_RESPONSE, &response)).await.is_err() {
                         return Ok(());
                     }
                 }
@@ -243,7 +249,7 @@ fn abstains() -> MessageError {
     MessageError("this node may have lost entries, and abstains until it has caught up".to_owned())
 }
 
-type Outcome = Result<AppendEntriesResponse<TypeConfig>, RaftError<TypeConfig>>;
+type Outcome = Result<AppendResult<TypeConfig>, RaftError<TypeConfig>>;
 type AppendFuture = Pin<Box<dyn Future<Output = Outcome> + Send>>;
 
 /// An append that openraft is processing.
@@ -260,22 +266,6 @@ struct PendingAppend {
     outcome: AppendFuture,
     /// The outcome, if the first poll returned one.
     ready: Option<Outcome>,
-}
-
-impl PendingAppend {
-    fn response(&self, outcome: AppendEntriesResponse<TypeConfig>) -> Message {
-        let outcome = match (outcome, self.prev) {
-            (AppendEntriesResponse::Success, _) => Ok(self.last),
-            (AppendEntriesResponse::PartialSuccess(last), _) => Ok(last),
-            (AppendEntriesResponse::HigherVote(vote), _) => {
-                Err(StreamAppendError::HigherVote(vote))
-            }
-            (AppendEntriesResponse::Conflict, Some(prev)) => Err(StreamAppendError::Conflict(prev)),
-            // Without a previous entry there is no conflict.
-            (AppendEntriesResponse::Conflict, None) => Ok(None),
-        };
-        encode_message(kind::APPEND_RESPONSE, &AppendResponseHead::new(self.number, &outcome))
-    }
 }
 
 /// The outcome of the oldest append.

@@ -16,9 +16,9 @@ use chronik_metadata::{MetadataBatch, MetadataImage};
 use chronik_peer::{Message, Peers, Suspicions, detect_crashes};
 use chronik_types::{BrokerId, DirectoryId, LeaderEpoch, Monotonic, Offset, Uuid};
 use openraft::async_runtime::watch::WatchReceiver as _;
-use openraft::errors::{Fatal, InitializeError, RaftError};
+use openraft::errors::{InitializeError, RaftError};
 use openraft::impls::ProgressResponder;
-use openraft::{Raft, ServerState};
+use openraft::{ConfigError, Raft, ServerState};
 use tokio::sync::watch;
 
 use crate::abstention::Abstention;
@@ -91,7 +91,7 @@ pub enum StartError {
     Read(#[from] io::Error),
     /// openraft failed to start.
     #[error("cannot start the metadata quorum: {0}")]
-    Raft(#[from] Fatal<TypeConfig>),
+    Raft(#[from] RaftError<TypeConfig, ConfigError>),
     /// This directory has voted, but its journal has no vote.
     #[error(
         "the journal of this voter of the metadata quorum is missing (marker file in {0}); restore \
@@ -244,7 +244,7 @@ impl MetadataNode {
         let members = self.raft.with_raft_state(|state| {
             state.membership_state.effective().nodes().map(|(id, _)| *id).collect::<Vec<_>>()
         });
-        let members = members.await?;
+        let members = members.await.map_err(RaftError::Fatal)?;
         if members.is_empty() {
             self.shutdown().await;
             return Err(StartError::Lost(
@@ -274,7 +274,7 @@ impl MetadataNode {
         }
         let mut voters = self.raft.voter_ids();
         if voters.next() == Some(node_of(self.node_id)) && voters.next().is_none() {
-            self.raft.trigger().elect(false).await?;
+            self.raft.trigger().elect(false).await.map_err(RaftError::Fatal)?;
         }
         Ok(())
     }

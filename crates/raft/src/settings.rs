@@ -84,7 +84,7 @@ pub(crate) fn config(
         max_in_snapshot_log_to_keep: snapshots.retained_entries,
         replication_lag_threshold: snapshots.interval_entries.saturating_mul(2),
         // Short, so that replication resumes soon after a member restarts.
-        backoff: "50ms 100ms 200ms ...500ms".to_owned(),
+        backoff: Some("50ms 100ms 200ms ...500ms".to_owned()),
         ..openraft::Config::default()
     };
     let config = config.validate().map_err(|e| InvalidSettings(e.to_string()))?;

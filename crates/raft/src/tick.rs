@@ -1,6 +1,5 @@
-//! The tick of openraft, which starts elections and heartbeats, runs only if one of them can be needed.
-//!
-//! It wakes a thread 50 times per second, which would be most of the CPU time of an idle single node.
+//! The heartbeat timer of openraft runs only if there are other members. It would be most of the CPU time of an idle
+//! single node.
 
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::{Raft, ServerState};
@@ -8,7 +7,7 @@ use openraft::{Raft, ServerState};
 use crate::state_machine::MetadataStateMachine;
 use crate::type_config::TypeConfig;
 
-/// Pauses the tick while this node is the leader and the only member. Ends when openraft has stopped.
+/// Pauses the timer while this node is the leader and the only member. Ends when openraft has stopped.
 pub(crate) async fn pause_while_alone(raft: Raft<TypeConfig, MetadataStateMachine>) {
     let mut server = raft.server_metrics();
     loop {

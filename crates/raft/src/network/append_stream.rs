@@ -24,8 +24,9 @@ use chronik_types::Monotonic;
 use futures_util::{Stream, StreamExt, stream};
 use openraft::base::BoxStream;
 use openraft::errors::RPCError;
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 use tokio::task::JoinHandle;
+use tokio::time::timeout;
 
 use crate::log_reader::is_unreadable;
 use crate::network::messages::{AppendResponseHead, decode_head, encode_append, kind};
@@ -41,7 +42,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Limit of the wait for a response, after which the stream is replaced.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-type AppendResult = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
+type Response = Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
 /// A request that the follower has not acknowledged.
 struct OutstandingRequest {
@@ -111,6 +112,7 @@ struct Session<'s, S> {
     first: u64,
     /// The term of its requests.
     term: u64,
+    timeout: Duration,
 }
 
 impl AppendConnection {
@@ -118,11 +120,12 @@ impl AppendConnection {
         Self { target, open: None, opening: None }
     }
 
-    /// Sends the requests of `input` and returns the results.
+    /// Sends the requests of `input` and returns the results. After its end, a result is awaited for `timeout`.
     pub async fn run<'s, S>(
         &'s mut self,
         mut input: S,
-    ) -> Result<BoxStream<'s, AppendResult>, RPCError<TypeConfig>>
+        timeout: Duration,
+    ) -> Result<BoxStream<'s, Response>, RPCError<TypeConfig>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
     {
@@ -131,7 +134,7 @@ impl AppendConnection {
         self.drop_if_unresponsive();
         self.connect().await?;
         let first = self.open.as_ref().map_or(0, |open| open.window.next_number);
-        let mut session = Session { connection: self, input: Some(input), first, term: 0 };
+        let mut session = Session { connection: self, input: Some(input), first, term: 0, timeout };
         match next {
             Some(request) => {
                 if let Err(error) = session.send(&request).await {
@@ -205,7 +208,7 @@ where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin,
 {
     /// The next result; `None` when all requests are acknowledged and the input has ended.
-    async fn next(&mut self) -> Option<AppendResult> {
+    async fn next(&mut self) -> Option<Response> {
         loop {
             let Some(open) = &mut self.connection.open else {
                 return Some(Err(
@@ -217,7 +220,11 @@ where
             if self.input.is_none() && !has_outstanding {
                 return None;
             }
-            let event = event(open, &mut self.input).await;
+            let event = match self.input {
+                Some(_) => event(open, &mut self.input).await,
+                // openraft sends no other heartbeat until the session ends. The stream stays open.
+                None => timeout(self.timeout, event(open, &mut self.input)).await.ok()?,
+            };
             match event {
                 Event::InputEnded => self.input = None,
                 Event::Request(request) => {
@@ -268,7 +275,7 @@ where
     fn on_response(
         &mut self,
         message: &Message,
-    ) -> Result<Option<StreamAppendResult<TypeConfig>>, RPCError<TypeConfig>> {
+    ) -> Result<Option<AppendResult<TypeConfig>>, RPCError<TypeConfig>> {
         let response: AppendResponseHead =
             decode_head(message, kind::APPEND_RESPONSE).map_err(|error| response_error(&error))?;
         let open = self

@@ -10,7 +10,7 @@ use bytes::{Buf, Bytes};
 use chronik_peer::Message;
 use chronik_types::{DirectoryId, Uuid};
 use openraft::EntryPayload;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, VoteRequest, VoteResponse};
+use openraft::raft::{AppendEntriesRequest, AppendError, VoteRequest, VoteResponse};
 use prost::Message as _;
 
 use crate::entry_codec::MembershipBody;
@@ -140,7 +140,8 @@ pub(crate) struct VoteRequestHead {
     #[prost(message, optional, tag = "3")]
     last_log_id: Option<LogIdBody>,
     #[prost(bool, tag = "4")]
-    leadership_transfer: bool,
+    /// Whether the leader of the previous term has requested the election.
+    pub leadership_transfer: bool,
 }
 
 impl VoteRequestHead {
@@ -149,13 +150,17 @@ impl VoteRequestHead {
             to: directory(to),
             vote: Some((&request.vote).into()),
             last_log_id: request.last_log_id.as_ref().map(Into::into),
-            leadership_transfer: request.leadership_transfer,
+            leadership_transfer: request.leadership_transfer_from.is_some(),
         }
     }
 
-    pub fn request(self) -> Result<VoteRequest<TypeConfig>, MessageError> {
-        let mut request = VoteRequest::new(vote(self.vote)?, log_id(self.last_log_id)?);
-        request.leadership_transfer = self.leadership_transfer;
+    /// `own` is the vote of the receiver. A term has one leader, so the message need not name the author of a transfer.
+    pub fn request(self, own: Option<Vote>) -> Result<VoteRequest<TypeConfig>, MessageError> {
+        let mut request =
+            VoteRequest::<TypeConfig>::new(vote(self.vote)?, log_id(self.last_log_id)?);
+        let previous = request.vote.leader_id.term.checked_sub(1);
+        request.leadership_transfer_from =
+            own.filter(|own| self.leadership_transfer && Some(own.leader_id.term) == previous);
         Ok(request)
     }
 }
@@ -371,7 +376,7 @@ pub(crate) fn decode_append(message: &Message) -> Result<NumberedAppend, Message
 fn payload(
     entry: EntryHead,
     body: &mut Bytes,
-) -> Result<EntryPayload<Proposal, u64, crate::Member>, MessageError> {
+) -> Result<EntryPayload<Proposal, openraft::Membership<u64, crate::Member>>, MessageError> {
     let bytes = usize::try_from(entry.bytes).unwrap_or(usize::MAX);
     if bytes > body.len() {
         return Err(MessageError("an entry of an append request is truncated".to_owned()));
@@ -417,14 +422,16 @@ struct MatchBody {
     last: Option<LogIdBody>,
 }
 
-type AppendOutcome = Result<Option<LogId>, StreamAppendError<TypeConfig>>;
+type AppendOutcome = openraft::raft::AppendResult<TypeConfig>;
 
 impl AppendResponseHead {
     pub fn new(number: u64, outcome: &AppendOutcome) -> Self {
         let outcome = match outcome {
             Ok(last) => AppendOutcomeBody::Match(MatchBody { last: last.as_ref().map(Into::into) }),
-            Err(StreamAppendError::Conflict(id)) => AppendOutcomeBody::Conflict(id.into()),
-            Err(StreamAppendError::HigherVote(vote)) => AppendOutcomeBody::HigherVote(vote.into()),
+            Err(AppendError::Conflict { log_id, hint: _ }) => {
+                AppendOutcomeBody::Conflict(log_id.into())
+            }
+            Err(AppendError::HigherVote(vote)) => AppendOutcomeBody::HigherVote(vote.into()),
         };
         Self { number, outcome: Some(outcome) }
     }
@@ -432,10 +439,10 @@ impl AppendResponseHead {
     pub fn outcome(self) -> Result<AppendOutcome, MessageError> {
         Ok(match self.outcome.ok_or_else(|| missing_field("an outcome"))? {
             AppendOutcomeBody::Match(matching) => Ok(log_id(matching.last)?),
-            AppendOutcomeBody::Conflict(id) => Err(StreamAppendError::Conflict(id.log_id()?)),
-            AppendOutcomeBody::HigherVote(body) => {
-                Err(StreamAppendError::HigherVote(vote(Some(body))?))
+            AppendOutcomeBody::Conflict(id) => {
+                Err(AppendError::Conflict { log_id: id.log_id()?, hint: None })
             }
+            AppendOutcomeBody::HigherVote(body) => Err(AppendError::HigherVote(vote(Some(body))?)),
         })
     }
 }

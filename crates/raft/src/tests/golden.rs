@@ -10,7 +10,7 @@ use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{Change, ClusterId};
 use chronik_peer::Message;
 use chronik_types::{BrokerId, DirectoryId, LeaderEpoch, Offset, Timestamp, Uuid};
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, VoteRequest, VoteResponse};
+use openraft::raft::{AppendEntriesRequest, AppendError, VoteRequest, VoteResponse};
 use openraft::type_config::alias::{SnapshotMetaOf, SnapshotOf};
 use openraft::{EntryPayload, Membership, SnapshotMeta};
 
@@ -133,12 +133,16 @@ impl Samples {
 
     fn elections(&mut self, vote: Vote) {
         let last_log_id = Some(id(5, 13));
-        for (kind, leadership_transfer) in
-            [(kind::VOTE_REQUEST, true), (kind::PRE_VOTE_REQUEST, false)]
+        let leader = Some(Vote::new_committed(6, 1));
+        for (kind, leadership_transfer_from) in
+            [(kind::VOTE_REQUEST, leader), (kind::PRE_VOTE_REQUEST, None)]
         {
-            let request = VoteRequest { vote: Vote::new(7, 3), last_log_id, leadership_transfer };
+            let request =
+                VoteRequest { vote: Vote::new(7, 3), last_log_id, leadership_transfer_from };
             let read = self.head(kind, VoteRequestHead::new(DIRECTORY, &request));
-            assert_eq!(read.request().unwrap(), request);
+            let of_other_term = read.clone().request(Some(Vote::new_committed(5, 1))).unwrap();
+            assert_eq!(of_other_term.leadership_transfer_from, None);
+            assert_eq!(read.request(leader).unwrap(), request);
         }
         let response = VoteResponse { vote, vote_granted: true, last_log_id };
         let read = self.head(kind::VOTE_RESPONSE, VoteResponseHead::new(&response));
@@ -177,8 +181,8 @@ impl Samples {
         assert_eq!(read.entries, request.entries);
         for outcome in [
             Ok(prev_log_id),
-            Err(StreamAppendError::Conflict(id(4, 10))),
-            Err(StreamAppendError::HigherVote(vote)),
+            Err(AppendError::Conflict { log_id: id(4, 10), hint: None }),
+            Err(AppendError::HigherVote(vote)),
         ] {
             let read = self.head(kind::APPEND_RESPONSE, AppendResponseHead::new(9, &outcome));
             assert_eq!(read.outcome().unwrap(), outcome);
