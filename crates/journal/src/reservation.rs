@@ -88,6 +88,9 @@ impl JournalShared {
         class: WriteClass,
         bytes: usize,
     ) -> Result<Reservation, ReserveError> {
+        if class != WriteClass::Metadata {
+            self.check_free_space();
+        }
         self.reserve(bytes, |queue, cost| self.check_capacity(class, queue, cost))
     }
 
@@ -103,7 +106,7 @@ impl JournalShared {
     fn reserve(
         self: &Arc<Self>,
         bytes: usize,
-        check: impl FnOnce(&mut SubmissionQueue, u64) -> Result<(), ReserveError>,
+        check: impl FnOnce(&SubmissionQueue, u64) -> Result<(), ReserveError>,
     ) -> Result<Reservation, ReserveError> {
         let cost = cost(bytes);
         let mut queue = self.queue.lock();
@@ -113,7 +116,7 @@ impl JournalShared {
         if cost > self.submission_bytes_max() {
             return Err(ReserveError::TooLarge);
         }
-        if let Err(error) = check(&mut queue, cost) {
+        if let Err(error) = check(&queue, cost) {
             queue.reservation_refused = true;
             return Err(error);
         }
@@ -124,10 +127,10 @@ impl JournalShared {
     fn check_capacity(
         &self,
         class: WriteClass,
-        queue: &mut SubmissionQueue,
+        queue: &SubmissionQueue,
         cost: u64,
     ) -> Result<(), ReserveError> {
-        if class != WriteClass::Metadata && (queue.waiting_for_space || self.is_disk_low(queue)) {
+        if class != WriteClass::Metadata && (queue.waiting_for_space || queue.disk_low) {
             // Internal topics may use the last free bytes, until a write waits for space.
             let is_internal = class == WriteClass::Internal;
             if !is_internal || queue.waiting_for_space {
@@ -154,16 +157,16 @@ impl JournalShared {
         crate::submission_bytes_max(self.options.max_bytes)
     }
 
-    /// Whether the filesystem's free space is below the limit; cached for
-    /// [`FREE_SPACE_CHECK_INTERVAL`].
-    pub fn is_disk_low(&self, queue: &mut SubmissionQueue) -> bool {
+    /// Updates `disk_low` after [`FREE_SPACE_CHECK_INTERVAL`]. A filesystem that hangs must not block the queue.
+    pub fn check_free_space(&self) {
         let now = self.clock.monotonic();
+        let mut queue = self.queue.lock();
         if queue.disk_checked_at.is_none_or(|at| now.since(at) >= FREE_SPACE_CHECK_INTERVAL) {
             queue.disk_checked_at = Some(now);
-            let floor = self.options.free_bytes_floor;
-            queue.disk_low = self.options.dir_with_less_free(&*self.disk, floor).is_some();
+            drop(queue);
+            let low = self.options.dir_with_less_free(&*self.disk, self.options.free_bytes_floor);
+            self.queue.lock().disk_low = low.is_some();
         }
-        queue.disk_low
     }
 }
 

@@ -286,11 +286,13 @@ impl JournalWriter {
 
     /// Notifies the sink when the filesystem has free space again.
     fn check_free_space(&mut self) {
+        if !self.shared.queue.lock().disk_low {
+            return;
+        }
+        self.shared.check_free_space();
         let recovered = {
             let mut queue = self.shared.queue.lock();
-            queue.disk_low
-                && !self.shared.is_disk_low(&mut queue)
-                && std::mem::take(&mut queue.reservation_refused)
+            !queue.disk_low && std::mem::take(&mut queue.reservation_refused)
         };
         if recovered {
             self.sink.space_freed();
