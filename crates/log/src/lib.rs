@@ -41,6 +41,7 @@ mod error;
 mod flush;
 mod flush_files;
 mod flush_stall;
+mod hold;
 mod leader_epochs;
 mod log;
 mod log_size;
@@ -81,6 +82,7 @@ pub use error::{
     LogError, OpenError, ReadError, RepairError, StorageStopped, TruncateError,
 };
 pub use flush::FlushReport;
+pub use hold::Hold;
 pub use log::{Log, LogListener, LogOffsets, LogPosition};
 pub use log_size::{FutureLog, LogSize};
 pub use lookup::{TimestampAndOffset, TimestampLookup};

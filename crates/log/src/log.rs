@@ -113,6 +113,8 @@ pub(crate) struct LogState {
     pub(crate) closed: bool,
     /// The base offset of a damaged segment that has made a flush fail.
     pub(crate) unflushable_segment: Option<Offset>,
+    /// The offsets of the holds.
+    pub(crate) holds: Vec<Offset>,
     /// `None` until the first record is journaled.
     pub(crate) written: Option<Box<WrittenLog>>,
 }

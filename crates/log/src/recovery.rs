@@ -107,6 +107,7 @@ pub(crate) fn recover(
         verifications: Verifications::default(),
         closed: false,
         unflushable_segment: None,
+        holds: Vec::new(),
         written: Some(written),
     })
 }

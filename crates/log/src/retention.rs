@@ -2,7 +2,7 @@
 //! removes old segments.
 //!
 //! **Invariants**
-//! - Only complete segments below the high watermark are removed.
+//! - Only complete segments below the high watermark and all holds are removed.
 //! - A segment expires only by a timestamp that a checksum covers, because all replicas follow the log
 //!   start offset of the leader. A corrupt segment is removed together with the next one.
 //! - The new log start offset is durable before a segment is unlinked.
@@ -146,11 +146,12 @@ impl Log {
         if !config.cleanup_delete {
             return Ok(false);
         }
-        let Some(to) = self.start_by_retention(&config, Offset(i64::MAX))? else {
+        let Some(to) = self.start_by_retention(&config)? else {
             return Ok(false);
         };
         let mut state = self.lock();
-        if state.closed || state.offsets.start() != start || to > state.offsets.high_watermark() {
+        let limit = state.offsets.high_watermark().min(state.held_from());
+        if state.closed || state.offsets.start() != start || to > limit {
             return Ok(false);
         }
         self.advance_start(&mut state, to)?;
@@ -160,14 +161,13 @@ impl Log {
     }
 
     /// The higher log start offset that `retention_ms` and `retention_bytes` of `config` require, if there is one up to
-    /// `limit`. Changes nothing. Blocks.
+    /// the holds. Changes nothing. Blocks.
     ///
     /// # Errors
     /// If a segment cannot be read.
     pub fn start_by_retention(
         self: &Arc<Self>,
         config: &LogConfig,
-        limit: Offset,
     ) -> Result<Option<Offset>, ReadError> {
         let now = self.shared.env.clock.wall().0;
         let (start, has_segments) = {
@@ -175,7 +175,7 @@ impl Log {
             let (start, is_limited) =
                 (state.offsets.start(), config.retention_ms >= 0 || config.retention_bytes >= 0);
             let Some(written) = &state.written else { return Ok(None) };
-            if state.closed || start >= state.offsets.end().min(limit) || !is_limited {
+            if state.closed || start >= state.offsets.end().min(state.held_from()) || !is_limited {
                 return Ok(None);
             }
             (start, !written.segments.list().is_empty() && written.segments.end() > start)
@@ -226,7 +226,8 @@ impl Log {
                 });
             }
         }
-        Ok(new_start(&units, config, now, high_watermark.min(limit)).filter(|to| *to > start))
+        Ok(new_start(&units, config, now, high_watermark.min(state.held_from()))
+            .filter(|to| *to > start))
     }
 
     /// Unlinks segments below a durable log start offset. The caller holds the maintenance lock.

@@ -630,6 +630,7 @@ pub(crate) fn new_state(config: Arc<LogConfig>) -> LogState {
         verifications: Verifications::default(),
         closed: false,
         unflushable_segment: None,
+        holds: Vec::new(),
         written: None,
     }
 }

@@ -255,9 +255,10 @@ async fn retain(
             LogConfig { retention_ms, retention_bytes, ..LogConfig::clone(&settings.log) },
         );
         async move {
+            let _hold = log.hold(limit);
             broker
                 .reader
-                .run(move || log.start_by_retention(&config, limit))
+                .run(move || log.start_by_retention(&config))
                 .await
                 .map_err(|error| error.to_string())
         }

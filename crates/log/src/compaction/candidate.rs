@@ -26,7 +26,7 @@ pub(crate) struct ClosedSegments {
     generation: u64,
     segments: Vec<ClosedSegment>,
     compacted_end: Offset,
-    /// Transactions below this offset have ended, and all its records are replicated.
+    /// Transactions below this offset have ended, and its records are replicated and not held.
     stable_end: Offset,
     /// The lowest timestamp of a first batch in the dirty segments. Known only if
     /// `max.compaction.lag.ms` is set.
@@ -57,7 +57,7 @@ impl Log {
             }
             (Arc::clone(&state.config), state.offsets.start())
         };
-        let stable_end = self.last_stable_offset()?;
+        let stable_end = self.last_stable_offset()?.min(self.lock().held_from());
         let (view, is_stable) = self.segment_view_with(start, |written| written.is_stable())?;
         if !is_stable {
             return Ok(None);

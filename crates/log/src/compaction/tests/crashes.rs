@@ -205,6 +205,25 @@ fn tombstones_remain_while_a_coordinator_reads_the_log() {
 }
 
 #[test]
+fn retention_and_compaction_stay_below_the_lowest_hold_until_it_ends() {
+    let (_, mut disk_log) = prepared(3);
+    let log = std::sync::Arc::clone(&disk_log.log);
+    let middle = Offset(log.end().0 / 2);
+    let (first, second) = (log.hold(Offset::ZERO), log.hold(middle));
+    assert_eq!(disk_log.compact().unwrap(), 0);
+    drop(first);
+    assert!(disk_log.compact().unwrap() > 0);
+    assert!(log.position().compacted_end <= middle);
+
+    log.set_config(LogConfig { cleanup_delete: true, retention_bytes: 0, ..config() }.into());
+    disk_log.storage.retention_round();
+    assert!(log.start() <= middle);
+    drop(second);
+    disk_log.storage.retention_round();
+    assert!(log.start() > middle);
+}
+
+#[test]
 fn retention_between_steps_keeps_later_records_and_leaves_no_temporary_files() {
     let mut cancelled_with_files = 0;
     'runs: for steps in 0..1_000 {

@@ -1,0 +1,43 @@
+//! Holds: keep retention and compaction below an offset, for a task that still needs the records from there on.
+//!
+//! **Invariants**
+//! - A hold is in memory only, and ends when it is dropped.
+//! - It does not stop a compaction that has begun, and no call of [`Log::set_start`].
+
+use std::sync::Arc;
+
+use chronik_types::Offset;
+
+use crate::log::{Log, LogState};
+
+/// See the module.
+pub struct Hold {
+    log: Arc<Log>,
+    from: Offset,
+}
+
+impl Log {
+    /// Keeps the records from this offset on as they are.
+    #[must_use]
+    pub fn hold(self: &Arc<Self>, from: Offset) -> Hold {
+        self.lock().holds.push(from);
+        Hold { log: Arc::clone(self), from }
+    }
+}
+
+impl Drop for Hold {
+    fn drop(&mut self) {
+        let mut state = self.log.lock();
+        if let Some(index) = state.holds.iter().position(|from| *from == self.from) {
+            state.holds.swap_remove(index);
+        }
+        self.log.schedule_compaction(&mut state);
+    }
+}
+
+impl LogState {
+    /// The lowest offset that a hold keeps.
+    pub(crate) fn held_from(&self) -> Offset {
+        self.holds.iter().copied().min().unwrap_or(Offset(i64::MAX))
+    }
+}
