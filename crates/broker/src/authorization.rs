@@ -19,16 +19,13 @@ mod configs;
 mod consumer_groups;
 pub(crate) mod described_groups;
 mod groups;
-mod mirrors;
 mod quotas;
 mod share_groups;
 mod share_records;
 pub(crate) mod streams_groups;
-mod tier;
 pub(crate) mod topics;
 mod transactions;
 
-use std::net::IpAddr;
 use std::sync::LazyLock;
 
 use chronik_protocol::codec::Request;
@@ -37,8 +34,7 @@ use chronik_security::acl::{Action, CLUSTER, Operation, ResourceType};
 use chronik_types::{ErrorCode, TopicId};
 use parking_lot::Mutex;
 
-use crate::Broker;
-use crate::monitoring::audit::Kind;
+use crate::audit::Kind;
 use crate::mutations;
 use crate::request::context::RequestContext;
 
@@ -96,18 +92,9 @@ macro_rules! whole_requests {
         })+
     };
 }
-use unrestricted;
-use whole_requests;
 
-impl Broker {
-    /// Whether a user at an address may perform an action.
-    pub fn allows(&self, principal: &Principal, client: IpAddr, action: Action<'_>) -> bool {
-        let Some(authorizer) = &self.options.authorizer else { return true };
-        let open = authorizer.allow_without_acl;
-        authorizer.super_users.contains(principal.as_str())
-            || self.committed.borrow().image.acls().allows(principal, client, action, open)
-    }
-}
+pub(crate) use unrestricted;
+use whole_requests;
 
 impl RequestContext {
     /// The fingerprint of the access control entries, if they apply to the client.
@@ -138,7 +125,7 @@ impl RequestContext {
     pub fn allows_any_topic(&self, operation: Operation) -> bool {
         let Some(authorizer) = &self.broker.options.authorizer else { return true };
         let principal = self.principal();
-        let image = self.broker.committed.borrow().image.clone();
+        let image = self.broker.image();
         let client = self.connection.peer.ip();
         // As in Kafka, this name stands for the topics that have no entries of their own.
         let other = Action { operation, resource_type: ResourceType::Topic, resource: "hardcode" };

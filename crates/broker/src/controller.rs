@@ -43,13 +43,13 @@ use chronik_types::{LeaderEpoch, Uuid};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 
-pub(crate) use client::{ControllerError, ControllerHandle, RETRY_BACKOFF, code_of};
-
 use crate::controller::active::{ActiveController, Deactivation};
 use crate::controller::forwarding::{AuthorizedRequest, ForwardOutcome};
-use crate::monitoring::metrics::ClusterMetrics;
+use crate::metrics::cluster::ClusterMetrics;
 use crate::mutations;
 use crate::node::options::Options;
+
+pub(crate) use client::{ControllerError, ControllerHandle, RETRY_BACKOFF, code_of};
 
 /// The maximum number of requests in the queue.
 const QUEUE_MAX: usize = 4_096;

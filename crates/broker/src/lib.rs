@@ -17,21 +17,29 @@
 //! `chronik-coordinator`, `chronik-replication`).
 
 mod api;
+mod audit;
 mod authentication;
 mod authorization;
 mod broker;
 mod control;
 mod controller;
 mod coordinator;
+mod error;
+mod event;
+mod feature;
+mod features;
 mod fetch_sessions;
 #[doc(hidden)]
 pub mod fuzzing;
+mod internal_log;
 mod librdkafka;
+mod metrics;
 mod mirror;
 mod monitoring;
 mod mutations;
 mod node;
 mod partition;
+mod problem;
 mod producer_ids;
 mod reader;
 mod repair;
@@ -41,26 +49,31 @@ mod schema_registry;
 mod share;
 mod share_groups;
 mod share_state;
+mod state;
+mod tasks;
 #[cfg(test)]
 mod testing;
 mod tier;
 mod transaction;
 
 pub use authentication::http_logins::HttpLogins;
+pub use monitoring::measurements::TrafficReport;
 pub use monitoring::metrics::clients::{ClientName, ClientReport, Usage};
 pub use monitoring::metrics::disk_times::DiskTimes;
 pub use monitoring::metrics::recent_requests::{ApiLatency, Latency, SlowRequest};
-pub use monitoring::queues::QueueReport;
 pub use node::Node;
 pub use node::broker_lifecycle::RegistrationError;
 pub use node::identity::{Identity, IdentityError};
-pub use node::measurements::TrafficReport;
 pub use node::meta_properties::MetaProperties;
 pub use node::metadata_log::MetadataEntry;
-pub use node::options::{Endpoint, Options, TierOptions};
+pub use node::options::{Endpoint, Options};
 pub use node::primary_directory::{find_journal, find_primary_directory};
 pub use node::start::{StartError, Starting};
 pub use node::stopped::{QuorumRecoveryPlan, StoppedNode, StoppedNodeError};
 pub use schema_registry::SchemaRegistry;
+pub use share::states::QueueReport;
+pub use tier::{TierLimits, TierOptions};
 
 pub(crate) use broker::{Broker, NodeEndpoint};
+
+pub(crate) use state::Core;

@@ -13,12 +13,15 @@
 //!
 //! **Not here:** decisions about batches and settings (`chronik-mirror`), states (`chronik-controller`).
 
+pub(crate) mod api;
 mod cutover;
 pub(crate) mod definition;
 mod fetch_session;
 mod fetcher;
 mod groups;
 mod led_copy;
+mod metrics;
+pub(crate) mod problems;
 pub(crate) mod promotion;
 mod records;
 pub(crate) mod report;
@@ -28,66 +31,94 @@ mod state;
 mod topics;
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{AlterMirror, MirrorChange, Refusals, Request, Response};
-use chronik_metadata::{MetadataImage, record};
+use chronik_config_keys::TopicConfig;
+use chronik_controller::{
+    AlterMirror, MirrorChange, Refusals, Request, Response, read_only_message,
+};
+use chronik_metadata::record::{self, MirrorState};
+use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
 use chronik_mirror::{Cause, CauseKind};
+use chronik_peer::Message;
+use chronik_types::TopicPartition;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use prometheus_client::encoding::DescriptorEncoder;
 use tokio::task::JoinSet;
 
 use self::source::Source;
 use self::state::{RunningMirror, Task};
-use crate::Broker;
+use crate::control::kind;
+use crate::controller::client::ITEMS_PER_REQUEST;
+use crate::coordinator::Coordinators;
+use crate::feature::Feature;
+use crate::partition::mode::{PartitionMode, TopicMode, WriteMode};
+use crate::problem::{Kind, Problem};
+use crate::schema_registry::Registry;
+use crate::{Core, mutations};
 
 /// The time limit of a request to the controller.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(10);
-/// Limit of the partitions, or of other small items, in one request to the controller.
-pub(crate) const ITEMS_PER_REQUEST: usize = 2_000;
 
-/// The mirrors on this broker, by name.
-#[derive(Default)]
-pub(crate) struct Mirrors(Mutex<BTreeMap<String, Arc<RunningMirror>>>);
+/// The mirrors on this broker.
+pub(crate) struct Mirrors {
+    core: Arc<Core>,
+    coordinators: Arc<Coordinators>,
+    registry: Arc<Registry>,
+    /// By name.
+    running: Mutex<BTreeMap<String, Arc<RunningMirror>>>,
+}
 
 impl Mirrors {
-    pub fn all(&self) -> Vec<Arc<RunningMirror>> {
-        self.0.lock().values().cloned().collect()
+    pub fn new(coordinators: &Arc<Coordinators>, registry: &Arc<Registry>) -> Self {
+        Self {
+            core: Arc::clone(&coordinators.core),
+            coordinators: Arc::clone(coordinators),
+            registry: Arc::clone(registry),
+            running: Mutex::default(),
+        }
+    }
+
+    fn all(&self) -> Vec<Arc<RunningMirror>> {
+        self.running.lock().values().cloned().collect()
     }
 
     fn get(&self, name: &str) -> Option<Arc<RunningMirror>> {
-        self.0.lock().get(name).cloned()
+        self.running.lock().get(name).cloned()
     }
 }
 
 /// What the tasks for one version of a definition share.
 struct Context {
-    broker: Arc<Broker>,
+    core: Arc<Core>,
+    mirrors: Arc<Mirrors>,
     definition: Arc<record::Mirror>,
     state: Arc<RunningMirror>,
     source: Source,
 }
 
 /// Runs the tasks of each mirror, and starts them again when its definition changes.
-pub(crate) async fn run(broker: Arc<Broker>) {
-    let mut committed = broker.committed.clone();
+async fn run(mirrors: Arc<Mirrors>) {
+    let mut committed = mirrors.core.committed.clone();
     let mut running: BTreeMap<String, (Arc<record::Mirror>, JoinSet<()>)> = BTreeMap::new();
-    loop {
+    while mirrors.core.options.cluster.roles.broker {
         let image = committed.borrow_and_update().image.clone();
         let current = |name: &str| image.mirror(name).map(|mirror| &mirror.definition);
         running.retain(|name, (old, _)| {
             current(name).is_some_and(|new| (new.id, new.version) == (old.id, old.version))
         });
-        broker
-            .mirrors
-            .0
+        mirrors
+            .running
             .lock()
             .retain(|name, state| current(name).is_some_and(|new| state.id == new.id.into()));
         for definition in image.mirrors().map(|mirror| &mirror.definition) {
             if !running.contains_key(&definition.name) {
                 running.insert(
                     definition.name.clone(),
-                    (Arc::clone(definition), start(&broker, definition)),
+                    (Arc::clone(definition), start(&mirrors, definition)),
                 );
             }
         }
@@ -98,16 +129,17 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 }
 
 /// The tasks end when the result is dropped.
-fn start(broker: &Arc<Broker>, definition: &Arc<record::Mirror>) -> JoinSet<()> {
+fn start(mirrors: &Arc<Mirrors>, definition: &Arc<record::Mirror>) -> JoinSet<()> {
     let state = {
-        let mut mirrors = broker.mirrors.0.lock();
-        let state = mirrors.entry(definition.name.clone());
+        let mut running = mirrors.running.lock();
+        let state = running.entry(definition.name.clone());
         Arc::clone(state.or_insert_with(|| Arc::new(RunningMirror::new(definition))))
     };
     state.clear_causes();
-    let source = Source::new(broker, definition);
+    let source = Source::new(&mirrors.core, definition);
     let ctx = Arc::new(Context {
-        broker: Arc::clone(broker),
+        core: Arc::clone(&mirrors.core),
+        mirrors: Arc::clone(mirrors),
         definition: Arc::clone(definition),
         state,
         source,
@@ -144,14 +176,14 @@ impl Context {
     }
 
     fn image(&self) -> MetadataImage {
-        self.broker.committed.borrow().image.clone()
+        self.core.image()
     }
 
     /// Waits for an image that fulfils a condition, for ever if the node stops.
     async fn image_with(&self, mut condition: impl FnMut(&MetadataImage) -> bool) -> MetadataImage {
-        let mut committed = self.broker.committed.clone();
-        let found = committed
-            .wait_for(|now| self.broker.is_registered(&now.image) && condition(&now.image));
+        let mut committed = self.core.committed.clone();
+        let found =
+            committed.wait_for(|now| self.core.is_registered(&now.image) && condition(&now.image));
         match found.await.map(|now| now.image.clone()) {
             Ok(image) => image,
             Err(_) => std::future::pending().await,
@@ -160,7 +192,7 @@ impl Context {
 
     /// Whether this broker has the tasks that concern the whole mirror.
     fn is_manager(&self, image: &MetadataImage) -> bool {
-        self.broker.is_manager(image)
+        self.core.is_manager(image)
     }
 
     /// Waits until this broker is the manager. Meanwhile, another one reports the causes of the task.
@@ -173,9 +205,9 @@ impl Context {
 
     /// Sends a change to the controller.
     async fn send(&self, change: MirrorChange) -> Result<Refusals, Cause> {
-        let deadline = self.broker.env.clock.monotonic().after(CONTROLLER_TIMEOUT);
+        let deadline = self.core.after(CONTROLLER_TIMEOUT);
         let reason =
-            match self.broker.controller.send(request(&self.definition, change), deadline).await {
+            match self.core.controller.send(request(&self.definition, change), deadline).await {
                 Ok(Response::AlterMirror(Ok(refusals))) => return Ok(refusals),
                 Ok(Response::AlterMirror(Err(error))) => error.to_string(),
                 Ok(_) => "unexpected response".to_owned(),
@@ -200,18 +232,71 @@ impl Context {
     }
 }
 
-/// Splits items so that the weights of each part add up to [`ITEMS_PER_REQUEST`] at most, or it has one item.
-pub(crate) fn split_by_weight<T>(items: impl IntoIterator<Item = (T, usize)>) -> Vec<Vec<T>> {
-    let (mut parts, mut total): (Vec<Vec<T>>, usize) = (Vec::new(), 0);
-    for (item, weight) in items {
-        total += weight;
-        match parts.last_mut().filter(|_| total <= ITEMS_PER_REQUEST) {
-            Some(part) => part.push(item),
-            None => {
-                parts.push(vec![item]);
-                total = weight;
-            }
+impl Feature for Mirrors {
+    fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(run(self))
+    }
+
+    fn message_kinds(&self) -> &'static [u16] {
+        &[kind::DESCRIBE_MIRROR]
+    }
+
+    fn handle<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Option<Message>> {
+        Box::pin(report::handle(self, message))
+    }
+
+    fn set_topic_mode(
+        &self,
+        _: &MetadataImage,
+        topic: &Topic,
+        _: &TopicConfig,
+        mode: &mut TopicMode,
+    ) {
+        mode.is_copy |= topic.written_by().is_some();
+    }
+
+    fn set_partition_mode(
+        &self,
+        _: &MetadataImage,
+        topic: &Topic,
+        _: TopicPartition,
+        mode: &mut PartitionMode,
+    ) {
+        if let Some(mirror) = topic.written_by() {
+            let is_copying = topic.mirror_state().is_some_and(is_copying);
+            mode.writes = if is_copying { WriteMode::Copy } else { WriteMode::Frozen };
+            mode.refusal = read_only_message(mirror, &topic.name, "its records");
         }
     }
-    parts
+
+    fn image_changed(&self, _: &MetadataImage, image: &MetadataImage, changes: &MetadataDelta) {
+        for topic in
+            changes.changed.iter().filter(|it| it.old.mirror_state() != it.new.mirror_state())
+        {
+            for (partition, _) in topic.new.partitions.iter() {
+                self.core
+                    .partitions
+                    .apply_image(TopicPartition { topic_id: topic.new.id, partition });
+            }
+            self.core.partitions.reconfigure(image, topic.new.id);
+        }
+    }
+
+    fn problem_kinds(&self) -> &'static [Kind] {
+        problems::KINDS
+    }
+
+    fn measured_problems(&self) -> Vec<Problem> {
+        problems::of(self)
+    }
+
+    fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        metrics::encode(self, encoder)
+    }
+}
+
+/// Whether the leaders of a topic in this state copy records.
+fn is_copying(state: MirrorState) -> bool {
+    state == MirrorState::Copying
+        || (state == MirrorState::Stopping && mutations::fetch_after_stopping())
 }

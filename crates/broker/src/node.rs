@@ -69,12 +69,12 @@ impl Node {
     /// The schema registry.
     #[must_use]
     pub fn schema_registry(&self) -> SchemaRegistry {
-        SchemaRegistry(Arc::clone(&self.broker))
+        SchemaRegistry(Arc::clone(&self.broker.features.registry))
     }
 
     /// Requests new values of the metrics by topic and group before a scrape, and waits briefly for them.
     pub fn measure(&self) -> impl Future<Output = ()> + Send + use<> {
-        metrics::refresh(Arc::clone(&self.broker))
+        metrics::refresh(Arc::clone(&self.broker.monitoring))
     }
 
     /// Registers further metrics. Their names get the prefix `chronik_`.
@@ -120,7 +120,7 @@ impl Node {
                 "the metadata quorum has stopped on this node; its log contains the reason".to_owned()
             }
         };
-        event_log::write_failure(&self.broker, &reason).await;
+        event_log::write_failure(&self.broker.monitoring, &reason).await;
         reason
     }
 
@@ -128,7 +128,7 @@ impl Node {
     /// closed, so that clients can find the new leaders.
     pub async fn retire(&self) {
         if self.broker.options.cluster.controlled_shutdown {
-            let deadline = self.broker.env.clock.monotonic().after(RETIREMENT_TIMEOUT);
+            let deadline = self.broker.after(RETIREMENT_TIMEOUT);
             self.lifecycle.retire(deadline).await;
         }
     }

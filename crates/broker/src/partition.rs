@@ -22,12 +22,12 @@ mod high_watermark;
 pub(crate) mod journal_reclaim;
 pub(crate) mod latch;
 pub(crate) mod log_events;
-pub(crate) mod mirrored;
+pub(crate) mod mode;
 pub(crate) mod offset_waiters;
 pub(crate) mod orphaned_logs;
 pub(crate) mod role;
 pub(crate) mod table;
-pub(crate) mod tiered;
+
 pub(crate) mod topic_settings;
 
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
@@ -39,21 +39,21 @@ use chronik_log::{
     VerificationGuard,
 };
 use chronik_metadata::Partition as PartitionState;
-use chronik_metadata::record::{MirrorState, TierPointer};
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, Purged, TopicPartition};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::Notify;
 
-use crate::monitoring::metrics::traffic::TopicCounters;
+use crate::error::{RequestError, append_error};
+use crate::metrics::traffic::TopicCounters;
 use crate::partition::log_events::LogEvents;
+use crate::partition::mode::{PartitionMode, WriteMode};
 use crate::partition::offset_waiters::OffsetWaiters;
 use crate::partition::role::Role;
 use crate::partition::topic_settings::TopicSettings;
 use crate::replication::follower::link_inbox::LinkInbox;
 use crate::replication::leader::LeaderRuntime;
 use crate::replication::leader::leader_partition::LeaderPartition;
-use crate::request::error::{RequestError, append_error};
 
 /// See the module. Created on first use, so an idle partition uses no memory here.
 pub(crate) struct Partition {
@@ -74,9 +74,7 @@ pub(crate) struct Partition {
     /// Whether the leader has followers. If not, appends need not lock `state`. Set before `state`
     /// contains a [`LeaderPartition`].
     is_replicated: AtomicBool,
-    /// See [`CommittedState::mirror`].
-    mirror_state: AtomicI32,
-    pointer: RwLock<Option<Arc<TierPointer>>>,
+    mode: RwLock<PartitionMode>,
     /// See [`Partition::wanted_start`].
     wanted_start: AtomicI64,
     /// Whether the term has ended. Read-locked by each append.
@@ -89,10 +87,7 @@ pub(crate) struct Partition {
 /// A partition in one committed image.
 pub(crate) struct CommittedState {
     pub state: PartitionState,
-    /// The state of the topic; `Promoted` without a mirror. A restore uses the other states in the same way: a backup is
-    /// copied, and no topic is writable before the groups have their offsets.
-    pub mirror: MirrorState,
-    pub pointer: Option<Arc<TierPointer>>,
+    pub mode: PartitionMode,
 }
 
 struct State {
@@ -137,8 +132,7 @@ impl Partition {
             role,
             epoch: AtomicI32::new(role.epoch().0),
             is_replicated: AtomicBool::new(false),
-            mirror_state: AtomicI32::new(MirrorState::Copying.into()),
-            pointer: RwLock::default(),
+            mode: RwLock::new(PartitionMode { writes: WriteMode::Frozen, ..Default::default() }),
             wanted_start: AtomicI64::new(0),
             ended: RwLock::new(false),
             ending: Notify::new(),
@@ -208,11 +202,10 @@ impl Partition {
     /// term, which then receives the events of the log.
     pub fn apply(
         self: &Arc<Self>,
-        CommittedState { state, mirror, pointer }: &CommittedState,
+        CommittedState { state, mode }: &CommittedState,
         runtime: &Arc<LeaderRuntime>,
     ) {
-        self.mirror_state.store((*mirror).into(), Ordering::Release);
-        self.pointer.write().clone_from(pointer);
+        self.mode.write().clone_from(mode);
         if self.is_leader() {
             self.lead(state, runtime);
         }
@@ -221,7 +214,7 @@ impl Partition {
     }
 
     /// Applies `state` as the leader. A new leader epoch starts at the log end offset, unless the log has the
-    /// epochs of a mirror's source.
+    /// epochs of the source of a copy.
     fn lead(&self, state: &PartitionState, runtime: &Arc<LeaderRuntime>) {
         let epoch = state.leader_epoch;
         if epoch > self.log.leader_epoch()
@@ -324,7 +317,7 @@ impl Partition {
         self.append_own(permit, batch, origin)
     }
 
-    /// The same, also before the promotion of a mirrored topic.
+    /// The same, also while the partition is frozen.
     ///
     /// # Errors
     /// As [`Partition::append`].
@@ -381,7 +374,7 @@ impl Partition {
         appended.map(|_| ()).map_err(|error| append_error(&error))
     }
 
-    /// Advances the local start of a leader and its followers, which is the log start offset without a tier.
+    /// Advances the local start of a leader and its followers, which is the log start offset without older records.
     ///
     /// # Errors
     /// If the log refuses it, which is logged.

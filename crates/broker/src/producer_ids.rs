@@ -28,7 +28,7 @@ impl ProducerIds {
         let mut block = self.block.lock().await;
         let is_usable = is_assignable(&broker.committed.borrow().image, ProducerId(block.start));
         if block.is_empty() || !is_usable {
-            let deadline = broker.env.clock.monotonic().after(BLOCK_TIMEOUT);
+            let deadline = broker.after(BLOCK_TIMEOUT);
             *block = broker.controller.allocate_producer_ids(&broker.options, deadline).await?;
         }
         block.next().map(ProducerId).ok_or(ErrorCode::CoordinatorNotAvailable)

@@ -1,9 +1,9 @@
-//! Log reader: the one path on which Fetch, queues, the tier, replication and coordinators read from partition logs.
+//! Log reader: the one path on which Fetch, features, replication and coordinators read from partition logs.
 //!
 //! ```text
 //! read ─┬─► tail (memory)
 //!       └─► segment ─► [clients: memory budget] ─► blocking pool
-//! below the local start ─► remote ─► cache of the tier
+//! below the local start ─► remote ─► older records of a feature
 //! ```
 
 pub(crate) mod isolation;

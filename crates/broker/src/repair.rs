@@ -12,10 +12,13 @@
 //!
 //! **Not here:** the files, and the batches that a log can use (`chronik-log`).
 
+pub(crate) mod api;
 mod copy;
 mod handover;
 pub(crate) mod messages;
 mod metadata;
+pub mod metrics;
+pub(crate) mod problems;
 pub(crate) mod progress_file;
 mod scrubber;
 mod task;
@@ -23,16 +26,25 @@ mod task;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
 use chronik_log::Damage;
+use chronik_peer::Message;
 use chronik_types::{BrokerId, Offset, Timestamp, TopicPartition};
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use prometheus_client::encoding::DescriptorEncoder;
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinSet;
 
-use crate::Broker;
+use crate::Core;
+use crate::control::kind;
+use crate::coordinator::Coordinators;
+use crate::feature::Feature;
+use crate::problem::{Kind, Problem};
+use crate::repair::metrics::RepairMetrics;
 use crate::repair::progress_file::ProgressFile;
 
 /// The maximum number of logs whose segments are checked or written at the same time.
@@ -40,6 +52,9 @@ const LOGS_AT_ONCE: usize = 2;
 
 /// The logs of this broker that are damaged, or may be.
 pub(crate) struct Repairs {
+    core: Arc<Core>,
+    coordinators: Arc<Coordinators>,
+    pub metrics: RepairMetrics,
     state: Mutex<State>,
     /// Notified when a log needs a task, and when an operator requests a check.
     added: Notify,
@@ -123,9 +138,12 @@ pub(crate) struct Totals {
     pub skipped_records: u64,
 }
 
-impl Default for Repairs {
-    fn default() -> Self {
+impl Repairs {
+    pub fn new(coordinators: &Arc<Coordinators>) -> Self {
         Self {
+            core: Arc::clone(&coordinators.core),
+            coordinators: Arc::clone(coordinators),
+            metrics: RepairMetrics::default(),
             state: Mutex::default(),
             added: Notify::new(),
             verify_requested: Notify::new(),
@@ -134,36 +152,33 @@ impl Default for Repairs {
             progress: ProgressFile::default(),
         }
     }
-}
 
-impl Repairs {
     /// Repairs and scrubs logs for as long as the broker runs.
-    pub async fn run(broker: Arc<Broker>) {
-        let this = &broker.repairs;
-        for (tp, segment) in this.progress.load(&broker).await {
-            this.request(&broker, tp, |log| log.suspects.extend([segment]));
+    async fn repair(self: Arc<Self>) {
+        for (tp, segment) in self.progress.load(&self).await {
+            self.request(tp, |log| log.suspects.extend([segment]));
         }
         tokio::join!(
-            this.run_tasks(&broker),
-            scrubber::run(&broker),
-            scrubber::verify(&broker),
-            metadata::run(&broker)
+            self.run_tasks(),
+            scrubber::run(&self),
+            scrubber::verify(&self),
+            metadata::run(&self)
         );
     }
 
-    async fn run_tasks(&self, broker: &Arc<Broker>) {
+    async fn run_tasks(self: &Arc<Self>) {
         let mut tasks = JoinSet::new();
         loop {
             for tp in std::mem::take(&mut self.state.lock().without_task) {
-                tasks.spawn(task::run(Arc::clone(broker), tp));
+                tasks.spawn(task::run(Arc::clone(self), tp));
             }
             tokio::select! {
                 biased;
                 Some(_) = tasks.join_next() => {}
                 () = self.added.notified() => {}
-                suspects = broker.storage.suspects() => {
+                suspects = self.core.storage.suspects() => {
                     for (tp, segments) in suspects {
-                        self.suspect(broker, tp, segments);
+                        self.suspect(tp, segments);
                     }
                 }
             }
@@ -171,7 +186,7 @@ impl Repairs {
     }
 
     /// Handles failed reads. Clients repeat them, so known damage causes no work.
-    fn suspect(&self, broker: &Broker, tp: TopicPartition, mut segments: BTreeSet<Offset>) {
+    fn suspect(&self, tp: TopicPartition, mut segments: BTreeSet<Offset>) {
         if tp == TopicPartition::METADATA {
             return self.metadata.suspect();
         }
@@ -181,18 +196,18 @@ impl Repairs {
                 return;
             }
         }
-        self.request(broker, tp, |log| log.suspects.extend(segments));
+        self.request(tp, |log| log.suspects.extend(segments));
     }
 
     /// Starts an attempt to repair a log, after `change`.
-    fn request(&self, broker: &Broker, tp: TopicPartition, change: impl FnOnce(&mut SuspectLog)) {
+    fn request(&self, tp: TopicPartition, change: impl FnOnce(&mut SuspectLog)) {
         let mut state = self.state.lock();
         let State { logs, without_task, .. } = &mut *state;
         let log = logs.entry(tp).or_insert_with(|| {
             without_task.push(tp);
             self.added.notify_one();
             SuspectLog {
-                since: broker.env.clock.wall(),
+                since: self.core.env.clock.wall(),
                 suspects: BTreeSet::new(),
                 segments: BTreeMap::new(),
                 failure: None,
@@ -224,17 +239,17 @@ impl Repairs {
     }
 
     /// Checks the known damage of a log again, and starts its repair.
-    pub fn retry(&self, broker: &Broker, tp: TopicPartition) {
+    pub fn retry(&self, tp: TopicPartition) {
         if self.with_log(tp, |_| ()).is_some() {
             self.state.lock().totals.entry(tp).or_default();
-            self.request(broker, tp, |log| log.suspects.extend(log.segments.keys()));
+            self.request(tp, |log| log.suspects.extend(log.segments.keys()));
         }
     }
 
     /// Gives up the records in `offsets` that no replica has.
-    pub fn skip(&self, broker: &Broker, tp: TopicPartition, offsets: Range<Offset>) {
+    pub fn skip(&self, tp: TopicPartition, offsets: Range<Offset>) {
         self.state.lock().totals.insert(tp, Totals::default());
-        self.request(broker, tp, |log| log.skip = Some(offsets));
+        self.request(tp, |log| log.skip = Some(offsets));
     }
 
     /// Whether the work that an operator has requested is running, and its totals. The totals of
@@ -248,12 +263,6 @@ impl Repairs {
             false => state.totals.remove(&tp),
         };
         (is_running, totals.unwrap_or_default())
-    }
-
-    /// Whether a segment has records that no replica can provide.
-    pub fn has_loss(&self, tp: TopicPartition, segment: Offset) -> bool {
-        let obstacle = self.with_log(tp, |log| log.segments.get(&segment)?.obstacle.clone());
-        obstacle.flatten().is_some_and(|obstacle| obstacle.is_loss())
     }
 
     /// The known damage: that of the metadata log, then ordered by partition and offset.
@@ -277,5 +286,36 @@ pub(crate) fn describe_offsets(offsets: &Range<Offset>) -> String {
         0 => format!("no records, before offset {}", offsets.start),
         1 => format!("offset {}", offsets.start),
         _ => format!("offsets {} to {}", offsets.start, offsets.end.0 - 1),
+    }
+}
+
+impl Feature for Repairs {
+    fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(self.repair())
+    }
+
+    fn message_kinds(&self) -> &'static [u16] {
+        &[kind::READ_INTACT]
+    }
+
+    fn handle<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Option<Message>> {
+        Box::pin(messages::handle(self, message))
+    }
+
+    fn has_lost(&self, tp: TopicPartition, segment: Offset) -> bool {
+        let obstacle = self.with_log(tp, |log| log.segments.get(&segment)?.obstacle.clone());
+        obstacle.flatten().is_some_and(|obstacle| obstacle.is_loss())
+    }
+
+    fn problem_kinds(&self) -> &'static [Kind] {
+        problems::KINDS
+    }
+
+    fn known_problems(&self) -> Vec<Problem> {
+        problems::of(self)
+    }
+
+    fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        self.metrics.encode(encoder)
     }
 }

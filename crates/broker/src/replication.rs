@@ -45,7 +45,7 @@ use crate::replication::follower::LeaderLinks;
 use crate::replication::leader::LeaderRuntime;
 use crate::replication::leader::leader_partition::LeaderPartition;
 use crate::replication::leader::{alter_partition, idle_partitions};
-use crate::{Broker, mutations};
+use crate::{Core, mutations};
 
 pub(crate) use crate::replication::leader::serve::serve;
 
@@ -70,28 +70,24 @@ impl Replication {
     }
 
     /// Runs the tasks of the leader side for as long as the broker runs.
-    pub async fn run(broker: Arc<Broker>) {
-        tokio::join!(
-            check_lag(&broker),
-            alter_partition::run(&broker),
-            idle_partitions::run(&broker)
-        );
+    pub async fn run(core: Arc<Core>) {
+        tokio::join!(check_lag(&core), alter_partition::run(&core), idle_partitions::run(&core));
     }
 
     /// Retries the subscriptions that wait for the committed image, once it has caught up after a start:
     /// earlier changes of the image are not reported to the sessions.
-    pub async fn image_followed(broker: &Broker) {
-        for session in broker.replication.leader.sessions() {
+    pub async fn image_followed(core: &Core) {
+        for session in core.replication.leader.sessions() {
             session.image_followed();
-            if broker.committed.borrow().image.accepts_records(session.follower) {
-                Self::follower_active(broker, session.follower).await;
+            if core.committed.borrow().image.accepts_records(session.follower) {
+                Self::follower_active(core, session.follower).await;
             }
         }
     }
 
     /// Notifies the sessions and links of a partition that changed in the committed image.
     pub fn image_changed(
-        broker: &Arc<Broker>,
+        core: &Arc<Core>,
         tp: TopicPartition,
         old: Option<&PartitionState>,
         new: Option<&PartitionState>,
@@ -101,25 +97,25 @@ impl Replication {
                 && old.replicas == new.replicas
         });
         if !has_same_roles {
-            for session in broker.replication.leader.sessions() {
+            for session in core.replication.leader.sessions() {
                 session.image_changed(tp);
             }
-            LeaderLinks::image_changed(broker, tp, old, new);
+            LeaderLinks::image_changed(core, tp, old, new);
         }
     }
 
     /// Handles a follower that is active again in the committed image: partitions that miss it in their
     /// in-sync sets can propose to add it, even without new records.
-    pub async fn follower_active(broker: &Broker, follower: BrokerId) {
-        let runtime = &broker.replication.leader;
+    pub async fn follower_active(core: &Core, follower: BrokerId) {
+        let runtime = &core.replication.leader;
         let Some(session) = runtime.session(follower) else { return };
         for tp in session.open_partitions() {
-            if let Some(partition) = broker.partitions.opened(tp) {
+            if let Some(partition) = core.partitions.opened(tp) {
                 partition.update_leader(LeaderPartition::on_follower_active);
             }
             consume_budget().await;
         }
-        let image = broker.committed.borrow().image.clone();
+        let image = core.image();
         runtime.idle_additions.check(image.topics().map(|topic| topic.id));
     }
 }
@@ -128,19 +124,19 @@ impl Replication {
 ///
 /// If no node reaches this one, it must not become the only in-sync replica. So a follower counts as unreachable only
 /// while this node is in contact with the quorum, and after the time in which a controller with that fault hands over.
-async fn check_lag(broker: &Broker) {
-    let (runtime, options) = (&broker.replication.leader, &broker.options);
+async fn check_lag(core: &Core) {
+    let (runtime, options) = (&core.replication.leader, &core.options);
     let timeout = options.cluster.session_timeout + options.election.election_timeout_max;
     loop {
         let due = runtime.timers.due(&*runtime.clock).await;
         let now = runtime.clock.monotonic();
         let can_judge =
-            broker.metadata.has_leader_contact() && !mutations::wait_for_unreachable_followers();
+            core.metadata.has_leader_contact() && !mutations::wait_for_unreachable_followers();
         let is_unreachable = |follower, lagging_since| {
             can_judge && now.since(lagging_since) >= timeout && runtime.session(follower).is_none()
         };
         for tp in due {
-            if let Some(partition) = broker.partitions.opened(tp) {
+            if let Some(partition) = core.partitions.opened(tp) {
                 partition.update_leader(|leader| leader.on_deadline(is_unreachable));
             }
             consume_budget().await;

@@ -1,9 +1,11 @@
 //! Path of a request: from the connection to its handler, and errors back to Kafka's codes.
 
+mod audit;
 pub(crate) mod client_relay;
 pub(crate) mod connection_dispatcher;
 pub(crate) mod context;
-pub(crate) mod error;
+mod usage;
+
 pub(crate) mod handler;
 mod pending_failover;
 pub(crate) mod phase_timer;
@@ -13,4 +15,3 @@ pub(crate) mod router;
 
 #[cfg(test)]
 mod tests;
-pub(crate) mod unsupported;

@@ -19,6 +19,8 @@ pub(crate) mod adoption;
 mod catch_up;
 mod leader;
 pub(crate) mod messages;
+pub mod metrics;
+pub(crate) mod problems;
 pub(crate) mod reader;
 mod requests;
 #[cfg(test)]
@@ -26,50 +28,68 @@ pub(crate) mod tests;
 pub(crate) mod validation;
 mod write;
 
+use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use chronik_controller::is_managed;
+use chronik_peer::Message;
 use chronik_registry::{Request, Response, SchemaCache};
 use chronik_security::Principal;
 use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{ErrorCode, Monotonic, TopicId};
+use futures_util::future::BoxFuture;
+use prometheus_client::encoding::DescriptorEncoder;
 use tokio::sync::{Mutex, Semaphore, watch};
 
 use self::catch_up::Questions;
-pub(crate) use self::catch_up::catch_up;
 use self::reader::Replayed;
 use self::requests::Client;
-use crate::Broker;
+use crate::Core;
+use crate::control::kind;
+use crate::feature::Feature;
+use crate::problem::{Kind, Problem};
+use crate::schema_registry::metrics::SchemaMetrics;
+
+pub(crate) use self::catch_up::catch_up;
 
 /// The number of requests that parse or compare schemas at the same time.
 const DECISION_THREADS_MAX: usize = 2;
 
 /// The schema registry of a node, for its HTTP listener and its console.
 #[derive(Clone)]
-pub struct SchemaRegistry(pub(crate) Arc<Broker>);
+pub struct SchemaRegistry(pub(crate) Arc<Registry>);
 
 impl SchemaRegistry {
     /// Serves a request of an authenticated client. Checks its rights, and writes denials and changes to the audit
     /// log. A change can take effect although the future is dropped.
     pub async fn call(&self, principal: &Principal, address: IpAddr, request: Request) -> Response {
-        let client = Client { broker: Arc::clone(&self.0), principal: principal.clone(), address };
+        let client =
+            Client { registry: Arc::clone(&self.0), principal: principal.clone(), address };
         let operation = request.name();
         let response = client.serve(request).await.unwrap_or_else(Response::from);
-        self.0.monitoring.metrics.schemas.count_request(operation, response.status);
+        self.0.metrics.count_request(operation, response.status);
         response
     }
 
     /// Whether the topic exists, but another registry or a mirror writes it.
     #[must_use]
     pub fn has_foreign_topic(&self) -> bool {
-        self.0.committed.borrow().image.topic_named(SCHEMAS).is_some_and(|topic| !is_managed(topic))
+        self.0
+            .core
+            .committed
+            .borrow()
+            .image
+            .topic_named(SCHEMAS)
+            .is_some_and(|topic| !is_managed(topic))
     }
 }
 
 /// The state of the registry on this node.
-pub(crate) struct Schemas {
+pub(crate) struct Registry {
+    core: Arc<Core>,
+    pub metrics: SchemaMetrics,
     /// Written only by the reader.
     replayed: watch::Sender<Arc<Replayed>>,
     /// Since when and why the reader fails.
@@ -83,9 +103,11 @@ pub(crate) struct Schemas {
     is_contended: AtomicBool,
 }
 
-impl Default for Schemas {
-    fn default() -> Self {
+impl Registry {
+    pub fn new(core: &Arc<Core>) -> Self {
         Self {
+            core: Arc::clone(core),
+            metrics: SchemaMetrics::default(),
             replayed: watch::Sender::new(Arc::new(Replayed::new(TopicId::default()))),
             failure: parking_lot::Mutex::default(),
             cache: Arc::default(),
@@ -95,9 +117,7 @@ impl Default for Schemas {
             is_contended: AtomicBool::new(false),
         }
     }
-}
 
-impl Schemas {
     /// The newest image of this node.
     pub fn replayed(&self) -> Arc<Replayed> {
         Arc::clone(&self.replayed.borrow())
@@ -118,8 +138,35 @@ impl Schemas {
 }
 
 /// `schema.registry.max.bytes`.
-pub(crate) fn bytes_max(broker: &Broker) -> u64 {
-    let image = broker.committed.borrow().image.clone();
-    let bytes = broker.options.controller().dynamic_number(&image, "schema.registry.max.bytes");
+pub(crate) fn bytes_max(registry: &Registry) -> u64 {
+    let image = registry.core.image();
+    let bytes =
+        registry.core.options.controller().dynamic_number(&image, "schema.registry.max.bytes");
     bytes.and_then(|bytes| u64::try_from(bytes).ok()).unwrap_or(u64::MAX)
+}
+
+impl Feature for Registry {
+    fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(reader::run(self))
+    }
+
+    fn message_kinds(&self) -> &'static [u16] {
+        &[kind::READ_SCHEMAS, kind::APPEND_SCHEMAS]
+    }
+
+    fn handle<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Option<Message>> {
+        Box::pin(messages::handle(self, message))
+    }
+
+    fn problem_kinds(&self) -> &'static [Kind] {
+        problems::KINDS
+    }
+
+    fn measured_problems(&self) -> Vec<Problem> {
+        problems::of(self)
+    }
+
+    fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        metrics::encode(self, encoder)
+    }
 }

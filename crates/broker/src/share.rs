@@ -18,33 +18,40 @@
 pub(crate) mod acquire;
 pub(crate) mod dead_letters;
 pub(crate) mod driver;
+mod metrics;
+pub(crate) mod problems;
 pub(crate) mod report;
+pub(crate) mod states;
 mod task;
 #[cfg(test)]
 pub(crate) mod tests;
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 
 use chronik_config_keys::GroupConfig;
 use chronik_coordinator::share_state::SharePartitionKey;
 use chronik_metadata::GroupFeature;
+use chronik_peer::Message;
 use chronik_share::{ClosedSession, Counts, SessionHandle, ShareConfig, ShareSessions};
 use chronik_types::{ErrorCode, Monotonic, TopicPartition};
+use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
-use tokio::sync::watch;
+use prometheus_client::encoding::DescriptorEncoder;
 
-use crate::Broker;
-use crate::coordinator::RunningClock;
-use crate::node::options::Options;
+use crate::Core;
+use crate::control::kind;
+use crate::coordinator::Coordinators;
+use crate::feature::Feature;
+use crate::problem::{Kind, Problem};
 use crate::reader::isolation::IsolationLevel;
 use crate::share::driver::ShareDriver;
 
 /// See the module.
-pub(crate) struct ShareLeader {
-    /// The clock of locks and delays.
-    clock: Arc<RunningClock>,
-    stopped: watch::Receiver<bool>,
+pub(crate) struct Queues {
+    core: Arc<Core>,
+    coordinators: Arc<Coordinators>,
     pub sessions: Mutex<ShareSessions>,
     drivers: RwLock<BTreeMap<SharePartitionKey, Arc<ShareDriver>>>,
     totals: Mutex<Counts>,
@@ -61,8 +68,8 @@ pub(crate) struct ShareSettings {
 
 impl ShareSettings {
     /// The current settings of a group.
-    pub fn of(broker: &Broker, group: &str) -> Self {
-        let group = group_config(broker, group);
+    pub fn of(queues: &Queues, group: &str) -> Self {
+        let group = group_config(queues, group);
         let queue = group.queue();
         let config = ShareConfig {
             lock_duration: queue.lock_duration,
@@ -72,7 +79,7 @@ impl ShareSettings {
             retry_delay: queue.retry_delay,
             retry_delay_max: queue.retry_delay_max,
             has_dead_letters: group.dead_letters().is_some()
-                && GroupFeature::DeadLetters.is_finalized(&broker.committed.borrow().image),
+                && GroupFeature::DeadLetters.is_finalized(&queues.core.committed.borrow().image),
         };
         let isolation = match queue.is_read_committed {
             true => IsolationLevel::ReadCommitted,
@@ -82,20 +89,18 @@ impl ShareSettings {
     }
 }
 
-fn group_config(broker: &Broker, group: &str) -> GroupConfig {
-    broker.options.groups.settings.of(&broker.committed.borrow().image, group)
+fn group_config(queues: &Queues, group: &str) -> GroupConfig {
+    queues.core.options.groups.settings.of(&queues.core.committed.borrow().image, group)
 }
 
-impl ShareLeader {
-    pub fn new(
-        options: &Options,
-        clock: Arc<RunningClock>,
-        stopped: watch::Receiver<bool>,
-    ) -> Self {
-        let sessions = ShareSessions::new(options.groups.settings.of_node().share_sessions_max());
+impl Queues {
+    pub fn new(coordinators: &Arc<Coordinators>) -> Self {
+        let core = Arc::clone(&coordinators.core);
+        let sessions =
+            ShareSessions::new(core.options.groups.settings.of_node().share_sessions_max());
         Self {
-            clock,
-            stopped,
+            core,
+            coordinators: Arc::clone(coordinators),
             sessions: Mutex::new(sessions),
             drivers: RwLock::default(),
             totals: Mutex::default(),
@@ -115,8 +120,7 @@ impl ShareLeader {
     /// # Errors
     /// If this broker does not lead the partition.
     pub fn driver(
-        &self,
-        broker: &Arc<Broker>,
+        self: &Arc<Self>,
         (group, tp): (&Arc<str>, TopicPartition),
         is_new_reader: bool,
     ) -> Result<Arc<ShareDriver>, ErrorCode> {
@@ -127,7 +131,7 @@ impl ShareLeader {
             }
             return Ok(driver);
         }
-        let partition = broker.partitions.by_id(tp).map_err(|error| error.code)?;
+        let partition = self.core.partitions.by_id(tp).map_err(|error| error.code)?;
         if partition.has_ended() {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
@@ -136,9 +140,10 @@ impl ShareLeader {
         if let Some(other) = drivers.get(&key).filter(|other| !other.partition.has_ended()) {
             return Ok(Arc::clone(other));
         }
-        let driver = Arc::new(ShareDriver::new(key.clone(), partition, self.clock.now()));
+        let driver =
+            Arc::new(ShareDriver::new(key.clone(), partition, self.coordinators.clock.now()));
         drivers.insert(key, Arc::clone(&driver));
-        tokio::spawn(task::run(Arc::clone(broker), Arc::clone(&driver)));
+        tokio::spawn(task::run(Arc::clone(self), Arc::clone(&driver)));
         Ok(driver)
     }
 
@@ -150,23 +155,54 @@ impl ShareLeader {
     }
 
     /// Ends a session and releases the records of its member.
-    pub fn close_session(&self, broker: &Broker, session: &SessionHandle) {
+    pub fn close_session(&self, session: &SessionHandle) {
         let closed = self.sessions.lock().close(session);
-        closed.iter().for_each(|closed| self.release(broker, closed));
+        closed.iter().for_each(|closed| self.release(closed));
     }
 
     /// The same for the sessions of a connection that has ended.
-    pub fn close_connection(&self, broker: &Broker, connection: u64) {
+    pub fn close_connection(&self, connection: u64) {
         let closed = self.sessions.lock().close_connection(connection);
-        closed.iter().for_each(|closed| self.release(broker, closed));
+        closed.iter().for_each(|closed| self.release(closed));
     }
 
-    fn release(&self, broker: &Broker, ClosedSession { handle, partitions }: &ClosedSession) {
-        let config = ShareSettings::of(broker, &handle.group).config;
+    fn release(&self, ClosedSession { handle, partitions }: &ClosedSession) {
+        let config = ShareSettings::of(self, &handle.group).config;
         for driver in partitions.iter().filter_map(|tp| self.loaded(&handle.group, *tp)) {
-            driver.update(broker, &config, |share, now| {
+            driver.update(self, &config, |share, now| {
                 share.release_member(&handle.member, now, &config);
             });
         }
+    }
+}
+
+impl Feature for Queues {
+    fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async {})
+    }
+
+    fn message_kinds(&self) -> &'static [u16] {
+        &[kind::DESCRIBE_QUEUES, kind::APPEND_DEAD_LETTERS]
+    }
+
+    fn handle<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Option<Message>> {
+        Box::pin(async {
+            match message.kind {
+                kind::DESCRIBE_QUEUES => states::handle(self, message),
+                _ => dead_letters::append::handle(&self.core, message).await,
+            }
+        })
+    }
+
+    fn problem_kinds(&self) -> &'static [Kind] {
+        problems::KINDS
+    }
+
+    fn measured_problems(&self) -> Vec<Problem> {
+        problems::of(self)
+    }
+
+    fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        metrics::encode(self, encoder)
     }
 }

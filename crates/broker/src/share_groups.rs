@@ -10,7 +10,7 @@
 //!
 //! **Not here:** the lists (`chronik_coordinator::group`), the state itself (`share_state`).
 
-mod locks;
+pub mod locks;
 #[cfg(test)]
 mod tests;
 
@@ -26,10 +26,10 @@ use chronik_metadata::MetadataImage;
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 use futures_util::future::join_all;
 
-pub(crate) use locks::GroupLocks;
+use crate::coordinator::{Coordinators, internal_client};
+use crate::share_state;
 
-use crate::coordinator::internal_client;
-use crate::{Broker, share_state};
+pub(crate) use locks::GroupLocks;
 
 /// The wait before unfinished work is attempted again.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -37,23 +37,23 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 const OPERATIONS_AT_ONCE: usize = 5_000;
 
 /// Completes the initializations and deletions of a group, in the background, while this broker is its coordinator.
-pub(crate) fn resume(broker: &Arc<Broker>, group: Arc<str>) {
-    let weak = Arc::downgrade(broker);
+pub(crate) fn resume(runtime: &Arc<Coordinators>, group: Arc<str>) {
+    let weak = Arc::downgrade(runtime);
     tokio::spawn(async move {
-        while let Some(broker) = weak.upgrade() {
-            let locked = broker.share_group_locks.lock(&group).await;
-            let Err(code) = settle(&broker, &group, ShareChange::None).await else { return };
+        while let Some(runtime) = weak.upgrade() {
+            let locked = runtime.share_group_locks.lock(&group).await;
+            let Err(code) = settle(&runtime, &group, ShareChange::None).await else { return };
             drop(locked);
-            let coordinator = coordinator_epoch(&broker.committed.borrow().image, &group);
+            let coordinator = coordinator_epoch(&runtime.core.committed.borrow().image, &group);
             if code == ErrorCode::GroupIdNotFound
-                || coordinator.is_none_or(|(node, _)| node != broker.options.node_id)
+                || coordinator.is_none_or(|(node, _)| node != runtime.core.options.node_id)
             {
                 return;
             }
-            if broker.monitoring.client_log.allows(&*broker.env.clock) {
+            if runtime.core.client_log.allows(&*runtime.core.env.clock) {
                 tracing::warn!(?group, %code, "share partitions not initialized or deleted, retrying");
             }
-            drop(broker);
+            drop(runtime);
             tokio::time::sleep(RETRY_DELAY).await;
         }
     });
@@ -64,17 +64,17 @@ pub(crate) fn resume(broker: &Arc<Broker>, group: Arc<str>) {
 /// # Errors
 /// The error for the client. Some partitions can have been reset.
 pub(crate) async fn reset(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     group: &Arc<str>,
     offsets: &BTreeMap<TopicPartition, Option<Offset>>,
 ) -> Result<(), ErrorCode> {
-    let _locked = broker.share_group_locks.lock(group).await;
+    let _locked = runtime.share_group_locks.lock(group).await;
     let partitions: Vec<_> = offsets.keys().copied().collect();
-    let lists = settle(broker, group, ShareChange::Reset(&partitions)).await?;
+    let lists = settle(runtime, group, ShareChange::Reset(&partitions)).await?;
     let reset = |key: SharePartitionKey| {
         let start = offsets.get(&key.tp).copied().flatten();
         let new = InitialState { group_epoch: lists.group_epoch, start };
-        overwrite(broker, key, lists.coordinator_epoch, Some(new))
+        overwrite(runtime, key, lists.coordinator_epoch, Some(new))
     };
     for_each(keys(group, &partitions), reset).await.into_iter().collect()
 }
@@ -84,12 +84,12 @@ pub(crate) async fn reset(
 /// # Errors
 /// The error for the client. A deletion that has begun continues.
 pub(crate) async fn delete(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     group: &Arc<str>,
     topics: Option<&[TopicId]>,
 ) -> Result<Vec<TopicId>, ErrorCode> {
-    let _locked = broker.share_group_locks.lock(group).await;
-    settle(broker, group, ShareChange::Delete(topics)).await.map(|lists| lists.deleting)
+    let _locked = runtime.share_group_locks.lock(group).await;
+    settle(runtime, group, ShareChange::Delete(topics)).await.map(|lists| lists.deleting)
 }
 
 /// The partitions that a group can assign.
@@ -97,10 +97,10 @@ pub(crate) async fn delete(
 /// # Errors
 /// GROUP_ID_NOT_FOUND unless it is a share group, or the error of the coordinator.
 pub(crate) async fn initialized(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     group: &str,
 ) -> Result<Vec<TopicPartition>, ErrorCode> {
-    change(broker, group, ShareChange::None).await.map(|lists| lists.initialized)
+    change(runtime, group, ShareChange::None).await.map(|lists| lists.initialized)
 }
 
 /// The other partitions of the topics of these sorted ones. The next heartbeat initializes them with offset 0.
@@ -118,22 +118,22 @@ pub(crate) fn added(image: &MetadataImage, initialized: &[TopicPartition]) -> Ve
 
 /// The state of partitions of a group, in the same order.
 pub(crate) async fn describe(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     group: &Arc<str>,
     partitions: &[TopicPartition],
 ) -> Vec<Result<Option<StateSummary>, ErrorCode>> {
-    for_each(keys(group, partitions), |key| share_state::describe(broker, key)).await
+    for_each(keys(group, partitions), |key| share_state::describe(runtime, key)).await
 }
 
 /// The share partitions of the groups that this broker coordinates, sorted by key. Those without a start offset are omitted,
 /// and so are those whose state is unavailable.
-pub(crate) async fn positions(broker: &Arc<Broker>) -> Vec<SharePosition> {
+pub(crate) async fn positions(runtime: &Arc<Coordinators>) -> Vec<SharePosition> {
     let position = |key: SharePartitionKey| async move {
-        let summary = share_state::describe(broker, key.clone()).await.ok()??;
+        let summary = share_state::describe(runtime, key.clone()).await.ok()??;
         Some(SharePosition { key, start: summary.start?, completed: summary.completed })
     };
-    let image = broker.committed.borrow().image.clone();
-    let keys = broker.groups.share_partitions(&image).await;
+    let image = runtime.core.image();
+    let keys = runtime.groups.share_partitions(&image).await;
     let mut positions = Vec::new();
     for of_group in keys.chunk_by(|a, b| a.group == b.group) {
         let initialized: Vec<_> = of_group.iter().map(|key| key.tp).collect();
@@ -147,25 +147,25 @@ pub(crate) async fn positions(broker: &Arc<Broker>) -> Vec<SharePosition> {
 }
 
 async fn change(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     group_id: &str,
     change: ShareChange<'_>,
 ) -> Result<SharePartitions, ErrorCode> {
     let request = ChangeSharePartitions { group_id, change };
-    broker.groups.request(broker, internal_client(), group_id, &request).await
+    runtime.groups.request(runtime, internal_client(), group_id, &request).await
 }
 
 /// Changes the lists of a group, and carries out its deletions and initializations. Returns the lists after `first`.
 async fn settle(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     group: &Arc<str>,
     first: ShareChange<'_>,
 ) -> Result<SharePartitions, ErrorCode> {
-    let lists = change(broker, group, first).await?;
+    let lists = change(runtime, group, first).await?;
     let SharePartitions { group_epoch, coordinator_epoch, .. } = lists;
     let mut failure = None;
 
-    let image = broker.committed.borrow().image.clone();
+    let image = runtime.core.image();
     // The share coordinator removes the state of topics that no longer exist.
     let topics = lists.deleting.iter().filter_map(|id| image.topic(*id));
     let obsolete: Vec<_> = topics
@@ -174,7 +174,7 @@ async fn settle(
             indexes.map(|(partition, _)| TopicPartition { topic_id: topic.id, partition })
         })
         .collect();
-    let delete = |key| overwrite(broker, key, coordinator_epoch, None);
+    let delete = |key| overwrite(runtime, key, coordinator_epoch, None);
     let mut remaining = BTreeSet::new();
     for (tp, result) in obsolete.iter().zip(for_each(keys(group, &obsolete), delete).await) {
         if let Err(code) = result {
@@ -191,7 +191,7 @@ async fn settle(
     let initialize = |key: SharePartitionKey| {
         let start = known.contains(&key.tp.topic_id).then_some(Offset::ZERO);
         let new = Some(InitialState { group_epoch, start });
-        share_state::replace(broker, key, Replace { coordinator_epoch, expected: None, new })
+        share_state::replace(runtime, key, Replace { coordinator_epoch, expected: None, new })
     };
     let (mut initialized, mut incomplete) = (Vec::new(), BTreeSet::new());
     for (tp, result) in new.iter().zip(for_each(keys(group, &new), initialize).await) {
@@ -209,7 +209,7 @@ async fn settle(
 
     if !deleted.is_empty() || !initialized.is_empty() {
         let (deleted, initialized) = (&deleted[..], &initialized[..]);
-        change(broker, group, ShareChange::Done { coordinator_epoch, deleted, initialized })
+        change(runtime, group, ShareChange::Done { coordinator_epoch, deleted, initialized })
             .await?;
     }
     failure.map_or(Ok(lists), Err)
@@ -217,14 +217,14 @@ async fn settle(
 
 /// Resets or deletes a share partition, whichever state it has.
 async fn overwrite(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     key: SharePartitionKey,
     coordinator_epoch: LeaderEpoch,
     new: Option<InitialState>,
 ) -> Result<(), ErrorCode> {
-    let expected = share_state::describe(broker, key.clone()).await?.map(|summary| summary.epoch);
+    let expected = share_state::describe(runtime, key.clone()).await?.map(|summary| summary.epoch);
     let replace = Replace { coordinator_epoch, expected, new };
-    share_state::replace(broker, key, replace).await.map_err(client_code)
+    share_state::replace(runtime, key, replace).await.map_err(client_code)
 }
 
 /// The failures of the share state are temporary, so clients get a code that they retry.

@@ -12,7 +12,7 @@
 //! **Not here:** the meaning of the operations (`chronik_coordinator::share_state`), their execution
 //! (`coordinator::share_state`).
 
-mod sender;
+pub mod sender;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -26,11 +26,11 @@ use chronik_coordinator::share_state::{
 use chronik_types::internal_topics::SHARE_GROUP_STATE;
 use chronik_types::{BrokerId, ErrorCode};
 
-pub(crate) use sender::StateSender;
-
-use crate::Broker;
 use crate::controller::auto_create;
+use crate::coordinator::Coordinators;
 use crate::partition::Partition;
+
+pub(crate) use sender::StateSender;
 
 /// The longest wait for an operation; Kafka's `share.coordinator.write.timeout.ms`.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -44,14 +44,14 @@ const BACKOFF_MAX: Duration = Duration::from_millis(500);
 /// # Errors
 /// See [`Operation::Open`] and the module.
 pub(crate) async fn open(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     group: &Arc<str>,
     partition: &Partition,
 ) -> Result<StoredState, ErrorCode> {
     let key = SharePartitionKey { group: Arc::clone(group), tp: partition.tp };
     let open =
         Open { leader_epoch: partition.leader_epoch(), epoch_starts: partition.log.epoch_starts() };
-    match execute(broker, key, Operation::Open(open)).await? {
+    match execute(runtime, key, Operation::Open(open)).await? {
         Outcome::Opened(state) => Ok(state),
         _ => Err(ErrorCode::UnknownServerError),
     }
@@ -63,7 +63,7 @@ pub(crate) async fn open(
 /// # Errors
 /// See [`Operation::Write`] and the module.
 pub(crate) async fn write(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     group: &Arc<str>,
     partition: &Partition,
     epoch: StateEpoch,
@@ -71,7 +71,7 @@ pub(crate) async fn write(
 ) -> Result<(), ErrorCode> {
     let key = SharePartitionKey { group: Arc::clone(group), tp: partition.tp };
     let write = Write { leader_epoch: partition.leader_epoch(), epoch, change };
-    execute(broker, key, Operation::Write(write)).await.map(drop)
+    execute(runtime, key, Operation::Write(write)).await.map(drop)
 }
 
 /// The summary of a share partition; `None` if it has no state.
@@ -79,13 +79,13 @@ pub(crate) async fn write(
 /// # Errors
 /// See the module.
 pub(crate) async fn describe(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     key: SharePartitionKey,
 ) -> Result<Option<StateSummary>, ErrorCode> {
-    if broker.committed.borrow().image.topic_named(SHARE_GROUP_STATE).is_none() {
+    if runtime.core.committed.borrow().image.topic_named(SHARE_GROUP_STATE).is_none() {
         return Ok(None);
     }
-    match execute(broker, key, Operation::Describe).await? {
+    match execute(runtime, key, Operation::Describe).await? {
         Outcome::Described(summary) => Ok(summary),
         _ => Err(ErrorCode::UnknownServerError),
     }
@@ -96,24 +96,24 @@ pub(crate) async fn describe(
 /// # Errors
 /// See [`Operation::Replace`] and the module.
 pub(crate) async fn replace(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     key: SharePartitionKey,
     replace: Replace,
 ) -> Result<(), ErrorCode> {
-    execute(broker, key, Operation::Replace(replace)).await.map(drop)
+    execute(runtime, key, Operation::Replace(replace)).await.map(drop)
 }
 
 async fn execute(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     key: SharePartitionKey,
     operation: Operation,
 ) -> Result<Outcome, ErrorCode> {
     let request = StateRequest { key, operation };
     let attempts = async {
-        let (mut committed, mut backoff) = (broker.committed.clone(), BACKOFF_MIN);
+        let (mut committed, mut backoff) = (runtime.core.committed.clone(), BACKOFF_MIN);
         loop {
             committed.mark_unchanged();
-            match attempt(broker, &request).await {
+            match attempt(runtime, &request).await {
                 Err(
                     ErrorCode::CoordinatorNotAvailable
                     | ErrorCode::CoordinatorLoadInProgress
@@ -135,24 +135,27 @@ async fn execute(
     outcome.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))
 }
 
-async fn attempt(broker: &Arc<Broker>, request: &StateRequest) -> Result<Outcome, ErrorCode> {
+async fn attempt(
+    runtime: &Arc<Coordinators>,
+    request: &StateRequest,
+) -> Result<Outcome, ErrorCode> {
     let unavailable = ErrorCode::CoordinatorNotAvailable;
-    let Some(leader) = leader_of(broker, &request.key) else {
+    let Some(leader) = leader_of(runtime, &request.key) else {
         // One request for all share partitions that wait for the topic.
-        if let Ok(_creating) = broker.share_state_sender.topic_creation.try_lock() {
-            Box::pin(auto_create::create_internal_topic(broker, SHARE_GROUP_STATE)).await;
+        if let Ok(_creating) = runtime.share_state_sender.topic_creation.try_lock() {
+            Box::pin(auto_create::create_internal_topic(&runtime.core, SHARE_GROUP_STATE)).await;
         }
         return Err(unavailable);
     };
     if leader == BrokerId::NONE {
         return Err(unavailable);
     }
-    StateSender::send(broker, leader, request.clone()).await.unwrap_or(Err(unavailable))
+    StateSender::send(runtime, leader, request.clone()).await.unwrap_or(Err(unavailable))
 }
 
 /// The leader of the partition of `__share_group_state` for a share partition; `None` without that topic.
-fn leader_of(broker: &Broker, key: &SharePartitionKey) -> Option<BrokerId> {
-    let committed = broker.committed.borrow();
+fn leader_of(runtime: &Coordinators, key: &SharePartitionKey) -> Option<BrokerId> {
+    let committed = runtime.core.committed.borrow();
     let partitions = &committed.image.topic_named(SHARE_GROUP_STATE)?.partitions;
     let partition = key.state_partition(i32::try_from(partitions.len()).ok()?);
     Some(partitions.get(partition)?.leader)

@@ -45,21 +45,23 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 
-pub(crate) use waits::{eventually, eventually_or};
-
-use crate::broker::{Broker, BrokerParts};
+use crate::TierOptions;
+use crate::broker::Broker;
 use crate::controller::forwarding::{AuthorizedRequest, ForwardOutcome};
 use crate::controller::handled_by;
-use crate::monitoring::metrics::Metrics;
+use crate::metrics::CoreMetrics;
 use crate::node::background;
 use crate::node::options::Options;
 use crate::partition::Partition;
+use crate::partition::journal_reclaim::open_blocking_logs;
 use crate::partition::latch::Latch;
 use crate::partition::offset_waiters::AckCondition;
-use crate::replication::Replication;
 use crate::request::router::route;
+use crate::state::CoreParts;
 use crate::testing::node_listener::{TestPeerService, listen};
 use crate::transaction::messages::{AddPartitions, AddedPartitions};
+
+pub(crate) use waits::{eventually, eventually_or};
 
 /// Time limit of each wait in a test.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -178,7 +180,7 @@ pub(crate) struct Cluster {
     authorizer: Option<Authorizer>,
     group_settings: GroupSettings,
     /// Changes the options of nodes that start later.
-    configure: Box<dyn Fn(&mut Options) + Send + Sync>,
+    configure: Box<dyn Fn(&mut Options, &mut TierOptions) + Send + Sync>,
     addresses: Arc<Mutex<BTreeMap<BrokerId, Address>>>,
 }
 
@@ -244,7 +246,7 @@ impl Cluster {
             retention_check: Duration::from_secs(3_600),
             authorizer: None,
             group_settings: GroupSettings::default(),
-            configure: Box::new(|_| {}),
+            configure: Box::new(|_, _| {}),
             addresses: Arc::default(),
         };
         for id in 1..=count {
@@ -274,7 +276,7 @@ impl Cluster {
     /// Brokers 1 to `count` with changed options.
     pub async fn configured(
         count: i32,
-        configure: impl Fn(&mut Options) + Send + Sync + 'static,
+        configure: impl Fn(&mut Options, &mut TierOptions) + Send + Sync + 'static,
     ) -> Self {
         let mut cluster = Self::start(0, Duration::from_secs(30)).await;
         cluster.configure = Box::new(configure);
@@ -307,8 +309,9 @@ impl Cluster {
         options.auto_create_topics = self.authorizer.is_some();
         options.journal_max_bytes = self.journal_bytes;
         options.journal_file_bytes = u32::try_from(self.journal_bytes / 16).unwrap();
-        (self.configure)(&mut options);
-        let mut running = run(env, options, &self.controller, &self.addresses).await;
+        let mut tier = TierOptions::default();
+        (self.configure)(&mut options, &mut tier);
+        let mut running = run(env, (options, tier), &self.controller, &self.addresses).await;
         self.listen(id, &mut running).await;
         self.nodes.get_mut(&id).unwrap().running = Some(running);
     }
@@ -467,7 +470,7 @@ fn directory(id: i32) -> DirectoryId {
 
 async fn run(
     env: Env,
-    options: Options,
+    (options, tier): (Options, TierOptions),
     controller: &TestController,
     addresses: &Arc<Mutex<BTreeMap<BrokerId, Address>>>,
 ) -> Running {
@@ -502,38 +505,24 @@ async fn run(
         chronik_peer::Options::default(),
     );
     let metadata = quorum_of_one(&env, &storage, &options).await;
-    let (metrics, _registry) = Metrics::new();
+    let mut registry = prometheus_client::registry::Registry::default();
+    let metrics = CoreMetrics::register(&mut registry);
     let (stop, stopped) = watch::channel(false);
-    let replication = Replication::new(
-        me,
-        options.cluster.replica_lag_time_max,
-        Arc::clone(&env.clock),
-        peers.clone(),
-        stopped.clone(),
-    );
+
     let test_controller = controller.clone();
     let handle = handled_by(env.clone(), metadata.clone(), peers.clone(), move |request| {
         test_controller.respond_to(me, request)
     });
     let committed = controller.committed.subscribe();
-    let parts = BrokerParts {
-        storage,
-        metadata,
-        committed,
-        controller: handle,
-        metrics,
-        replication,
-        stopped: stopped.clone(),
-    };
-    let broker = Arc::new(Broker::new(env, options, CLUSTER_ID, parts));
+    let parts = CoreParts { storage, metadata, committed, controller: handle, metrics, stopped };
+    let broker = Arc::new(Broker::new(env, (options, tier), CLUSTER_ID, parts, &mut registry));
     tasks.push(tokio::spawn(update_addresses(peers.clone(), me, Arc::clone(addresses))));
     register(controller, me, incarnation);
     let epoch = controller.image().broker(me).map(|broker| broker.epoch);
     broker.controller.set_broker_epoch(epoch);
-    background::spawn_flush(&broker.storage, &stopped);
-    background::spawn_journal_reclaim(&broker, &stopped);
-    background::spawn_unregistered(&broker, &stopped);
-    tasks.push(tokio::spawn(crate::tier::run(Arc::clone(&broker))));
+    background::spawn_flush(&broker.storage, &broker.stopped);
+    broker.spawn(open_blocking_logs(Arc::clone(&broker.core)));
+    background::spawn_unregistered(&broker);
     // Replaced by `Cluster::listen`.
     let listening = tokio::spawn(async {});
     Running { broker, stop, tasks, peers, listening, close_listener: Arc::default() }

@@ -13,6 +13,7 @@
 //!
 //! **Not here:** formats and decisions (`chronik-tier`), the fencing of pointers (`chronik-controller`).
 
+pub(crate) mod api;
 pub(crate) mod cache;
 pub(crate) mod catalogs;
 mod collector;
@@ -20,7 +21,10 @@ mod commits;
 mod leader;
 mod load;
 pub(crate) mod lookup;
+mod metrics;
 mod objects;
+pub mod partition;
+pub(crate) mod problems;
 pub(crate) mod report;
 pub(crate) mod restore;
 pub(crate) mod store;
@@ -30,14 +34,20 @@ mod upload;
 pub(crate) mod verify;
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{AlterTier, ApiError, Request, Response, TierChange};
-use chronik_env::Env;
+use chronik_config_keys::TopicConfig;
+use chronik_controller::{AlterTier, ApiError, Request, Response, TierChange, is_internal};
+use chronik_env::store::ObjectStore;
+use chronik_metadata::record::TierKind;
+use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
 use chronik_tier::{Cause, Sizes};
-use chronik_types::{ErrorCode, TopicPartition};
+use chronik_types::TopicPartition;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use prometheus_client::encoding::DescriptorEncoder;
 use tokio::sync::Semaphore;
 
 use self::cache::Cache;
@@ -46,22 +56,76 @@ use self::commits::Commits;
 use self::leader::LeaderTier;
 use self::objects::RemoteObjects;
 use self::store::Store;
-use crate::Broker;
+use crate::Core;
 use crate::controller::code_of;
-use crate::node::options::TierOptions;
+use crate::coordinator::Coordinators;
+use crate::feature::Feature;
+use crate::partition::mode::{PartitionMode, TopicMode, WriteMode};
+use crate::problem::{Kind, Problem};
+use crate::tier::partition::StoredRecords;
 
-/// Tests and simulations need many objects and lists.
-const SIZES: Sizes = match cfg!(any(test, chronik_sim)) {
-    true => Sizes { object_bytes: 4 << 10, block_bytes: 512, list_len: 3 },
-    false => Sizes { object_bytes: 16 << 20, block_bytes: 1 << 20, list_len: 256 },
-};
 /// The memory for uploads, in objects.
 const UPLOADS_MAX: usize = 4;
 /// The time limit of a request to the controller.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Options of tiered storage and backup.
+#[derive(Clone, Default)]
+pub struct TierOptions {
+    /// `None` without `remote.log.storage.url`.
+    pub store: Option<Arc<dyn ObjectStore>>,
+    /// `remote.log.storage.url`, for messages.
+    pub url: String,
+    /// `remote.log.upload.interval.ms`.
+    pub upload_interval: Duration,
+    /// `remote.log.local.delete.delay.ms`.
+    pub local_delete_delay: Duration,
+    /// `remote.log.delete.delay.ms`.
+    pub delete_delay: Duration,
+    /// `remote.log.catalog.interval.ms`.
+    pub catalog_interval: Duration,
+    /// `memory.remote.bytes`.
+    pub cache_bytes: usize,
+    /// The sizes of objects, and time limits.
+    pub limits: TierLimits,
+}
+
+/// Limits without a configuration key. Tests and simulations need smaller ones.
+#[derive(Clone, Copy)]
+pub struct TierLimits {
+    /// The sizes of objects and their parts.
+    pub sizes: Sizes,
+    /// The time limit for a request with a whole object.
+    pub object_timeout: Duration,
+    /// The maximum wait of a tier for memory, so that a store that hangs does not delay its retention for long.
+    pub memory_timeout: Duration,
+}
+
+impl Default for TierLimits {
+    fn default() -> Self {
+        Self {
+            sizes: Sizes { object_bytes: 16 << 20, block_bytes: 1 << 20, list_len: 256 },
+            object_timeout: Duration::from_secs(120),
+            memory_timeout: Duration::from_secs(30),
+        }
+    }
+}
+
+impl TierLimits {
+    /// Gives many objects and lists.
+    pub const SMALL: Self = Self {
+        sizes: Sizes { object_bytes: 4 << 10, block_bytes: 512, list_len: 3 },
+        object_timeout: Duration::from_secs(10),
+        memory_timeout: Duration::from_secs(30),
+    };
+}
+
 /// The state of tiered storage on a broker.
 pub(crate) struct Tier {
+    core: Arc<Core>,
+    coordinators: Arc<Coordinators>,
+    options: TierOptions,
+    sizes: Sizes,
     pub store: Arc<Store>,
     objects: Arc<RemoteObjects>,
     pub cache: Arc<Cache>,
@@ -74,8 +138,9 @@ pub(crate) struct Tier {
 }
 
 impl Tier {
-    pub fn new(env: &Env, options: &TierOptions) -> Self {
-        let store = Arc::new(Store::new(options, Arc::clone(&env.clock)));
+    pub fn new(coordinators: &Arc<Coordinators>, options: TierOptions) -> Self {
+        let (core, sizes) = (Arc::clone(&coordinators.core), options.limits.sizes);
+        let store = Arc::new(Store::new(&options, Arc::clone(&core.env.clock)));
         let trailer_bytes = options.cache_bytes / 8;
         let objects = Arc::new(RemoteObjects::new(Arc::clone(&store), trailer_bytes));
         Self {
@@ -83,39 +148,42 @@ impl Tier {
             store,
             objects,
             commits: Commits::default(),
-            upload_memory: Arc::new(Semaphore::new(UPLOADS_MAX * SIZES.object_bytes)),
+            upload_memory: Arc::new(Semaphore::new(UPLOADS_MAX * sizes.object_bytes)),
             led: Mutex::default(),
             listing: Mutex::default(),
             restore_failure: Mutex::default(),
+            coordinators: Arc::clone(coordinators),
+            core,
+            options,
+            sizes,
         }
     }
 }
 
 /// Runs all tasks. A broker without a store has none until another one has used a store.
-pub(crate) async fn run(broker: Arc<Broker>) {
-    let (mut committed, has_store) =
-        (broker.committed.clone(), broker.options.tier.store.is_some());
+async fn run(tier: Arc<Tier>) {
+    let (mut committed, has_store) = (tier.core.committed.clone(), tier.options.store.is_some());
     let is_needed = committed.wait_for(|now| {
         let is_used =
             now.image.catalogs().next().is_some() || now.image.running_restore().is_some();
         chronik_controller::check_tier_level(&now.image).is_ok() && (has_store || is_used)
     });
-    if is_needed.await.is_ok() {
-        let (leader, commits) = (leader::run(&broker), commits::run(&broker));
+    if tier.core.options.cluster.roles.broker && is_needed.await.is_ok() {
+        let (leader, commits) = (leader::run(&tier), commits::run(&tier));
         futures_util::future::join5(
             leader,
             commits,
-            catalogs::run(&broker),
-            collector::run(&broker),
-            restore::run(&broker),
+            catalogs::run(&tier),
+            collector::run(&tier),
+            restore::run(&tier),
         )
         .await;
     }
 }
 
 /// The interval at which the tasks look for work.
-fn tick(broker: &Broker) -> Duration {
-    let interval = broker.options.tier.upload_interval;
+fn tick(tier: &Tier) -> Duration {
+    let interval = tier.options.upload_interval;
     if interval.is_zero() {
         Duration::from_secs(1)
     } else {
@@ -124,10 +192,10 @@ fn tick(broker: &Broker) -> Duration {
 }
 
 /// The request of this broker for a change.
-pub(crate) fn request(broker: &Broker, change: TierChange) -> Request {
+pub(crate) fn request(tier: &Tier, change: TierChange) -> Request {
     let broker_epoch =
-        broker.controller.broker_epoch().borrow().unwrap_or(chronik_types::BrokerEpoch(-1));
-    Request::AlterTier(AlterTier { broker_id: broker.options.node_id, broker_epoch, change })
+        tier.core.controller.broker_epoch().borrow().unwrap_or(chronik_types::BrokerEpoch(-1));
+    Request::AlterTier(AlterTier { broker_id: tier.core.options.node_id, broker_epoch, change })
 }
 
 /// The result of such a request. After a success, the committed image of this broker shows its effect.
@@ -142,15 +210,81 @@ pub(crate) fn outcome(
     }
 }
 
-async fn send(broker: &Broker, change: TierChange) -> Result<(), ApiError> {
-    let deadline = broker.env.clock.monotonic().after(CONTROLLER_TIMEOUT);
-    outcome(broker.controller.send(request(broker, change), deadline).await)
+async fn send(tier: &Tier, change: TierChange) -> Result<(), ApiError> {
+    let deadline = tier.core.after(CONTROLLER_TIMEOUT);
+    outcome(tier.core.controller.send(request(tier, change), deadline).await)
 }
 
-/// The error for a client whose request needs the store. Clients retry it.
-pub(crate) fn error_code(_: Cause) -> ErrorCode {
-    match crate::mutations::store_error_as_out_of_range() {
-        true => ErrorCode::OffsetOutOfRange,
-        false => ErrorCode::KafkaStorageError,
+impl Feature for Tier {
+    fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(run(self))
+    }
+
+    fn set_topic_mode(
+        &self,
+        image: &MetadataImage,
+        topic: &Topic,
+        config: &TopicConfig,
+        mode: &mut TopicMode,
+    ) {
+        // A topic with a tier keeps it if the defaults change, because its records are not on disk.
+        mode.has_older_records |= image.has_tier(topic.id)
+            || partition::configured_kind(image, &topic.name, config) == TierKind::Tiered;
+    }
+
+    fn set_partition_mode(
+        &self,
+        image: &MetadataImage,
+        topic: &Topic,
+        tp: TopicPartition,
+        mode: &mut PartitionMode,
+    ) {
+        let pointer = image.pointer(tp);
+        if let Some(pointer) = pointer {
+            mode.older = Some(Arc::new(StoredRecords::new(self, pointer)));
+        }
+        // A backup is copied into its log, and no topic is writable before the groups have their offsets.
+        mode.writes = match image.running_restore() {
+            Some(_) if pointer.is_some_and(|pointer| pointer.is_restoring) => WriteMode::Copy,
+            Some(_) if !is_internal(&topic.name) => WriteMode::Frozen,
+            _ => return,
+        };
+        mode.refusal = "The cluster is being restored.".to_owned();
+    }
+
+    fn image_changed(&self, old: &MetadataImage, image: &MetadataImage, changes: &MetadataDelta) {
+        let partitions = &self.core.partitions;
+        for of_topic in changes.pointers.chunk_by(|a, b| a.topic_id == b.topic_id) {
+            let Some(topic) = of_topic.first().and_then(|tp| image.topic(tp.topic_id)) else {
+                continue;
+            };
+            if old.has_tier(topic.id) != image.has_tier(topic.id) {
+                partitions.reconfigure(image, topic.id);
+            }
+            for &tp in of_topic {
+                partitions.apply_image(tp);
+                if old.pointer(tp).is_some_and(|pointer| pointer.is_restoring) {
+                    self.coordinators.partition_changed(&topic.name, tp);
+                }
+            }
+        }
+        if old.running_restore().is_some() != image.running_restore().is_some() {
+            partitions
+                .all_open()
+                .iter()
+                .for_each(|partition| _ = partitions.apply_image(partition.tp));
+        }
+    }
+
+    fn problem_kinds(&self) -> &'static [Kind] {
+        problems::KINDS
+    }
+
+    fn measured_problems(&self) -> Vec<Problem> {
+        problems::of(self)
+    }
+
+    fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        metrics::encode(self, encoder)
     }
 }

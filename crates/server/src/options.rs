@@ -1,8 +1,10 @@
 //! Options of each crate, derived from the [`NodeConfig`].
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
+use chronik_broker::TierLimits;
 use chronik_config::{ConsoleMode, HostPort, HttpAddress, NodeAuthentication, NodeConfig};
 use chronik_coordinator::group::{GroupCoordinatorConfig, GroupSettings};
 use chronik_coordinator::transaction::TransactionCoordinatorConfig;
@@ -184,11 +186,10 @@ pub(crate) fn broker(
         retention_check: config.retention_check_interval,
         groups: groups(config),
         transactions: transactions(config),
-        tier: tier(&config.tier, store),
     }
 }
 
-fn tier(
+pub(crate) fn tier(
     tier: &chronik_config::Tier,
     store: Option<Arc<dyn ObjectStore>>,
 ) -> chronik_broker::TierOptions {
@@ -200,6 +201,8 @@ fn tier(
         delete_delay: tier.delete_delay,
         catalog_interval: tier.catalog_interval,
         cache_bytes: tier.cache_bytes,
+        // Simulations need many objects and lists.
+        limits: if cfg!(chronik_sim) { TierLimits::SMALL } else { TierLimits::default() },
     }
 }
 

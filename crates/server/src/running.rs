@@ -107,7 +107,7 @@ impl Running {
             _ => None,
         };
         let listeners = server.listeners();
-        let mut options = options::broker(config, &server, open_files, decompression, store);
+        let mut options = options::broker(config, &server, open_files, decompression);
         let quorum = &mut options.cluster.quorum;
         if quorum.voters.is_empty() {
             quorum.voters = quorum_discovery::voters(&env, &quorum.bootstrap_servers).await;
@@ -116,7 +116,7 @@ impl Running {
             quorum.bootstrap_servers.clear();
         }
         let process = ProcessMetrics::new(&env);
-        let starting = Starting::prepare(env.clone(), options)?;
+        let starting = Starting::prepare(env.clone(), options, options::tier(&config.tier, store))?;
         let counters = NetMetrics { metrics: server.metrics(), memory: server.memory() };
         let (stop_serving, stop_requested) = oneshot::channel();
         // Starting requires communication with the other nodes. Requests of clients wait meanwhile.

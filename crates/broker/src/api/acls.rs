@@ -50,7 +50,7 @@ pub(crate) async fn describe(
     let Some(filter) = filter else {
         return error(ErrorCode::InvalidRequest, "The filter has an unknown element.");
     };
-    let image = ctx.broker.committed.borrow().image.clone();
+    let image = ctx.broker.image();
     let mut resources: BTreeMap<_, Vec<AclDescription<'static>>> = BTreeMap::new();
     for acl in image.acls().iter().filter(|acl| filter.matches(acl)) {
         let resource = (acl.resource_type, acl.pattern_type, acl.resource);
@@ -89,7 +89,7 @@ pub(crate) async fn create(
         let results = vec![disabled; request.creations.len()];
         return CreateAclsResponse { results, ..Default::default() };
     }
-    let image = ctx.broker.committed.borrow().image.clone();
+    let image = ctx.broker.image();
     let checked = |creation| {
         let message =
             "The entry has an unknown or empty element, or one that is valid in filters only.";

@@ -2,7 +2,6 @@
 
 pub(crate) mod alter_replica_log_dirs;
 pub(crate) mod api_versions;
-mod check_logs;
 pub(crate) mod describe_cluster;
 pub(crate) mod describe_log_dirs;
 pub(crate) mod describe_quorum;

@@ -43,7 +43,7 @@ pub(crate) async fn describe(
             };
         }
     };
-    let image = ctx.broker.committed.borrow().image.clone();
+    let image = ctx.broker.image();
     let mut entities: BTreeMap<QuotaEntity, Vec<QuotaValue<'static>>> = BTreeMap::new();
     for (entity, quota, value) in image.quotas().iter() {
         entities.entry(entity).or_default().push(QuotaValue { key: quota.key().into(), value });
@@ -142,7 +142,7 @@ pub(crate) async fn alter(
     let entities: Vec<QuotaChanges> = changes.collect();
     let names: Vec<_> = entities.iter().map(|changes| changes.entity.clone()).collect();
     let request = AlterClientQuotas { entities, validate_only: request.validate_only };
-    let deadline = broker.env.clock.monotonic().after(TIMEOUT);
+    let deadline = broker.after(TIMEOUT);
     let response = ctx.send_change(Request::AlterClientQuotas(request), deadline).await;
     let results = match response {
         Ok(Response::AlterClientQuotas(results)) => results,

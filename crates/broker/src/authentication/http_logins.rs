@@ -22,8 +22,8 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::token_keys::ProviderKeys;
-use crate::monitoring::audit::Kind;
-use crate::{Broker, Node};
+use crate::audit::Kind;
+use crate::{Broker, Core, Node};
 
 /// The number of queues over which the addresses of clients are spread.
 const QUEUES: usize = 64;
@@ -74,7 +74,7 @@ impl HttpLogins {
 
     /// The user in the value of an `Authorization` header; `None` if the login fails.
     pub async fn log_in(&self, header: &[u8], peer: SocketAddr) -> Option<Principal> {
-        let Broker { env, options, monitoring, .. } = &*self.broker;
+        let Core { env, options, client_log, .. } = &*self.broker.core;
         let received = env.clock.monotonic();
         let (action, result) = match HttpCredentials::parse(header) {
             Ok(HttpCredentials::Password(password)) => {
@@ -87,7 +87,7 @@ impl HttpLogins {
             Ok(principal) => self.broker.audit(Kind::Login, principal.as_str(), peer.ip(), action),
             Err(error) => {
                 self.broker.audit(Kind::FailedLogin, "", peer.ip(), &format!("HTTP: {error}"));
-                if monitoring.client_log.allows(&*env.clock) {
+                if client_log.allows(&*env.clock) {
                     tracing::warn!(%peer, %error, "HTTP login failed");
                 }
                 let end = received.after(options.failed_login_delay);

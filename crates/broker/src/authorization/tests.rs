@@ -367,12 +367,9 @@ async fn denied_transactions_and_automatic_creations_are_recorded() {
         topic_data,
     };
     ask(&cluster, "alice", 9, &produce).await;
-    assert_eq!(
-        cluster.broker(1).monitoring.audit_log.actions(Kind::Denied),
-        ["Write TransactionalId:a"]
-    );
+    assert_eq!(cluster.broker(1).audit_log.actions(Kind::Denied), ["Write TransactionalId:a"]);
     ask(&cluster, "admin", 12, &auto_creation_of(&["new"])).await;
-    assert_eq!(cluster.broker(1).monitoring.audit_log.actions(Kind::Change), ["create topic new"]);
+    assert_eq!(cluster.broker(1).audit_log.actions(Kind::Change), ["create topic new"]);
     cluster.stop().await;
 }
 
@@ -392,7 +389,7 @@ async fn denied_writes_to_internal_topics_and_replica_fetches_are_recorded() {
     let topics = vec![FetchTopic { topic: "open".into(), partitions, ..Default::default() }];
     let fetch = FetchRequest { replica_id: 2, session_epoch: -1, topics, ..Default::default() };
     assert_eq!(ask(&cluster, "alice", 11, &fetch).await.responses[0].partitions[0].error_code, 29);
-    let mut denied = cluster.broker(1).monitoring.audit_log.actions(Kind::Denied);
+    let mut denied = cluster.broker(1).audit_log.actions(Kind::Denied);
     denied.sort();
     assert_eq!(denied, ["ClusterAction Cluster:kafka-cluster", "Write Topic:__consumer_offsets"]);
     cluster.stop().await;
@@ -405,10 +402,7 @@ async fn hidden_topics_are_recorded_only_if_the_request_names_them() {
     assert!(ask(&cluster, "alice", 0, &all).await.topics.is_empty());
     let topics = vec![DescribeTopicPartitionsTopicRequest { name: "named".into() }];
     ask(&cluster, "alice", 0, &DescribeTopicPartitionsRequest { topics, ..all }).await;
-    assert_eq!(
-        cluster.broker(1).monitoring.audit_log.actions(Kind::Denied),
-        ["Describe Topic:named"]
-    );
+    assert_eq!(cluster.broker(1).audit_log.actions(Kind::Denied), ["Describe Topic:named"]);
     cluster.stop().await;
 }
 

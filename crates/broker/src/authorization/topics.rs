@@ -6,9 +6,8 @@ use chronik_protocol::messages::*;
 use chronik_security::acl::{Operation, ResourceType};
 use chronik_types::{ErrorCode, TopicId, Uuid};
 
-use super::{
-    Authorize, Restricted, TOPIC_DENIED, cluster::restrict_cluster_operations, unrestricted,
-};
+use super::cluster::restrict_cluster_operations;
+use super::{Authorize, Restricted, TOPIC_DENIED, unrestricted};
 use crate::request::context::RequestContext;
 
 // Authorize each partition when they use it.
@@ -120,7 +119,7 @@ impl<'a> Authorize<'a> for MetadataRequest<'a> {
             && ctx.broker.options.auto_create_topics
             && let Some(topics) = named
         {
-            let image = ctx.broker.committed.borrow().image.clone();
+            let image = ctx.broker.image();
             // Hidden topics are removed whether they exist or not, so that their order reveals nothing.
             let is_allowed = |name: &str| {
                 ctx.allows_topic(Operation::Describe, name)
@@ -205,7 +204,7 @@ impl<'a> Authorize<'a> for DescribeTopicPartitionsRequest<'a> {
         let was_cursor_valid = !is_cursor_invalid(self);
         if self.topics.is_empty() {
             // An empty list requests all topics, so that the visible ones are named.
-            let image = ctx.broker.committed.borrow().image.clone();
+            let image = ctx.broker.image();
             let visible = image.topics_by_name().filter(|topic| is_visible(&topic.name));
             self.topics = visible
                 .map(|topic| DescribeTopicPartitionsTopicRequest {
@@ -311,7 +310,7 @@ impl<'a> Authorize<'a> for DeleteTopicsRequest<'a> {
             return Ok(Vec::new());
         }
         // The controller can know a topic that this broker does not know yet, whose rights cannot be checked.
-        let image = ctx.broker.committed.borrow().image.clone();
+        let image = ctx.broker.image();
         let (unknown, known): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.topics).into_iter().partition(|topic| {
                 let id = TopicId(topic.topic_id);

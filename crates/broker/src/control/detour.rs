@@ -15,7 +15,7 @@ use chronik_types::{BrokerId, Monotonic};
 use parking_lot::Mutex;
 
 use crate::control::{self, Content, kind};
-use crate::{Broker, mutations};
+use crate::{Core, mutations};
 
 /// The calls that can take a detour.
 const KINDS: [u16; 9] = [
@@ -47,7 +47,7 @@ pub(crate) struct Detour {
     pub timeout_ms: u64,
 }
 
-impl Broker {
+impl Core {
     /// As [`control::call`], for a request to another broker that can take a detour.
     ///
     /// # Errors
@@ -115,7 +115,7 @@ impl Broker {
 }
 
 /// Handles [`kind::DETOUR`]; `None` if the message is malformed.
-pub(crate) async fn handle(broker: &Broker, message: &Message) -> Option<Message> {
+pub(crate) async fn handle(core: &Core, message: &Message) -> Option<Message> {
     let Detour { to, kind, head, timeout_ms } =
         control::decode_request(kind::DETOUR, message).ok()?;
     if !KINDS.contains(&kind) {
@@ -123,8 +123,8 @@ pub(crate) async fn handle(broker: &Broker, message: &Message) -> Option<Message
     }
     let request = Message::new(kind, head).with_payload(message.payload.clone());
     let timeout = Duration::from_millis(timeout_ms).min(TIMEOUT_MAX);
-    let deadline = broker.env.clock.monotonic().after(timeout);
-    Some(match broker.controller.peers().call(to, Channel::Control, request, deadline).await {
+    let deadline = core.after(timeout);
+    Some(match core.controller.peers().call(to, Channel::Control, request, deadline).await {
         Ok(reply) => reply,
         Err(error) => control::encode(kind::DETOUR_FAILED, &error.to_string(), message.version),
     })

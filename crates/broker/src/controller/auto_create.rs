@@ -1,60 +1,32 @@
-//! Automatic topic creation: topics that a client names, and those of the cluster itself.
+//! Automatic topic creation: the topics of the cluster itself, and those that it needs for clients.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_config_keys::SCHEMA_REGISTRY_MANAGED;
 use chronik_controller::{CreatableTopic, CreateTopics, Request, Response};
 use chronik_types::internal_topics::{
-    AUDIT, CONSUMER_OFFSETS, HISTORY, SCHEMAS, SHARE_GROUP_STATE, TRANSACTION_STATE,
+    AUDIT, HISTORY, SCHEMAS, SHARE_GROUP_STATE, TRANSACTION_STATE,
 };
 use chronik_types::{ErrorCode, TopicId};
 
-use crate::Broker;
+use crate::Core;
 use crate::controller::ControllerError;
-use crate::request::context::RequestContext;
 
 /// Timeout for automatic topic creation.
-const AUTO_CREATE_TIMEOUT: Duration = Duration::from_secs(15);
-
-/// Creates topics that a client requested by name, with the defaults of the broker. Errors are only logged,
-/// because the client retries its request.
-pub(crate) async fn auto_create(ctx: &RequestContext, names: Vec<String>) {
-    let broker = &ctx.broker;
-    let mut topics = Vec::with_capacity(names.len());
-    for name in names {
-        topics.push(match name.as_str() {
-            AUDIT | HISTORY | CONSUMER_OFFSETS | SHARE_GROUP_STATE | TRANSACTION_STATE => {
-                internal_topic(broker, &name)
-            }
-            SCHEMAS => {
-                // A mirror or another registry writes it, and the broker's defaults would delete schemas.
-                let mut topic = internal_topic(broker, &name);
-                topic.configs.retain(|(key, _)| key != SCHEMA_REGISTRY_MANAGED);
-                topic
-            }
-            _ => with_defaults(broker, name),
-        });
-    }
-    // The client sends its request again, so exceeding the quota can be an error.
-    let change = CreateTopics { topics, validate_only: false, client: ctx.mutating_client(0) };
-    let deadline = broker.env.clock.monotonic().after(AUTO_CREATE_TIMEOUT);
-    log_failures(ctx.send_limited(Request::CreateTopics(change), deadline).await.0);
-}
+pub(crate) const AUTO_CREATE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Creates a topic of this cluster, such as `__consumer_offsets`.
-pub(crate) async fn create_internal_topic(broker: &Arc<Broker>, name: &str) {
-    create(broker, internal_topic(broker, name)).await;
+pub(crate) async fn create_internal_topic(core: &Core, name: &str) {
+    create(core, internal_topic(core, name)).await;
 }
 
 /// Creates a topic that this broker needs for a client, with the defaults of the broker and one setting.
-pub(crate) async fn create_topic(broker: &Arc<Broker>, name: &str, (key, value): (&str, &str)) {
+pub(crate) async fn create_topic(core: &Core, name: &str, (key, value): (&str, &str)) {
     let configs = vec![(key.to_owned(), Some(value.to_owned()))];
-    create(broker, CreatableTopic { configs, ..with_defaults(broker, name.to_owned()) }).await;
+    create(core, CreatableTopic { configs, ..with_defaults(core, name.to_owned()) }).await;
 }
 
-fn with_defaults(broker: &Broker, name: String) -> CreatableTopic {
-    let topic_id = TopicId(broker.env.rng.uuid());
+pub(crate) fn with_defaults(core: &Core, name: String) -> CreatableTopic {
+    let topic_id = TopicId(core.env.rng.uuid());
     CreatableTopic {
         name,
         topic_id,
@@ -64,16 +36,16 @@ fn with_defaults(broker: &Broker, name: String) -> CreatableTopic {
     }
 }
 
-async fn create(broker: &Broker, topic: CreatableTopic) {
+async fn create(core: &Core, topic: CreatableTopic) {
     let change = CreateTopics { topics: vec![topic], validate_only: false, client: None };
-    let deadline = broker.env.clock.monotonic().after(AUTO_CREATE_TIMEOUT);
-    log_failures(broker.controller.send(Request::CreateTopics(change), deadline).await);
+    let deadline = core.after(AUTO_CREATE_TIMEOUT);
+    log_failures(core.controller.send(Request::CreateTopics(change), deadline).await);
 }
 
-fn internal_topic(broker: &Broker, name: &str) -> CreatableTopic {
-    let image = broker.committed.borrow().image.clone();
-    let topic_id = TopicId(broker.env.rng.uuid());
-    let options = broker.options.controller();
+pub(crate) fn internal_topic(core: &Core, name: &str) -> CreatableTopic {
+    let image = core.image();
+    let topic_id = TopicId(core.env.rng.uuid());
+    let options = core.options.controller();
     match name {
         TRANSACTION_STATE => chronik_controller::transaction_state(&options, &image, topic_id),
         SHARE_GROUP_STATE => chronik_controller::share_group_state(&options, &image, topic_id),
@@ -84,7 +56,7 @@ fn internal_topic(broker: &Broker, name: &str) -> CreatableTopic {
     }
 }
 
-fn log_failures(response: Result<Response, ControllerError>) {
+pub(crate) fn log_failures(response: Result<Response, ControllerError>) {
     match response {
         Ok(Response::CreateTopics(Ok(results))) => {
             for result in results {

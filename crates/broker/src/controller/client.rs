@@ -314,3 +314,22 @@ impl Inner {
         visible.map(|_| ()).map_err(|_| ControllerError::Stopped)
     }
 }
+
+/// Limit of the partitions, or of other small items, in one request to the controller.
+pub(crate) const ITEMS_PER_REQUEST: usize = 2_000;
+
+/// Splits items so that the weights of each part add up to [`ITEMS_PER_REQUEST`] at most, or it has one item.
+pub(crate) fn split_by_weight<T>(items: impl IntoIterator<Item = (T, usize)>) -> Vec<Vec<T>> {
+    let (mut parts, mut total): (Vec<Vec<T>>, usize) = (Vec::new(), 0);
+    for (item, weight) in items {
+        total += weight;
+        match parts.last_mut().filter(|_| total <= ITEMS_PER_REQUEST) {
+            Some(part) => part.push(item),
+            None => {
+                parts.push(vec![item]);
+                total = weight;
+            }
+        }
+    }
+    parts
+}

@@ -17,7 +17,7 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 
 use self::logs::LeaderlessPartitions;
-use crate::Broker;
+use crate::Core;
 
 /// The pause between two rounds.
 const ROUND_INTERVAL: Duration = Duration::from_millis(250);
@@ -60,31 +60,31 @@ struct Comparison {
 }
 
 /// Runs for as long as the quorum on this node.
-pub(crate) async fn run(broker: Arc<Broker>) {
-    let metadata = &broker.metadata;
+pub(crate) async fn run(core: Arc<Core>) {
+    let metadata = &core.metadata;
     loop {
         let leadership = metadata.leadership();
         let now = tokio::select! {
             biased;
             now = metadata.leadership_changed(leadership) => now,
-            () = recover_all(&broker), if metadata.leads(leadership) => return,
+            () = recover_all(&core), if metadata.leads(leadership) => return,
         };
-        *broker.unclean_recovery.waiting.lock() = Waiting::default();
+        *core.unclean_recovery.waiting.lock() = Waiting::default();
         if now == leadership {
             return;
         }
     }
 }
 
-async fn recover_all(broker: &Arc<Broker>) {
-    let mut committed = broker.committed.clone();
+async fn recover_all(core: &Arc<Core>) {
+    let mut committed = core.committed.clone();
     // For each partition that needs only some replicas: the time at which the first one responded.
     let mut responding = BTreeMap::new();
     loop {
         let image = committed.borrow_and_update().image.clone();
-        let (options, scanned) = (broker.options.controller(), image.clone());
+        let (options, scanned) = (core.options.controller(), image.clone());
         let pending = chronik_env::blocking(move || rules::pending(&options, &scanned)).await;
-        responding = round(broker, &image, &pending, &responding).await;
+        responding = round(core, &image, &pending, &responding).await;
         tokio::time::sleep(ROUND_INTERVAL).await;
         if pending.is_empty() && committed.changed().await.is_err() {
             return;
@@ -94,7 +94,7 @@ async fn recover_all(broker: &Arc<Broker>) {
 
 /// Elects the leaders that can be elected now. Returns the new value of `responding`.
 async fn round(
-    broker: &Arc<Broker>,
+    core: &Arc<Core>,
     image: &MetadataImage,
     pending: &[(TopicPartition, Required)],
     responding: &BTreeMap<TopicPartition, Monotonic>,
@@ -102,8 +102,8 @@ async fn round(
     let (mut waiting, mut still_responding) = (Waiting::default(), BTreeMap::new());
     for pending in pending.chunks(PARTITIONS_MAX) {
         let partitions: Vec<_> = pending.iter().map(|(tp, _)| *tp).collect();
-        let comparisons = compare(broker, image, &partitions).await;
-        let (now, mut decided) = (broker.env.clock.monotonic(), Vec::new());
+        let comparisons = compare(core, image, &partitions).await;
+        let (now, mut decided) = (core.now(), Vec::new());
         for (&(tp, required), comparison) in pending.iter().zip(comparisons) {
             if required == Required::Responding && comparison.best.is_some() {
                 still_responding.insert(tp, responding.get(&tp).copied().unwrap_or(now));
@@ -118,13 +118,13 @@ async fn round(
                 waiting.nodes.extend(comparison.missing);
             }
         }
-        elect(broker, image, &decided).await;
+        elect(core, image, &decided).await;
     }
-    *broker.unclean_recovery.waiting.lock() = waiting;
+    *core.unclean_recovery.waiting.lock() = waiting;
     still_responding
 }
 
-async fn elect(broker: &Broker, image: &MetadataImage, decided: &[Comparison]) {
+async fn elect(core: &Core, image: &MetadataImage, decided: &[Comparison]) {
     let named = decided.iter().filter_map(|comparison| {
         let best = comparison.best?;
         Some((image.topic(best.tp.topic_id)?.name.to_string(), best, comparison))
@@ -140,7 +140,7 @@ async fn elect(broker: &Broker, image: &MetadataImage, decided: &[Comparison]) {
         best: named.iter().map(|(_, best, _)| *best).collect(),
     });
     // The next round repeats an election that has failed.
-    match broker.controller.send(request, broker.env.clock.monotonic().after(TIMEOUT)).await {
+    match core.controller.send(request, core.after(TIMEOUT)).await {
         Ok(Response::ElectLeaders(results)) => {
             let elected = named.iter().zip(results).filter(|(_, one)| one.result.is_ok());
             for ((topic, best, Comparison { logs, missing, .. }), _) in elected {
@@ -169,10 +169,10 @@ async fn elect(broker: &Broker, image: &MetadataImage, decided: &[Comparison]) {
 
 /// For an unclean election by an operator: the best replicas that respond, of the named partitions or of all.
 pub(crate) async fn best_replicas(
-    broker: &Arc<Broker>,
+    core: &Arc<Core>,
     named: Option<&[(String, Vec<i32>)]>,
 ) -> Vec<BestReplica> {
-    let image = broker.committed.borrow().image.clone();
+    let image = core.image();
     if !rules::is_enabled(&image) {
         return Vec::new();
     }
@@ -198,7 +198,7 @@ pub(crate) async fn best_replicas(
     partitions.retain(|tp| image.partition(*tp).is_some_and(|state| !state.has_leader()));
     let mut best = Vec::new();
     for partitions in partitions.chunks(PARTITIONS_MAX) {
-        let comparisons = compare(broker, &image, partitions).await;
+        let comparisons = compare(core, &image, partitions).await;
         best.extend(comparisons.into_iter().filter_map(|comparison| comparison.best));
     }
     best
@@ -206,7 +206,7 @@ pub(crate) async fn best_replicas(
 
 /// Requests the logs of these partitions from their active replicas. Returns a comparison for each.
 async fn compare(
-    broker: &Arc<Broker>,
+    core: &Arc<Core>,
     image: &MetadataImage,
     partitions: &[TopicPartition],
 ) -> Vec<Comparison> {
@@ -216,9 +216,9 @@ async fn compare(
             requests.entry(*replica).or_default().push((tp, state.leader_epoch));
         }
     }
-    let deadline = broker.env.clock.monotonic().after(TIMEOUT);
+    let deadline = core.after(TIMEOUT);
     let calls =
-        requests.iter().map(|(node, asked)| logs::request(broker, *node, asked.clone(), deadline));
+        requests.iter().map(|(node, asked)| logs::request(core, *node, asked.clone(), deadline));
     let responses = join_all(calls).await;
     let mut reported = BTreeMap::new();
     for ((node, asked), response) in requests.iter().zip(responses) {

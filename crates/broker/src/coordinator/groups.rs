@@ -11,20 +11,19 @@ use chronik_metadata::MetadataImage;
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{ErrorCode, Offset, PartitionId};
 
-use crate::Broker;
-use crate::coordinator::{Coordinator, ExecuteActions, ShardTerm, internal_client};
+use crate::coordinator::{Coordinator, Coordinators, ExecuteActions, ShardTerm, internal_client};
 use crate::transaction::messages::TransactionMarker;
 
 /// The coordinator of consumer groups.
 pub(crate) type GroupCoordinator = Coordinator<GroupShard>;
 
 impl ExecuteActions for GroupShard {
-    fn execute(broker: &Arc<Broker>, _: ShardTerm, actions: Vec<GroupAction>) {
+    fn execute(runtime: &Arc<Coordinators>, _: ShardTerm, actions: Vec<GroupAction>) {
         for action in actions {
             match action {
-                GroupAction::Report(rebalance) => broker.add_rebalance(&rebalance),
+                GroupAction::Report(rebalance) => runtime.add_rebalance(&rebalance),
                 GroupAction::SettleSharePartitions(group) => {
-                    crate::share_groups::resume(broker, group)
+                    crate::share_groups::resume(runtime, group)
                 }
             }
         }
@@ -61,13 +60,13 @@ impl GroupCoordinator {
     /// Repeats a request of a mirror or a restore until the shard has handled and replicated all of it.
     pub async fn change_offsets(
         &self,
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         shard: PartitionId,
         request: impl Request<GroupShard, Response = OffsetsChanged>,
     ) -> OffsetsChanged {
         let mut total = OffsetsChanged::default();
         loop {
-            let response = match self.submit_to(broker, internal_client(), shard, &request).await {
+            let response = match self.submit_to(runtime, internal_client(), shard, &request).await {
                 Ok(pending) => pending.response().await,
                 Err(code) => Err(code),
             };
@@ -89,13 +88,13 @@ impl GroupCoordinator {
     /// When the marker is not appended.
     pub async fn append_marker(
         &self,
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         marker: &TransactionMarker,
         batch: ValidBatch,
     ) -> Result<Offset, ErrorCode> {
-        let shard = self.shard(broker, marker.partition)?;
-        match shard.wait_for_load(broker).await {
-            true => shard.end_transaction(broker, marker, batch).await,
+        let shard = self.shard(runtime, marker.partition)?;
+        match shard.wait_for_load(runtime).await {
+            true => shard.end_transaction(runtime, marker, batch).await,
             false => Err(ErrorCode::CoordinatorLoadInProgress),
         }
     }

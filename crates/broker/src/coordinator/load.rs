@@ -9,9 +9,8 @@ use chronik_protocol::batch::{
     self, BatchError, BatchRecords, EndTransactionMarker, TransactionResult,
 };
 
-use crate::Broker;
-use crate::coordinator::ExecuteActions;
 use crate::coordinator::shard_driver::ShardDriver;
+use crate::coordinator::{Coordinators, ExecuteActions};
 
 /// The maximum wait of a request for the load. After it, the response is COORDINATOR_LOAD_IN_PROGRESS.
 const LOAD_WAIT_TIMEOUT: Duration = Duration::from_millis(200);
@@ -25,17 +24,17 @@ const DECOMPRESSED_BYTES_MAX: usize = i32::MAX as usize;
 
 impl<S: ExecuteActions> ShardDriver<S> {
     /// Waits until the shard is loaded, but not longer than [`LOAD_WAIT_TIMEOUT`]. Returns whether it is.
-    pub async fn wait_for_load(&self, broker: &Broker) -> bool {
+    pub async fn wait_for_load(&self, runtime: &Coordinators) -> bool {
         let mut is_loaded = self.is_loaded.subscribe();
         if *is_loaded.borrow_and_update() {
             return true;
         }
-        let deadline = broker.env.clock.monotonic().after(LOAD_WAIT_TIMEOUT);
+        let deadline = runtime.core.after(LOAD_WAIT_TIMEOUT);
         let loaded = async {
             // Cannot fail, because `self` has the sender.
             let _ = is_loaded.wait_for(|is_loaded| *is_loaded).await;
         };
-        broker.until(deadline, loaded).await;
+        runtime.core.until(deadline, loaded).await;
         *self.is_loaded.borrow()
     }
 }
@@ -43,7 +42,7 @@ impl<S: ExecuteActions> ShardDriver<S> {
 /// Replays the log. The shard is locked only while it applies records, so that it can reject requests in
 /// between.
 pub(super) async fn replay_log<S: ExecuteActions>(
-    broker: &Broker,
+    runtime: &Coordinators,
     driver: &ShardDriver<S>,
 ) -> Result<(), String> {
     let log = &driver.partition.log;
@@ -53,7 +52,8 @@ pub(super) async fn replay_log<S: ExecuteActions>(
     driver.state.lock().await.appended_end = end;
     while at < end {
         let limit = ReadLimit { max_bytes: READ_BYTES, end, at_least_one: true };
-        let (fetched, _) = broker
+        let (fetched, _) = runtime
+            .core
             .reader
             .read(log, Visibility::Appended, at, limit)
             .await
@@ -65,7 +65,7 @@ pub(super) async fn replay_log<S: ExecuteActions>(
             for item in batch::batches(chunk) {
                 let (header, bytes) = item.map_err(|e| e.to_string())?;
                 let records = match header.is_compressed() {
-                    true => decompress(broker, chunk.slice_ref(bytes)).await,
+                    true => decompress(runtime, chunk.slice_ref(bytes)).await,
                     false => batch::records(bytes, 0),
                 };
                 let records = records.map_err(|e| e.to_string())?;
@@ -85,12 +85,20 @@ pub(super) async fn replay_log<S: ExecuteActions>(
     ended.map_err(|(offset, error)| format!("offset {offset}: {error}"))
 }
 
-async fn decompress(broker: &Broker, bytes: Bytes) -> Result<BatchRecords<'static>, BatchError> {
+async fn decompress(
+    runtime: &Coordinators,
+    bytes: Bytes,
+) -> Result<BatchRecords<'static>, BatchError> {
     let length = bytes.len();
     let work = move |limit| batch::records(&bytes, limit).map(BatchRecords::into_owned);
     let is_over_limit =
         |result: &Result<_, _>| result.as_ref().is_err_and(BatchError::is_over_limit);
-    broker.options.decompression.run(length, DECOMPRESSED_BYTES_MAX, work, is_over_limit).await
+    runtime
+        .core
+        .options
+        .decompression
+        .run(length, DECOMPRESSED_BYTES_MAX, work, is_over_limit)
+        .await
 }
 
 fn replay_records<S: Shard>(shard: &mut S, records: &BatchRecords<'_>) -> Result<(), String> {

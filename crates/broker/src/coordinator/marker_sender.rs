@@ -11,11 +11,10 @@ use chronik_coordinator::transaction::{MarkersWritten, TransactionMarkers, Writt
 use chronik_types::ErrorCode;
 use parking_lot::Mutex;
 
-use crate::Broker;
-use crate::coordinator::internal_client;
 use crate::coordinator::marker_queue::{
     MarkerMessage, MarkerQueue, QueuedMarker, ShardTerm, split,
 };
+use crate::coordinator::{Coordinators, internal_client};
 use crate::transaction::markers;
 
 /// The maximum wait for the replication of the markers in a message. It is short, because one slow partition
@@ -33,62 +32,62 @@ pub(crate) struct MarkerSender {
 impl MarkerSender {
     /// Sends markers. Their Prepare records must be replicated.
     pub(super) fn send(
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         shard: ShardTerm,
         markers: impl IntoIterator<Item = TransactionMarkers>,
     ) {
         let markers = markers.into_iter().flat_map(|markers| split(shard, markers));
-        Self::enqueue(broker, markers);
+        Self::enqueue(runtime, markers);
     }
 
     /// Sends the markers again that have no leader or were not written. Called for each new metadata image.
-    pub fn retry(broker: &Arc<Broker>) {
-        let waiting = broker.marker_sender.queue.lock().take_waiting();
+    pub fn retry(runtime: &Arc<Coordinators>) {
+        let waiting = runtime.marker_sender.queue.lock().take_waiting();
         if waiting.is_empty() {
             return;
         }
         // After a load, another shard sends the markers, with a new epoch.
-        let terms = broker.transactions.terms();
-        Self::enqueue(broker, waiting.into_iter().filter(|marker| terms.contains(&marker.shard)));
+        let terms = runtime.transactions.terms();
+        Self::enqueue(runtime, waiting.into_iter().filter(|marker| terms.contains(&marker.shard)));
     }
 
-    fn enqueue(broker: &Arc<Broker>, markers: impl Iterator<Item = QueuedMarker>) {
-        let image = broker.committed.borrow().image.clone();
+    fn enqueue(runtime: &Arc<Coordinators>, markers: impl Iterator<Item = QueuedMarker>) {
+        let image = runtime.core.image();
         let mut unnecessary = Vec::new();
-        Self::update(broker, |queue| {
+        Self::update(runtime, |queue| {
             unnecessary.extend(markers.filter_map(|marker| queue.add(marker, &image)));
         });
         if !unnecessary.is_empty() {
-            let broker = Arc::clone(broker);
-            tokio::spawn(async move { report(&broker, &unnecessary).await });
+            let runtime = Arc::clone(runtime);
+            tokio::spawn(async move { report(&runtime, &unnecessary).await });
         }
     }
 
     /// Changes the queue. Then sends the messages that are possible, and schedules a retry if markers wait.
-    fn update(broker: &Arc<Broker>, change: impl FnOnce(&mut MarkerQueue)) {
+    fn update(runtime: &Arc<Coordinators>, change: impl FnOnce(&mut MarkerQueue)) {
         let (messages, must_retry) = {
-            let mut queue = broker.marker_sender.queue.lock();
+            let mut queue = runtime.marker_sender.queue.lock();
             change(&mut queue);
             (queue.take_messages(), queue.schedule_retry())
         };
         for message in messages {
-            tokio::spawn(deliver(Arc::clone(broker), message));
+            tokio::spawn(deliver(Arc::clone(runtime), message));
         }
         if must_retry {
-            let broker = Arc::clone(broker);
+            let runtime = Arc::clone(runtime);
             tokio::spawn(async move {
                 tokio::time::sleep(RETRY_DELAY).await;
-                broker.marker_sender.queue.lock().retry_due();
-                Self::retry(&broker);
+                runtime.marker_sender.queue.lock().retry_due();
+                Self::retry(&runtime);
             });
         }
     }
 }
 
-async fn deliver(broker: Arc<Broker>, message: MarkerMessage) {
+async fn deliver(runtime: Arc<Coordinators>, message: MarkerMessage) {
     let MarkerMessage { lane, queued, markers } = message;
-    let deadline = broker.env.clock.monotonic().after(WRITE_TIMEOUT);
-    let results = markers::send(&broker, lane.broker, markers, deadline).await;
+    let deadline = runtime.core.after(WRITE_TIMEOUT);
+    let results = markers::send(&runtime, lane.broker, markers, deadline).await;
     let results = results.unwrap_or_else(|error| {
         tracing::debug!(broker = %lane.broker, %error, "no response to transaction markers");
         vec![Err(ErrorCode::NetworkException); queued.len()]
@@ -104,12 +103,12 @@ async fn deliver(broker: Arc<Broker>, message: MarkerMessage) {
             }
         }
     }
-    MarkerSender::update(&broker, |queue| queue.completed(lane, failed));
-    report(&broker, &written).await;
+    MarkerSender::update(&runtime, |queue| queue.completed(lane, failed));
+    report(&runtime, &written).await;
 }
 
 /// Reports markers to their shards.
-async fn report(broker: &Arc<Broker>, markers: &[QueuedMarker]) {
+async fn report(runtime: &Arc<Coordinators>, markers: &[QueuedMarker]) {
     let mut by_shard: BTreeMap<ShardTerm, Vec<WrittenMarker>> = BTreeMap::new();
     for marker in markers {
         by_shard.entry(marker.shard).or_default().push(marker.written());
@@ -117,7 +116,7 @@ async fn report(broker: &Arc<Broker>, markers: &[QueuedMarker]) {
     for (shard, written) in by_shard {
         let request = MarkersWritten(&written);
         let reported =
-            broker.transactions.submit_to(broker, internal_client(), shard.partition, &request);
+            runtime.transactions.submit_to(runtime, internal_client(), shard.partition, &request);
         // Otherwise another broker has become the coordinator, and sends the markers again.
         let _ = reported.await;
     }

@@ -11,11 +11,10 @@ use chronik_types::{ErrorCode, LeaderEpoch, PartitionId, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::Broker;
-use crate::coordinator::ExecuteActions;
 use crate::coordinator::marker_queue::ShardTerm;
 use crate::coordinator::running_clock::RunningClock;
 use crate::coordinator::shard_driver::ShardDriver;
+use crate::coordinator::{Coordinators, ExecuteActions};
 use crate::partition::Partition;
 
 /// The shards of `S::TOPIC` on this broker.
@@ -32,25 +31,25 @@ impl<S: ExecuteActions> Coordinator<S> {
     }
 
     /// The partition for a group ID or transactional ID; `None` if the topic does not exist.
-    pub fn partition_of(&self, broker: &Broker, id: &str) -> Option<PartitionId> {
-        Some(partition_of(id, Self::partition_count(broker)?))
+    pub fn partition_of(&self, runtime: &Coordinators, id: &str) -> Option<PartitionId> {
+        Some(partition_of(id, Self::partition_count(runtime)?))
     }
 
     /// The number of partitions of the topic; `None` if it does not exist.
-    pub fn partition_count(broker: &Broker) -> Option<i32> {
-        let committed = broker.committed.borrow();
+    pub fn partition_count(runtime: &Coordinators) -> Option<i32> {
+        let committed = runtime.core.committed.borrow();
         i32::try_from(committed.image.topic_named(S::TOPIC)?.partitions.len()).ok()
     }
 
     /// Sends a request to the shard of a group ID or transactional ID and waits for the response.
     pub async fn request<R: Request<S>>(
         &self,
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         client: ClientInfo<'_>,
         id: &str,
         request: &R,
     ) -> R::Response {
-        let response = match self.submit(broker, client, id, request).await {
+        let response = match self.submit(runtime, client, id, request).await {
             Ok(pending) => pending.response().await,
             Err(code) => Err(code),
         };
@@ -63,13 +62,13 @@ impl<S: ExecuteActions> Coordinator<S> {
     /// When this broker is not the coordinator.
     pub async fn submit<R: Request<S>>(
         &self,
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         client: ClientInfo<'_>,
         id: &str,
         request: &R,
     ) -> Result<PendingResponse<R::Response>, ErrorCode> {
-        let partition = self.partition_of(broker, id).ok_or(ErrorCode::CoordinatorNotAvailable)?;
-        self.submit_for(broker, client, partition, id, request).await
+        let partition = self.partition_of(runtime, id).ok_or(ErrorCode::CoordinatorNotAvailable)?;
+        self.submit_for(runtime, client, partition, id, request).await
     }
 
     /// Sends a request to the shard of a partition.
@@ -78,27 +77,27 @@ impl<S: ExecuteActions> Coordinator<S> {
     /// As [`Coordinator::submit`].
     pub async fn submit_to<R: Request<S>>(
         &self,
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         client: ClientInfo<'_>,
         partition: PartitionId,
         request: &R,
     ) -> Result<PendingResponse<R::Response>, ErrorCode> {
-        self.submit_for(broker, client, partition, "", request).await
+        self.submit_for(runtime, client, partition, "", request).await
     }
 
     async fn submit_for<R: Request<S>>(
         &self,
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         client: ClientInfo<'_>,
         partition: PartitionId,
         key: &str,
         request: &R,
     ) -> Result<PendingResponse<R::Response>, ErrorCode> {
-        let shard = self.shard(broker, partition)?;
-        shard.wait_for_load(broker).await;
+        let shard = self.shard(runtime, partition)?;
+        shard.wait_for_load(runtime).await;
         let number = self.next_request.fetch_add(1, Ordering::Relaxed);
         let id = RequestId::new(number);
-        let receiver = shard.handle(broker, key, number, request, &client).await;
+        let receiver = shard.handle(runtime, key, number, request, &client).await;
         Ok(PendingResponse { id, coordinator_epoch: shard.term().coordinator_epoch, receiver })
     }
 
@@ -109,14 +108,14 @@ impl<S: ExecuteActions> Coordinator<S> {
     /// deleted.
     pub async fn request_all<R: Request<S>>(
         &self,
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         client: ClientInfo<'_>,
         request: &R,
         code_of: impl Fn(&R::Response) -> i16,
     ) -> Result<Vec<R::Response>, ErrorCode> {
         let mut responses = Vec::new();
-        for partition in self.partitions(broker) {
-            let response = match self.submit_to(broker, client, partition, request).await {
+        for partition in self.partitions(runtime) {
+            let response = match self.submit_to(runtime, client, partition, request).await {
                 Ok(pending) => pending.response().await,
                 Err(code) => Err(code),
             };
@@ -127,8 +126,8 @@ impl<S: ExecuteActions> Coordinator<S> {
             match code.unwrap_or(ErrorCode::UnknownServerError) {
                 ErrorCode::None => responses.extend(response.ok()),
                 // The new coordinator lists these groups or transactional IDs.
-                ErrorCode::NotCoordinator if Self::leader_partition(broker, partition).is_err() => {
-                }
+                ErrorCode::NotCoordinator
+                    if Self::leader_partition(runtime, partition).is_err() => {}
                 ErrorCode::NotCoordinator => return Err(ErrorCode::CoordinatorNotAvailable),
                 code => return Err(code),
             }
@@ -151,40 +150,40 @@ impl<S: ExecuteActions> Coordinator<S> {
     }
 
     /// The partitions that this broker leads and that have a log.
-    pub fn partitions(&self, broker: &Broker) -> Vec<PartitionId> {
-        let topic = broker.committed.borrow().image.topic_named(S::TOPIC).cloned();
+    pub fn partitions(&self, runtime: &Coordinators) -> Vec<PartitionId> {
+        let topic = runtime.core.committed.borrow().image.topic_named(S::TOPIC).cloned();
         let Some(topic) = topic else { return Vec::new() };
-        let node_id = broker.options.node_id;
+        let node_id = runtime.core.options.node_id;
         let led = topic.partitions.iter().filter(|(_, state)| state.leader == node_id);
         led.map(|(partition, _)| partition)
             .filter(|partition| {
                 let tp = TopicPartition { topic_id: topic.id, partition: *partition };
-                broker.storage.is_written(tp)
+                runtime.core.storage.is_written(tp)
             })
             .collect()
     }
 
     /// Loads all shards that have a log, so that their timers run without a request.
-    pub fn load_all(&self, broker: &Arc<Broker>) {
-        for partition in self.partitions(broker) {
-            self.load(broker, partition);
+    pub fn load_all(&self, runtime: &Arc<Coordinators>) {
+        for partition in self.partitions(runtime) {
+            self.load(runtime, partition);
         }
     }
 
     /// Applies a change of a partition in the metadata image: resigns the shard if another broker leads
     /// the partition, and loads it if this broker does.
-    pub fn on_partition_change(&self, broker: &Arc<Broker>, tp: TopicPartition) {
+    pub fn on_partition_change(&self, runtime: &Arc<Coordinators>, tp: TopicPartition) {
         let ended = {
             let mut shards = self.shards.lock();
             let has_ended = shards.get(&tp.partition).is_some_and(|shard| shard.has_ended());
             if has_ended { shards.remove(&tp.partition) } else { None }
         };
         if let Some(shard) = ended {
-            shard.resign(broker);
+            shard.resign(runtime);
         }
-        let leader = broker.committed.borrow().image.partition(tp).map(|state| state.leader);
-        if leader == Some(broker.options.node_id) && broker.storage.is_written(tp) {
-            self.load(broker, tp.partition);
+        let leader = runtime.core.committed.borrow().image.partition(tp).map(|state| state.leader);
+        if leader == Some(runtime.core.options.node_id) && runtime.core.storage.is_written(tp) {
+            self.load(runtime, tp.partition);
         }
     }
 
@@ -195,8 +194,8 @@ impl<S: ExecuteActions> Coordinator<S> {
         }
     }
 
-    fn load(&self, broker: &Arc<Broker>, partition: PartitionId) {
-        if let Err(code) = self.shard(broker, partition)
+    fn load(&self, runtime: &Arc<Coordinators>, partition: PartitionId) {
+        if let Err(code) = self.shard(runtime, partition)
             && code != ErrorCode::CoordinatorLoadInProgress
         {
             tracing::warn!(topic = S::TOPIC, partition, %code, "coordinator shard not loaded");
@@ -208,10 +207,10 @@ impl<S: ExecuteActions> Coordinator<S> {
     /// # Errors
     /// The error code of a coordinator, if another broker leads the partition or it does not exist.
     pub fn leader_partition(
-        broker: &Broker,
+        runtime: &Coordinators,
         index: PartitionId,
     ) -> Result<Arc<Partition>, ErrorCode> {
-        let partition = broker.partitions.by_name(S::TOPIC, index);
+        let partition = runtime.core.partitions.by_name(S::TOPIC, index);
         match partition.map_err(|refusal| refusal.code) {
             // A restore loads its backup.
             Ok(partition) if partition.is_copying() => Err(ErrorCode::CoordinatorLoadInProgress),
@@ -224,14 +223,14 @@ impl<S: ExecuteActions> Coordinator<S> {
     /// The shard of a partition that this broker leads. Starts to load it if necessary.
     pub(super) fn shard(
         &self,
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         index: PartitionId,
     ) -> Result<Arc<ShardDriver<S>>, ErrorCode> {
         let is_usable = |shard: &&Arc<ShardDriver<S>>| !shard.has_ended();
         if let Some(shard) = self.shards.lock().get(&index).filter(is_usable) {
             return Ok(Arc::clone(shard));
         }
-        let partition = Self::leader_partition(broker, index)?;
+        let partition = Self::leader_partition(runtime, index)?;
         let shard =
             Arc::new(ShardDriver::new(self.config.clone(), partition, Arc::clone(&self.clock)));
         let previous = {
@@ -242,9 +241,9 @@ impl<S: ExecuteActions> Coordinator<S> {
             shards.insert(index, Arc::clone(&shard))
         };
         if let Some(previous) = previous {
-            previous.resign(broker);
+            previous.resign(runtime);
         }
-        tokio::spawn(Arc::clone(&shard).load(Arc::clone(broker)));
+        tokio::spawn(Arc::clone(&shard).load(Arc::clone(runtime)));
         Ok(shard)
     }
 }

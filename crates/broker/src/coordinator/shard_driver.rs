@@ -16,18 +16,15 @@ use chronik_protocol::validate::ValidBatch;
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use tokio::sync::{Notify, oneshot, watch};
 
-use crate::Broker;
-use crate::coordinator::ExecuteActions;
 use crate::coordinator::fair_lock::FairLock;
-use crate::coordinator::load;
 use crate::coordinator::marker_queue::ShardTerm;
 use crate::coordinator::running_clock::RunningClock;
-use crate::monitoring::metrics::limits;
-use crate::mutations;
+use crate::coordinator::{Coordinators, ExecuteActions, load};
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
 use crate::partition::offset_waiters::AckCondition;
 use crate::transaction::messages::TransactionMarker;
+use crate::{metrics, mutations};
 
 /// The maximum wait for append capacity, and then for the replication; Kafka's `offsets.commit.timeout.ms`.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
@@ -101,7 +98,7 @@ impl<S: ExecuteActions> ShardDriver<S> {
     /// Passes a request for the group ID or transactional ID `key` to the shard. Returns the receiver of the response.
     pub async fn handle<R: Request<S>>(
         self: &Arc<Self>,
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         key: &str,
         number: u64,
         request: &R,
@@ -110,25 +107,25 @@ impl<S: ExecuteActions> ShardDriver<S> {
         let (sender, receiver) = oneshot::channel();
         let mut state = self.state.lock_for(key).await;
         state.waiting.0.insert(number, sender);
-        let effects = self.call(broker, &mut state, |shard, ctx| {
+        let effects = self.call(runtime, &mut state, |shard, ctx| {
             let leader = ctx.image.partition(self.partition.tp).map(|partition| partition.leader);
-            if leader != Some(broker.options.node_id) {
+            if leader != Some(runtime.core.options.node_id) {
                 // The shard is about to resign. Its successor could not read a record that depends on this image.
                 return Effects::default();
             }
             shard.handle(ctx, RequestId::new(number), request, client)
         });
         if effects.is_full {
-            limits::refused(broker, S::LIMIT_KEY, &self.partition);
+            metrics::refused(&runtime.core, S::LIMIT_KEY, &self.partition);
         }
         if effects.records.is_empty() {
-            self.apply(broker, &mut state, effects).await;
+            self.apply(runtime, &mut state, effects).await;
             return receiver;
         }
         // The append can wait. It continues if the client disconnects meanwhile, because the shard has already changed.
-        let (driver, broker) = (Arc::clone(self), Arc::clone(broker));
+        let (driver, runtime) = (Arc::clone(self), Arc::clone(runtime));
         let applied =
-            tokio::spawn(async move { driver.apply(&broker, &mut state, effects).await }).await;
+            tokio::spawn(async move { driver.apply(&runtime, &mut state, effects).await }).await;
         if let Err(error) = applied {
             tracing::error!(topic = S::TOPIC, %error, "coordinator request not completed");
         }
@@ -139,12 +136,12 @@ impl<S: ExecuteActions> ShardDriver<S> {
     /// offset after the marker.
     pub async fn end_transaction(
         &self,
-        broker: &Broker,
+        runtime: &Coordinators,
         marker: &TransactionMarker,
         batch: ValidBatch,
     ) -> Result<Offset, ErrorCode> {
         let mut state = self.state.lock().await;
-        let appended = self.append_batch(broker, &mut state, batch, marker.origin()).await;
+        let appended = self.append_batch(runtime, &mut state, batch, marker.origin()).await;
         let appended = appended.map_err(AppendFailure::code)?;
         if !appended.duplicate {
             state.shard.end_transaction(marker.producer_id, marker.is_commit);
@@ -159,12 +156,12 @@ impl<S: ExecuteActions> ShardDriver<S> {
     }
 
     /// Ends the shard, because another broker leads the partition.
-    pub fn resign(self: Arc<Self>, broker: &Arc<Broker>) {
-        let broker = Arc::clone(broker);
+    pub fn resign(self: Arc<Self>, runtime: &Arc<Coordinators>) {
+        let runtime = Arc::clone(runtime);
         tokio::spawn(async move {
             let mut state = self.state.lock().await;
             let effects = state.shard.resign();
-            self.apply(&broker, &mut state, effects).await;
+            self.apply(&runtime, &mut state, effects).await;
             // The waiting requests then return NOT_COORDINATOR.
             state.waiting.0.clear();
             let partition = self.partition.tp.partition;
@@ -174,9 +171,9 @@ impl<S: ExecuteActions> ShardDriver<S> {
 
     /// Replays the log of the shard, and then starts to serve requests. After an error, the load starts again: open
     /// transactions must time out even if no client sends a request.
-    pub async fn load(self: Arc<Self>, broker: Arc<Broker>) {
+    pub async fn load(self: Arc<Self>, runtime: Arc<Coordinators>) {
         let partition = self.partition.tp.partition;
-        while let Err(error) = load::replay_log(&broker, &self).await {
+        while let Err(error) = load::replay_log(&runtime, &self).await {
             if self.has_ended() {
                 return;
             }
@@ -191,24 +188,24 @@ impl<S: ExecuteActions> ShardDriver<S> {
         }
         let mut state = self.state.lock().await;
         if state.shard.phase() == Phase::Loading {
-            let effects = self.call(&broker, &mut state, S::activate);
-            self.apply(&broker, &mut state, effects).await;
+            let effects = self.call(&runtime, &mut state, S::activate);
+            self.apply(&runtime, &mut state, effects).await;
         }
         drop(state);
         tracing::debug!(topic = S::TOPIC, partition, "coordinator shard loaded");
         self.is_loaded.send_replace(true);
-        tokio::spawn(run_timers(Arc::downgrade(&broker), Arc::downgrade(&self)));
+        tokio::spawn(run_timers(Arc::downgrade(&runtime), Arc::downgrade(&self)));
     }
 
     /// Calls the shard with the current time and metadata image.
     fn call(
         &self,
-        broker: &Broker,
+        runtime: &Coordinators,
         state: &mut ShardState<S>,
         call: impl FnOnce(&mut S, CallContext<'_>) -> Effects<S::Action>,
     ) -> Effects<S::Action> {
-        let now = Now { monotonic: self.clock.now(), wall: broker.env.clock.wall() };
-        let image = broker.committed.borrow().image.clone();
+        let now = Now { monotonic: self.clock.now(), wall: runtime.core.env.clock.wall() };
+        let image = runtime.core.image();
         let ShardState { shard, waiting, appended_end } = state;
         let (log_end, high_watermark) = (*appended_end, self.partition.replicated_end());
         call(shard, CallContext { now, image: &image, log_end, high_watermark, requests: waiting })
@@ -217,16 +214,16 @@ impl<S: ExecuteActions> ShardDriver<S> {
     /// Appends the records and sends the responses of a call.
     pub async fn apply(
         &self,
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         state: &mut ShardState<S>,
         effects: Effects<S::Action>,
     ) {
         let mut effects = effects;
         if !effects.records.is_empty() {
-            let batch = build_batch(&effects, broker.env.clock.wall());
-            if let Err(failure) = self.append(broker, state, batch).await {
+            let batch = build_batch(&effects, runtime.core.env.clock.wall());
+            if let Err(failure) = self.append(runtime, state, batch).await {
                 let partition = self.partition.tp.partition;
-                if self.failure_log.allows(&*broker.env.clock) {
+                if self.failure_log.allows(&*runtime.core.env.clock) {
                     tracing::warn!(
                         topic = S::TOPIC,
                         partition,
@@ -235,7 +232,7 @@ impl<S: ExecuteActions> ShardDriver<S> {
                     );
                 }
                 effects = self
-                    .call(broker, state, |shard, ctx| shard.append_failed(ctx, effects, failure));
+                    .call(runtime, state, |shard, ctx| shard.append_failed(ctx, effects, failure));
             }
         }
         self.deadline_changed.notify_one();
@@ -246,13 +243,13 @@ impl<S: ExecuteActions> ShardDriver<S> {
             .collect();
         let released = Released { responses, actions: effects.actions };
         if !released.responses.is_empty() || !released.actions.is_empty() {
-            self.send_when(broker, effects.release, state.appended_end, released);
+            self.send_when(runtime, effects.release, state.appended_end, released);
         }
     }
 
     fn send_when(
         &self,
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         release: Release,
         appended_end: Offset,
         released: Released<S>,
@@ -262,7 +259,7 @@ impl<S: ExecuteActions> ShardDriver<S> {
             || self.partition.is_released(when)
             || mutations::release_before_replicated()
         {
-            return released.send(broker, self.term());
+            return released.send(runtime, self.term());
         }
         // If the leadership ends first, or after a time without replication, the responses are dropped, and the
         // requests return NOT_COORDINATOR. The actions start after the replication, or by the next coordinator.
@@ -270,12 +267,12 @@ impl<S: ExecuteActions> ShardDriver<S> {
         if !self.partition.notify(when, &latch) {
             return;
         }
-        let (broker, partition, term) =
-            (Arc::clone(broker), Arc::clone(&self.partition), self.term());
+        let (runtime, partition, term) =
+            (Arc::clone(runtime), Arc::clone(&self.partition), self.term());
         let mut released = released;
         tokio::spawn(async move {
-            let deadline = broker.env.clock.monotonic().after(APPEND_TIMEOUT);
-            if !broker.until(deadline, latch.opened()).await {
+            let deadline = runtime.core.after(APPEND_TIMEOUT);
+            if !runtime.core.until(deadline, latch.opened()).await {
                 released.responses.clear();
                 if released.actions.is_empty() {
                     return;
@@ -283,7 +280,7 @@ impl<S: ExecuteActions> ShardDriver<S> {
                 latch.opened().await;
             }
             if partition.is_released(when) {
-                released.send(&broker, term);
+                released.send(&runtime, term);
             }
         });
     }
@@ -291,17 +288,17 @@ impl<S: ExecuteActions> ShardDriver<S> {
     /// Appends the batch of a call.
     async fn append(
         &self,
-        broker: &Broker,
+        runtime: &Coordinators,
         state: &mut ShardState<S>,
         batch: Option<ValidBatch>,
     ) -> Result<(), AppendFailure> {
         let batch = batch.ok_or(AppendFailure::TooLarge)?;
-        self.append_batch(broker, state, batch, AppendOrigin::Coordinator).await.map(|_| ())
+        self.append_batch(runtime, state, batch, AppendOrigin::Coordinator).await.map(|_| ())
     }
 
     async fn append_batch(
         &self,
-        broker: &Broker,
+        runtime: &Coordinators,
         state: &mut ShardState<S>,
         batch: ValidBatch,
         origin: AppendOrigin,
@@ -309,9 +306,9 @@ impl<S: ExecuteActions> ShardDriver<S> {
         if self.partition.is_under_min_isr() {
             return Err(AppendFailure::Unavailable);
         }
-        let deadline = broker.env.clock.monotonic().after(APPEND_TIMEOUT);
+        let deadline = runtime.core.after(APPEND_TIMEOUT);
         let bytes = batch.batch.len();
-        let permit = broker.storage.admit(WriteClass::Internal, bytes, deadline).await;
+        let permit = runtime.core.storage.admit(WriteClass::Internal, bytes, deadline).await;
         let mut permit = permit.map_err(|error| match error {
             AdmitError::TooLarge { .. } => AppendFailure::TooLarge,
             _ => AppendFailure::Unavailable,
@@ -331,9 +328,9 @@ impl<S: ExecuteActions> ShardDriver<S> {
 }
 
 /// Runs the timers of a shard, and passes changes of topics to it, until it resigns or its topic is deleted.
-async fn run_timers<S: ExecuteActions>(broker: Weak<Broker>, driver: Weak<ShardDriver<S>>) {
+async fn run_timers<S: ExecuteActions>(runtime: Weak<Coordinators>, driver: Weak<ShardDriver<S>>) {
     loop {
-        let (Some(broker), Some(driver)) = (broker.upgrade(), driver.upgrade()) else { return };
+        let (Some(runtime), Some(driver)) = (runtime.upgrade(), driver.upgrade()) else { return };
         let changed = driver.deadline_changed.notified();
         let mut state = driver.state.lock().await;
         if state.shard.phase() == Phase::Resigned || driver.has_ended() {
@@ -342,8 +339,8 @@ async fn run_timers<S: ExecuteActions>(broker: Weak<Broker>, driver: Weak<ShardD
         let changes = driver.topic_changes.lock().pop_front();
         if let Some(changes) = changes {
             let effects = driver
-                .call(&broker, &mut state, |shard, ctx| shard.on_topics_changed(ctx, &changes));
-            driver.apply(&broker, &mut state, effects).await;
+                .call(&runtime, &mut state, |shard, ctx| shard.on_topics_changed(ctx, &changes));
+            driver.apply(&runtime, &mut state, effects).await;
             continue;
         }
         let deadline = state.shard.next_deadline();
@@ -351,12 +348,12 @@ async fn run_timers<S: ExecuteActions>(broker: Weak<Broker>, driver: Weak<ShardD
         match deadline {
             None => changed.await,
             Some(deadline) => {
-                if broker.until(driver.clock.to_monotonic(deadline), changed).await {
+                if runtime.core.until(driver.clock.to_monotonic(deadline), changed).await {
                     continue;
                 }
                 let mut state = driver.state.lock().await;
-                let effects = driver.call(&broker, &mut state, S::on_deadline);
-                driver.apply(&broker, &mut state, effects).await;
+                let effects = driver.call(&runtime, &mut state, S::on_deadline);
+                driver.apply(&runtime, &mut state, effects).await;
             }
         }
     }
@@ -369,13 +366,13 @@ struct Released<S: ExecuteActions> {
 }
 
 impl<S: ExecuteActions> Released<S> {
-    fn send(self, broker: &Arc<Broker>, shard: ShardTerm) {
+    fn send(self, runtime: &Arc<Coordinators>, shard: ShardTerm) {
         for (sender, response) in self.responses {
             // Fails if the client has disconnected.
             let _ = sender.send(response);
         }
         if !self.actions.is_empty() {
-            S::execute(broker, shard, self.actions);
+            S::execute(runtime, shard, self.actions);
         }
     }
 }

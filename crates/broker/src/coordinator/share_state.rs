@@ -13,9 +13,8 @@ use chronik_peer::Message;
 use chronik_types::{ErrorCode, PartitionId};
 use futures_util::future::join_all;
 
-use crate::Broker;
 use crate::control::{self, kind};
-use crate::coordinator::{Coordinator, ExecuteActions, ShardTerm, internal_client};
+use crate::coordinator::{Coordinator, Coordinators, ExecuteActions, ShardTerm, internal_client};
 
 /// The time between two advances of the log start offsets.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(30);
@@ -24,25 +23,25 @@ const PRUNE_INTERVAL: Duration = Duration::from_secs(30);
 pub(crate) type ShareCoordinator = Coordinator<ShareStateShard>;
 
 impl ExecuteActions for ShareStateShard {
-    fn execute(_: &Arc<Broker>, _: ShardTerm, _: Vec<Infallible>) {}
+    fn execute(_: &Arc<Coordinators>, _: ShardTerm, _: Vec<Infallible>) {}
 }
 
 impl ShareCoordinator {
     /// Handles [`kind::SHARE_STATE`]; `None` if the message is malformed.
-    pub async fn handle(&self, broker: &Arc<Broker>, message: &Message) -> Option<Message> {
+    pub async fn handle(&self, runtime: &Arc<Coordinators>, message: &Message) -> Option<Message> {
         let requests: Vec<_> = control::decode_request(kind::SHARE_STATE, message).ok()?;
-        let outcomes = self.execute(broker, &requests).await;
+        let outcomes = self.execute(runtime, &requests).await;
         Some(control::encode(kind::SHARE_STATE_RESULTS, &outcomes, message.version))
     }
 
     /// Executes operations in their shards. Returns the outcomes in the same order.
     pub async fn execute(
         &self,
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         requests: &[StateRequest],
     ) -> Vec<Result<Outcome, ErrorCode>> {
         let mut outcomes = vec![Err(ErrorCode::CoordinatorNotAvailable); requests.len()];
-        let Some(count) = Self::partition_count(broker) else { return outcomes };
+        let Some(count) = Self::partition_count(runtime) else { return outcomes };
         let mut by_shard: BTreeMap<PartitionId, (Vec<usize>, Vec<&StateRequest>)> = BTreeMap::new();
         for (position, request) in requests.iter().enumerate() {
             let (positions, requests) =
@@ -52,7 +51,7 @@ impl ShareCoordinator {
         }
         let calls = by_shard.into_iter().map(|(partition, (positions, requests))| async move {
             let requests = StateRequests(requests);
-            let pending = self.submit_to(broker, internal_client(), partition, &requests).await;
+            let pending = self.submit_to(runtime, internal_client(), partition, &requests).await;
             Some(positions.into_iter().zip(pending.ok()?.response().await.ok()?.0))
         });
         for (position, outcome) in join_all(calls).await.into_iter().flatten().flatten() {
@@ -64,20 +63,20 @@ impl ShareCoordinator {
     }
 
     /// Calls [`ShareCoordinator::prune`] regularly.
-    pub async fn prune_regularly(broker: Arc<Broker>) {
+    pub async fn prune_regularly(runtime: Arc<Coordinators>) {
         loop {
             tokio::time::sleep(PRUNE_INTERVAL).await;
-            broker.share_state.prune(&broker).await;
+            runtime.share_state.prune(&runtime).await;
         }
     }
 
     /// Deletes the records that no load needs.
-    pub async fn prune(&self, broker: &Arc<Broker>) {
+    pub async fn prune(&self, runtime: &Arc<Coordinators>) {
         for shard in self.loaded_shards() {
             let partition = &shard.partition;
             let index = partition.tp.partition;
             let Ok(pending) =
-                self.submit_to(broker, internal_client(), index, &RequiredOffset).await
+                self.submit_to(runtime, internal_client(), index, &RequiredOffset).await
             else {
                 continue;
             };

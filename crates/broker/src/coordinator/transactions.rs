@@ -8,8 +8,9 @@ use chronik_coordinator::transaction::{
 };
 use chronik_types::{ErrorCode, PartitionId, ProducerEpoch, TopicId, TransactionProtocol};
 
-use crate::Broker;
-use crate::coordinator::{Coordinator, ExecuteActions, MarkerSender, ShardTerm, internal_client};
+use crate::coordinator::{
+    Coordinator, Coordinators, ExecuteActions, MarkerSender, ShardTerm, internal_client,
+};
 use crate::transaction::messages::{self, AddedPartitions};
 
 /// The maximum wait for a metadata image that contains the partitions of a request.
@@ -19,8 +20,8 @@ const IMAGE_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) type TransactionCoordinator = Coordinator<TransactionShard>;
 
 impl ExecuteActions for TransactionShard {
-    fn execute(broker: &Arc<Broker>, shard: ShardTerm, markers: Vec<TransactionMarkers>) {
-        MarkerSender::send(broker, shard, markers);
+    fn execute(runtime: &Arc<Coordinators>, shard: ShardTerm, markers: Vec<TransactionMarkers>) {
+        MarkerSender::send(runtime, shard, markers);
     }
 }
 
@@ -31,10 +32,10 @@ impl TransactionCoordinator {
     /// When this broker is not the coordinator, or the shard cannot be loaded.
     pub async fn add_partitions(
         &self,
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         request: messages::AddPartitions,
     ) -> Result<AddedPartitions, ErrorCode> {
-        let names = topic_names(broker, &request.partitions).await;
+        let names = topic_names(runtime, &request.partitions).await;
         let epoch = ProducerEpoch(request.producer_epoch);
         let add = AddPartitions {
             transactional_id: request.transactional_id.into(),
@@ -43,7 +44,7 @@ impl TransactionCoordinator {
             verify_only: request.protocol == TransactionProtocol::V1,
             partitions: names.iter().flatten().cloned().collect(),
         };
-        let pending = self.submit(broker, internal_client(), &add.transactional_id, &add).await?;
+        let pending = self.submit(runtime, internal_client(), &add.transactional_id, &add).await?;
         let coordinator_epoch = pending.coordinator_epoch.0;
         let mut added = match pending.response().await? {
             Ok(results) => results,
@@ -59,11 +60,11 @@ impl TransactionCoordinator {
 
 /// The topic names of partitions; `None` if the metadata image does not contain a partition in time.
 async fn topic_names(
-    broker: &Broker,
+    runtime: &Coordinators,
     partitions: &[(TopicId, PartitionId)],
 ) -> Vec<Option<(Arc<str>, PartitionId)>> {
     let mut names = Vec::new();
-    let mut committed = broker.committed.clone();
+    let mut committed = runtime.core.committed.clone();
     let all_known = async {
         let resolved = committed.wait_for(|committed| {
             let name = |(topic, partition): &(TopicId, PartitionId)| {
@@ -77,6 +78,6 @@ async fn topic_names(
         // Fails only when this node stops.
         let _ = resolved.await;
     };
-    broker.until(broker.env.clock.monotonic().after(IMAGE_TIMEOUT), all_known).await;
+    runtime.core.until(runtime.core.after(IMAGE_TIMEOUT), all_known).await;
     names
 }

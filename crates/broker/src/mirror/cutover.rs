@@ -23,6 +23,7 @@ use super::state::Task;
 use super::topics::INTERVAL;
 use crate::mutations;
 use crate::partition::Partition;
+use crate::partition::mode::WriteMode;
 use crate::schema_registry::adoption::adopt;
 use crate::transaction::messages::TransactionMarker;
 
@@ -40,16 +41,16 @@ fn unfinished<'i>(
         .filter(|(_, mirror)| mirror.record.state() == MirrorState::Stopping);
     let partitions = topics.flat_map(|(topic, mirror)| {
         let own =
-            topic.partitions.iter().filter(|(_, state)| state.leader == ctx.broker.options.node_id);
+            topic.partitions.iter().filter(|(_, state)| state.leader == ctx.core.options.node_id);
         let open = own.filter(|(index, _)| mirror.final_offset(*index).is_none());
         open.map(move |(partition, _)| (topic, TopicPartition { topic_id: topic.id, partition }))
     });
-    partitions.filter(|_| ctx.broker.is_registered(image)).collect()
+    partitions.filter(|_| ctx.core.is_registered(image)).collect()
 }
 
 /// Step 2 of the cutover: aborts the open transactions of each partition, and reports the end of its log.
 pub(super) async fn fix_final_offsets(ctx: Arc<Context>) {
-    let (mut committed, clock) = (ctx.broker.committed.clone(), &ctx.broker.env.clock);
+    let (mut committed, clock) = (ctx.core.committed.clone(), &ctx.core.env.clock);
     let mut began = None;
     loop {
         let image = committed.borrow_and_update().image.clone();
@@ -79,16 +80,16 @@ async fn finish(
     tp: TopicPartition,
     cutover_epoch: LeaderEpoch,
 ) -> Result<PartitionReport, Cause> {
-    let broker = Arc::clone(&ctx.broker);
-    let partition = chronik_env::blocking(move || broker.partitions.by_id(tp))
+    let core = Arc::clone(&ctx.core);
+    let partition = chronik_env::blocking(move || core.partitions.by_id(tp))
         .await
         .map_err(|error| local_error(error.code))?;
     let waits =
         |reason| Err(CauseKind::LocalPartition.because(format!("The cutover waits for {reason}.")));
     let leader_epoch = partition.leader_epoch();
-    if partition.mirror_state() != MirrorState::Stopping
-        || (partition.log.leader_epoch() < leader_epoch && !mutations::fetch_after_stopping())
-    {
+    let is_frozen =
+        partition.write_mode() == WriteMode::Frozen && partition.log.leader_epoch() >= leader_epoch;
+    if !is_frozen && !mutations::fetch_after_stopping() {
         return waits("the leader");
     }
     abort_transactions(ctx, &partition, leader_epoch).await?;
@@ -116,8 +117,8 @@ async fn abort_transactions(
     partition: &Partition,
     epoch: LeaderEpoch,
 ) -> Result<(), Cause> {
-    let (broker, log, tp) = (&ctx.broker, Arc::clone(&partition.log), partition.tp);
-    let producers = broker.reader.run(move || log.producers()).await.map_err(local_error)?;
+    let (core, log, tp) = (&ctx.core, Arc::clone(&partition.log), partition.tp);
+    let producers = core.reader.run(move || log.producers()).await.map_err(local_error)?;
     let open = producers
         .iter()
         .filter(|one| one.transaction_start.is_some() && !mutations::leave_transactions_open());
@@ -133,9 +134,9 @@ async fn abort_transactions(
             coordinator_epoch: producer.coordinator_epoch.max(0),
             prepare_offset: None,
         };
-        let batch = marker.batch(broker.env.clock.wall()).map_err(local_error)?;
-        let deadline = broker.env.clock.monotonic().after(USUAL_TIME);
-        let mut permit = broker
+        let batch = marker.batch(core.env.clock.wall()).map_err(local_error)?;
+        let deadline = core.after(USUAL_TIME);
+        let mut permit = core
             .storage
             .admit(WriteClass::Internal, batch.batch.len(), deadline)
             .await
@@ -162,7 +163,7 @@ pub(super) async fn adopt_schemas(ctx: Arc<Context>) {
             ctx.state.set_causes(Task::Adoption, Vec::new());
             ctx.image_with(is_due).await;
         }
-        let failure = adopt(&ctx.broker, None, false).await.err().map(|error| {
+        let failure = adopt(&ctx.mirrors.registry, None, false).await.err().map(|error| {
             CauseKind::NotCreated
                 .because(format!("The schema registry cannot adopt the topic: {}", error.message))
                 .of_topic(SCHEMAS)

@@ -16,7 +16,7 @@ use futures_util::future::join_all;
 
 use super::Context;
 use super::source::connection_options;
-use crate::Broker;
+use crate::Core;
 
 /// Limit of the addresses, certificates and keys. The authorities of an operating system have about 150 KB.
 const SOURCE_BYTES_MAX: usize = 400 << 10;
@@ -26,32 +26,32 @@ const PATTERN_BYTES_MAX: usize = 100 << 10;
 const RETRY: Duration = Duration::from_secs(10);
 
 /// The secrets of this node, and whether all nodes have one of them.
-fn secrets(broker: &Broker) -> (&[Secret], bool) {
-    match &broker.options.node_authentication {
+fn secrets(core: &Core) -> (&[Secret], bool) {
+    match &core.options.node_authentication {
         NodeAuthentication::Secret { secrets, optional } => (secrets, !optional),
         _ => (&[], false),
     }
 }
 
 /// Whether the credentials of mirrors are encrypted.
-pub(crate) fn encrypts(broker: &Broker) -> bool {
-    secrets(broker).1
+pub(crate) fn encrypts(core: &Core) -> bool {
+    secrets(core).1
 }
 
-fn seal(broker: &Broker, content: &[u8]) -> Option<Vec<u8>> {
-    let secrets = if encrypts(broker) { secrets(broker).0 } else { &[] };
-    envelope::seal(secrets, broker.env.rng.bytes(), content)
+fn seal(core: &Core, content: &[u8]) -> Option<Vec<u8>> {
+    let secrets = if encrypts(core) { secrets(core).0 } else { &[] };
+    envelope::seal(secrets, core.env.rng.bytes(), content)
 }
 
 /// The options for connections to the source, which accept no broker of another cluster.
-pub(super) fn client_options(broker: &Broker, mirror: &record::Mirror) -> Result<Options, Cause> {
+pub(super) fn client_options(core: &Core, mirror: &record::Mirror) -> Result<Options, Cause> {
     let unusable = |reason: &dyn std::fmt::Display| {
         CauseKind::Credentials.because(format!(
             "Node {} cannot use the stored login: {reason}.",
-            broker.options.node_id
+            core.options.node_id
         ))
     };
-    let content = envelope::open(secrets(broker).0, &mirror.sealed_source);
+    let content = envelope::open(secrets(core).0, &mirror.sealed_source);
     let content =
         content.ok_or_else(|| unusable(&"it is encrypted with another cluster.secret"))?;
     let stored: AlterMirrorRequest<'_> =
@@ -63,10 +63,10 @@ pub(super) fn client_options(broker: &Broker, mirror: &record::Mirror) -> Result
 
 /// Encrypts the credentials again when `cluster.secret` has changed, which requires a restart.
 pub(super) async fn follow_secrets(ctx: Arc<Context>) {
-    let (secrets, sealed) = (secrets(&ctx.broker).0, &ctx.definition.sealed_source);
-    let is_outdated = encrypts(&ctx.broker) && !envelope::is_sealed_for(secrets, sealed);
+    let (secrets, sealed) = (secrets(&ctx.core).0, &ctx.definition.sealed_source);
+    let is_outdated = encrypts(&ctx.core) && !envelope::is_sealed_for(secrets, sealed);
     let content = envelope::open(secrets, sealed).filter(|_| is_outdated);
-    let Some(sealed_source) = content.and_then(|content| seal(&ctx.broker, &content)) else {
+    let Some(sealed_source) = content.and_then(|content| seal(&ctx.core, &content)) else {
         return;
     };
     let new = record::Mirror { sealed_source, ..next_version(&ctx.definition) };
@@ -87,7 +87,7 @@ pub(crate) fn next_version(old: &record::Mirror) -> record::Mirror {
 /// # Errors
 /// The cause and the remedy.
 pub(crate) async fn apply(
-    broker: &Broker,
+    core: &Core,
     mirror: &mut record::Mirror,
     request: &AlterMirrorRequest<'_>,
 ) -> Result<(), ApiError> {
@@ -133,32 +133,32 @@ pub(crate) async fn apply(
     let options = Options::from_source(source, connection_options(known));
     let options = options.map_err(|error| invalid(format!("Invalid source: {error}.")))?;
     mirror.bootstrap = options.bootstrap.iter().map(ToString::to_string).collect();
-    mirror.source_cluster_id = probe(broker, options).await.map_err(|reason| {
+    mirror.source_cluster_id = probe(core, options).await.map_err(|reason| {
         ApiError::new(
             ErrorCode::InvalidConfig,
-            format!("Node {} cannot use the source: {reason}", broker.options.node_id),
+            format!("Node {} cannot use the source: {reason}", core.options.node_id),
         )
     })?;
     (mirror.uses_tls, mirror.mechanism) = (source.uses_tls, source.mechanism.to_string());
     mirror.sealed_source =
-        seal(broker, &content).ok_or_else(|| ApiError::bare(ErrorCode::UnknownServerError))?;
+        seal(core, &content).ok_or_else(|| ApiError::bare(ErrorCode::UnknownServerError))?;
     Ok(())
 }
 
 /// Connects to all brokers of a source. Returns its cluster ID.
-async fn probe(broker: &Broker, options: Options) -> Result<String, String> {
+async fn probe(core: &Core, options: Options) -> Result<String, String> {
     let failed = |error: chronik_client::Error| {
         format!(
             "{error}. Check the address, the login and the advertised listeners of the source from this node."
         )
     };
-    let client = Client::connect(&broker.env, options).await.map_err(failed)?;
+    let client = Client::connect(&core.env, options).await.map_err(failed)?;
     let metadata = client.metadata(Topics::None).await.map_err(failed)?;
     let id = metadata
         .cluster_id
         .filter(|id| (1..=255).contains(&id.len()))
         .ok_or("it has no cluster ID.")?;
-    if id == broker.cluster_id.to_string() {
+    if id == core.cluster_id.to_string() {
         return Err("it is this cluster. Pass the address of the other one.".to_owned());
     }
     let attempts: Vec<_> = metadata.brokers.iter().map(|one| client.broker(one.id)).collect();

@@ -115,7 +115,7 @@ impl Fetcher {
     }
 
     fn now(&self) -> Monotonic {
-        self.ctx.broker.env.clock.monotonic()
+        self.ctx.core.now()
     }
 
     fn fail(&self, one: &Assigned, cause: Cause) {
@@ -188,7 +188,7 @@ impl Fetcher {
         let mut topics: BTreeMap<&str, Vec<_>> = BTreeMap::new();
         for one in unchecked {
             let log = &one.copy.partition.log;
-            match last_batch(&self.ctx.broker, log, log.end()).await {
+            match last_batch(&self.ctx.core, log, log.end()).await {
                 Err(cause) => self.fail(one, cause),
                 Ok(None) => {
                     let unknown = (LeaderEpoch::NONE, Offset::UNKNOWN);
@@ -269,7 +269,7 @@ impl Fetcher {
                 let Some(one) = asked.get(&(&*topic.name, found.partition_index)) else { continue };
                 let log = Arc::clone(&one.copy.partition.log);
                 let producers =
-                    self.ctx.broker.reader.run(move || log.producers()).await.map_err(local_error);
+                    self.ctx.core.reader.run(move || log.producers()).await.map_err(local_error);
                 let checked = Rejection::check(found.error_code, None)
                     .map_err(|error| rejected("find the first offset", error));
                 match checked.and(producers) {
@@ -393,7 +393,7 @@ impl Fetcher {
 
     fn limits(&self) -> Limits {
         let submission =
-            chronik_journal::submission_bytes_max(self.ctx.broker.options.journal_max_bytes);
+            chronik_journal::submission_bytes_max(self.ctx.core.options.journal_max_bytes);
         let submission = usize::try_from(submission).unwrap_or(usize::MAX);
         Limits {
             // The rest is for placeholders and the headers of the journal.
@@ -412,7 +412,7 @@ impl Fetcher {
         limits: &Limits,
         data: &FetchPartitionData<'_>,
     ) -> Result<Option<Offset>, Cause> {
-        let (broker, step) = (&self.ctx.broker, Step::Fetch(from));
+        let (core, step) = (&self.ctx.core, Step::Fetch(from));
         match Rejection::check(data.error_code, None) {
             Err(rejection) if rejection.code == ErrorCode::OffsetOutOfRange => {
                 one.update(self.now(), step, PartitionCopy::on_out_of_range);
@@ -438,7 +438,7 @@ impl Fetcher {
         for batches in action.appends {
             let bytes = batches.len();
             let mut permit =
-                broker.admit_client(bytes, self.now().after(TIMEOUT)).await.map_err(local_error)?;
+                core.admit_client(bytes, self.now().after(TIMEOUT)).await.map_err(local_error)?;
             let appended = one.copy.partition.append_copied(&mut permit, batches);
             end = Some(appended.map_err(|error| {
                 local_error(error.message.as_deref().unwrap_or(error.code.name()))
@@ -455,7 +455,7 @@ impl Fetcher {
         let deadline = self.now().after(WAIT);
         for (copy, end) in oldest.flatten().unwrap_or_default() {
             // A follower that is too slow leaves the in-sync replicas, as with any producer.
-            let _ = self.ctx.broker.until_replicated(&copy.partition, end, deadline).await;
+            let _ = self.ctx.core.until_replicated(&copy.partition, end, deadline).await;
         }
     }
 }

@@ -15,10 +15,11 @@ use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicPartition};
 use futures_util::future::join_all;
 
+use super::Context;
 use super::source::{cause, original, rejected};
 use super::state::Task;
-use super::{Context, ITEMS_PER_REQUEST};
 use crate::controller::auto_create::create_internal_topic;
+use crate::controller::client::ITEMS_PER_REQUEST;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The interval of attempts during a cutover.
@@ -33,7 +34,7 @@ type Lowered = BTreeMap<TopicId, u32>;
 fn own_shards(ctx: &Context, image: &MetadataImage) -> Shards {
     let shards =
         image.topic_named(CONSUMER_OFFSETS).into_iter().flat_map(|topic| topic.partitions.iter());
-    let own = shards.filter(|(_, state)| state.leader == ctx.broker.options.node_id);
+    let own = shards.filter(|(_, state)| state.leader == ctx.core.options.node_id);
     own.map(|(index, state)| (index, state.leader_epoch)).collect()
 }
 
@@ -48,16 +49,16 @@ async fn image_with_topics(
         all.filter(|topic| condition(image, topic)).cloned().collect::<Vec<_>>()
     };
     loop {
-        let mut committed = ctx.broker.committed.clone();
+        let mut committed = ctx.core.committed.clone();
         let image = committed.borrow_and_update().image.clone();
-        let found = if ctx.broker.is_registered(&image) { topics(&image) } else { Vec::new() };
+        let found = if ctx.core.is_registered(&image) { topics(&image) } else { Vec::new() };
         if found.is_empty() {
             ctx.state.set_causes(task, Vec::new());
             let _ = committed.changed().await;
         } else if image.topic_named(CONSUMER_OFFSETS).is_some() {
             return (image, found);
         } else if ctx.is_manager(&image) {
-            create_internal_topic(&ctx.broker, CONSUMER_OFFSETS).await;
+            create_internal_topic(&ctx.core, CONSUMER_OFFSETS).await;
             if ctx.image().topic_named(CONSUMER_OFFSETS).is_none() {
                 let text = "This cluster cannot create __consumer_offsets; the log output of its nodes has the reason.";
                 ctx.state.set_causes(task, vec![CauseKind::LocalPartition.because(text)]);
@@ -154,10 +155,11 @@ async fn copy_offsets(
             });
         }
     }
+    let coordinators = &ctx.mirrors.coordinators;
     let calls: Vec<_> = by_shard
         .iter()
         .map(|(shard, offsets)| {
-            ctx.broker.groups.change_offsets(&ctx.broker, *shard, CopyOffsets(offsets))
+            coordinators.groups.change_offsets(coordinators, *shard, CopyOffsets(offsets))
         })
         .collect();
     causes.extend(join_all(calls).await.into_iter().filter_map(|changed| add_up(changed, lowered)));
@@ -220,9 +222,12 @@ async fn lower_and_report(
 ) -> Result<(), Cause> {
     let (shards, ids) =
         (own_shards(ctx, image), topics.iter().map(|topic| topic.id).collect::<BTreeSet<_>>());
+    let coordinators = &ctx.mirrors.coordinators;
     let calls: Vec<_> = shards
         .iter()
-        .map(|(shard, _)| ctx.broker.groups.change_offsets(&ctx.broker, *shard, LowerOffsets(&ids)))
+        .map(|(shard, _)| {
+            coordinators.groups.change_offsets(coordinators, *shard, LowerOffsets(&ids))
+        })
         .collect();
     let failures: Vec<_> =
         join_all(calls).await.into_iter().filter_map(|changed| add_up(changed, lowered)).collect();

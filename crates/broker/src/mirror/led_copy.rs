@@ -10,7 +10,7 @@ use chronik_protocol::batch::BatchHeader;
 use chronik_types::{LeaderEpoch, Monotonic, Offset, Timestamp, TopicPartition, Uuid};
 use parking_lot::Mutex;
 
-use crate::Broker;
+use crate::Core;
 use crate::partition::Partition;
 
 /// Limit of the consecutive placeholders that the search for the last batch skips.
@@ -27,8 +27,8 @@ pub(crate) struct LedCopy {
 }
 
 impl LedCopy {
-    pub fn new(broker: &Broker, partition: Arc<Partition>, mirror: &TopicMirror) -> Self {
-        let (clock, index) = (&broker.env.clock, partition.tp.partition);
+    pub fn new(core: &Core, partition: Arc<Partition>, mirror: &TopicMirror) -> Self {
+        let (clock, index) = (&core.env.clock, partition.tp.partition);
         let caught_up_ms = mirror.partitions.get(&index).map_or(0, |known| known.caught_up_ms);
         let behind =
             clock.wall().millis_since(Timestamp(caught_up_ms.max(mirror.record.created_ms)));
@@ -88,13 +88,13 @@ pub(super) fn local_error(error: impl std::fmt::Display) -> Cause {
 
 /// The last batch below `end` that is not a placeholder, if the log has one.
 pub(super) async fn last_batch(
-    broker: &Broker,
+    core: &Core,
     log: &Arc<Log>,
     end: Offset,
 ) -> Result<Option<BatchHeader>, Cause> {
     let batch_at = async |offset: i64| {
         let limit = ReadLimit { max_bytes: 1, end: log.end(), at_least_one: true };
-        let (fetched, _) = broker
+        let (fetched, _) = core
             .reader
             .read(log, Visibility::Appended, Offset(offset), limit)
             .await

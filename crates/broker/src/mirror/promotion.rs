@@ -20,7 +20,7 @@ use super::report::Reports;
 use super::rights::list_acls;
 use super::source::{Source, cause, original, rejected};
 use super::topics::{conflict, missing};
-use crate::Broker;
+use crate::mirror::Mirrors;
 
 /// The time for which the source must not have received a record.
 const QUIET_TIME: Duration = Duration::from_secs(10);
@@ -40,7 +40,7 @@ pub(crate) struct Findings {
 }
 
 struct Proof<'p> {
-    broker: &'p Broker,
+    mirrors: &'p Mirrors,
     client: &'p Client,
     mirror: &'p Mirror,
     topics: &'p [Arc<Topic>],
@@ -52,19 +52,19 @@ type Ends = BTreeMap<PartitionName, i64>;
 
 /// Checks the conditions for `topics`, twice within [`QUIET_TIME`] if `waits` is set.
 pub(crate) async fn prove(
-    broker: &Broker,
+    mirrors: &Mirrors,
     mirror: &Mirror,
     topics: &[Arc<Topic>],
     is_whole: bool,
     waits: bool,
 ) -> Findings {
     let mut findings = Findings::default();
-    let source = Source::new(broker, &mirror.definition);
+    let source = Source::new(&mirrors.core, &mirror.definition);
     let proof = async {
         if mirror.definition.is_paused {
             return Err(CauseKind::Paused.because("The mirror is paused."));
         }
-        let proof = Proof { broker, client: source.client().await?, mirror, topics, is_whole };
+        let proof = Proof { mirrors, client: source.client().await?, mirror, topics, is_whole };
         let before = proof.check(false, &mut findings.obstacles).await?;
         if waits && findings.obstacles.is_empty() {
             tokio::time::sleep(QUIET_TIME).await;
@@ -104,10 +104,10 @@ pub(crate) async fn prove(
 impl Proof<'_> {
     /// Adds the current obstacles. Returns the end offsets of the source, which are read last.
     async fn check(&self, compares: bool, obstacles: &mut BTreeSet<Cause>) -> Result<Ends, Cause> {
-        let image = self.broker.committed.borrow().image.clone();
+        let image = self.mirrors.core.image();
         let names: BTreeSet<&str> = self.topics.iter().map(|topic| &*topic.name).collect();
         let reports =
-            Reports::collect(self.broker, &image, &self.mirror.definition.name, compares).await;
+            Reports::collect(self.mirrors, &image, &self.mirror.definition.name, compares).await;
         let concerns = |cause: &&Cause| match cause.kind {
             CauseKind::Skipped | CauseKind::SourceWritten | CauseKind::Conflict => false,
             // The requests below show whether the source responds now.
@@ -272,7 +272,7 @@ impl Proof<'_> {
         reports: &Reports,
         obstacles: &mut BTreeSet<Cause>,
     ) -> Result<(), Cause> {
-        let options = self.broker.options.controller();
+        let options = self.mirrors.core.options.controller();
         let is_compacted = |topic: &Arc<Topic>| {
             options.with_layers(image, &topic.configs, |layers| {
                 chronik_config_keys::TopicConfig::resolve(&layers).cleanup_policy.compact

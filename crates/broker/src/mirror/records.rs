@@ -14,12 +14,11 @@ use chronik_types::{HostPort, Monotonic, TopicPartition};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::Context;
 use super::fetcher::{Assigned, Fetcher, Shared};
 use super::led_copy::{LedCopy, local_error};
 use super::source::{cause, original};
 use super::state::Task;
-use crate::partition::mirrored::is_copying;
+use super::{Context, is_copying};
 
 /// The connections to one broker of the source. Its send buffer (`socket.send.buffer.bytes`, 100 KB by default) limits
 /// the bytes of a connection for each round trip.
@@ -86,7 +85,7 @@ async fn distribute(
     shared: &Arc<Shared>,
     mut metadata: watch::Receiver<SourceMetadata>,
 ) {
-    let (mut fetchers, mut committed) = (Fetchers::new(), ctx.broker.committed.clone());
+    let (mut fetchers, mut committed) = (Fetchers::new(), ctx.core.committed.clone());
     let mut sampled = Monotonic::default();
     loop {
         let image = committed.borrow_and_update().image.clone();
@@ -97,7 +96,7 @@ async fn distribute(
         if let Some(source) = source {
             assign(ctx, shared, &image, &source, &mut fetchers);
         }
-        let now = ctx.broker.env.clock.monotonic();
+        let now = ctx.core.now();
         if now.since(sampled) >= INTERVAL / 2 {
             let totals = ctx.state.totals(now);
             ctx.state.catch_up.lock().sample(now, totals.lag_records, totals.copied_bytes);
@@ -117,21 +116,20 @@ async fn distribute(
 async fn open_partitions(ctx: &Arc<Context>, image: &MetadataImage) -> bool {
     let (ctx, image) = (Arc::clone(ctx), image.clone());
     chronik_env::blocking(move || {
-        let (broker, state) = (&ctx.broker, &ctx.state);
+        let (core, state) = (&ctx.core, &ctx.state);
         let mut old = state.copies.lock().clone();
         let (mut copies, mut has_new, mut causes) = (BTreeMap::new(), false, Vec::new());
-        let topics = image.mirrored_topics(ctx.name()).filter(|_| broker.is_registered(&image));
+        let topics = image.mirrored_topics(ctx.name()).filter(|_| core.is_registered(&image));
         for (topic, mirror) in topics.filter(|(_, mirror)| is_copying(mirror.record.state())) {
-            let led =
-                topic.partitions.iter().filter(|(_, one)| one.leader == broker.options.node_id);
+            let led = topic.partitions.iter().filter(|(_, one)| one.leader == core.options.node_id);
             for tp in led.map(|(partition, _)| TopicPartition { topic_id: topic.id, partition }) {
                 if let Some(copy) = old.remove(&tp).filter(|copy| !copy.partition.has_ended()) {
                     copies.insert(tp, copy);
                     continue;
                 }
-                match broker.partitions.by_id(tp) {
+                match core.partitions.by_id(tp) {
                     Ok(partition) => {
-                        copies.insert(tp, Arc::new(LedCopy::new(broker, partition, mirror)));
+                        copies.insert(tp, Arc::new(LedCopy::new(core, partition, mirror)));
                         has_new = true;
                     }
                     // Without a message, the partition has not processed the image yet.
@@ -166,7 +164,7 @@ fn assign(
     (metadata, epochs): &(Metadata, LeaderEpochs),
     fetchers: &mut Fetchers,
 ) {
-    let now = ctx.broker.env.clock.monotonic();
+    let now = ctx.core.now();
     let mut by_leader: BTreeMap<&HostPort, Vec<Assigned>> = BTreeMap::new();
     for copy in ctx.state.copies() {
         // The last request did not name a new topic.
@@ -219,7 +217,7 @@ fn assign(
 
 /// Sends what the image does not have yet. After a failure, the next round repeats it.
 async fn report(ctx: &Context) {
-    let (image, clock) = (ctx.image(), &ctx.broker.env.clock);
+    let (image, clock) = (ctx.image(), &ctx.core.env.clock);
     let mut reports = Vec::new();
     for copy in ctx.state.copies() {
         let (tp, local) = (copy.tp(), copy.observe(clock.monotonic()));

@@ -16,8 +16,8 @@ use futures_util::future::join_all;
 use prost::Message as _;
 
 use super::led_copy::last_batch;
-use crate::Broker;
 use crate::control::kind;
+use crate::mirror::Mirrors;
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// The same if the broker reads the last batch of each partition.
@@ -94,14 +94,14 @@ fn millis(time: Duration) -> i64 {
     i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
 }
 
-async fn own_report(broker: &Broker, request: &ReportRequest) -> MirrorReport {
-    let Some(state) = broker.mirrors.get(&request.mirror) else { return MirrorReport::default() };
-    let now = broker.env.clock.monotonic();
+async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport {
+    let Some(state) = mirrors.get(&request.mirror) else { return MirrorReport::default() };
+    let now = mirrors.core.now();
     let mut partitions = Vec::new();
     for copy in state.copies().into_iter().filter(|copy| !copy.partition.has_ended()) {
         let local = copy.observe(now);
         let last = match request.with_last_batches {
-            true => last_batch(broker, &copy.partition.log, local.end).await,
+            true => last_batch(&mirrors.core, &copy.partition.log, local.end).await,
             false => Ok(None),
         };
         // Without a status, the partition is not promoted.
@@ -136,29 +136,31 @@ async fn own_report(broker: &Broker, request: &ReportRequest) -> MirrorReport {
 }
 
 /// Handles [`kind::DESCRIBE_MIRROR`]; `None` if the message is malformed.
-pub(crate) async fn handle(broker: &Broker, message: &Message) -> Option<Message> {
-    let report = own_report(broker, &ReportRequest::decode(message.head.clone()).ok()?).await;
+pub(crate) async fn handle(mirrors: &Mirrors, message: &Message) -> Option<Message> {
+    let report = own_report(mirrors, &ReportRequest::decode(message.head.clone()).ok()?).await;
     let response =
         Message::new(kind::MIRROR, Vec::new()).with_payload(vec![report.encode_to_vec().into()]);
     Some(Message { version: message.version, ..response })
 }
 
 async fn report_of(
-    broker: &Broker,
+    mirrors: &Mirrors,
     node: BrokerId,
     request: &ReportRequest,
 ) -> Option<MirrorReport> {
-    if node == broker.options.node_id {
-        return Some(own_report(broker, request).await);
+    if node == mirrors.core.options.node_id {
+        return Some(own_report(mirrors, request).await);
     }
-    let deadline = broker.env.clock.monotonic().after(if request.with_last_batches {
-        READ_TIMEOUT
-    } else {
-        TIMEOUT
-    });
+    let deadline =
+        mirrors.core.after(if request.with_last_batches { READ_TIMEOUT } else { TIMEOUT });
     let message = Message::new(kind::DESCRIBE_MIRROR, request.encode_to_vec());
-    let response =
-        broker.controller.peers().call(node, Channel::Control, message, deadline).await.ok()?;
+    let response = mirrors
+        .core
+        .controller
+        .peers()
+        .call(node, Channel::Control, message, deadline)
+        .await
+        .ok()?;
     MirrorReport::decode(response.body()).ok().filter(|_| response.kind == kind::MIRROR)
 }
 
@@ -172,7 +174,7 @@ pub(super) struct Reports {
 
 impl Reports {
     pub async fn collect(
-        broker: &Broker,
+        mirrors: &Mirrors,
         image: &MetadataImage,
         mirror: &str,
         with_last_batches: bool,
@@ -180,7 +182,7 @@ impl Reports {
         let request = ReportRequest { mirror: mirror.to_owned(), with_last_batches };
         let nodes: Vec<_> =
             image.brokers().filter(|node| !node.fenced).map(|node| node.id).collect();
-        let calls: Vec<_> = nodes.iter().map(|node| report_of(broker, *node, &request)).collect();
+        let calls: Vec<_> = nodes.iter().map(|node| report_of(mirrors, *node, &request)).collect();
         let mut all = Self {
             partitions: BTreeMap::new(),
             causes: BTreeSet::new(),
@@ -251,12 +253,12 @@ pub(crate) fn wire_causes(causes: BTreeSet<Cause>) -> Vec<MirrorCause<'static>> 
 
 /// The description of a mirror, with the reports of all brokers.
 pub(crate) async fn describe(
-    broker: &Broker,
+    mirrors: &Mirrors,
     image: &MetadataImage,
     mirror: &Mirror,
 ) -> DescribedMirror<'static> {
     let definition = &mirror.definition;
-    let reports = Reports::collect(broker, image, &definition.name, false).await;
+    let reports = Reports::collect(mirrors, image, &definition.name, false).await;
     let topics = image
         .mirrored_topics(&definition.name)
         .map(|(topic, of)| describe_topic(topic, of, &reports));

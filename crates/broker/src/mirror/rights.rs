@@ -11,10 +11,11 @@ use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceTyp
 use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_types::ErrorCode;
 
+use super::Context;
 use super::source::{cause, rejected};
 use super::state::Task;
 use super::topics::INTERVAL;
-use super::{Context, split_by_weight};
+use crate::controller::client::split_by_weight;
 use crate::mutations;
 
 /// The code of each filter that matches everything.

@@ -12,7 +12,7 @@ use chronik_types::ErrorCode;
 use tokio::sync::OnceCell;
 
 use super::definition;
-use crate::Broker;
+use crate::Core;
 
 /// Appears in the logs, metrics and quotas of the source.
 const CLIENT_ID: &str = "chronik-mirror";
@@ -32,10 +32,10 @@ pub(super) struct Source {
 }
 
 impl Source {
-    pub fn new(broker: &Broker, mirror: &record::Mirror) -> Self {
+    pub fn new(core: &Core, mirror: &record::Mirror) -> Self {
         Self {
-            env: broker.env.clone(),
-            options: definition::client_options(broker, mirror),
+            env: core.env.clone(),
+            options: definition::client_options(core, mirror),
             client: OnceCell::new(),
         }
     }

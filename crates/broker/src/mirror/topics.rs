@@ -13,9 +13,10 @@ use chronik_mirror::{COPIED_KEYS, Cause, CauseKind, Selection, SourceSetting, se
 use chronik_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResource};
 use chronik_types::TopicId;
 
+use super::Context;
 use super::source::{cause, original, rejected};
 use super::state::Task;
-use super::{Context, split_by_weight};
+use crate::controller::client::split_by_weight;
 
 /// The interval of the tasks that concern the whole mirror.
 pub(super) const INTERVAL: Duration = Duration::from_secs(10);
@@ -143,8 +144,8 @@ fn change(
     epochs: &LeaderEpochs,
     settings: &[SourceSetting],
 ) -> Option<(CopiedTopic, usize)> {
-    let (broker, local, empty) = (&ctx.broker, image.topic_named(&topic.name), ConfigMap::new());
-    let options = broker.options.controller();
+    let (core, local, empty) = (&ctx.core, image.topic_named(&topic.name), ConfigMap::new());
+    let options = core.options.controller();
     let own = local.map_or(&empty, |local| &local.configs);
     let configs = options.with_layers(image, own, |layers| settings_to_copy(settings, &layers));
     let existing = local.map_or(0, |local| local.partitions.len());
@@ -158,20 +159,20 @@ fn change(
         topic.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(1);
     let replication_factor = match local {
         Some(_) => 0,
-        None if broker.options.static_configs.contains_key(REPLICATION_FACTOR) => -1,
+        None if core.options.static_configs.contains_key(REPLICATION_FACTOR) => -1,
         None => i16::try_from(replicas.min(image.brokers().count()).max(1)).unwrap_or(-1),
     };
     let weight = 2 + added + configs.len();
     let epochs = topic.partitions.iter().map(|partition| epochs.of(&topic.name, partition.index).0);
     let copied = CopiedTopic {
         name: topic.name.to_string(),
-        topic_id: local.map_or_else(|| TopicId(broker.env.rng.uuid()), |local| local.id),
+        topic_id: local.map_or_else(|| TopicId(core.env.rng.uuid()), |local| local.id),
         source_id: topic.id,
         partitions: i32::try_from(existing + added).ok()?,
         replication_factor,
         leader_epoch: epochs.max().unwrap_or(0),
         configs,
-        time_ms: broker.env.clock.wall().0,
+        time_ms: core.env.clock.wall().0,
     };
     Some((copied, weight))
 }

@@ -26,7 +26,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_coordinator::group::Rebalance;
 use chronik_log::RecoveryReport;
 use chronik_metadata::MetadataImage;
 use chronik_types::internal_topics::HISTORY;
@@ -36,11 +35,12 @@ use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::MissedTickBehavior;
 
-use crate::Broker;
+use crate::event::{Event, EventSink, Severity};
+use crate::internal_log;
+use crate::monitoring::Monitoring;
 use crate::monitoring::event_log::authors::Authors;
 use crate::monitoring::event_log::disk::DiskWatch;
 use crate::monitoring::event_log::summary::{Summarizer, Summary};
-use crate::monitoring::internal_log;
 
 /// The time in which new events are collected before they are written together. Changes in this time are summed.
 const LINGER: Duration = Duration::from_millis(500);
@@ -51,32 +51,9 @@ const EVENTS_MAX: usize = 2_000;
 /// The number of waiting summaries for which the topic is created.
 const SUMMARIES_FOR_TOPIC: usize = 10;
 
-/// The significance of an event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Severity {
-    Info,
-    Warn,
-    /// Records or their availability are at risk.
-    Bad,
-}
-
-/// An event.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Event {
-    /// The objects that it concerns, such as `node/3`, `topic/orders` or `group/billing`. The first is the key.
-    pub about: Vec<String>,
-    pub severity: Severity,
-    /// A sentence with the cause.
-    pub text: String,
-}
-
-impl Event {
-    /// Whether the topic is created for this event.
-    fn creates_topic(&self) -> bool {
-        let is_about_group = self.about.iter().any(|about| about.starts_with("group/"));
-        self.severity != Severity::Info || is_about_group
-    }
+/// Whether the topic is created for this event.
+fn creates_topic(event: &Event) -> bool {
+    event.severity != Severity::Info || event.about.iter().any(|about| about.starts_with("group/"))
 }
 
 /// The content of a record.
@@ -142,11 +119,13 @@ impl Waiting {
     }
 }
 
-impl EventLog {
-    pub fn add(&self, at: Timestamp, event: Event) {
+impl EventSink for EventLog {
+    fn add(&self, at: Timestamp, event: Event) {
         self.add_entry(at, Entry::Event(event));
     }
+}
 
+impl EventLog {
     fn add_entry(&self, at: Timestamp, entry: Entry) {
         let mut waiting = self.waiting.lock();
         waiting.events.push_back((at, entry));
@@ -159,7 +138,7 @@ impl EventLog {
         let waiting = self.waiting.lock();
         let mut summaries = 0;
         waiting.events.iter().any(|(_, entry)| match entry {
-            Entry::Event(event) => has_topic || event.creates_topic(),
+            Entry::Event(event) => has_topic || creates_topic(event),
             Entry::Summary(_) => {
                 summaries += 1;
                 has_topic || summaries >= SUMMARIES_FOR_TOPIC
@@ -168,16 +147,10 @@ impl EventLog {
     }
 }
 
-impl Broker {
-    /// Adds an event about this node.
-    pub(crate) fn add_node_event(&self, severity: Severity, text: String) {
-        let about = vec![format!("node/{}", self.options.node_id)];
-        self.monitoring.event_log.add(self.env.clock.wall(), Event { about, severity, text });
-    }
-
+impl Monitoring {
     /// Adds the start of this node.
     pub(crate) fn add_start_event(&self, recovery: &RecoveryReport) {
-        let node = self.options.node_id;
+        let node = self.core.options.node_id;
         let (severity, text) = match (recovery.lossy, recovery.clean) {
             (true, _) => (
                 Severity::Bad,
@@ -188,87 +161,81 @@ impl Broker {
             (false, false) => (Severity::Warn, format!("Node {node} started after a crash.")),
             _ => (Severity::Info, format!("Node {node} started.")),
         };
-        self.add_node_event(severity, text);
-    }
-
-    /// Adds the rebalance of a group that this node coordinates.
-    pub(crate) fn add_rebalance(&self, rebalance: &Rebalance) {
-        self.monitoring.metrics.rebalances.count(rebalance.group_type);
-        let severity = if rebalance.is_failure() { Severity::Warn } else { Severity::Info };
-        let about = vec![format!("group/{}", rebalance.group)];
-        let event = Event { about, severity, text: rebalance.to_string() };
-        self.monitoring.event_log.add(self.env.clock.wall(), event);
+        self.core.add_node_event(severity, text);
     }
 }
 
 /// Finds and writes events until the node stops.
-pub(crate) async fn run(broker: Arc<Broker>) {
-    let mut committed = broker.committed.clone();
-    let mut cluster = ClusterWatch::new(&broker);
-    let mut disk = DiskWatch::new(&broker);
+pub(crate) async fn run(monitoring: Arc<Monitoring>) {
+    let mut committed = monitoring.core.committed.clone();
+    let mut cluster = ClusterWatch::new(&monitoring);
+    let mut disk = DiskWatch::new(&monitoring);
     let mut disk_check = tokio::time::interval(disk::CHECK_INTERVAL);
     disk_check.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
-            () = broker.monitoring.event_log.added.notified() => {}
+            () = monitoring.event_log.added.notified() => {}
             changed = committed.changed() => if changed.is_err() { return },
-            _ = disk_check.tick() => disk.check(&broker),
+            _ = disk_check.tick() => disk.check(&monitoring),
         }
         tokio::time::sleep(LINGER).await;
-        cluster.check(&broker).await;
-        if let Err(error) = write(&broker).await {
+        cluster.check(&monitoring).await;
+        if let Err(error) = write(&monitoring).await {
             tracing::debug!(%error, "events not written; trying again");
             // Otherwise the topic needs more brokers. It is created after the next change or check.
-            if has_topic(&broker) {
-                broker.monitoring.event_log.added.notify_one();
+            if has_topic(&monitoring) {
+                monitoring.event_log.added.notify_one();
             }
         }
     }
 }
 
 /// Adds a summary after each minute with traffic. Slow writes in [`run`] do not delay it.
-pub(crate) async fn summarize(broker: Arc<Broker>) {
+pub(crate) async fn summarize(monitoring: Arc<Monitoring>) {
     let mut summarizer = Summarizer::default();
     let mut minutes = tokio::time::interval(summary::INTERVAL);
     minutes.set_missed_tick_behavior(MissedTickBehavior::Delay);
     minutes.tick().await;
     loop {
         minutes.tick().await;
-        if let Some(summary) = summarizer.take(&broker).await {
-            broker.monitoring.event_log.add_entry(broker.env.clock.wall(), Entry::Summary(summary));
+        if let Some(summary) = summarizer.take(&monitoring).await {
+            monitoring
+                .event_log
+                .add_entry(monitoring.core.env.clock.wall(), Entry::Summary(summary));
         }
     }
 }
 
-fn has_topic(broker: &Broker) -> bool {
-    broker.committed.borrow().image.topic_named(HISTORY).is_some()
+fn has_topic(monitoring: &Monitoring) -> bool {
+    monitoring.core.committed.borrow().image.topic_named(HISTORY).is_some()
 }
 
 /// Writes the failure that ends this node. Only another node can store it.
-pub(crate) async fn write_failure(broker: &Arc<Broker>, reason: &str) {
-    let node = broker.options.node_id;
+pub(crate) async fn write_failure(monitoring: &Arc<Monitoring>, reason: &str) {
+    let node = monitoring.core.options.node_id;
     let text = format!("Node {node} stops because of a failure: {reason}.");
-    broker.add_node_event(Severity::Bad, text);
+    monitoring.core.add_node_event(Severity::Bad, text);
     // If there is no response, the active controller writes that the node does not respond.
-    let _ = tokio::time::timeout(FAILURE_TIMEOUT, write(broker)).await;
+    let _ = tokio::time::timeout(FAILURE_TIMEOUT, write(monitoring)).await;
 }
 
 /// Writes the waiting events. After an error they wait again.
-async fn write(broker: &Arc<Broker>) -> Result<(), ErrorCode> {
-    if !broker.monitoring.event_log.is_due(has_topic(broker)) {
+async fn write(monitoring: &Arc<Monitoring>) -> Result<(), ErrorCode> {
+    if !monitoring.event_log.is_due(has_topic(monitoring)) {
         return Ok(());
     }
-    let node = broker.options.node_id;
-    let mut events = broker.monitoring.event_log.waiting.lock().take(broker.env.clock.wall(), node);
+    let node = monitoring.core.options.node_id;
+    let mut events =
+        monitoring.event_log.waiting.lock().take(monitoring.core.env.clock.wall(), node);
     let lines = events
         .iter()
         .map(|(at, entry)| (*at, entry.key(node), Line { time_ms: at.0, node: node.0, entry }));
     let written = match internal_log::batch(lines) {
-        Ok(batch) => internal_log::append(broker, HISTORY, batch).await,
+        Ok(batch) => internal_log::append(&monitoring.core, HISTORY, batch).await,
         Err(error) => Err(error),
     };
     if written.is_err() {
-        let mut waiting = broker.monitoring.event_log.waiting.lock();
+        let mut waiting = monitoring.event_log.waiting.lock();
         events.append(&mut waiting.events);
         waiting.events = events;
         waiting.limit();
@@ -285,15 +252,15 @@ struct ClusterWatch {
 }
 
 impl ClusterWatch {
-    fn new(broker: &Broker) -> Self {
-        let controller = broker.controller_id();
-        let committed = broker.committed.borrow();
+    fn new(monitoring: &Monitoring) -> Self {
+        let controller = monitoring.core.controller_id();
+        let committed = monitoring.core.committed.borrow();
         Self { image: committed.image.clone(), end: committed.end(), controller }
     }
 
     /// Adds the changes since the last call, if this node is the active controller.
-    async fn check(&mut self, broker: &Broker) {
-        let Self { image, end, controller } = Self::new(broker);
+    async fn check(&mut self, monitoring: &Monitoring) {
+        let Self { image, end, controller } = Self::new(monitoring);
         let is_stopping =
             |node: BrokerId| image.broker(node).is_some_and(|broker| broker.in_controlled_shutdown);
         if controller == BrokerId::NONE || is_stopping(controller) {
@@ -301,19 +268,19 @@ impl ClusterWatch {
             return;
         }
         let before = std::mem::replace(self, Self { image: image.clone(), end, controller });
-        if !broker.leads_quorum() {
+        if !monitoring.core.leads_quorum() {
             return;
         }
-        let at = broker.env.clock.wall();
+        let at = monitoring.core.env.clock.wall();
         if before.controller != controller && before.controller != BrokerId::NONE {
             let text = format!(
                 "Node {controller} is the active controller instead of node {}.",
                 before.controller
             );
             let about = vec![format!("node/{controller}"), format!("node/{}", before.controller)];
-            broker.monitoring.event_log.add(at, Event { about, severity: Severity::Info, text });
+            monitoring.event_log.add(at, Event { about, severity: Severity::Info, text });
         }
-        let lag_time_max = broker.options.cluster.replica_lag_time_max;
+        let lag_time_max = monitoring.core.options.cluster.replica_lag_time_max;
         let last_batch = before.image.last_batch();
         let events = chronik_env::blocking(move || {
             metadata_changes::events(&before.image, &image, lag_time_max)
@@ -321,12 +288,12 @@ impl ClusterWatch {
         .await;
         let subjects = events.iter().flat_map(|(_, subjects)| subjects.clone()).collect();
         let authors = Authors::new(subjects, last_batch);
-        let authors = authors.read(&broker.metadata, before.end..end).await;
+        let authors = authors.read(&monitoring.core.metadata, before.end..end).await;
         for (mut event, subjects) in events {
             if let Some(names) = authors.as_ref().and_then(|authors| authors.names(&subjects)) {
                 event.text = format!("{} Requested by {names}.", event.text);
             }
-            broker.monitoring.event_log.add(at, event);
+            monitoring.event_log.add(at, event);
         }
     }
 }

@@ -22,8 +22,8 @@ use chronik_types::{BrokerId, Offset, Timestamp, TopicPartition};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 
-use crate::Broker;
 use crate::control::{self, kind};
+use crate::monitoring::Monitoring;
 use crate::monitoring::lag::unread::{ReadPosition, Unread};
 
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -72,20 +72,23 @@ pub(crate) struct LagMeter {
 }
 
 /// Whether all nodes respond to [`kind::DESCRIBE_UNREAD`] and read summaries with topics and groups.
-pub(crate) fn is_measured(broker: &Broker) -> bool {
-    broker.committed.borrow().image.feature(RECORD_VERSION) >= Some(OPERATIONS_LEVEL)
+pub(crate) fn is_measured(monitoring: &Monitoring) -> bool {
+    monitoring.core.committed.borrow().image.feature(RECORD_VERSION) >= Some(OPERATIONS_LEVEL)
 }
 
 impl LagMeter {
     /// The lags of all groups. Those of one group follow each other, by topic.
-    pub async fn measure(&self, broker: &Arc<Broker>) -> Vec<PartitionLag> {
-        if !is_measured(broker) {
+    pub async fn measure(&self, monitoring: &Arc<Monitoring>) -> Vec<PartitionLag> {
+        if !is_measured(monitoring) {
             return Vec::new();
         }
-        let image = broker.committed.borrow().image.clone();
-        let committed = broker.groups.positions(&image).await.into_iter().map(|one| (one, 0));
-        let of_queues =
-            crate::share_groups::positions(broker).await.into_iter().filter_map(|one| {
+        let image = monitoring.core.image();
+        let committed =
+            monitoring.coordinators.groups.positions(&image).await.into_iter().map(|one| (one, 0));
+        let of_queues = crate::share_groups::positions(&monitoring.coordinators)
+            .await
+            .into_iter()
+            .filter_map(|one| {
                 let (group, tp) = (one.key.group, one.key.tp);
                 let topic = image.topic(tp.topic_id)?.name.clone();
                 Some((GroupPosition { group, topic, tp, offset: one.start }, one.completed))
@@ -101,9 +104,9 @@ impl LagMeter {
         }
         let known = self.times.lock().clone();
         let requests =
-            by_leader.into_iter().map(|(leader, at)| request(broker, leader, at, &known));
+            by_leader.into_iter().map(|(leader, at)| request(monitoring, leader, at, &known));
         let found: HashMap<_, _> = join_all(requests).await.into_iter().flatten().collect();
-        let now = broker.env.clock.wall();
+        let now = monitoring.core.env.clock.wall();
         let mut times = HashMap::new();
         let lag_of = |(position, completed): (GroupPosition, i64)| {
             let at = (position.tp, position.offset);
@@ -129,7 +132,7 @@ impl LagMeter {
 
 /// The responses of one leader, until it fails to respond.
 async fn request(
-    broker: &Broker,
+    monitoring: &Monitoring,
     leader: BrokerId,
     positions: BTreeSet<Position>,
     known: &HashMap<Position, Timestamp>,
@@ -143,7 +146,7 @@ async fn request(
             needs_time: !known.contains_key(at),
         };
         let request: Vec<_> = part.iter().map(position).collect();
-        let Some(response) = call(broker, leader, &request).await else { break };
+        let Some(response) = call(monitoring, leader, &request).await else { break };
         found.extend(part.iter().zip(response).filter_map(|(at, unread)| Some((*at, unread?))));
     }
     found
@@ -151,25 +154,25 @@ async fn request(
 
 #[allow(clippy::ptr_arg, reason = "only a Vec can be encoded")]
 async fn call(
-    broker: &Broker,
+    monitoring: &Monitoring,
     leader: BrokerId,
     request: &Vec<ReadPosition>,
 ) -> Option<Vec<Option<Unread>>> {
-    if leader == broker.options.node_id {
-        return Some(unread::describe(broker, request).await);
+    if leader == monitoring.core.options.node_id {
+        return Some(unread::describe(&monitoring.core, request).await);
     }
-    let deadline = broker.env.clock.monotonic().after(TIMEOUT);
+    let deadline = monitoring.core.after(TIMEOUT);
     let request = (kind::DESCRIBE_UNREAD, request);
-    let response = broker.call(leader, request, None, deadline).await;
+    let response = monitoring.core.call(leader, request, None, deadline).await;
     control::decode_response(kind::UNREAD, &response.ok()?).ok()
 }
 
 /// The high watermarks of the partitions whose leaders respond.
 pub(crate) async fn high_watermarks(
-    broker: &Broker,
+    monitoring: &Monitoring,
     partitions: &[TopicPartition],
 ) -> BTreeMap<TopicPartition, Offset> {
-    let image = broker.committed.borrow().image.clone();
+    let image = monitoring.core.image();
     let mut by_leader: BTreeMap<BrokerId, BTreeSet<Position>> = BTreeMap::new();
     for tp in partitions {
         if let Some(state) = image.partition(*tp).filter(|state| image.is_active(state.leader)) {
@@ -178,7 +181,8 @@ pub(crate) async fn high_watermarks(
         }
     }
     let known = HashMap::new();
-    let requests = by_leader.into_iter().map(|(leader, at)| request(broker, leader, at, &known));
+    let requests =
+        by_leader.into_iter().map(|(leader, at)| request(monitoring, leader, at, &known));
     join_all(requests)
         .await
         .into_iter()

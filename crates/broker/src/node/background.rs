@@ -7,55 +7,37 @@ use std::sync::Arc;
 
 use chronik_config::ConnectionLimits;
 use chronik_config_keys::ConfigMap;
-use chronik_coordinator::TopicChanges;
 use chronik_log::{LogError, Storage};
 use chronik_metadata::{MetadataDelta, MetadataImage, TopicDelta};
 use chronik_raft::CommittedImage;
-use chronik_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use chronik_types::{BrokerId, TopicId, TopicPartition};
 use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 
-use crate::Broker;
 use crate::controller::unclean_recovery;
-use crate::coordinator::MarkerSender;
 use crate::coordinator::ShareCoordinator;
-use crate::monitoring::audit;
-use crate::monitoring::event_log;
-use crate::monitoring::metrics;
-use crate::monitoring::problems;
 use crate::node::broker_lifecycle::Lifecycle;
 use crate::node::compaction::compact;
 use crate::node::dir_moves::move_logs;
 use crate::node::flush_watch::watch_flush;
 use crate::node::{disk_watch, lost_quorum, outdated_image, quorum_handover, retention};
-use crate::partition::journal_reclaim::open_blocking_logs;
 use crate::partition::orphaned_logs::OrphanedLogs;
-use crate::repair::Repairs;
 use crate::replication::Replication;
 use crate::replication::follower::LeaderLinks;
-use crate::schema_registry;
+use crate::tasks::until;
+use crate::{Broker, audit};
 
-/// Starts all tasks. They end when `stop` becomes true.
-pub(crate) fn spawn(
-    broker: &Arc<Broker>,
-    lifecycle: &Arc<Lifecycle>,
-    stop: &watch::Receiver<bool>,
-) {
-    spawn_unregistered(broker, stop);
-    tokio::spawn(until(stop.clone(), event_log::run(Arc::clone(broker))));
-    tokio::spawn(until(stop.clone(), event_log::summarize(Arc::clone(broker))));
-    tokio::spawn(until(stop.clone(), problems::watch::run(Arc::clone(broker))));
-    tokio::spawn(until(stop.clone(), disk_watch::run(Arc::clone(broker))));
-    tokio::spawn(until(stop.clone(), quorum_handover::after_disk_faults(Arc::clone(broker))));
-    tokio::spawn(until(stop.clone(), unclean_recovery::run(Arc::clone(broker))));
-    tokio::spawn(until(stop.clone(), metrics::measure(Arc::clone(broker))));
+/// Starts all tasks of a registered node.
+pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {
+    let core = || Arc::clone(&broker.core);
+    spawn_unregistered(broker);
+    broker.monitoring.start();
+    broker.spawn(disk_watch::run(core()));
+    broker.spawn(quorum_handover::after_disk_faults(core()));
+    broker.spawn(unclean_recovery::run(core()));
     if broker.options.cluster.roles.broker {
-        tokio::spawn(until(stop.clone(), crate::tier::run(Arc::clone(broker))));
-        tokio::spawn(until(stop.clone(), crate::mirror::run(Arc::clone(broker))));
-        tokio::spawn(until(stop.clone(), outdated_image::run(Arc::clone(broker))));
-        let heartbeats = Arc::clone(lifecycle).maintain_registration(Arc::clone(broker));
-        tokio::spawn(until(stop.clone(), heartbeats));
+        broker.spawn(outdated_image::run(core()));
+        broker.spawn(Arc::clone(lifecycle).maintain_registration(Arc::clone(broker)));
     }
 }
 
@@ -71,24 +53,19 @@ pub(crate) fn spawn_flush(storage: &Storage, stop: &watch::Receiver<bool>) {
     tokio::spawn(until(stop.clone(), watch_flush(storage.clone())));
 }
 
-/// Starts the task that opens logs for a flush. It starts before the registration, which needs journal space.
-pub(crate) fn spawn_journal_reclaim(broker: &Arc<Broker>, stop: &watch::Receiver<bool>) {
-    tokio::spawn(until(stop.clone(), open_blocking_logs(Arc::clone(broker))));
-}
-
 /// Starts the tasks that do not need a registered broker.
-pub(crate) fn spawn_unregistered(broker: &Arc<Broker>, stop: &watch::Receiver<bool>) {
+pub(crate) fn spawn_unregistered(broker: &Arc<Broker>) {
+    let core = || Arc::clone(&broker.core);
     let orphaned = Arc::<OrphanedLogs>::default();
-    tokio::spawn(until(stop.clone(), retention::run(Arc::clone(broker), Arc::clone(&orphaned))));
+    broker.spawn(retention::run(core(), Arc::clone(&orphaned)));
     if broker.options.compaction {
-        tokio::spawn(until(stop.clone(), compact(Arc::clone(broker))));
+        broker.spawn(compact(core()));
     }
     if broker.options.audit {
-        tokio::spawn(until(stop.clone(), audit::run(Arc::clone(broker))));
+        broker.spawn(audit::run(core()));
     }
-    for keys in broker.token_keys.values() {
-        let keys = Arc::clone(keys);
-        tokio::spawn(until(stop.clone(), async move { keys.keep_current().await }));
+    for keys in broker.token_keys.values().cloned() {
+        broker.spawn(async move { keys.keep_current().await });
     }
     let mut committed = broker.committed.clone();
     let seen = committed.borrow_and_update().image.clone();
@@ -97,21 +74,11 @@ pub(crate) fn spawn_unregistered(broker: &Arc<Broker>, stop: &watch::Receiver<bo
     for partition in broker.partitions.all_open() {
         broker.partitions.apply_image(partition.tp);
     }
-    let follow = follow_image(Arc::clone(broker), orphaned, committed, seen);
-    tokio::spawn(until(stop.clone(), follow));
-    tokio::spawn(until(stop.clone(), ShareCoordinator::prune_regularly(Arc::clone(broker))));
-    tokio::spawn(until(stop.clone(), move_logs(Arc::clone(broker))));
-    tokio::spawn(until(stop.clone(), Repairs::run(Arc::clone(broker))));
-    tokio::spawn(until(stop.clone(), Replication::run(Arc::clone(broker))));
-    tokio::spawn(until(stop.clone(), schema_registry::reader::run(Arc::clone(broker))));
-}
-
-pub(super) async fn until(mut stop: watch::Receiver<bool>, task: impl Future<Output = ()>) {
-    tokio::select! {
-        biased;
-        _ = stop.wait_for(|stop| *stop) => {}
-        () = task => {}
-    }
+    broker.spawn(follow_image(Arc::clone(broker), orphaned, committed, seen));
+    broker.spawn(ShareCoordinator::prune_regularly(Arc::clone(&broker.coordinators)));
+    broker.spawn(move_logs(core()));
+    broker.spawn(Replication::run(core()));
+    broker.core.features.iter().for_each(|feature| broker.spawn(feature.run()));
 }
 
 /// Flushes logs to segments when the storage requests it.
@@ -143,8 +110,8 @@ async fn follow_image(
 ) {
     broker.quotas.apply(seen.quotas());
     apply_broker_configs(&broker, &seen);
-    orphaned.retire(&broker).await;
-    LeaderLinks::follow_all(&broker, &seen).await;
+    orphaned.retire(&broker.core).await;
+    LeaderLinks::follow_all(&broker.core, &seen).await;
     Replication::image_followed(&broker).await;
     while committed.changed().await.is_ok() {
         let image = committed.borrow_and_update().image.clone();
@@ -155,11 +122,15 @@ async fn follow_image(
         let is_lost = |id: &&BrokerId| seen.is_active(**id) && !image.is_active(**id);
         for id in changes.brokers.iter().filter(is_lost) {
             tracing::info!(broker = %id, "broker fenced");
-            broker.lost_brokers.add(*id, broker.env.clock.monotonic());
+            broker.lost_brokers.add(*id, broker.now());
         }
         apply(&broker, &image, &changes).await;
-        apply_pointers(&broker, (&seen, &image), &changes);
-        MarkerSender::retry(&broker);
+        broker
+            .core
+            .features
+            .iter()
+            .for_each(|feature| feature.image_changed(&seen, &image, &changes));
+        broker.coordinators.image_changed(&image, &changes);
         if changes.brokers.contains(&broker.options.node_id) {
             broker.replication.links.registration_changed();
         }
@@ -183,7 +154,7 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
         for (partition, state) in topic.partitions.iter() {
             let tp = TopicPartition { topic_id: topic.id, partition };
             delete(broker, tp).await;
-            Replication::image_changed(broker, tp, Some(state), None);
+            Replication::image_changed(&broker.core, tp, Some(state), None);
             consume_budget().await;
         }
         forget(broker, topic.id);
@@ -201,7 +172,7 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
         for (partition, state) in topic.partitions.iter() {
             let tp = TopicPartition { topic_id: topic.id, partition };
             has_open |= broker.partitions.opened(tp).is_some() && broker.partitions.apply_image(tp);
-            Replication::image_changed(broker, tp, None, Some(state));
+            Replication::image_changed(&broker.core, tp, None, Some(state));
             consume_budget().await;
         }
         if has_open {
@@ -224,18 +195,8 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
         consume_budget().await;
     }
     broker.replication.leader.idle_additions.check(changes.changed.iter().map(|it| it.new.id));
-    for topic in &changes.changed {
-        let has_new_state = topic.old.mirror_state() != topic.new.mirror_state();
-        for (partition, _) in topic.new.partitions.iter().take_while(|_| has_new_state) {
-            broker.partitions.apply_image(TopicPartition { topic_id: topic.new.id, partition });
-        }
-        if topic.configs || has_new_state {
-            broker.partitions.reconfigure(image, topic.new.id);
-        }
-    }
-    if let Some(changes) = TopicChanges::of(changes, image).map(Arc::new) {
-        broker.groups.on_topics_changed(&changes);
-        broker.share_state.on_topics_changed(&changes);
+    for topic in changes.changed.iter().filter(|topic| topic.configs) {
+        broker.partitions.reconfigure(image, topic.new.id);
     }
     broker.scram_sessions.close(&changes.deleted_users);
     if changes.quotas {
@@ -259,49 +220,11 @@ async fn apply_change(broker: &Arc<Broker>, topic: &TopicDelta, partition: i32, 
     if concerns_table && !broker.partitions.apply_image(tp) && had_replica {
         delete(broker, tp).await;
     }
-    notify_coordinator(broker, &topic.new.name, tp);
+    broker.coordinators.partition_changed(&topic.new.name, tp);
     if let Some((old, new)) = old.zip(new).filter(|(old, new)| old.leader != new.leader) {
         tracing::debug!(%tp, from = %old.leader, to = %new.leader, "partition leader elected");
     }
-    Replication::image_changed(broker, tp, old, new);
-}
-
-/// Lets the coordinator of an internal topic load or resign the shard of a partition.
-pub(crate) fn notify_coordinator(broker: &Arc<Broker>, topic: &str, tp: TopicPartition) {
-    match topic {
-        CONSUMER_OFFSETS => broker.groups.on_partition_change(broker, tp),
-        TRANSACTION_STATE => broker.transactions.on_partition_change(broker, tp),
-        SHARE_GROUP_STATE => broker.share_state.on_partition_change(broker, tp),
-        _ => {}
-    }
-}
-
-fn apply_pointers(
-    broker: &Arc<Broker>,
-    (old, image): (&MetadataImage, &MetadataImage),
-    changes: &MetadataDelta,
-) {
-    for of_topic in changes.pointers.chunk_by(|a, b| a.topic_id == b.topic_id) {
-        let Some(topic) = of_topic.first().and_then(|tp| image.topic(tp.topic_id)) else {
-            continue;
-        };
-        if old.has_tier(topic.id) != image.has_tier(topic.id) {
-            broker.partitions.reconfigure(image, topic.id);
-        }
-        for &tp in of_topic {
-            broker.partitions.apply_image(tp);
-            if old.pointer(tp).is_some_and(|pointer| pointer.is_restoring) {
-                notify_coordinator(broker, &topic.name, tp);
-            }
-        }
-    }
-    if old.running_restore().is_some() != image.running_restore().is_some() {
-        broker
-            .partitions
-            .all_open()
-            .iter()
-            .for_each(|partition| _ = broker.partitions.apply_image(partition.tp));
-    }
+    Replication::image_changed(&broker.core, tp, old, new);
 }
 
 fn apply_broker_configs(broker: &Broker, image: &MetadataImage) {
@@ -317,7 +240,7 @@ fn apply_broker_configs(broker: &Broker, image: &MetadataImage) {
 /// Drops what this node knows about a deleted topic.
 fn forget(broker: &Broker, topic: TopicId) {
     broker.partitions.forget(topic);
-    broker.monitoring.metrics.traffic.forget(topic);
+    broker.metrics.traffic.forget(topic);
 }
 
 /// Closes a partition and deletes its log, if there is one.

@@ -15,7 +15,7 @@ use chronik_log::{Compaction, CompactionError, CompactionOptions, CompactionStep
 use chronik_metadata::ConfigResource;
 use tokio::task::JoinSet;
 
-use crate::Broker;
+use crate::Core;
 
 /// The wait for a journal record, which takes about one sync.
 const JOURNAL_WAIT: Duration = Duration::from_millis(2);
@@ -37,9 +37,9 @@ struct CleanerSettings {
 }
 
 impl CleanerSettings {
-    fn read(broker: &Broker) -> Self {
-        let image = broker.committed.borrow().image.clone();
-        let options = &broker.options;
+    fn read(core: &Core) -> Self {
+        let image = core.image();
+        let options = &core.options;
         let layers = Layers {
             topic: &ConfigMap::new(),
             dynamic_broker: &image.configs(&ConfigResource::Broker(options.node_id)),
@@ -81,15 +81,15 @@ impl CleanerSettings {
 }
 
 /// Compacts logs for as long as the broker runs.
-pub(super) async fn compact(broker: Arc<Broker>) {
+pub(super) async fn compact(core: Arc<Core>) {
     let mut running = JoinSet::new();
     loop {
-        let settings = CleanerSettings::read(&broker);
+        let settings = CleanerSettings::read(&core);
         while running.len() < settings.threads {
-            let storage = broker.storage.clone();
+            let storage = core.storage.clone();
             let start = move || storage.start_compaction(&settings.options);
             let Some(compaction) = chronik_env::blocking(start).await else { break };
-            running.spawn(run(Arc::clone(&broker), compaction));
+            running.spawn(run(Arc::clone(&core), compaction));
         }
         tokio::select! {
             Some(_) = running.join_next() => {}
@@ -98,26 +98,26 @@ pub(super) async fn compact(broker: Arc<Broker>) {
     }
 }
 
-async fn run(broker: Arc<Broker>, mut compaction: Compaction) {
+async fn run(core: Arc<Core>, mut compaction: Compaction) {
     let tp = compaction.partition();
-    let clock = &broker.env.clock;
+    let clock = &core.env.clock;
     let begun = clock.monotonic();
     tracing::debug!(%tp, "compaction started");
     let (mut syncs, mut is_busy) = (0, true);
     loop {
         let started = clock.monotonic();
         let steps = if is_busy { 1 } else { STEPS_WHILE_IDLE };
-        let bytes_max = broker.options.decompressed_batch_max_bytes;
+        let bytes_max = core.options.decompressed_batch_max_bytes;
         let stepping = move || (work(&mut compaction, steps), compaction);
         let (step, returned) =
-            broker.options.decompression.run_in_background(bytes_max, stepping).await;
+            core.options.decompression.run_in_background(bytes_max, stepping).await;
         compaction = returned;
-        let settings = CleanerSettings::read(&broker);
+        let settings = CleanerSettings::read(&core);
         let pause = match step {
             Ok(CompactionStep::Worked { bytes }) => {
                 let worked = clock.monotonic().since(started);
-                let syncs_before = std::mem::replace(&mut syncs, broker.storage.journal_syncs());
-                is_busy = syncs != syncs_before || broker.storage.is_flushing();
+                let syncs_before = std::mem::replace(&mut syncs, core.storage.journal_syncs());
+                is_busy = syncs != syncs_before || core.storage.is_flushing();
                 settings.pause(bytes, worked, is_busy)
             }
             Ok(CompactionStep::JournalPending) => JOURNAL_WAIT,

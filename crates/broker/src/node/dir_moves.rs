@@ -8,8 +8,8 @@ use std::time::Duration;
 use chronik_log::{DirMove, DirMoveStep};
 use chronik_types::{PartitionId, TopicPartition};
 
-use crate::Broker;
-use crate::monitoring::event_log::Severity;
+use crate::Core;
+use crate::event::Severity;
 
 /// Bytes between two syncs of the copy. Flushes wait while the last step runs.
 const STEP_BYTES: u64 = 4 << 20;
@@ -17,10 +17,10 @@ const STEP_BYTES: u64 = 4 << 20;
 const QUOTA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs until the node stops. Requests from before the start continue.
-pub(super) async fn move_logs(broker: Arc<Broker>) {
+pub(super) async fn move_logs(core: Arc<Core>) {
     loop {
-        for (topic, partition) in broker.storage.requested_dir_moves() {
-            let result = move_log(&broker, &topic, partition).await;
+        for (topic, partition) in core.storage.requested_dir_moves() {
+            let result = move_log(&core, &topic, partition).await;
             if let Err(error) = &result {
                 tracing::error!(
                     topic,
@@ -30,41 +30,41 @@ pub(super) async fn move_logs(broker: Arc<Broker>) {
                 );
                 let text =
                     format!("Replica {topic}-{partition} stays in its data directory: {error}.");
-                broker.add_node_event(Severity::Warn, text);
+                core.add_node_event(Severity::Warn, text);
             }
-            if result.is_err() || replica(&broker, &topic, partition).is_none() {
-                let storage = broker.storage.clone();
+            if result.is_err() || replica(&core, &topic, partition).is_none() {
+                let storage = core.storage.clone();
                 let cancel = move || storage.cancel_dir_move(&topic, partition);
                 if let Err(error) = chronik_env::blocking(cancel).await {
                     tracing::warn!(%error, "failed to remove the copy of a replica");
                 }
             }
         }
-        broker.storage.dir_move_requested().await;
+        core.storage.dir_move_requested().await;
     }
 }
 
 /// The partition, if this broker has a replica of it.
-fn replica(broker: &Broker, topic: &str, partition: PartitionId) -> Option<TopicPartition> {
-    let committed = broker.committed.borrow();
+fn replica(core: &Core, topic: &str, partition: PartitionId) -> Option<TopicPartition> {
+    let committed = core.committed.borrow();
     let topic = committed.image.topic_named(topic)?;
-    let is_replica = topic.partitions.get(partition)?.replicas.contains(&broker.options.node_id);
+    let is_replica = topic.partitions.get(partition)?.replicas.contains(&core.options.node_id);
     is_replica.then_some(TopicPartition { topic_id: topic.id, partition })
 }
 
-async fn move_log(broker: &Arc<Broker>, topic: &str, partition: PartitionId) -> Result<(), String> {
-    let written = replica(broker, topic, partition).filter(|tp| broker.storage.is_written(*tp));
+async fn move_log(core: &Arc<Core>, topic: &str, partition: PartitionId) -> Result<(), String> {
+    let written = replica(core, topic, partition).filter(|tp| core.storage.is_written(*tp));
     let Some(tp) = written else { return Ok(()) };
-    let opening = Arc::clone(broker);
+    let opening = Arc::clone(core);
     let opened = chronik_env::blocking(move || opening.partitions.replica_by_id(tp)).await;
     let opened = opened.map_err(|error| format!("its log cannot be opened ({:?})", error.code))?;
     let mut moving = DirMove::new(Arc::clone(&opened.log));
-    let quota = &broker.replication_quotas.dir_moves;
+    let quota = &core.replication_quotas.dir_moves;
     loop {
         let step;
         (step, moving) = chronik_env::blocking(move || (moving.step(STEP_BYTES), moving)).await;
         match step.map_err(|error| error.to_string())? {
-            DirMoveStep::Copied(bytes) => quota.record(bytes, broker.env.clock.monotonic()),
+            DirMoveStep::Copied(bytes) => quota.record(bytes, core.now()),
             DirMoveStep::Moved(dir) => {
                 tracing::info!(topic, partition, ?dir, "replica moved to another data directory");
                 return Ok(());
@@ -72,7 +72,7 @@ async fn move_log(broker: &Arc<Broker>, topic: &str, partition: PartitionId) -> 
             DirMoveStep::Ended => return Ok(()),
         }
         while quota.is_limited()
-            && let excess = quota.excess(broker.env.clock.monotonic())
+            && let excess = quota.excess(core.now())
             && !excess.is_zero()
         {
             tokio::time::sleep(excess.min(QUOTA_CHECK_INTERVAL)).await;

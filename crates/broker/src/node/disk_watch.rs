@@ -19,7 +19,7 @@ use chronik_types::Monotonic;
 use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
 
-use crate::Broker;
+use crate::Core;
 
 /// A disk is stalled if a write has waited, or writes have failed, for this long.
 pub(crate) const STALL_TIME: Duration = Duration::from_secs(5);
@@ -72,7 +72,7 @@ impl DiskWatch {
     }
 }
 
-impl Broker {
+impl Core {
     /// The current state of the disks. Waits for no write.
     pub fn disk_health(&self) -> DiskHealth {
         let watch = &self.disk_watch;
@@ -88,18 +88,18 @@ impl Broker {
 }
 
 /// Probes the directories and logs stalls, until the node stops.
-pub(super) async fn run(broker: Arc<Broker>) {
-    let options = &broker.options;
+pub(super) async fn run(core: Arc<Core>) {
+    let options = &core.options;
     let has_other_disks = options.log_dirs.len() > 1 || options.journal_dir.is_some();
     let directories = options.log_dirs.iter().filter(|_| has_other_disks);
-    let probes = join_all(directories.map(|directory| probe_regularly(&broker, directory)));
-    join(probes, log_changes(&broker)).await;
+    let probes = join_all(directories.map(|directory| probe_regularly(&core, directory)));
+    join(probes, log_changes(&core)).await;
 }
 
-async fn log_changes(broker: &Broker) {
+async fn log_changes(core: &Core) {
     let mut was_stalled = false;
     loop {
-        let is_stalled = broker.disk_health().is_stalled();
+        let is_stalled = core.disk_health().is_stalled();
         match (was_stalled, is_stalled) {
             (false, true) => tracing::error!("a disk does not complete writes; handing over"),
             (true, false) => tracing::info!("the disks complete writes again"),
@@ -110,12 +110,12 @@ async fn log_changes(broker: &Broker) {
     }
 }
 
-async fn probe_regularly(broker: &Broker, directory: &Path) {
-    let probes = &broker.disk_watch.probes;
+async fn probe_regularly(core: &Core, directory: &Path) {
+    let probes = &core.disk_watch.probes;
     loop {
-        let pending = PendingProbe { since: broker.env.clock.monotonic(), error: None };
+        let pending = PendingProbe { since: core.now(), error: None };
         probes.lock().entry(directory.to_owned()).or_insert(pending);
-        let (disk, file) = (Arc::clone(&broker.env.disk), directory.join(PROBE_FILE));
+        let (disk, file) = (Arc::clone(&core.env.disk), directory.join(PROBE_FILE));
         match chronik_env::blocking(move || probe(&*disk, &file)).await {
             Err(error)
                 if !matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) =>

@@ -13,11 +13,11 @@ use chronik_metadata::MetadataImage;
 use chronik_peer::{HandshakeRejection, Identity, Peers};
 use chronik_types::DirectoryId;
 
-use crate::Broker;
+use crate::Core;
 
 /// Refuses a node whose directory was declared lost.
-pub(crate) fn admit(broker: &Broker, peer: &Identity) -> Result<(), HandshakeRejection> {
-    let committed = broker.committed.borrow();
+pub(crate) fn admit(core: &Core, peer: &Identity) -> Result<(), HandshakeRejection> {
+    let committed = core.committed.borrow();
     let mut lost = committed.image.quorum_recovery().into_iter().flat_map(|all| &all.lost);
     if !lost.any(|node| DirectoryId::from(node.directory) == peer.directory_id) {
         return Ok(());
@@ -34,13 +34,13 @@ pub(super) async fn end_when_declared_lost(peers: Peers, storage: Storage) {
 }
 
 /// Ends this broker if the quorum was recovered between two images.
-pub(super) fn ends_this_run(broker: &Broker, seen: &MetadataImage, image: &MetadataImage) -> bool {
+pub(super) fn ends_this_run(core: &Core, seen: &MetadataImage, image: &MetadataImage) -> bool {
     let ends =
-        broker.options.cluster.roles.broker && seen.quorum_recovery() != image.quorum_recovery();
+        core.options.cluster.roles.broker && seen.quorum_recovery() != image.quorum_recovery();
     if ends {
         let reason =
             "the metadata quorum was recovered while this node was running; start it again";
-        broker.storage.fail(reason.to_owned());
+        core.storage.fail(reason.to_owned());
     }
     ends
 }

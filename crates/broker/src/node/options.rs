@@ -10,7 +10,6 @@ use chronik_config_keys::ConfigMap;
 use chronik_coordinator::group::GroupCoordinatorConfig;
 use chronik_coordinator::transaction::TransactionCoordinatorConfig;
 use chronik_env::DecompressionBudget;
-use chronik_env::store::ObjectStore;
 use chronik_net::{Certificates, Limits};
 use chronik_peer::TlsClient;
 use chronik_raft::ElectionTimeouts;
@@ -122,27 +121,6 @@ pub struct Options {
     pub groups: GroupCoordinatorConfig,
     /// Transactions: timeouts and the expiration of transactional IDs.
     pub transactions: TransactionCoordinatorConfig,
-    /// Tiered storage and backup.
-    pub tier: TierOptions,
-}
-
-/// Options of tiered storage and backup.
-#[derive(Clone, Default)]
-pub struct TierOptions {
-    /// `None` without `remote.log.storage.url`.
-    pub store: Option<Arc<dyn ObjectStore>>,
-    /// `remote.log.storage.url`, for messages.
-    pub url: String,
-    /// `remote.log.upload.interval.ms`.
-    pub upload_interval: Duration,
-    /// `remote.log.local.delete.delay.ms`.
-    pub local_delete_delay: Duration,
-    /// `remote.log.delete.delay.ms`.
-    pub delete_delay: Duration,
-    /// `remote.log.catalog.interval.ms`.
-    pub catalog_interval: Duration,
-    /// `memory.remote.bytes`.
-    pub cache_bytes: usize,
 }
 
 impl Options {

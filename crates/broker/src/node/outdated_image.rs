@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::control::{self, kind};
-use crate::{Broker, mutations};
+use crate::{Core, mutations};
 
 /// The time in which a node that is in contact with the controller applies a committed change.
 const APPLY_TIME: Duration = Duration::from_millis(100);
@@ -70,7 +70,7 @@ impl OutdatedImage {
     }
 }
 
-impl Broker {
+impl Core {
     /// Whether this broker knows that its image shows leaderships that it can have lost.
     pub fn is_outdated(&self) -> bool {
         let evidence = *self.outdated_image.evidence.borrow();
@@ -79,40 +79,39 @@ impl Broker {
 }
 
 /// Compares the image with those of the other nodes whenever it is in doubt, until the node stops.
-pub(super) async fn run(broker: Arc<Broker>) {
-    let (state, interval) = (&broker.outdated_image, broker.options.cluster.heartbeat_interval);
+pub(super) async fn run(core: Arc<Core>) {
+    let (state, interval) = (&core.outdated_image, core.options.cluster.heartbeat_interval);
     loop {
         let pause = tokio::time::sleep(interval / 2);
         let (at, end) = *state.last_heartbeat.lock();
-        let age = broker.env.clock.monotonic().since(at);
-        let is_behind = age > APPLY_TIME && broker.committed.borrow().end() < end;
-        if (is_behind || age > 2 * interval || broker.is_outdated())
-            && broker.has_recovery_level()
+        let age = core.now().since(at);
+        let is_behind = age > APPLY_TIME && core.committed.borrow().end() < end;
+        if (is_behind || age > 2 * interval || core.is_outdated())
+            && core.has_recovery_level()
             && !mutations::lead_with_outdated_image()
         {
-            let members = broker.metadata.members().into_iter().map(|member| member.node_id);
-            let others = members.filter(|node| *node != broker.options.node_id);
-            join_all(others.map(|node| compare(&broker, node, interval))).await;
+            let members = core.metadata.members().into_iter().map(|member| member.node_id);
+            let others = members.filter(|node| *node != core.options.node_id);
+            join_all(others.map(|node| compare(&core, node, interval))).await;
         }
-        if !broker.is_outdated() && state.evidence.send_if_modified(|it| it.take().is_some()) {
+        if !core.is_outdated() && state.evidence.send_if_modified(|it| it.take().is_some()) {
             tracing::info!("the metadata image has caught up; serving clients again");
         }
         pause.await;
     }
 }
 
-async fn compare(broker: &Broker, node: BrokerId, timeout: Duration) -> Option<()> {
-    let (peers, deadline) =
-        (broker.controller.peers(), broker.env.clock.monotonic().after(timeout));
+async fn compare(core: &Core, node: BrokerId, timeout: Duration) -> Option<()> {
+    let (peers, deadline) = (core.controller.peers(), core.after(timeout));
     let reply = control::call(peers, node, (kind::DESCRIBE_FENCING, &()), None, deadline).await;
     let newer: Option<NewerImage> = control::decode_response(kind::FENCING, &reply.ok()?).ok()?;
     let NewerImage { end, serves_clients } = newer?;
-    let mut committed = broker.committed.clone();
+    let mut committed = core.committed.clone();
     let applied = committed.wait_for(|committed| committed.end() >= end);
     if tokio::time::timeout(APPLY_TIME, applied).await.is_ok() {
         return None;
     }
-    broker.outdated_image.evidence.send_modify(|evidence| {
+    core.outdated_image.evidence.send_modify(|evidence| {
         if evidence.is_none() {
             tracing::warn!(
                 %node,
@@ -127,12 +126,12 @@ async fn compare(broker: &Broker, node: BrokerId, timeout: Duration) -> Option<(
 }
 
 /// Handles [`kind::DESCRIBE_FENCING`].
-pub(crate) fn describe(broker: &Broker, from: BrokerId, version: u32) -> Message {
-    let is_current = !broker.is_outdated();
-    let committed = broker.committed.borrow();
+pub(crate) fn describe(core: &Core, from: BrokerId, version: u32) -> Message {
+    let is_current = !core.is_outdated();
+    let committed = core.committed.borrow();
     let image = &committed.image;
     let is_replaced = image.broker(from).is_none_or(|it| !it.is_active() || it.disk_stalled);
-    let serves_clients = is_current && image.is_active(broker.options.node_id);
+    let serves_clients = is_current && image.is_active(core.options.node_id);
     let newer = is_replaced.then(|| NewerImage { end: committed.end(), serves_clients });
     control::encode(kind::FENCING, &newer, version)
 }

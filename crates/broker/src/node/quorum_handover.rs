@@ -10,7 +10,7 @@ use std::time::Duration;
 use chronik_raft::{MetadataNode, TransferError};
 use chronik_types::Monotonic;
 
-use crate::Broker;
+use crate::Core;
 use crate::node::disk_watch::STALL_TIME;
 
 /// Interval between checks of the disks, on the leader only.
@@ -24,8 +24,8 @@ const HEARTBEATS_FIRST: u32 = 3;
 
 /// Runs for as long as the quorum on this node. With a full disk, the journal still has room for the metadata that
 /// a transfer takes.
-pub(super) async fn after_disk_faults(broker: Arc<Broker>) {
-    let (metadata, options) = (&broker.metadata, &broker.options);
+pub(super) async fn after_disk_faults(core: Arc<Core>) {
+    let (metadata, options) = (&core.metadata, &core.options);
     let stall_time = STALL_TIME + options.cluster.heartbeat_interval * HEARTBEATS_FIRST;
     loop {
         let leadership = metadata.leadership();
@@ -36,14 +36,14 @@ pub(super) async fn after_disk_faults(broker: Arc<Broker>) {
             continue;
         }
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let fault = if broker.storage.full_disk().is_some() {
+        let fault = if core.storage.full_disk().is_some() {
             "disk is full"
-        } else if broker.disk_health().waited >= stall_time {
+        } else if core.disk_health().waited >= stall_time {
             "disk does not complete writes"
         } else {
             continue;
         };
-        let deadline = broker.env.clock.monotonic().after(options.election.election_timeout_max);
+        let deadline = core.after(options.election.election_timeout_max);
         if transfer(metadata, fault, deadline).await {
             tokio::time::sleep(TRANSFER_BACKOFF).await;
         }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::MissedTickBehavior;
 
-use crate::Broker;
+use crate::Core;
 use crate::partition::orphaned_logs::OrphanedLogs;
 
 /// The longest wait for the first round. Until then, the disk belongs to clients and replicas that return after a start.
@@ -17,26 +17,26 @@ const FIRST_ROUND_DELAY: Duration = Duration::from_secs(30);
 const OPENED_AT_ONCE: usize = 64;
 
 /// Applies retention, and retries the removal of orphaned logs.
-pub(super) async fn run(broker: Arc<Broker>, orphaned: Arc<OrphanedLogs>) {
-    let interval = broker.options.retention_check;
+pub(super) async fn run(core: Arc<Core>, orphaned: Arc<OrphanedLogs>) {
+    let interval = core.options.retention_check;
     let mut every = tokio::time::interval(interval);
     every.reset_after(interval.min(FIRST_ROUND_DELAY));
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         every.tick().await;
-        open_unused_logs(&broker).await;
-        let storage = broker.storage.clone();
+        open_unused_logs(&core).await;
+        let storage = core.storage.clone();
         let report = chronik_env::blocking(move || storage.retention_round()).await;
         tracing::debug!(?report, "retention applied");
-        orphaned.retry(&broker).await;
+        orphaned.retry(&core).await;
     }
 }
 
-async fn open_unused_logs(broker: &Arc<Broker>) {
-    for logs in broker.storage.unopened_logs().chunks(OPENED_AT_ONCE) {
-        let (broker, logs) = (Arc::clone(broker), logs.to_vec());
+async fn open_unused_logs(core: &Arc<Core>) {
+    for logs in core.storage.unopened_logs().chunks(OPENED_AT_ONCE) {
+        let (core, logs) = (Arc::clone(core), logs.to_vec());
         // The storage reports a log that cannot be opened, as damage or as a failure of retention.
-        let open = move || logs.into_iter().for_each(|tp| _ = broker.partitions.replica_by_id(tp));
+        let open = move || logs.into_iter().for_each(|tp| _ = core.partitions.replica_by_id(tp));
         chronik_env::blocking(open).await;
     }
 }

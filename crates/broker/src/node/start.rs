@@ -25,22 +25,21 @@ use chronik_raft::bootstrap::{
 };
 use chronik_raft::{Member, MetadataNode, SnapshotSettings};
 use chronik_types::{BrokerId, Uuid};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::broker::{Broker, BrokerParts};
-use crate::controller;
-use crate::monitoring::metrics::{self, Metrics};
-use crate::node::Node;
-use crate::node::background;
+use crate::broker::Broker;
+use crate::metrics::CoreMetrics;
 use crate::node::broker_lifecycle::{Lifecycle, RegistrationError};
 use crate::node::feature_levels::FeatureFile;
 use crate::node::identity::{self, DataDirectories, Identity, IdentityError};
 use crate::node::incarnations::Incarnations;
-use crate::node::lost_quorum;
 use crate::node::options::{Endpoint, Options};
-use crate::node::{journal_starts, releases};
-use crate::replication::Replication;
+use crate::node::{Node, background, journal_starts, lost_quorum, releases};
+use crate::partition::journal_reclaim::open_blocking_logs;
 use crate::request::connection_dispatcher::ConnectionDispatcher;
+use crate::state::CoreParts;
+use crate::{TierOptions, controller, tasks};
 
 /// The reason why a node failed to start.
 #[derive(Debug, thiserror::Error)]
@@ -99,6 +98,7 @@ pub enum StartError {
 pub struct Starting {
     env: Env,
     options: Options,
+    tier: TierOptions,
     data_directories: DataDirectories,
     features: FeatureFile,
     incarnations: Incarnations,
@@ -115,7 +115,7 @@ impl Starting {
     ///
     /// # Errors
     /// See [`StartError`].
-    pub fn prepare(env: Env, mut options: Options) -> Result<Self, StartError> {
+    pub fn prepare(env: Env, mut options: Options, tier: TierOptions) -> Result<Self, StartError> {
         let configured = (&*options.log_dirs, options.journal_dir.as_deref());
         let data_directories =
             DataDirectories::read(&env, options.node_id, configured, &options.static_configs)?;
@@ -165,6 +165,7 @@ impl Starting {
         Ok(Self {
             env,
             options,
+            tier,
             data_directories,
             features,
             incarnations,
@@ -239,8 +240,9 @@ impl Starting {
         }
         let follow_features =
             self.features.follow(env.clone(), self.peers.clone(), metadata.committed());
-        tokio::spawn(background::until(stopped.clone(), follow_features));
-        let (metrics, registry) = Metrics::new();
+        tokio::spawn(tasks::until(stopped.clone(), follow_features));
+        let mut registry = prometheus_client::registry::Registry::default();
+        let metrics = CoreMetrics::register(&mut registry);
         let (controller, controlling) = controller::start(
             env.clone(),
             metadata.clone(),
@@ -258,28 +260,16 @@ impl Starting {
             self.incarnations,
             (storage.clone(), report),
         );
-        let replication = Replication::new(
-            options.node_id,
-            options.cluster.replica_lag_time_max,
-            Arc::clone(&env.clock),
-            self.peers.clone(),
-            stopped.clone(),
-        );
+
         let committed = metadata.committed();
-        let parts = BrokerParts {
-            storage,
-            metadata,
-            committed,
-            controller,
-            metrics,
-            replication,
-            stopped: stopped.clone(),
-        };
-        let broker = Arc::new(Broker::new(env, options, identity.cluster_id, parts));
-        broker.add_start_event(&report);
-        metrics::register_collectors(&mut registry.lock(), &broker);
+        let parts = CoreParts { storage, metadata, committed, controller, metrics, stopped };
+        let broker =
+            Broker::new(env, (options, self.tier), identity.cluster_id, parts, &mut registry);
+        let (broker, registry) = (Arc::new(broker), Arc::new(Mutex::new(registry)));
+        broker.monitoring.add_start_event(&report);
         self.dispatcher.quorum_started(&broker);
-        background::spawn_journal_reclaim(&broker, &stopped);
+        // The registration needs journal space, and a flush can need open logs.
+        broker.spawn(open_blocking_logs(Arc::clone(&broker.core)));
         let lifecycle = Arc::new(lifecycle);
         if broker.options.cluster.roles.broker {
             tokio::select! {
@@ -291,13 +281,10 @@ impl Starting {
             if report.lossy {
                 forget_loss(&broker).await;
             }
-            broker.groups.load_all(&broker);
-            broker.transactions.load_all(&broker);
-            broker.share_state.load_all(&broker);
+            broker.coordinators.load_all();
         }
-        background::spawn(&broker, &lifecycle, &stopped);
-        let lost = lost_quorum::end_when_declared_lost(self.peers, broker.storage.clone());
-        tokio::spawn(background::until(stopped, lost));
+        background::spawn(&broker, &lifecycle);
+        broker.spawn(lost_quorum::end_when_declared_lost(self.peers, broker.storage.clone()));
         self.dispatcher.serve_clients(&broker);
         Ok(Node { broker, lifecycle, registry, stop, completions, controlling })
     }

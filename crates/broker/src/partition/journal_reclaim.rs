@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use chronik_types::{Monotonic, TopicPartition};
 
-use crate::Broker;
-use crate::request::error::RequestError;
+use crate::Core;
+use crate::error::RequestError;
 
 /// The interval between two attempts to open a damaged log, and between two warnings.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
@@ -24,20 +24,20 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 const NAMED_MAX: usize = 10;
 
 /// Opens the logs that block the journal whenever a flush could not free enough space.
-pub(crate) async fn open_blocking_logs(broker: Arc<Broker>) {
+pub(crate) async fn open_blocking_logs(core: Arc<Core>) {
     let mut damaged = DamagedLogs::default();
     loop {
-        broker.storage.journal_blocked().await;
-        let now = broker.env.clock.monotonic();
+        core.storage.journal_blocked().await;
+        let now = core.now();
         let is_due = damaged.is_due(now);
-        let untried = damaged.untried(broker.storage.logs_blocking_journal(), now);
-        let failed = open(&broker, untried).await;
+        let untried = damaged.untried(core.storage.logs_blocking_journal(), now);
+        let failed = open(&core, untried).await;
         damaged.logs.extend(failed.iter().map(|(tp, _)| *tp));
         if is_due {
-            let mut blocking = broker.storage.logs_blocking_journal();
+            let mut blocking = core.storage.logs_blocking_journal();
             blocking.retain(|tp| damaged.logs.contains(tp));
             if let Some((_, refusal)) = failed.first().filter(|_| !blocking.is_empty()) {
-                warn(&broker, &blocking, refusal);
+                warn(&core, &blocking, refusal);
                 damaged.warned = Some(now);
             }
         }
@@ -45,17 +45,14 @@ pub(crate) async fn open_blocking_logs(broker: Arc<Broker>) {
 }
 
 /// Opens logs; returns those that could not be opened.
-async fn open(
-    broker: &Arc<Broker>,
-    logs: Vec<TopicPartition>,
-) -> Vec<(TopicPartition, RequestError)> {
-    let broker = Arc::clone(broker);
-    let open = move |tp| broker.partitions.replica_by_id(tp).err().map(|refusal| (tp, refusal));
+async fn open(core: &Arc<Core>, logs: Vec<TopicPartition>) -> Vec<(TopicPartition, RequestError)> {
+    let core = Arc::clone(core);
+    let open = move |tp| core.partitions.replica_by_id(tp).err().map(|refusal| (tp, refusal));
     chronik_env::blocking(move || logs.into_iter().filter_map(open).collect()).await
 }
 
-fn warn(broker: &Broker, blocking: &[TopicPartition], refusal: &RequestError) {
-    let image = broker.committed.borrow().image.clone();
+fn warn(core: &Core, blocking: &[TopicPartition], refusal: &RequestError) {
+    let image = core.image();
     let name = |tp: &TopicPartition| match image.topic(tp.topic_id) {
         Some(topic) => format!("{}-{}", topic.name, tp.partition),
         None => tp.to_string(),
@@ -64,8 +61,8 @@ fn warn(broker: &Broker, blocking: &[TopicPartition], refusal: &RequestError) {
     let code = format!("{:?}", refusal.code);
     tracing::warn!(
         partitions = %list(&names, blocking.len()),
-        used_bytes = broker.storage.stats().journal.used_bytes,
-        max_bytes = broker.options.journal_max_bytes,
+        used_bytes = core.storage.stats().journal.used_bytes,
+        max_bytes = core.options.journal_max_bytes,
         error = %refusal.message.as_deref().unwrap_or(&code),
         "damaged logs prevent the journal from freeing space; when it is full, this broker refuses all \
          records. Reassign these replicas to other brokers and back, or delete their topics"

@@ -11,7 +11,7 @@ use chronik_log::LogError;
 use chronik_types::TopicPartition;
 use parking_lot::Mutex;
 
-use crate::Broker;
+use crate::Core;
 
 /// The orphaned logs that could not be retired yet.
 #[derive(Default)]
@@ -22,30 +22,30 @@ pub(crate) struct OrphanedLogs {
 impl OrphanedLogs {
     /// Retires all logs of this broker that have no replica in the committed image: moves them to
     /// directories with the suffix `-stray`.
-    pub async fn retire(&self, broker: &Arc<Broker>) {
+    pub async fn retire(&self, core: &Arc<Core>) {
         // The list of logs is read before the image, so the image contains the replica of every listed
         // log that is in use.
-        self.retire_some(broker, broker.storage.written_logs()).await;
+        self.retire_some(core, core.storage.written_logs()).await;
     }
 
     /// Retries the logs that could not be retired, for example because the journal was full.
-    pub async fn retry(&self, broker: &Arc<Broker>) {
+    pub async fn retry(&self, core: &Arc<Core>) {
         let remaining = std::mem::take(&mut *self.remaining.lock());
-        self.retire_some(broker, remaining).await;
+        self.retire_some(core, remaining).await;
     }
 
-    async fn retire_some(&self, broker: &Arc<Broker>, logs: Vec<TopicPartition>) {
-        let me = broker.options.node_id;
+    async fn retire_some(&self, core: &Arc<Core>, logs: Vec<TopicPartition>) {
+        let me = core.options.node_id;
         for tp in logs {
             let has_replica = {
-                let committed = broker.committed.borrow();
+                let committed = core.committed.borrow();
                 let state = committed.image.partition(tp);
                 state.is_some_and(|state| state.replicas.contains(&me))
             };
             if tp == TopicPartition::METADATA || has_replica {
                 continue;
             }
-            let storage = broker.storage.clone();
+            let storage = core.storage.clone();
             match chronik_env::blocking(move || storage.retire_orphaned_log(tp)).await {
                 Ok(()) => {
                     tracing::info!(%tp, "orphaned log moved to a directory with the suffix -stray");

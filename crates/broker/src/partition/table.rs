@@ -12,24 +12,22 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use chronik_controller::is_internal;
 use chronik_journal::WriteClass;
 use chronik_log::{LogError, LogListener, Storage};
-use chronik_metadata::record::MirrorState;
 use chronik_metadata::{MetadataImage, Topic};
+use chronik_raft::CommittedImage;
 use chronik_types::internal_topics::is_internal_log;
 use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, TopicId, TopicPartition};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
-use chronik_raft::CommittedImage;
-
+use crate::error::RequestError;
 use crate::partition::log_events::LogEvents;
+use crate::partition::mode::{PartitionMode, WriteMode};
 use crate::partition::role::Role;
 use crate::partition::topic_settings::{SettingsSource, TopicSettings};
 use crate::partition::{CommittedState, Partition};
 use crate::replication::leader::LeaderRuntime;
-use crate::request::error::RequestError;
 
 /// See the module.
 pub(crate) struct Partitions {
@@ -115,9 +113,11 @@ impl Partitions {
         let topic = committed.image.topic_named(name)?;
         let tp = TopicPartition { topic_id: topic.id, partition: index };
         let state = committed.image.partition(tp)?;
-        let is_own = state.leader == self.node_id && topic.written_by().is_none();
-        (is_own && committed.image.pointer(tp).is_none() && !self.storage.has_log(tp))
-            .then_some(state.leader_epoch)
+        let is_empty = || {
+            let mode = self.mode_of(&committed.image, topic, tp);
+            mode.writes == WriteMode::Clients && mode.older.is_none() && !self.storage.has_log(tp)
+        };
+        (state.leader == self.node_id && is_empty()).then_some(state.leader_epoch)
     }
 
     fn get(&self, tp: TopicPartition, unknown: ErrorCode) -> Result<Arc<Partition>, RequestError> {
@@ -176,7 +176,9 @@ impl Partitions {
         partition: Partition,
         state: &CommittedState,
     ) -> Result<Arc<Partition>, RequestError> {
-        if let Err(error) = partition.continue_tier(state.pointer.as_deref()) {
+        if let Err(error) =
+            partition.conflict_with(&state.mode).map_or(Ok(()), |end| partition.continue_at(end))
+        {
             open.remove(&partition.tp);
             return Err(RequestError::with_message(
                 ErrorCode::KafkaStorageError,
@@ -202,6 +204,11 @@ impl Partitions {
     pub fn image_of_next_terms(&self) -> MetadataImage {
         let _no_term_starts = self.open.read();
         self.committed.borrow().image.clone()
+    }
+
+    /// Whether a partition has records outside its log, so that it is not empty without one.
+    pub fn has_older(&self, image: &MetadataImage, tp: TopicPartition) -> bool {
+        image.topic(tp.topic_id).is_some_and(|topic| self.mode_of(image, topic, tp).older.is_some())
     }
 
     /// The partition, if it is open.
@@ -289,10 +296,10 @@ impl Partitions {
             return false;
         };
         let Some(current) = open.get(&tp).cloned() else { return true };
-        // A sole replica can have been opened with an image that lacked its last pointer.
+        // A sole replica can have been opened with an image that lacked some of its older records.
         if current.covers(role)
             && !current.has_ended()
-            && current.conflict_with(state.pointer.as_deref()).is_none()
+            && current.conflict_with(&state.mode).is_none()
         {
             current.apply(&state, &self.leader_runtime);
         } else {
@@ -307,18 +314,29 @@ impl Partitions {
         let committed = self.committed.borrow();
         let topic = committed.image.topic(tp.topic_id)?;
         let state = topic.partitions.get(tp.partition)?;
-        let pointer = committed.image.pointer(tp).cloned();
-        let mirror = match committed.image.running_restore() {
-            Some(_) if pointer.as_ref().is_some_and(|pointer| pointer.is_restoring) => {
-                MirrorState::Copying
-            }
-            Some(_) if !is_internal(&topic.name) => MirrorState::Stopping,
-            _ => topic.mirror_state().unwrap_or(MirrorState::Promoted),
-        };
+        let role = Role::of(state, self.node_id)?;
         Some((
-            CommittedState { state: state.clone(), mirror, pointer },
-            Role::of(state, self.node_id)?,
+            CommittedState {
+                state: state.clone(),
+                mode: self.mode_of(&committed.image, topic, tp),
+            },
+            role,
         ))
+    }
+
+    /// The mode of a partition, which need not be open.
+    pub fn mode_of(
+        &self,
+        image: &MetadataImage,
+        topic: &Topic,
+        tp: TopicPartition,
+    ) -> PartitionMode {
+        let mut mode = PartitionMode::default();
+        self.settings
+            .features
+            .iter()
+            .for_each(|one| one.set_partition_mode(image, topic, tp, &mut mode));
+        mode
     }
 }
 

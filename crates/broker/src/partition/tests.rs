@@ -60,7 +60,7 @@ async fn no_node_keeps_anything_of_a_deleted_topic() {
         let broker = cluster.broker(id);
         let partition = broker.partitions.replica_by_id(tp).unwrap();
         broker.storage.flush_all().unwrap();
-        broker.monitoring.metrics.traffic.produced(&partition, 1, 1);
+        broker.metrics.traffic.produced(&partition, 1, 1);
         let (settings, traffic) = (partition.settings(), partition.traffic.get().unwrap());
         let of_topic = (Arc::downgrade(&settings), Arc::downgrade(traffic));
         (Arc::downgrade(&partition), Arc::downgrade(&partition.log), of_topic)

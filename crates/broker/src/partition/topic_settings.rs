@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use chronik_config_keys::{self as keys, ConfigMap, Layers, TopicConfig};
+use chronik_config_keys as keys;
+use chronik_config_keys::{ConfigMap, Layers, TopicConfig};
 use chronik_controller::is_internal;
 use chronik_log::LogConfig;
-use chronik_metadata::record::TierKind;
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_protocol::batch::TimestampType;
 use chronik_protocol::compression::CompressionType;
@@ -15,10 +15,11 @@ use chronik_types::internal_topics::SHARE_GROUP_STATE;
 use chronik_types::{BrokerId, Timestamp, TopicId};
 use parking_lot::RwLock;
 
+use crate::feature::FeatureList;
 use crate::mutations;
-use crate::partition::tiered::TierSettings;
+use crate::node::options::Options;
+use crate::partition::mode::TopicMode;
 use crate::replication::quota::ThrottledReplicas;
-use crate::schema_registry::validation::SchemaRules;
 
 /// The settings of one topic; shared by its partitions.
 #[derive(Debug)]
@@ -28,11 +29,7 @@ pub(crate) struct TopicSettings {
     pub config: TopicConfig,
     /// Whether only brokers write to the topic.
     pub internal: bool,
-    /// The name of the mirror that writes the topic.
-    pub mirror: Option<String>,
-    pub tier: TierSettings,
-    /// The validation of produced records against the schema registry.
-    pub schemas: Option<SchemaRules>,
+    pub mode: TopicMode,
     /// The replicas on this broker whose replication is throttled.
     pub throttled: ThrottledReplicas,
     /// The maximum decompressed size of the records of one batch.
@@ -43,15 +40,13 @@ impl TopicSettings {
     fn new(
         config: TopicConfig,
         internal: bool,
-        mirror: Option<String>,
-        tier: TierSettings,
+        mode: TopicMode,
         throttled: ThrottledReplicas,
         producer_id_expiration_ms: i64,
         decompressed_batch_max_bytes: usize,
     ) -> Self {
         let bytes = |n: i32| u64::try_from(n).unwrap_or(0);
-        // The retention of a tiered log follows its pointer.
-        let is_local = tier.kind != TierKind::Tiered;
+        let is_local = !mode.has_older_records;
         let compacts = config.cleanup_policy.compact && is_local;
         let log = LogConfig {
             segment_bytes: bytes(config.segment_bytes),
@@ -65,10 +60,10 @@ impl TopicSettings {
             segment_index_bytes: bytes(config.segment_index_bytes),
             retention_ms: config.retention_ms,
             retention_bytes: config.retention_bytes,
-            // A copy follows the log start offset of its source.
+
             cleanup_delete: config.cleanup_policy.delete
                 && is_local
-                && (mirror.is_none() || mutations::retain_while_copying()),
+                && (!mode.is_copy || mutations::retain_while_copying()),
             cleanup_compact: compacts,
             min_cleanable_ratio: config.min_cleanable_dirty_ratio,
             min_compaction_lag_ms: config.min_compaction_lag_ms,
@@ -81,17 +76,8 @@ impl TopicSettings {
             producer_id_expiration_ms,
             file_delete_delay_ms: config.file_delete_delay_ms,
         };
-        let schemas = SchemaRules::of(&config);
-        Self {
-            log: Arc::new(log),
-            config,
-            internal,
-            mirror,
-            tier,
-            schemas,
-            throttled,
-            decompressed_batch_max_bytes,
-        }
+
+        Self { log: Arc::new(log), config, internal, mode, throttled, decompressed_batch_max_bytes }
     }
 
     /// `min.insync.replicas`.
@@ -143,33 +129,34 @@ pub(crate) struct SettingsSource {
     static_broker: Arc<ConfigMap>,
     producer_id_expiration_ms: i64,
     decompressed_batch_max_bytes: usize,
+    pub(super) features: FeatureList,
     cache: RwLock<HashMap<TopicId, Arc<TopicSettings>>>,
 }
 
 impl SettingsSource {
-    /// `static_broker` contains the keys from the configuration file, the environment and the command
-    /// line.
-    pub fn new(
-        node_id: BrokerId,
-        static_broker: Arc<ConfigMap>,
-        producer_id_expiration_ms: i64,
-        decompressed_batch_max_bytes: usize,
-    ) -> Self {
-        let cache = RwLock::default();
+    pub fn new(options: &Options, features: FeatureList) -> Self {
         Self {
-            node_id,
-            static_broker,
-            producer_id_expiration_ms,
-            decompressed_batch_max_bytes,
-            cache,
+            node_id: options.node_id,
+            static_broker: Arc::clone(&options.static_configs),
+            producer_id_expiration_ms: options.producer_id_expiration_ms,
+            decompressed_batch_max_bytes: options.decompressed_batch_max_bytes,
+            features,
+            cache: RwLock::default(),
         }
+    }
+
+    fn mode(&self, image: &MetadataImage, topic: &Topic, config: &TopicConfig) -> TopicMode {
+        let mut mode = TopicMode::default();
+        self.features
+            .iter()
+            .for_each(|feature| feature.set_topic_mode(image, topic, config, &mut mode));
+        mode
     }
 
     /// The settings of `topic`.
     pub fn of(&self, image: &MetadataImage, topic: &Topic) -> Arc<TopicSettings> {
         if let Some(settings) = self.cache.read().get(&topic.id)
-            && settings.mirror.as_deref() == topic.written_by()
-            && settings.tier.is_current(image, topic)
+            && settings.mode == self.mode(image, topic, &settings.config)
         {
             return Arc::clone(settings);
         }
@@ -195,12 +182,11 @@ impl SettingsSource {
         let dynamic = [layers.dynamic_broker, layers.dynamic_default];
         let expiration = dynamic.iter().find_map(|layer| layer.get("producer.id.expiration.ms"));
         let expiration = expiration.and_then(|text| text.trim().parse().ok());
-        let tier = TierSettings::of(image, topic, &config);
+        let mode = self.mode(image, topic, &config);
         let settings = TopicSettings::new(
             config,
             internal,
-            topic.written_by().map(str::to_owned),
-            tier,
+            mode,
             ThrottledReplicas::new(topic, self.node_id),
             expiration.unwrap_or(self.producer_id_expiration_ms),
             self.decompressed_batch_max_bytes,

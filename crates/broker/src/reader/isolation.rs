@@ -5,11 +5,11 @@ use std::sync::Arc;
 use chronik_log::{Log, LogOffsets, Visibility};
 use chronik_types::{ErrorCode, Offset};
 
-use crate::Broker;
+use crate::Core;
+use crate::error::read_error_code;
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
 use crate::partition::offset_waiters::AckCondition;
-use crate::request::error::read_error_code;
 
 /// The isolation level of a consumer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ impl IsolationLevel {
     /// require a read from disk.
     pub async fn readable_end(
         self,
-        broker: &Broker,
+        core: &Core,
         log: &Arc<Log>,
     ) -> Result<(Offset, LogOffsets), ErrorCode> {
         loop {
@@ -47,8 +47,8 @@ impl IsolationLevel {
                 return Ok((end, offsets));
             }
             let (tp, log) = (log.partition(), Arc::clone(log));
-            let loaded = broker.reader.run(move || log.last_stable_offset()).await;
-            loaded.map_err(|error| read_error_code(broker, tp, &error.into()))?;
+            let loaded = core.reader.run(move || log.last_stable_offset()).await;
+            loaded.map_err(|error| read_error_code(core, tp, &error.into()))?;
         }
     }
 

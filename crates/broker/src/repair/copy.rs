@@ -11,9 +11,8 @@ use chronik_types::{BrokerId, Offset};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
-use crate::Broker;
-use crate::repair::Obstacle;
 use crate::repair::messages::{self, READ_BYTES_MAX};
+use crate::repair::{Obstacle, Repairs};
 
 /// The time limit for a response. Without an index, the replica reads its segment from the start.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -22,7 +21,7 @@ const JOURNAL_WAIT: Duration = Duration::from_millis(2);
 
 /// See the module.
 pub(super) struct SegmentCopy<'b> {
-    broker: &'b Broker,
+    repairs: &'b Repairs,
     log: Arc<Log>,
     /// The other replicas. The last one that had a copy is first.
     replicas: Vec<BrokerId>,
@@ -35,13 +34,13 @@ pub(super) struct SegmentCopy<'b> {
 }
 
 impl<'b> SegmentCopy<'b> {
-    pub fn new(broker: &'b Broker, log: Arc<Log>, skip: Option<Range<Offset>>) -> Self {
-        let image = broker.committed.borrow().image.clone();
+    pub fn new(repairs: &'b Repairs, log: Arc<Log>, skip: Option<Range<Offset>>) -> Self {
+        let image = repairs.core.image();
         let replicas = image.partition(log.partition()).map(|state| state.replicas.to_vec());
         let mut replicas = replicas.unwrap_or_default();
-        replicas.retain(|id| *id != broker.options.node_id);
+        replicas.retain(|id| *id != repairs.core.options.node_id);
         replicas.extend(image.has_tier(log.partition().topic_id).then_some(messages::TIER));
-        Self { broker, log, replicas, unavailable: None, skip, skipped: Vec::new() }
+        Self { repairs, log, replicas, unavailable: None, skip, skipped: Vec::new() }
     }
 
     /// Repairs as much of `damage`, which one check has found, as the replicas have. Returns the scope
@@ -68,7 +67,7 @@ impl<'b> SegmentCopy<'b> {
 
     /// Asks all replicas at once, so that one that hangs causes no delay.
     async fn scope(&mut self, damage: &Damage) -> Result<RepairScope, Obstacle> {
-        let (broker, tp, offsets) = (self.broker, self.log.partition(), &damage.offsets);
+        let (repairs, tp, offsets) = (self.repairs, self.log.partition(), &damage.offsets);
         self.unavailable = None;
         if offsets.is_empty() {
             return Ok(RepairScope::Range);
@@ -77,7 +76,7 @@ impl<'b> SegmentCopy<'b> {
             return Ok(RepairScope::Skip);
         }
         let ask = |node| async move {
-            (node, messages::read(broker, (node, tp), offsets, 1, TIMEOUT).await)
+            (node, messages::read(repairs, (node, tp), offsets, 1, TIMEOUT).await)
         };
         let mut replies: FuturesUnordered<_> = self.replicas.iter().copied().map(ask).collect();
         let mut scope = None;
@@ -93,7 +92,7 @@ impl<'b> SegmentCopy<'b> {
                 _ => self.unavailable = Some(node),
             }
         }
-        let level = broker.committed.borrow().image.feature(RECORD_VERSION).unwrap_or(0);
+        let level = repairs.core.committed.borrow().image.feature(RECORD_VERSION).unwrap_or(0);
         match scope {
             Some(RepairScope::FromStart) if level < OPERATIONS_LEVEL => Err(Obstacle::Upgrade),
             Some(scope) => Ok(scope),
@@ -122,7 +121,7 @@ impl<'b> SegmentCopy<'b> {
 
     async fn repair(&mut self, damage: &Damage, scope: RepairScope) -> Result<(), Obstacle> {
         self.skipped.clear();
-        let _slot = self.broker.repairs.slots.acquire().await;
+        let _slot = self.repairs.slots.acquire().await;
         let (log, damage) = (Arc::clone(&self.log), damage.clone());
         let begun = chronik_env::blocking(move || log.begin_repair(&damage, scope)).await;
         let mut repair = begun.map_err(|error| self.obstacle(error, scope))?;
@@ -176,7 +175,7 @@ impl<'b> SegmentCopy<'b> {
         let mut best: Option<(Offset, Input)> = None;
         self.unavailable = None;
         for node in self.replicas.clone() {
-            let read = messages::read(self.broker, (node, tp), needed, READ_BYTES_MAX, TIMEOUT);
+            let read = messages::read(self.repairs, (node, tp), needed, READ_BYTES_MAX, TIMEOUT);
             let reply = read.await;
             if reply.as_ref().is_none_or(|(state, _)| state.has_uncommitted) {
                 self.unavailable = Some(node);

@@ -5,8 +5,7 @@ use std::time::Duration;
 use chronik_controller::{Request, Response, TransferLeadership};
 use chronik_types::{Offset, TopicPartition};
 
-use crate::Broker;
-use crate::repair::messages;
+use crate::repair::{Repairs, messages};
 
 /// The time for which clients wait for a repair. Most repairs of small segments end earlier.
 const DELAY: Duration = Duration::from_secs(2);
@@ -15,20 +14,20 @@ const REPLICA_TIMEOUT: Duration = Duration::from_secs(1);
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Gives up the leadership of `tp` whenever this broker has it, and another replica is intact.
-pub(super) async fn run(broker: &Broker, tp: TopicPartition) -> std::convert::Infallible {
+pub(super) async fn run(repairs: &Repairs, tp: TopicPartition) -> std::convert::Infallible {
     loop {
         tokio::time::sleep(DELAY).await;
-        attempt(broker, tp).await;
+        attempt(repairs, tp).await;
     }
 }
 
-async fn attempt(broker: &Broker, tp: TopicPartition) -> Option<()> {
-    let (me, image) = (broker.options.node_id, broker.committed.borrow().image.clone());
+async fn attempt(repairs: &Repairs, tp: TopicPartition) -> Option<()> {
+    let (me, image) = (repairs.core.options.node_id, repairs.core.image());
     let state = image.partition(tp).filter(|state| state.leader == me)?;
-    let broker_epoch = (*broker.controller.broker_epoch().borrow())?;
+    let broker_epoch = (*repairs.core.controller.broker_epoch().borrow())?;
     for &to in state.isr.iter().filter(|id| **id != me && image.is_active(**id)) {
         let nothing = Offset::ZERO..Offset::ZERO;
-        let replica = messages::read(broker, (to, tp), &nothing, 1, REPLICA_TIMEOUT).await;
+        let replica = messages::read(repairs, (to, tp), &nothing, 1, REPLICA_TIMEOUT).await;
         if replica.is_none_or(|(replica, _)| replica.is_suspect) {
             continue;
         }
@@ -40,11 +39,11 @@ async fn attempt(broker: &Broker, tp: TopicPartition) -> Option<()> {
             leader_epoch: state.leader_epoch,
             to,
         });
-        let deadline = broker.env.clock.monotonic().after(CONTROLLER_TIMEOUT);
-        match broker.controller.send(request, deadline).await {
+        let deadline = repairs.core.after(CONTROLLER_TIMEOUT);
+        match repairs.core.controller.send(request, deadline).await {
             Ok(Response::TransferLeadership(Ok(()))) => {
                 tracing::warn!(%tp, %to, "leadership handed over because the log is damaged");
-                broker.monitoring.metrics.repair.handovers.inc();
+                repairs.metrics.handovers.inc();
                 return Some(());
             }
             refused => tracing::debug!(%tp, %to, ?refused, "leadership not handed over"),

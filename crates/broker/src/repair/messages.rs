@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_log::{IntactBatches, ReadLimit, SourceVersion};
-use chronik_metadata::record::TierKind;
 use chronik_peer::Message;
 use chronik_protocol::batch::batches;
 use chronik_types::{BrokerId, ErrorCode, Offset, TopicId, TopicPartition};
 
-use crate::Broker;
 use crate::control::{self, kind};
+use crate::reader::remote;
+use crate::repair::Repairs;
 
 /// The limit for the batches of a response, which shares its connection with heartbeats.
 pub(super) const READ_BYTES_MAX: u64 = 1 << 20;
@@ -46,9 +46,9 @@ pub(crate) struct ReplicaState {
 }
 
 /// Handles [`kind::READ_INTACT`].
-pub(crate) async fn handle(broker: &Broker, message: &Message) -> Option<Message> {
+pub(crate) async fn handle(repairs: &Repairs, message: &Message) -> Option<Message> {
     let request = control::decode_request(kind::READ_INTACT, message).ok()?;
-    let (state, chunks) = match read_own(broker, request).await {
+    let (state, chunks) = match read_own(repairs, request).await {
         Ok((state, copy)) => (Ok(state), copy.chunks),
         Err(code) => (Err(code), Vec::new()),
     };
@@ -56,51 +56,49 @@ pub(crate) async fn handle(broker: &Broker, message: &Message) -> Option<Message
 }
 
 async fn read_own(
-    broker: &Broker,
+    repairs: &Repairs,
     request: ReadIntact,
 ) -> Result<(ReplicaState, IntactBatches), ErrorCode> {
     let ReadIntact { topic_id, partition, from, end, max_bytes } = request;
     let tp = TopicPartition { topic_id, partition };
-    if !broker.storage.is_written(tp) {
+    if !repairs.core.storage.is_written(tp) {
         return Ok(Default::default());
     }
-    let log = Arc::clone(&broker.partitions.replica_by_id(tp).map_err(|error| error.code)?.log);
+    let log =
+        Arc::clone(&repairs.core.partitions.replica_by_id(tp).map_err(|error| error.code)?.log);
     let own = log.offsets();
     let max_bytes = max_bytes.clamp(1, READ_BYTES_MAX) as usize;
-    let copy = broker.reader.run(move || log.read_intact(from..end, max_bytes)).await;
+    let copy = repairs.core.reader.run(move || log.read_intact(from..end, max_bytes)).await;
     let copy = copy.map_err(|_| ErrorCode::KafkaStorageError)?;
     let state = ReplicaState {
         purged_end: copy.version.purged_end,
         generation: copy.version.generation,
         has_uncommitted: from.max(own.high_watermark) < end.min(own.end),
-        is_suspect: broker.repairs.with_log(tp, |_| ()).is_some(),
+        is_suspect: repairs.with_log(tp, |_| ()).is_some(),
     };
     Ok((state, copy))
 }
 
 /// `None` if the store fails. A damaged object has no copy.
 async fn read_tier(
-    broker: &Broker,
+    repairs: &Repairs,
     tp: TopicPartition,
     offsets: &Range<Offset>,
     max_bytes: u64,
 ) -> Option<IntactBatches> {
-    let pointer = broker
-        .committed
-        .borrow()
-        .image
-        .pointer(tp)
-        .filter(|pointer| pointer.kind() == TierKind::Tiered)
-        .cloned();
-    let from = offsets.start.max(Offset(pointer.as_ref().map_or(0, |pointer| pointer.log_start)));
-    let Some(pointer) = pointer.filter(|pointer| from.0 < pointer.end.min(offsets.end.0)) else {
+    let image = repairs.core.image();
+    let older = image
+        .topic(tp.topic_id)
+        .and_then(|topic| repairs.core.partitions.mode_of(&image, topic, tp).older);
+    let stored = older.as_ref().and_then(|older| older.offsets()).unwrap_or_default();
+    let from = offsets.start.max(stored.start);
+    let Some(older) = older.filter(|_| from < stored.end.min(offsets.end)) else {
         return Some(IntactBatches::default());
     };
-    let limit =
-        ReadLimit { max_bytes: max_bytes as usize, end: Offset(pointer.end), at_least_one: true };
-    let chunks = match broker.tier.cache.read_waiting(&pointer, from, limit).await {
+    let limit = ReadLimit { max_bytes: max_bytes as usize, end: stored.end, at_least_one: true };
+    let chunks = match remote::wait_for(|| older.read(from, limit)).await {
         Ok(read) => read.chunks,
-        Err(cause) if cause.kind == chronik_tier::CauseKind::DamagedObject => Vec::new(),
+        Err(error) if error.is_damaged => Vec::new(),
         Err(_) => return None,
     };
     // A placeholder stands for records that the tier lacks, and that another replica can have.
@@ -117,14 +115,14 @@ async fn read_tier(
 
 /// Reads from the replica on `node`. `None` if it does not respond, or cannot open its log.
 pub(super) async fn read(
-    broker: &Broker,
+    repairs: &Repairs,
     (node, tp): (BrokerId, TopicPartition),
     offsets: &Range<Offset>,
     max_bytes: u64,
     timeout: Duration,
 ) -> Option<(ReplicaState, IntactBatches)> {
     if node == TIER {
-        let copy = tokio::time::timeout(timeout, read_tier(broker, tp, offsets, max_bytes))
+        let copy = tokio::time::timeout(timeout, read_tier(repairs, tp, offsets, max_bytes))
             .await
             .ok()??;
         return Some((ReplicaState::default(), copy));
@@ -132,8 +130,8 @@ pub(super) async fn read(
     let TopicPartition { topic_id, partition } = tp;
     let request =
         ReadIntact { topic_id, partition, from: offsets.start, end: offsets.end, max_bytes };
-    let deadline = broker.env.clock.monotonic().after(timeout);
-    let reply = broker.call(node, (kind::READ_INTACT, &request), None, deadline);
+    let deadline = repairs.core.after(timeout);
+    let reply = repairs.core.call(node, (kind::READ_INTACT, &request), None, deadline);
     let reply = reply.await.ok()?;
     let state: Result<ReplicaState, ErrorCode> =
         control::decode_response(kind::INTACT, &reply).ok()?;

@@ -9,9 +9,8 @@ use chronik_types::TopicPartition;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::Broker;
-use crate::monitoring::event_log::{Event, Severity};
-use crate::repair::{DamagedLog, Obstacle, describe_offsets};
+use crate::event::{Event, Severity};
+use crate::repair::{DamagedLog, Obstacle, Repairs, describe_offsets};
 
 /// The wait before a repair is repeated.
 const RETRY_DELAY: Duration = Duration::from_secs(10);
@@ -40,29 +39,29 @@ impl MetadataRepair {
 }
 
 /// Repairs after failed reads, until no damage remains.
-pub(super) async fn run(broker: &Broker) {
-    let this = &broker.repairs.metadata;
+pub(super) async fn run(repairs: &Repairs) {
+    let this = &repairs.metadata;
     loop {
         tokio::select! {
             biased;
             () = this.suspected.notified() => {}
-            () = broker.metadata.snapshot_suspected() => {}
+            () = repairs.core.metadata.snapshot_suspected() => {}
         }
         let is_known = !this.damaged.lock().is_empty();
         if is_known {
             tokio::time::sleep(RETRY_DELAY).await;
         }
-        scrub(broker).await;
+        scrub(repairs).await;
         tokio::time::sleep(PAUSE).await;
     }
 }
 
 /// Checks all files, and repairs them.
-pub(super) async fn scrub(broker: &Broker) {
-    let (this, tp) = (&broker.repairs.metadata, TopicPartition::METADATA);
+pub(super) async fn scrub(repairs: &Repairs) {
+    let (this, tp) = (&repairs.metadata, TopicPartition::METADATA);
     let _running = this.running.lock().await;
     let known = this.damaged();
-    let since = known.first().map_or(broker.env.clock.wall(), |log| log.since);
+    let since = known.first().map_or(repairs.core.env.clock.wall(), |log| log.since);
     let publish = |damage: Vec<Option<Damage>>, obstacle: Option<Obstacle>| {
         let log = |damage| DamagedLog { tp, since, damage, obstacle: obstacle.clone() };
         *this.damaged.lock() = damage.into_iter().map(log).collect();
@@ -72,13 +71,13 @@ pub(super) async fn scrub(broker: &Broker) {
         publish(damage, Some(Obstacle::Failed(error.to_string())));
         this.suspect();
     };
-    let check = match broker.metadata.check_files().await {
+    let check = match repairs.core.metadata.check_files().await {
         Ok(check) => check,
         Err(error) => return fail(vec![None], error),
     };
-    let metrics = &broker.monitoring.metrics.repair;
+    let metrics = &repairs.metrics;
     metrics.scrubbed_bytes.inc_by(check.checked_bytes);
-    broker.repairs.count(tp, |totals| totals.checked_bytes += check.checked_bytes);
+    repairs.count(tp, |totals| totals.checked_bytes += check.checked_bytes);
     let found: Vec<_> = check.damage.iter().cloned().map(Some).collect();
     publish(found.clone(), None);
     if found.is_empty() {
@@ -88,25 +87,25 @@ pub(super) async fn scrub(broker: &Broker) {
     for Damage { file, offsets, .. } in check.damage.iter().filter(is_new) {
         metrics.damages.inc();
         let place = format!("{} in {}", describe_offsets(offsets), file.display());
-        event(broker, Severity::Warn, &format!("has damage: {place}"));
+        event(repairs, Severity::Warn, &format!("has damage: {place}"));
     }
-    if let Err(error) = broker.metadata.repair_files().await {
+    if let Err(error) = repairs.core.metadata.repair_files().await {
         return fail(found, error);
     }
     publish(Vec::new(), None);
     let count = |damage: &Damage| damage.offsets.end.since(damage.offsets.start).unsigned_abs();
     let repaired: u64 = check.damage.iter().map(count).sum();
-    broker.repairs.count(tp, |totals| totals.repaired_records += repaired);
-    event(broker, Severity::Info, "is repaired from the metadata in memory");
+    repairs.count(tp, |totals| totals.repaired_records += repaired);
+    event(repairs, Severity::Info, "is repaired from the metadata in memory");
 }
 
-fn event(broker: &Broker, severity: Severity, what: &str) {
-    let node = broker.options.node_id;
+fn event(repairs: &Repairs, severity: Severity, what: &str) {
+    let node = repairs.core.options.node_id;
     let text = format!("The metadata log of node {node} {what}.");
     match severity {
         Severity::Info => tracing::info!("{text}"),
         _ => tracing::warn!("{text}"),
     }
     let event = Event { about: vec![format!("node/{node}")], severity, text };
-    broker.monitoring.event_log.add(broker.env.clock.wall(), event);
+    repairs.core.add_event(event);
 }

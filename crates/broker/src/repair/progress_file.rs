@@ -8,8 +8,8 @@ use chronik_controller::{OPERATIONS_LEVEL, RECORD_VERSION};
 use chronik_types::{Offset, Timestamp, TopicId, TopicPartition};
 use parking_lot::Mutex;
 
-use crate::Broker;
 use crate::node::versioned_text;
+use crate::repair::Repairs;
 
 const FILE_NAME: &str = "scrub.progress";
 /// The maximum number of damaged segments in the file. The scrubber finds the others again.
@@ -43,8 +43,8 @@ enum Line {
 
 impl ProgressFile {
     /// Reads the file. Returns the damaged segments.
-    pub async fn load(&self, broker: &Broker) -> Vec<Place> {
-        let (env, path) = (broker.env.clone(), path(broker));
+    pub async fn load(&self, repairs: &Repairs) -> Vec<Place> {
+        let (env, path) = (repairs.core.env.clone(), path(repairs));
         let lines =
             chronik_env::blocking(move || versioned_text::read(&*env.disk, &path, parse)).await;
         let lines = lines.unwrap_or_else(|error| {
@@ -65,20 +65,21 @@ impl ProgressFile {
     }
 
     /// Writes the file if its content has changed.
-    pub async fn save(&self, broker: &Arc<Broker>) {
+    pub async fn save(&self, repairs: &Arc<Repairs>) {
         let mut written = self.written.lock().await;
         let damaged: Vec<Place> = {
-            let state = broker.repairs.state.lock();
+            let state = repairs.state.lock();
             let logs = state.logs.iter();
             let all = logs.flat_map(|(tp, log)| log.segments.keys().map(|base| (*tp, *base)));
             all.take(DAMAGED_MAX).collect()
         };
         let content = format(*self.pass.lock(), &damaged);
-        let level = broker.committed.borrow().image.feature(RECORD_VERSION).unwrap_or(0);
+        let level = repairs.core.committed.borrow().image.feature(RECORD_VERSION).unwrap_or(0);
         if content == *written || level < OPERATIONS_LEVEL {
             return;
         }
-        let (disk, path, bytes) = (Arc::clone(&broker.env.disk), path(broker), content.clone());
+        let (disk, path, bytes) =
+            (Arc::clone(&repairs.core.env.disk), path(repairs), content.clone());
         match chronik_env::blocking(move || disk.write_atomically(&path, &bytes)).await {
             Ok(()) => *written = content,
             Err(error) => tracing::debug!(%error, "the position of the scrubber is not saved"),
@@ -86,8 +87,8 @@ impl ProgressFile {
     }
 }
 
-fn path(broker: &Broker) -> PathBuf {
-    broker.options.log_dirs.first().cloned().unwrap_or_default().join(FILE_NAME)
+fn path(repairs: &Repairs) -> PathBuf {
+    repairs.core.options.log_dirs.first().cloned().unwrap_or_default().join(FILE_NAME)
 }
 
 fn format(pass: Pass, damaged: &[Place]) -> Vec<u8> {

@@ -12,9 +12,8 @@ use chronik_config_keys::broker_key;
 use chronik_log::{Log, ReadError};
 use chronik_types::{Offset, TopicPartition};
 
-use crate::Broker;
-use crate::repair::metadata;
 use crate::repair::progress_file::Pass;
+use crate::repair::{Repairs, metadata};
 
 /// The wait before the first pass of a node, so that it does not compete with the catch-up after a start.
 const FIRST_PASS_DELAY: Duration = Duration::from_mins(10);
@@ -25,17 +24,17 @@ const STEP_BYTES: u64 = 1 << 20;
 /// A smaller segment counts as this size, because its cost is that of opening it.
 const SEGMENT_BYTES_MIN: u64 = 64 << 10;
 
-fn setting(broker: &Broker, name: &str) -> u64 {
-    let configured = broker.options.static_configs.get(name).map(|value| &**value);
+fn setting(repairs: &Repairs, name: &str) -> u64 {
+    let configured = repairs.core.options.static_configs.get(name).map(|value| &**value);
     let value = configured.or_else(|| broker_key(name)?.default);
     value.and_then(|value| value.trim().parse().ok()).unwrap_or(0)
 }
 
 /// Scrubs for as long as the broker runs.
-pub(super) async fn run(broker: &Arc<Broker>) {
-    let interval = Duration::from_millis(setting(broker, "log.scrub.interval.ms"));
-    let rate = setting(broker, "log.scrub.bytes.per.second").max(1);
-    let (progress, clock) = (&broker.repairs.progress, &broker.env.clock);
+pub(super) async fn run(repairs: &Arc<Repairs>) {
+    let interval = Duration::from_millis(setting(repairs, "log.scrub.interval.ms"));
+    let rate = setting(repairs, "log.scrub.bytes.per.second").max(1);
+    let (progress, clock) = (&repairs.progress, &repairs.core.env.clock);
     while !interval.is_zero() {
         let pass = *progress.pass.lock();
         if pass.next.is_none() {
@@ -46,36 +45,35 @@ pub(super) async fn run(broker: &Arc<Broker>) {
             tokio::time::sleep(wait).await;
             progress.pass.lock().started = Some(clock.wall());
         }
-        metadata::scrub(broker).await;
+        metadata::scrub(repairs).await;
         let mut saved = clock.monotonic();
-        let mut logs = broker.storage.written_logs();
+        let mut logs = repairs.core.storage.written_logs();
         logs.retain(|tp| pass.next.is_none_or(|(next, _)| *tp >= next));
         for tp in logs {
             let resumed = pass.next.filter(|(next, _)| *next == tp);
             let mut next = Some(resumed.map_or(Offset::ZERO, |(_, offset)| offset));
-            let Some(log) = open(broker, tp).await else { continue };
+            let Some(log) = open(repairs, tp).await else { continue };
             let end = log.end();
             while let Some(offset) = next.filter(|offset| *offset <= end) {
                 progress.pass.lock().next = Some((tp, offset));
                 if clock.monotonic().since(saved) >= SAVE_INTERVAL {
-                    progress.save(broker).await;
+                    progress.save(repairs).await;
                     saved = clock.monotonic();
                 }
-                next = scrub(broker, &log, offset, Some(rate)).await;
+                next = scrub(repairs, &log, offset, Some(rate)).await;
             }
         }
         let Pass { started, next } = *progress.pass.lock();
         *progress.pass.lock() = Pass { started, next: None };
         // A node without segments writes nothing.
         if next.is_some() {
-            progress.save(broker).await;
+            progress.save(repairs).await;
         }
     }
 }
 
 /// Checks the logs that operators name.
-pub(super) async fn verify(broker: &Arc<Broker>) {
-    let repairs = &broker.repairs;
+pub(super) async fn verify(repairs: &Arc<Repairs>) {
     loop {
         let next = repairs.state.lock().to_verify.first().copied();
         let Some(tp) = next else {
@@ -83,27 +81,27 @@ pub(super) async fn verify(broker: &Arc<Broker>) {
             continue;
         };
         if tp == TopicPartition::METADATA {
-            metadata::scrub(broker).await;
-        } else if let Some(log) = open(broker, tp).await {
+            metadata::scrub(repairs).await;
+        } else if let Some(log) = open(repairs, tp).await {
             let (mut next, end) = (Some(Offset::ZERO), log.end());
             while let Some(offset) = next.filter(|offset| *offset <= end) {
-                next = scrub(broker, &log, offset, None).await;
+                next = scrub(repairs, &log, offset, None).await;
             }
         }
-        repairs.retry(broker, tp);
+        repairs.retry(tp);
         repairs.state.lock().to_verify.remove(&tp);
     }
 }
 
 /// The log of a replica that has records.
-async fn open(broker: &Arc<Broker>, tp: TopicPartition) -> Option<Arc<Log>> {
-    broker.storage.is_written(tp).then_some(())?;
-    let opening = Arc::clone(broker);
-    match chronik_env::blocking(move || opening.partitions.replica_by_id(tp)).await {
+async fn open(repairs: &Arc<Repairs>, tp: TopicPartition) -> Option<Arc<Log>> {
+    repairs.core.storage.is_written(tp).then_some(())?;
+    let opening = Arc::clone(repairs);
+    match chronik_env::blocking(move || opening.core.partitions.replica_by_id(tp)).await {
         Ok(partition) => Some(Arc::clone(&partition.log)),
         Err(error) => {
             if error.code == chronik_types::ErrorCode::KafkaStorageError {
-                broker.repairs.request(broker, tp, |_| ());
+                repairs.request(tp, |_| ());
             }
             None
         }
@@ -112,13 +110,13 @@ async fn open(broker: &Arc<Broker>, tp: TopicPartition) -> Option<Arc<Log>> {
 
 /// Checks the segment that contains `offset`, and starts its repair. Returns an offset of the next one.
 async fn scrub(
-    broker: &Broker,
+    repairs: &Repairs,
     log: &Arc<Log>,
     offset: Offset,
     rate: Option<u64>,
 ) -> Option<Offset> {
     let tp = log.partition();
-    let suspect = |at| broker.repairs.request(broker, tp, |log| log.suspects.extend([at]));
+    let suspect = |at| repairs.request(tp, |log| log.suspects.extend([at]));
     let opening = Arc::clone(log);
     let mut check = match chronik_env::blocking(move || opening.check_segment(offset)).await {
         Ok(check) => check?,
@@ -134,13 +132,13 @@ async fn scrub(
         let result;
         (result, check) = work(rate, step).await;
         let bytes = check.checked_bytes() - before;
-        broker.monitoring.metrics.repair.scrubbed_bytes.inc_by(bytes);
+        repairs.metrics.scrubbed_bytes.inc_by(bytes);
         match rate {
             Some(rate) => {
                 let micros = bytes.max(SEGMENT_BYTES_MIN).saturating_mul(1_000_000) / rate;
                 tokio::time::sleep(Duration::from_micros(micros)).await;
             }
-            None => broker.repairs.count(tp, |totals| totals.checked_bytes += bytes),
+            None => repairs.count(tp, |totals| totals.checked_bytes += bytes),
         }
         match result {
             Ok(None) => continue,

@@ -8,10 +8,9 @@ use std::time::Duration;
 use chronik_log::{Damage, Log, ReadError, RepairScope};
 use chronik_types::{ErrorCode, Offset, TopicPartition};
 
-use crate::Broker;
-use crate::monitoring::event_log::{Event, Severity};
+use crate::event::{Event, Severity};
 use crate::repair::copy::SegmentCopy;
-use crate::repair::{DamagedSegment, Obstacle, describe_offsets, handover};
+use crate::repair::{DamagedSegment, Obstacle, Repairs, describe_offsets, handover};
 use crate::replication::Replication;
 
 const FIRST_RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -23,19 +22,20 @@ const PAUSE_IF_INTACT: Duration = Duration::from_millis(500);
 /// The bytes of one blocking step of a check.
 const STEP_BYTES: u64 = 16 << 20;
 
-pub(super) async fn run(broker: Arc<Broker>, tp: TopicPartition) {
-    let topic = broker.committed.borrow().image.topic(tp.topic_id).map(|t| Arc::clone(&t.name));
-    let mut task = Task { broker: &broker, tp, topic: topic.unwrap_or_default(), found: false };
+pub(super) async fn run(repairs: Arc<Repairs>, tp: TopicPartition) {
+    let topic =
+        repairs.core.committed.borrow().image.topic(tp.topic_id).map(|t| Arc::clone(&t.name));
+    let mut task = Task { repairs: &repairs, tp, topic: topic.unwrap_or_default(), found: false };
     tokio::select! {
         biased;
         () = task.run() => {}
-        never = handover::run(&broker, tp) => match never {},
+        never = handover::run(&repairs, tp) => match never {},
     }
-    broker.repairs.progress.save(&broker).await;
+    repairs.progress.save(&repairs).await;
 }
 
 struct Task<'b> {
-    broker: &'b Arc<Broker>,
+    repairs: &'b Arc<Repairs>,
     tp: TopicPartition,
     topic: Arc<str>,
     /// Whether the task has found damage.
@@ -44,7 +44,7 @@ struct Task<'b> {
 
 impl Task<'_> {
     async fn run(&mut self) {
-        let (repairs, tp) = (&self.broker.repairs, self.tp);
+        let (repairs, tp) = (self.repairs, self.tp);
         let Some(wake) = repairs.with_log(tp, |log| Arc::clone(&log.wake)) else { return };
         let mut delay = FIRST_RETRY_DELAY;
         for attempt in (1..=ATTEMPTS_PER_CHECK).cycle() {
@@ -66,7 +66,7 @@ impl Task<'_> {
             if self.end_attempt(failure, skip, delay < RETRY_DELAY_MAX) {
                 return;
             }
-            repairs.progress.save(self.broker).await;
+            repairs.progress.save(self.repairs).await;
             // A request of an operator or a new suspect ends the wait.
             let _timed_out = tokio::time::timeout(delay, wake.notified()).await;
             delay = (delay * 2).min(RETRY_DELAY_MAX);
@@ -81,7 +81,7 @@ impl Task<'_> {
         skip: Option<Range<Offset>>,
         is_soon: bool,
     ) -> bool {
-        let mut state = self.broker.repairs.state.lock();
+        let mut state = self.repairs.state.lock();
         let Some(log) = state.logs.get_mut(&self.tp) else { return true };
         if let Some(why) = failure.as_ref().filter(|_| failure != log.failure) {
             tracing::error!(
@@ -108,18 +108,22 @@ impl Task<'_> {
 
     /// The log; `None` if this broker has no replica of the partition.
     async fn open(&self) -> Result<Option<Arc<Log>>, String> {
-        let (broker, tp, topic) = (Arc::clone(self.broker), self.tp, Arc::clone(&self.topic));
+        let (repairs, tp, topic) = (Arc::clone(self.repairs), self.tp, Arc::clone(&self.topic));
         chronik_env::blocking(move || {
-            let open = || match broker.partitions.replica_by_id(tp) {
+            let open = || match repairs.core.partitions.replica_by_id(tp) {
                 Ok(partition) => Ok(Some(Arc::clone(&partition.log))),
                 Err(error) if error.code != ErrorCode::KafkaStorageError => Ok(None),
                 Err(error) => Err(error.message.unwrap_or_default().into_owned()),
             };
             open().or_else(|_| {
-                broker.storage.make_openable(tp, &topic).map_err(|error| error.to_string())?;
-                broker.repairs.with_log(tp, |log| log.suspects.insert(Offset(i64::MAX)));
+                repairs
+                    .core
+                    .storage
+                    .make_openable(tp, &topic)
+                    .map_err(|error| error.to_string())?;
+                repairs.with_log(tp, |log| log.suspects.insert(Offset(i64::MAX)));
                 let opened = open();
-                resume(&broker, tp, &topic);
+                resume(&repairs, tp, &topic);
                 opened
             })
         })
@@ -134,7 +138,7 @@ impl Task<'_> {
         skip: Option<Range<Offset>>,
         checks_again: bool,
     ) -> Result<(), ReadError> {
-        let (repairs, tp, own) = (&self.broker.repairs, self.tp, log.offsets());
+        let (repairs, tp, own) = (self.repairs, self.tp, log.offsets());
         repairs.with_log(tp, |log| {
             // Retention and truncations remove damage, too.
             let is_removed = |damage: &Damage| {
@@ -158,7 +162,7 @@ impl Task<'_> {
                 Some((*base, segment.damage.clone()))
             });
             let Some((base, before)) = next.flatten() else { return Ok(()) };
-            let mut copy = SegmentCopy::new(self.broker, Arc::clone(log), skip.clone());
+            let mut copy = SegmentCopy::new(self.repairs, Arc::clone(log), skip.clone());
             let repaired = copy.run(&before).await;
             if repaired == Ok(RepairScope::FromStart) {
                 repairs.with_log(tp, |log| log.suspects.extend(log.segments.keys()));
@@ -188,7 +192,7 @@ impl Task<'_> {
 
     /// Checks the segment that contains `offset`, and records and returns its damage.
     async fn check(&mut self, log: &Arc<Log>, offset: Offset) -> Result<Vec<Damage>, ReadError> {
-        let (repairs, tp) = (&self.broker.repairs, self.tp);
+        let (repairs, tp) = (self.repairs, self.tp);
         let slot = repairs.slots.acquire().await;
         let (base, damage) = loop {
             match check_segment(log, offset).await {
@@ -214,7 +218,7 @@ impl Task<'_> {
         };
         for Damage { file, position, offsets, .. } in damage.iter().filter(is_new) {
             self.found = true;
-            self.broker.monitoring.metrics.repair.damages.inc();
+            self.repairs.metrics.damages.inc();
             let place = format!(
                 "{} in {}, from byte {position}",
                 describe_offsets(offsets),
@@ -230,10 +234,10 @@ impl Task<'_> {
         let total = |damage: &[Damage]| damage.iter().map(|one| count(&one.offsets)).sum::<u64>();
         let skipped_records = skipped.iter().map(count).sum();
         let repaired = total(before).saturating_sub(total(after)).saturating_sub(skipped_records);
-        let metrics = &self.broker.monitoring.metrics.repair;
+        let metrics = &self.repairs.metrics;
         metrics.repaired_records.inc_by(repaired);
         metrics.skipped_records.inc_by(skipped_records);
-        self.broker.repairs.count(self.tp, |totals| {
+        self.repairs.count(self.tp, |totals| {
             totals.repaired_records += repaired;
             totals.skipped_records += skipped_records;
         });
@@ -251,7 +255,7 @@ impl Task<'_> {
     }
 
     fn event(&self, severity: Severity, what: &str) {
-        let (node, topic) = (self.broker.options.node_id, &self.topic);
+        let (node, topic) = (self.repairs.core.options.node_id, &self.topic);
         let text = format!("The replica of {topic}-{} on node {node} {what}.", self.tp.partition);
         match severity {
             Severity::Info => tracing::info!("{text}"),
@@ -259,18 +263,18 @@ impl Task<'_> {
         }
         let about = vec![format!("topic/{topic}"), format!("node/{node}")];
         let event = Event { about, severity, text };
-        self.broker.monitoring.event_log.add(self.broker.env.clock.wall(), event);
+        self.repairs.core.add_event(event);
     }
 }
 
 /// Restarts the replication and the coordinator of a log that could not be opened.
-fn resume(broker: &Arc<Broker>, tp: TopicPartition, topic: &str) {
-    if broker.partitions.opened(tp).is_none() {
+fn resume(repairs: &Arc<Repairs>, tp: TopicPartition, topic: &str) {
+    if repairs.core.partitions.opened(tp).is_none() {
         return;
     }
-    let image = broker.committed.borrow().image.clone();
-    Replication::image_changed(broker, tp, None, image.partition(tp));
-    crate::node::background::notify_coordinator(broker, topic, tp);
+    let image = repairs.core.image();
+    Replication::image_changed(&repairs.core, tp, None, image.partition(tp));
+    repairs.coordinators.partition_changed(topic, tp);
 }
 
 /// The base offset and the damage of the segment that contains `offset`.

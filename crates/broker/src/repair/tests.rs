@@ -100,13 +100,14 @@ impl Test {
     }
 
     async fn becomes_intact(&self, node: i32) {
-        let (disk, repairs) = (self.cluster.disk(node), &self.cluster.broker(node).repairs);
+        let (disk, repairs) =
+            (self.cluster.disk(node), &self.cluster.broker(node).features.repairs);
         let is_equal = || disk.read(&segment(), 1 << 20).is_ok_and(|bytes| bytes == self.content);
         eventually("an intact segment", || is_equal() && repairs.damaged().is_empty()).await;
     }
 
     fn damage_on(&self, node: i32) -> Vec<(i64, i64, Option<Obstacle>)> {
-        let damaged = self.cluster.broker(node).repairs.damaged().into_iter();
+        let damaged = self.cluster.broker(node).features.repairs.damaged().into_iter();
         let range = |offsets: std::ops::Range<Offset>, why| (offsets.start.0, offsets.end.0, why);
         // A log stays in the list for a moment after its deletion or truncation has removed the damage.
         let none = || Offset(0)..Offset(0);
@@ -124,7 +125,7 @@ async fn a_consumer_reads_all_records_although_each_replica_is_damaged() {
     }
     assert!(test.consume().await.unwrap() == test.content);
     for node in 1..=3 {
-        test.cluster.broker(node).repairs.verify(test.tp);
+        test.cluster.broker(node).features.repairs.verify(test.tp);
         test.becomes_intact(node).await;
     }
     assert_eq!(test.cluster.state(test.tp).isr.len(), 3);
@@ -143,7 +144,7 @@ async fn a_leader_that_cannot_repair_hands_the_partition_to_an_intact_replica() 
     let state = test.cluster.state(test.tp);
     assert!(state.leader != BrokerId(1) && state.isr.len() == 3, "{state:?}");
     test.cluster.disk(1).clear_faults();
-    test.cluster.broker(1).repairs.retry(test.cluster.broker(1), test.tp);
+    test.cluster.broker(1).features.repairs.retry(test.tp);
     test.becomes_intact(1).await;
     test.cluster.stop().await;
 }
@@ -175,14 +176,14 @@ async fn records_are_skipped_only_on_request_and_if_all_replicas_lack_them() {
     assert_eq!(test.fetch(&leader, 5).await, Err(ErrorCode::KafkaStorageError));
     let unavailable = [(5, 6, Some(Obstacle::Unavailable(BrokerId(2))))];
     eventually("the wait for node 2", || test.damage_on(1) == unavailable).await;
-    leader.repairs.skip(&leader, tp, Offset(5)..Offset(6));
-    eventually("the end of the request", || !leader.repairs.report(tp).0).await;
+    leader.features.repairs.skip(tp, Offset(5)..Offset(6));
+    eventually("the end of the request", || !leader.features.repairs.report(tp).0).await;
     assert_eq!(test.damage_on(1), unavailable);
 
     test.cluster.reopen_listener(2).await;
     assert_eq!(test.consume().await, Err((5, ErrorCode::CorruptMessage)));
     assert_eq!(test.damage_on(1), [(5, 6, Some(Obstacle::NoCopy))]);
-    leader.repairs.skip(&leader, tp, Offset(5)..Offset(6));
+    leader.features.repairs.skip(tp, Offset(5)..Offset(6));
     eventually("a placeholder", || test.damage_on(1).is_empty()).await;
     test.content = test.consume().await.unwrap();
     let empty = batches(&test.content).flatten().filter(|(header, _)| header.record_count == 0);
@@ -204,7 +205,7 @@ async fn a_follower_catches_up_after_its_read_has_caused_a_repair() {
     test.cluster.start_node(3).await;
     let log = || test.cluster.broker(3).storage.log(tp);
     eventually("the catch-up", || log().is_some_and(|log| log.end() == end)).await;
-    assert_eq!(leader.monitoring.metrics.repair.damages.get(), 1);
+    assert_eq!(leader.features.repairs.metrics.damages.get(), 1);
     test.cluster.stop().await;
 }
 
@@ -214,7 +215,7 @@ async fn damage_ends_with_its_topic() {
     test.damage(1, 5);
     assert_eq!(test.consume().await, Err((5, ErrorCode::CorruptMessage)));
     test.cluster.delete_topic("t");
-    test.cluster.broker(1).repairs.retry(test.cluster.broker(1), test.tp);
+    test.cluster.broker(1).features.repairs.retry(test.tp);
     eventually("no damage", || test.damage_on(1).is_empty()).await;
     test.cluster.stop().await;
 }
@@ -271,13 +272,14 @@ async fn the_scrubber_continues_its_pass_after_a_restart() {
     test.cluster.controller.handle(Request::UpdateFeatures(upgrade));
     let broker = Arc::clone(test.cluster.broker(2));
     let started = Some(broker.env.clock.wall());
-    *broker.repairs.progress.pass.lock() = Pass { started, next: Some((test.tp, Offset::ZERO)) };
-    broker.repairs.progress.save(&broker).await;
+    *broker.features.repairs.progress.pass.lock() =
+        Pass { started, next: Some((test.tp, Offset::ZERO)) };
+    broker.features.repairs.progress.save(&broker.features.repairs).await;
     test.damage(2, 5);
     test.cluster.power_cut(2).await;
     test.cluster.start_node(2).await;
     test.becomes_intact(2).await;
-    let pass = &test.cluster.broker(2).repairs.progress.pass;
+    let pass = &test.cluster.broker(2).features.repairs.progress.pass;
     eventually("the end of the pass", || *pass.lock() == Pass { started, next: None }).await;
     test.cluster.stop().await;
 }

@@ -22,7 +22,7 @@ use chronik_types::{BrokerId, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::Broker;
+use crate::Core;
 use crate::partition::role::Role;
 use crate::replication::follower::link::Link;
 use crate::replication::follower::link_inbox::LinkInbox;
@@ -42,11 +42,11 @@ impl LeaderLinks {
 
     /// Starts to follow all partitions of `image` in which this broker is a follower.
     /// [`LeaderLinks::image_changed`] processes later changes.
-    pub async fn follow_all(broker: &Arc<Broker>, image: &MetadataImage) {
+    pub async fn follow_all(core: &Arc<Core>, image: &MetadataImage) {
         for topic in image.topics() {
             for (partition, state) in topic.partitions.iter() {
                 let tp = TopicPartition { topic_id: topic.id, partition };
-                Self::image_changed(broker, tp, None, Some(state));
+                Self::image_changed(core, tp, None, Some(state));
             }
             tokio::task::coop::consume_budget().await;
         }
@@ -54,15 +54,15 @@ impl LeaderLinks {
 
     /// Notifies the links to the old and the new leader of a partition whose state changed.
     pub fn image_changed(
-        broker: &Arc<Broker>,
+        core: &Arc<Core>,
         tp: TopicPartition,
         old: Option<&PartitionState>,
         new: Option<&PartitionState>,
     ) {
-        let me = broker.replication.links.me;
+        let me = core.replication.links.me;
         let [old, new] = [old, new].map(|state| remote_leader(Role::of(state?, me)));
         for leader in old.filter(|_| old != new).into_iter().chain(new) {
-            Self::link(broker, leader).on_changed([tp]);
+            Self::link(core, leader).on_changed([tp]);
         }
     }
 
@@ -72,15 +72,15 @@ impl LeaderLinks {
     }
 
     /// The link to a leader. The first call creates it and spawns its task.
-    fn link(broker: &Arc<Broker>, leader: BrokerId) -> Arc<LinkInbox> {
-        let this = &broker.replication.links;
+    fn link(core: &Arc<Core>, leader: BrokerId) -> Arc<LinkInbox> {
+        let this = &core.replication.links;
         let mut links = this.links.lock();
         if let Some(link) = links.get(&leader) {
             return Arc::clone(link);
         }
         let inbox = Arc::new(LinkInbox::new(leader));
         links.insert(leader, Arc::clone(&inbox));
-        let link = Link::new(Arc::clone(broker), Arc::clone(&inbox));
+        let link = Link::new(Arc::clone(core), Arc::clone(&inbox));
         let mut stopped = this.stopped.clone();
         tokio::spawn(async move {
             tokio::select! {

@@ -15,6 +15,9 @@ use parking_lot::Mutex;
 
 use crate::node::options::Options;
 
+pub(crate) const LEADER_KEY: &str = "leader.replication.throttled.rate";
+pub(crate) const FOLLOWER_KEY: &str = "follower.replication.throttled.rate";
+
 /// The quotas of a broker.
 pub(crate) struct ReplicationQuotas {
     /// For the records that are sent.
@@ -57,8 +60,8 @@ impl ReplicationQuotas {
             rate: Mutex::default(),
         };
         Self {
-            leader: quota("leader.replication.throttled.rate", "replication.quota.window."),
-            follower: quota("follower.replication.throttled.rate", "replication.quota.window."),
+            leader: quota(LEADER_KEY, "replication.quota.window."),
+            follower: quota(FOLLOWER_KEY, "replication.quota.window."),
             dir_moves: quota(
                 "replica.alter.log.dirs.io.max.bytes.per.second",
                 "alter.log.dirs.replication.quota.window.",
@@ -125,8 +128,8 @@ impl ThrottledPartitions {
             return Self::All;
         }
         let partition = |replica: &str| {
-            let (partition, broker) = replica.trim().split_once(':')?;
-            (broker.parse() == Ok(me.0)).then(|| partition.parse().ok())?
+            let (partition, core) = replica.trim().split_once(':')?;
+            (core.parse() == Ok(me.0)).then(|| partition.parse().ok())?
         };
         Self::Some(text.split(',').filter_map(partition).collect())
     }

@@ -28,21 +28,18 @@ use chronik_peer::{
 use chronik_raft::bootstrap::ProbeResponder;
 use chronik_security::Principal;
 use chronik_security::quota::Quota;
+use chronik_types::BrokerId;
 use tokio::sync::watch;
 
+use crate::audit::Kind;
 use crate::control::{self, detour, kind};
 use crate::controller::unclean_recovery;
-use crate::monitoring::audit::Kind;
-use crate::monitoring::internal_log;
-use crate::monitoring::lag::unread;
-use crate::monitoring::problems;
+use crate::feature::Feature;
 use crate::node::options::Options;
-use crate::node::{lost_quorum, measurements, outdated_image};
+use crate::node::{lost_quorum, outdated_image};
 use crate::request::processing_time::measured;
 use crate::request::{client_relay, router};
-use crate::share::dead_letters;
-use crate::transaction::markers;
-use crate::{Broker, replication};
+use crate::{Broker, internal_log, replication};
 
 /// The stage of the node start.
 enum StartStage {
@@ -144,38 +141,33 @@ impl Inner {
         if from.cluster_id != Some(broker.cluster_id) {
             return None;
         }
-        let version = request.version;
-        match request.kind {
-            kind::FORWARD => Some(broker.controller.handle_forwarded(from.node_id, &request).await),
-            kind::RELAY => Some(router::route_relayed(&broker, &request).await),
-            kind::DESCRIBE_LATENCY => Some(measurements::describe_latency(&broker, version)),
-            kind::DESCRIBE_CLIENTS => Some(measurements::describe_clients(&broker, version)),
-            kind::DESCRIBE_TRAFFIC => Some(measurements::describe_traffic(&broker, version)),
-            kind::DESCRIBE_HEALTH => Some(problems::watch::describe_health(&broker, version)),
-            kind::DESCRIBE_QUEUES => crate::monitoring::queues::handle(&broker, &request),
-            kind::DESCRIBE_MIRROR => crate::mirror::report::handle(&broker, &request).await,
-            kind::DESCRIBE_UNREAD => unread::handle(&broker, &request).await,
-            kind::ADD_PARTITIONS => {
-                let request = control::decode_request(kind::ADD_PARTITIONS, &request).ok()?;
-                let added = broker.transactions.add_partitions(&broker, request).await;
-                Some(control::encode(kind::ADDED_PARTITIONS, &added, version))
-            }
-            kind::READ_INTACT => crate::repair::messages::handle(&broker, &request).await,
-            kind::SHARE_STATE => broker.share_state.handle(&broker, &request).await,
-            kind::WRITE_MARKERS => markers::handle(&broker, &request).await,
-            kind::APPEND_DEAD_LETTERS => dead_letters::append::handle(&broker, &request).await,
-            kind::READ_SCHEMAS | kind::APPEND_SCHEMAS => {
-                crate::schema_registry::messages::handle(&broker, &request).await
-            }
-            kind::DESCRIBE_LOG_EXTENTS => unclean_recovery::logs::handle(&broker, &request).await,
-            kind::DESCRIBE_FENCING => {
-                Some(outdated_image::describe(&broker, from.node_id, version))
-            }
-            kind::CLIENT_REQUEST => client_relay::handle(&broker, &request).await,
-            kind::DETOUR => detour::handle(&broker, &request).await,
-            kind::APPEND => internal_log::handle(&broker, &request).await,
-            _ => None,
-        }
+        respond_to_node(&broker, from.node_id, &request).await
+    }
+}
+
+/// Handles a control message of another node of this cluster; `None` if it is malformed or unknown.
+pub(crate) async fn respond_to_node(
+    broker: &Arc<Broker>,
+    from: BrokerId,
+    request: &Message,
+) -> Option<Message> {
+    let handles = |feature: &Arc<dyn Feature>| feature.message_kinds().contains(&request.kind);
+    let feature = broker.core.features.iter().find(handles);
+    if let Some(feature) = feature {
+        return feature.handle(request).await;
+    }
+    match request.kind {
+        kind::FORWARD => Some(broker.controller.handle_forwarded(from, request).await),
+        kind::RELAY => Some(router::route_relayed(broker, request).await),
+        kind::DESCRIBE_LOG_EXTENTS => unclean_recovery::logs::handle(&broker.core, request).await,
+        kind::DESCRIBE_FENCING => Some(outdated_image::describe(broker, from, request.version)),
+        kind::CLIENT_REQUEST => client_relay::handle(broker, request).await,
+        kind::DETOUR => detour::handle(broker, request).await,
+        kind::APPEND => internal_log::handle(&broker.core, request).await,
+        _ => match broker.coordinators.handle(request).await {
+            None => broker.monitoring.handle(request).await,
+            response => response,
+        },
     }
 }
 
@@ -215,7 +207,7 @@ impl Service for ConnectionDispatcher {
 
     fn connection_closed(&self, connection: &Connection) {
         if let Some(broker) = self.inner.serving.get() {
-            broker.share_leader.close_connection(broker, connection.id);
+            broker.features.queues.close_connection(connection.id);
         }
     }
 
@@ -313,7 +305,7 @@ impl PeerService for NodeService {
             if is_for_quorum(&first) {
                 broker.metadata.stream(first, stream).await;
             } else if stream.peer.cluster_id == Some(broker.cluster_id) {
-                replication::serve(broker, first, stream).await;
+                replication::serve(Arc::clone(&broker.core), first, stream).await;
             }
         })
     }

@@ -8,12 +8,11 @@ use chronik_net::Connection;
 use chronik_protocol::api::ApiKey;
 use chronik_types::Monotonic;
 
-use crate::Broker;
 use crate::authorization::LastDenial;
 use crate::controller::forwarding::AuthorizedRequest;
 use crate::controller::{ControllerError, RETRY_BACKOFF};
-use crate::monitoring::audit;
 use crate::request::phase_timer::PhaseTimer;
+use crate::{Broker, audit};
 
 /// The context of one request. A clone allocates nothing, so that a deferred response can keep one.
 #[derive(Clone)]
@@ -57,7 +56,7 @@ impl RequestContext {
         request: Request,
         deadline: Monotonic,
     ) -> Result<Response, ControllerError> {
-        let change = self.broker.options.audit.then(|| audit::describe(&request)).flatten();
+        let change = self.broker.options.audit.then(|| super::audit::describe(&request)).flatten();
         let principal = Some(Arc::clone(self.principal().as_shared()));
         let request = AuthorizedRequest { request, acls: self.acls, principal };
         let response = self.broker.controller.send_authorized(request, deadline).await;
@@ -77,6 +76,6 @@ impl RequestContext {
     /// Whether the output of the handler must be dropped and the request authorized again.
     pub fn must_authorize_again(&mut self) -> bool {
         self.rights_changed.take().is_some()
-            && self.broker.env.clock.monotonic().since(self.received) < AUTHORIZATION_TIMEOUT
+            && self.broker.now().since(self.received) < AUTHORIZATION_TIMEOUT
     }
 }

@@ -93,7 +93,7 @@ pub(super) fn accept<'b, R: Request<'b>>(ctx: &RequestContext, body: &'b [u8]) -
     debug_assert_eq!(R::KEY, ctx.api_key, "the handler of another API");
     R::decode(&mut Reader::new(body), ctx.version)
         .inspect_err(|error| {
-            if ctx.broker.monitoring.client_log.allows(&*ctx.broker.env.clock) {
+            if ctx.broker.client_log.allows(&*ctx.broker.env.clock) {
                 tracing::info!(
                     peer = %ctx.connection.peer, api = ctx.api_key.name(), version = ctx.version,
                     %error, "malformed request, closing the connection"
@@ -159,6 +159,6 @@ pub(super) fn close(ctx: &RequestContext) -> ServiceResponse {
 }
 
 fn record_metrics(ctx: &RequestContext) {
-    let duration = ctx.broker.env.clock.monotonic().since(ctx.received);
+    let duration = ctx.broker.now().since(ctx.received);
     ctx.broker.monitoring.metrics.request_completed(ctx.api_key, duration);
 }

@@ -56,7 +56,7 @@ impl RequestContext {
             return Duration::ZERO;
         };
         let Some((limit, key)) = self.limit(quota) else { return Duration::ZERO };
-        let (windows, now) = (&quotas.windows, self.broker.env.clock.monotonic());
+        let (windows, now) = (&quotas.windows, self.broker.now());
         let mut rates = rates.lock();
         let rate = rates.get(windows, key, now);
         rate.record(windows, amount, now);
@@ -64,7 +64,7 @@ impl RequestContext {
         if excess.is_zero() {
             return excess;
         }
-        self.broker.monitoring.metrics.throttled(quota.key());
+        self.broker.metrics.throttled(quota.key());
         match quota {
             Quota::ConsumerByteRate => rate.record(windows, -amount, now),
             // Requests do not become faster by a longer wait.
@@ -103,7 +103,7 @@ impl RequestContext {
     ) -> (Result<Response, ControllerError>, i32) {
         match self.send_change(request, deadline).await {
             Ok(Response::Throttled { response, throttle_time_ms }) => {
-                self.broker.monitoring.metrics.throttled(Quota::ControllerMutationRate.key());
+                self.broker.metrics.throttled(Quota::ControllerMutationRate.key());
                 (Ok(*response), throttle_time_ms)
             }
             response => (response, 0),

@@ -13,14 +13,14 @@ use chronik_protocol::header::{RequestPrefix, parse_request_header};
 use chronik_security::sasl::FrameKind;
 use chronik_types::Monotonic;
 
-use crate::Broker;
-use crate::api;
 use crate::api::authentication::{login_frames, sasl_authenticate};
 use crate::authorization::LastDenial;
+use crate::monitoring::unsupported;
+use crate::request::client_relay;
 use crate::request::context::RequestContext;
 use crate::request::handler::{HandlerOutput, accept, authorize, close, respond};
 use crate::request::phase_timer::PhaseTimer;
-use crate::request::{client_relay, unsupported};
+use crate::{Broker, api};
 
 pub(crate) use crate::api::cluster::relayed_requests::handle as route_relayed;
 
@@ -124,10 +124,10 @@ handlers! {
     StreamsGroupHeartbeat => groups::streams_groups::heartbeat;
     StreamsGroupDescribe => groups::streams_groups::describe;
     StreamsGroupTopologyDescriptionUpdate => groups::streams_groups::update_description;
-    AlterMirror => mirrors::alter;
-    DescribeMirrors => mirrors::describe;
-    AlterTier => tier::alter;
-    DescribeTier => tier::describe;
+    AlterMirror => features::alter_mirror;
+    DescribeMirrors => features::describe_mirrors;
+    AlterTier => features::alter_tier;
+    DescribeTier => features::describe_tier;
 }
 
 /// Processes one request.
@@ -136,7 +136,7 @@ pub(crate) async fn route(
     conn: &Arc<Connection>,
     frame: RequestFrame,
 ) -> ServiceResponse {
-    let received = broker.env.clock.monotonic();
+    let received = broker.now();
     match login_frames::classify(conn, &frame.bytes, received) {
         FrameKind::Request => {}
         FrameKind::Token => {
@@ -209,7 +209,7 @@ fn parse_header(
         if api_key == ApiKey::ApiVersions {
             return Some(Header::UnsupportedApiVersions(context(0, None)));
         }
-        unsupported::refuse(broker, conn, (api_key, prefix), frame);
+        unsupported::refuse(&broker.monitoring, conn, (api_key, prefix), frame);
         return None;
     }
     let (header, body) = parse_request_header(frame).ok()?;

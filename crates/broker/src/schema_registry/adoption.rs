@@ -15,9 +15,9 @@ use serde::Serialize;
 
 use super::catch_up::{catch_up, log_end};
 use super::requests::{Client, not_current};
-use crate::Broker;
+use crate::audit::Kind;
 use crate::controller::forwarding::AuthorizedRequest;
-use crate::monitoring::audit::Kind;
+use crate::schema_registry::Registry;
 
 /// The time limit of each call to the controller or the leader.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,7 +42,7 @@ pub(super) async fn serve(client: &Client, is_dry_run: bool) -> Result<Response,
         return Err(Error::new(code::DENIED, message));
     }
     let author = Arc::clone(client.principal.as_shared());
-    let adoption = adopt(&client.broker, Some(author), is_dry_run).await?;
+    let adoption = adopt(&client.registry, Some(author), is_dry_run).await?;
     if !is_dry_run {
         client.audit(Kind::Change, &format!("adopted the topic {SCHEMAS}"));
     }
@@ -54,22 +54,22 @@ pub(super) async fn serve(client: &Client, is_dry_run: bool) -> Result<Response,
 /// # Errors
 /// The reason and the remedy.
 pub(crate) async fn adopt(
-    broker: &Broker,
+    registry: &Registry,
     author: Option<Arc<str>>,
     is_dry_run: bool,
 ) -> Result<Adoption, Error> {
     let refuse = |reason: String| Error::new(code::NOT_PERMITTED, reason);
-    let end = tokio::time::timeout(TIMEOUT, log_end(broker)).await;
-    let image = broker.committed.borrow().image.clone();
+    let end = tokio::time::timeout(TIMEOUT, log_end(registry)).await;
+    let image = registry.core.image();
     check_schemas_level(&image, "Adoption").map_err(refuse)?;
     let (Some(end), Some(topic)) =
-        (end.map_err(|_| not_current(broker))?, image.topic_named(SCHEMAS))
+        (end.map_err(|_| not_current(registry))?, image.topic_named(SCHEMAS))
     else {
         return Err(refuse(format!(
             "There is no topic {SCHEMAS} to adopt. Copy it first; a new registry needs no adoption."
         )));
     };
-    let replayed = catch_up(broker).await.ok_or_else(|| not_current(broker))?;
+    let replayed = catch_up(registry).await.ok_or_else(|| not_current(registry))?;
     let counts = replayed.image.counts();
     let (subjects, versions) = (counts.subjects, counts.versions);
     if is_managed(topic) {
@@ -96,12 +96,12 @@ pub(crate) async fn adopt(
         ));
     }
     if !is_dry_run {
-        set_managed(broker, author).await?;
+        set_managed(registry, author).await?;
     }
     Ok(Adoption { managed: !is_dry_run, subjects, versions, warnings })
 }
 
-async fn set_managed(broker: &Broker, author: Option<Arc<str>>) -> Result<(), Error> {
+async fn set_managed(registry: &Registry, author: Option<Arc<str>>) -> Result<(), Error> {
     let set = |(name, value): (&str, &str)| ConfigChange {
         name: name.to_owned(),
         operation: 0,
@@ -120,8 +120,8 @@ async fn set_managed(broker: &Broker, author: Option<Arc<str>>) -> Result<(), Er
         validate_only: false,
     });
     let request = AuthorizedRequest { request, acls: None, principal: author };
-    let deadline = broker.env.clock.monotonic().after(TIMEOUT);
-    match broker.controller.send_authorized(request, deadline).await {
+    let deadline = registry.core.after(TIMEOUT);
+    match registry.core.controller.send_authorized(request, deadline).await {
         Ok(ControllerResponse::IncrementalAlterConfigs(results)) => {
             let changed = results.into_iter().try_for_each(|one| one.result);
             changed.map_err(|error| Error::new(code::NOT_PERMITTED, error.to_string()))

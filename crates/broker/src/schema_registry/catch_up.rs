@@ -17,7 +17,8 @@ use tokio::sync::Mutex;
 
 use super::messages::{LogPrefix, SchemaBatches, Source};
 use super::reader::Replayed;
-use crate::{Broker, mutations};
+use crate::mutations;
+use crate::schema_registry::Registry;
 
 /// The longest wait for a current image.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -33,12 +34,12 @@ pub(super) struct Questions {
 }
 
 /// A current image; `None` if there is none in time.
-pub(crate) async fn catch_up(broker: &Broker) -> Option<Arc<Replayed>> {
+pub(crate) async fn catch_up(registry: &Registry) -> Option<Arc<Replayed>> {
     if mutations::skip_schema_catch_up() {
-        return Some(broker.schemas.replayed());
+        return Some(registry.replayed());
     }
     let current = async {
-        let Some(end) = log_end(broker).await else {
+        let Some(end) = log_end(registry).await else {
             return Arc::new(Replayed::new(TopicId::default()));
         };
         let is_current = |now: &Replayed| {
@@ -47,19 +48,19 @@ pub(crate) async fn catch_up(broker: &Broker) -> Option<Arc<Replayed>> {
                 // After an unclean election, the image can have records that the log has lost.
                 && now.leader.is_some_and(|leader| leader.leader_epoch >= end.leader_epoch)
         };
-        broker.schemas.wait_for(is_current).await
+        registry.wait_for(is_current).await
     };
     tokio::time::timeout(TIMEOUT, current).await.ok()
 }
 
 /// The offsets of the log at a time after the call; `None` if there is no topic. Repeats until it succeeds.
-pub(super) async fn log_end(broker: &Broker) -> Option<SchemaBatches> {
-    let questions = &broker.schemas.questions;
+pub(super) async fn log_end(registry: &Registry) -> Option<SchemaBatches> {
+    let questions = &registry.questions;
     let earlier = questions.begun.load(Ordering::SeqCst);
     let mut last = questions.last.lock().await;
     while last.0 <= earlier {
         let number = questions.begun.fetch_add(1, Ordering::SeqCst) + 1;
-        match ask(broker).await {
+        match ask(registry).await {
             Ok(end) => *last = (number, end),
             Err(_) => tokio::time::sleep(BACKOFF).await,
         }
@@ -67,15 +68,15 @@ pub(super) async fn log_end(broker: &Broker) -> Option<SchemaBatches> {
     last.1
 }
 
-async fn ask(broker: &Broker) -> Result<Option<SchemaBatches>, ErrorCode> {
+async fn ask(registry: &Registry) -> Result<Option<SchemaBatches>, ErrorCode> {
     if !mutations::trust_local_schema_leader() {
         // This request changes nothing. Like any other, it requires the lease of the active controller, and returns
         // when this node has applied all metadata that was committed before.
         let nothing = Request::CreateAcls(CreateAcls::default());
-        let sent = broker.controller.send(nothing, broker.env.clock.monotonic().after(TIMEOUT));
+        let sent = registry.core.controller.send(nothing, registry.core.after(TIMEOUT));
         sent.await.map_err(|_| ErrorCode::RequestTimedOut)?;
     }
-    let Some(source) = Source::current(broker) else { return Ok(None) };
-    let (end, _) = source.read(broker, LogPrefix::empty(source.topic_id), 0, false).await?;
+    let Some(source) = Source::current(registry) else { return Ok(None) };
+    let (end, _) = source.read(registry, LogPrefix::empty(source.topic_id), 0, false).await?;
     if end.is_current { Ok(Some(end)) } else { Err(ErrorCode::OffsetNotAvailable) }
 }

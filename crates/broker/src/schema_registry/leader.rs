@@ -10,18 +10,19 @@ use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 
 use super::messages::{LogPrefix, OTHER_RECORDS, ReadSchemas, SchemaBatches, WAIT_MAX};
+use crate::error::{RequestError, read_error_code};
+use crate::mutations;
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
 use crate::reader::isolation::IsolationLevel::ReadCommitted;
-use crate::request::error::{RequestError, read_error_code};
-use crate::{Broker, mutations};
+use crate::schema_registry::Registry;
 
-fn led_partition(broker: &Broker, topic_id: TopicId) -> Result<Arc<Partition>, ErrorCode> {
-    if !broker.is_registered(&broker.committed.borrow().image) {
+fn led_partition(registry: &Registry, topic_id: TopicId) -> Result<Arc<Partition>, ErrorCode> {
+    if !registry.core.is_registered(&registry.core.committed.borrow().image) {
         // On a new disk, the log would be empty.
         return Err(ErrorCode::NotLeaderOrFollower);
     }
-    let partition = broker.partitions.by_id(TopicPartition { topic_id, partition: 0 });
+    let partition = registry.core.partitions.by_id(TopicPartition { topic_id, partition: 0 });
     let partition = partition.map_err(|error| error.code)?;
     if *partition.topic == *SCHEMAS { Ok(partition) } else { Err(ErrorCode::UnknownTopicId) }
 }
@@ -34,30 +35,33 @@ fn epoch_before(log: &Log, end: Offset) -> LeaderEpoch {
 
 /// The stable batches after a prefix, without markers and aborted batches.
 pub(super) async fn read(
-    broker: &Broker,
+    registry: &Registry,
     request: ReadSchemas,
 ) -> Result<(SchemaBatches, Bytes), ErrorCode> {
     let ReadSchemas { after, max_bytes, waits, .. } = request;
-    let partition = led_partition(broker, after.topic_id)?;
+    let partition = led_partition(registry, after.topic_id)?;
     let (log, leader_epoch) = (&partition.log, partition.leader_epoch());
     if request.leader_epoch > leader_epoch {
         return Err(ErrorCode::UnknownLeaderEpoch);
     }
     let is_diverged = after.end > log.end()
         || (after.end > log.start() && epoch_before(log, after.end) != after.last_epoch);
-    if waits && !is_diverged && ReadCommitted.readable_end(broker, log).await?.0 <= after.end {
+    if waits
+        && !is_diverged
+        && ReadCommitted.readable_end(&registry.core, log).await?.0 <= after.end
+    {
         let latch = Arc::new(Latch::new(1));
         ReadCommitted.notify_beyond(&partition, after.end, &latch);
-        broker.until(broker.env.clock.monotonic().after(WAIT_MAX), latch.opened()).await;
+        registry.core.until(registry.core.after(WAIT_MAX), latch.opened()).await;
     }
     let is_current = partition.is_high_watermark_current();
-    let (stable_end, _) = ReadCommitted.readable_end(broker, log).await?;
+    let (stable_end, _) = ReadCommitted.readable_end(&registry.core, log).await?;
     let from = after.end.max(log.start());
     let (committed, end) = match from < stable_end && max_bytes > 0 && !is_diverged {
         true => {
             let max_bytes = usize::try_from(max_bytes).unwrap_or(usize::MAX);
             let limit = ReadLimit { max_bytes, end: stable_end, at_least_one: true };
-            committed_batches(broker, log, from, limit).await?
+            committed_batches(registry, log, from, limit).await?
         }
         false => (Bytes::new(), from),
     };
@@ -86,13 +90,14 @@ pub(super) async fn read(
 
 /// The batches with committed records, and the offset of the next read.
 async fn committed_batches(
-    broker: &Broker,
+    registry: &Registry,
     log: &Arc<Log>,
     from: Offset,
     limit: ReadLimit,
 ) -> Result<(Bytes, Offset), ErrorCode> {
-    let fetched = broker.reader.read(log, Visibility::Stable, from, limit).await;
-    let (fetched, _) = fetched.map_err(|error| read_error_code(broker, log.partition(), &error))?;
+    let fetched = registry.core.reader.read(log, Visibility::Stable, from, limit).await;
+    let (fetched, _) =
+        fetched.map_err(|error| read_error_code(&registry.core, log.partition(), &error))?;
     if fetched.next_offset <= from {
         return Err(ErrorCode::OffsetNotAvailable);
     }
@@ -118,11 +123,11 @@ fn is_aborted(header: &BatchHeader, aborted: &[AbortedTransaction]) -> bool {
 
 /// Appends a batch directly after a prefix, as with `acks=all`.
 pub(super) async fn append(
-    broker: &Broker,
+    registry: &Registry,
     after: LogPrefix,
     batch: &[u8],
 ) -> Result<(), ErrorCode> {
-    let partition = led_partition(broker, after.topic_id)?;
+    let partition = led_partition(registry, after.topic_id)?;
     let settings = partition.settings();
     if !settings.config.schema_registry_managed {
         return Err(ErrorCode::PolicyViolation);
@@ -131,11 +136,11 @@ pub(super) async fn append(
         return Err(ErrorCode::NotEnoughReplicas);
     }
     // The time of the records is that of another node, whose clock can differ.
-    let rules = settings.rules(broker.env.clock.wall(), i16::MAX);
+    let rules = settings.rules(registry.core.env.clock.wall(), i16::MAX);
     let rules = BatchRules { before_max_ms: i64::MAX, after_max_ms: i64::MAX, ..rules };
     let valid = validate_batch(BytesMut::from(batch), &rules).map_err(|invalid| invalid.error)?;
-    let deadline = broker.env.clock.monotonic().after(WAIT_MAX);
-    let permit = broker.admit_client(valid.batch.len(), deadline).await;
+    let deadline = registry.core.after(WAIT_MAX);
+    let permit = registry.core.admit_client(valid.batch.len(), deadline).await;
     let mut permit = permit.map_err(|error| RequestError::from(error).code)?;
     let origin = match mutations::append_schemas_without_condition() {
         true => AppendOrigin::Client,
@@ -143,5 +148,5 @@ pub(super) async fn append(
     };
     let appended = partition.append(&mut permit, valid, origin).map_err(|error| error.code)?;
     drop(permit);
-    broker.until_replicated(&partition, appended.last_offset.next(), deadline).await
+    registry.core.until_replicated(&partition, appended.last_offset.next(), deadline).await
 }

@@ -11,8 +11,8 @@ use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicId};
 
 use super::leader;
-use crate::Broker;
 use crate::control::{self, Content, kind};
+use crate::schema_registry::Registry;
 
 /// The error for a position at which the log does not end (append), or that it does not contain (read).
 pub(super) const OTHER_RECORDS: ErrorCode = ErrorCode::OffsetOutOfRange;
@@ -89,23 +89,23 @@ impl Source {
     }
 
     /// The same in the committed image of this node.
-    pub fn current(broker: &Broker) -> Option<Self> {
-        Self::of(&broker.committed.borrow().image)
+    pub fn current(registry: &Registry) -> Option<Self> {
+        Self::of(&registry.core.committed.borrow().image)
     }
 
     /// Reads the batches after a prefix.
     pub async fn read(
         self,
-        broker: &Broker,
+        registry: &Registry,
         after: LogPrefix,
         max_bytes: u32,
         waits: bool,
     ) -> Result<(SchemaBatches, Bytes), ErrorCode> {
         let request = ReadSchemas { after, leader_epoch: self.leader_epoch, max_bytes, waits };
-        if self.leader == Some(broker.options.node_id) {
-            return leader::read(broker, request).await;
+        if self.leader == Some(registry.core.options.node_id) {
+            return leader::read(registry, request).await;
         }
-        let response = self.call(broker, (kind::READ_SCHEMAS, &request), None).await?;
+        let response = self.call(registry, (kind::READ_SCHEMAS, &request), None).await?;
         let state = control::decode_response(kind::SCHEMAS, &response)
             .unwrap_or(Err(ErrorCode::UnsupportedVersion));
         Ok((state?, response.payload.concat().into()))
@@ -114,36 +114,36 @@ impl Source {
     /// Appends a batch if the log ends with a prefix, and waits for its replication.
     pub async fn append(
         self,
-        broker: &Broker,
+        registry: &Registry,
         after: LogPrefix,
         batch: Bytes,
     ) -> Result<(), ErrorCode> {
-        if self.leader == Some(broker.options.node_id) {
-            return leader::append(broker, after, &batch).await;
+        if self.leader == Some(registry.core.options.node_id) {
+            return leader::append(registry, after, &batch).await;
         }
-        let response = self.call(broker, (kind::APPEND_SCHEMAS, &after), Some(batch)).await?;
+        let response = self.call(registry, (kind::APPEND_SCHEMAS, &after), Some(batch)).await?;
         control::decode_response(kind::APPENDED, &response)
             .unwrap_or(Err(ErrorCode::UnsupportedVersion))
     }
 
     async fn call(
         self,
-        broker: &Broker,
+        registry: &Registry,
         request: (u16, &impl Content),
         payload: Option<Bytes>,
     ) -> Result<Message, ErrorCode> {
         let leader = self.leader.ok_or(ErrorCode::LeaderNotAvailable)?;
-        let deadline = broker.env.clock.monotonic().after(TIMEOUT);
-        let response = broker.call(leader, request, payload, deadline);
+        let deadline = registry.core.after(TIMEOUT);
+        let response = registry.core.call(leader, request, payload, deadline);
         response.await.map_err(|_| ErrorCode::NetworkException)
     }
 }
 
 /// Handles the read or append of another node; `None` if the message is malformed.
-pub(crate) async fn handle(broker: &Broker, message: &Message) -> Option<Message> {
+pub(crate) async fn handle(registry: &Registry, message: &Message) -> Option<Message> {
     if message.kind == kind::READ_SCHEMAS {
         let request = control::decode_request(kind::READ_SCHEMAS, message).ok()?;
-        let (state, payload) = match leader::read(broker, request).await {
+        let (state, payload) = match leader::read(registry, request).await {
             Ok((state, batches)) => (Ok(state), vec![batches]),
             Err(error) => (Err(error), Vec::new()),
         };
@@ -151,9 +151,9 @@ pub(crate) async fn handle(broker: &Broker, message: &Message) -> Option<Message
     }
     let after = control::decode_request(kind::APPEND_SCHEMAS, message).ok()?;
     let [batch] = message.payload.as_slice() else { return None };
-    let appended = leader::append(broker, after, batch).await;
+    let appended = leader::append(registry, after, batch).await;
     if appended == Err(OTHER_RECORDS) {
-        broker.schemas.is_contended.store(true, Ordering::Relaxed);
+        registry.is_contended.store(true, Ordering::Relaxed);
     }
     Some(control::encode(kind::APPENDED, &appended, message.version))
 }

@@ -12,7 +12,7 @@ use chronik_registry::SchemaImage;
 use chronik_types::{ErrorCode, Offset, TopicId};
 
 use super::messages::{LogPrefix, OTHER_RECORDS, SchemaBatches, Source};
-use crate::Broker;
+use crate::schema_registry::Registry;
 
 /// The maximum size of one read.
 const READ_BYTES: u32 = 1 << 20;
@@ -52,8 +52,8 @@ impl Replayed {
 }
 
 /// Reads the topic until the node stops.
-pub(crate) async fn run(broker: Arc<Broker>) {
-    let mut committed = broker.committed.clone();
+pub(crate) async fn run(registry: Arc<Registry>) {
+    let mut committed = registry.core.committed.clone();
     loop {
         let source = Source::of(&committed.borrow_and_update().image);
         let changed =
@@ -61,34 +61,33 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         tokio::select! {
             biased;
             is_running = changed => if !is_running { return },
-            () = follow(&broker, source) => {}
+            () = follow(&registry, source) => {}
         }
     }
 }
 
 /// Reads from one leader. Never completes.
-async fn follow(broker: &Broker, source: Option<Source>) {
-    let schemas = &broker.schemas;
+async fn follow(registry: &Registry, source: Option<Source>) {
     let topic_id = source.map(|source| source.topic_id).unwrap_or_default();
-    if schemas.replayed().prefix.topic_id != topic_id {
-        schemas.replayed.send_replace(Arc::new(Replayed::new(topic_id)));
+    if registry.replayed().prefix.topic_id != topic_id {
+        registry.replayed.send_replace(Arc::new(Replayed::new(topic_id)));
     }
-    *schemas.failure.lock() = None;
+    *registry.failure.lock() = None;
     let Some(source) = source.filter(|source| source.leader.is_some()) else {
         return std::future::pending().await;
     };
     let mut backoff = BACKOFF.0;
     loop {
-        match read(broker, source, &schemas.replayed()).await {
+        match read(registry, source, &registry.replayed()).await {
             Ok(next) => {
-                schemas.replayed.send_replace(Arc::new(next));
-                (*schemas.failure.lock(), backoff) = (None, BACKOFF.0);
+                registry.replayed.send_replace(Arc::new(next));
+                (*registry.failure.lock(), backoff) = (None, BACKOFF.0);
             }
             Err(error) => {
                 tracing::debug!(%error, "failed to read the topic of the schema registry");
-                let since = schemas.failure().map(|(since, _)| since);
-                let since = since.unwrap_or_else(|| broker.env.clock.monotonic());
-                *schemas.failure.lock() = Some((since, error));
+                let since = registry.failure().map(|(since, _)| since);
+                let since = since.unwrap_or_else(|| registry.core.now());
+                *registry.failure.lock() = Some((since, error));
                 tokio::time::sleep(backoff).await;
                 backoff = (2 * backoff).min(BACKOFF.1);
             }
@@ -97,10 +96,10 @@ async fn follow(broker: &Broker, source: Option<Source>) {
 }
 
 /// The state after one more read.
-async fn read(broker: &Broker, source: Source, last: &Replayed) -> Result<Replayed, ErrorCode> {
+async fn read(registry: &Registry, source: Source, last: &Replayed) -> Result<Replayed, ErrorCode> {
     // Requests wait until a new leader has confirmed the image.
     let waits = last.leader.is_some_and(|leader| leader.leader_epoch >= source.leader_epoch);
-    let (leader, batches) = match source.read(broker, last.prefix, READ_BYTES, waits).await {
+    let (leader, batches) = match source.read(registry, last.prefix, READ_BYTES, waits).await {
         Ok((leader, batches)) if last.is_continued_by(&leader) => (leader, batches),
         Err(error) if error != OTHER_RECORDS || last.leader.is_none() => return Err(error),
         _ => {
@@ -114,7 +113,7 @@ async fn read(broker: &Broker, source: Source, last: &Replayed) -> Result<Replay
         let work = move |limit| replay(image.clone(), &batches, from, limit);
         let is_over_limit =
             |result: &Result<_, _>| result.as_ref().is_err_and(BatchError::is_over_limit);
-        let budget = &broker.options.decompression;
+        let budget = &registry.core.options.decompression;
         let replayed = budget.run(bytes, DECOMPRESSED_BYTES_MAX, work, is_over_limit).await;
         // A batch is never skipped: its IDs would be assigned again.
         image = replayed.map_err(|_| ErrorCode::CorruptMessage)?;

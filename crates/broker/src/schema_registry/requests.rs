@@ -14,9 +14,9 @@ use chronik_types::internal_topics::SCHEMAS;
 
 use super::reader::Replayed;
 use super::{adoption, bytes_max, catch_up, write};
-use crate::Broker;
-use crate::monitoring::audit::Kind;
-use crate::monitoring::event_log::{Event, Severity};
+use crate::audit::Kind;
+use crate::event::{Event, Severity};
+use crate::schema_registry::Registry;
 
 /// Limit of the characters of a subject in an event.
 const SUBJECT_CHARS_MAX: usize = 200;
@@ -24,7 +24,7 @@ const SUBJECT_CHARS_MAX: usize = 200;
 /// The client of a request.
 #[derive(Clone)]
 pub(super) struct Client {
-    pub broker: Arc<Broker>,
+    pub registry: Arc<Registry>,
     pub principal: Principal,
     pub address: IpAddr,
 }
@@ -34,7 +34,7 @@ impl Client {
         if let Some(is_dry_run) = request.adoption() {
             return Box::pin(adoption::serve(self, is_dry_run)).await;
         }
-        let (request, replayed) = (Arc::new(request), self.broker.schemas.replayed());
+        let (request, replayed) = (Arc::new(request), self.registry.replayed());
         let is_local =
             request.is_local(&replayed.image, &|operation, topic| self.allows(operation, topic));
         let decision = if is_local {
@@ -42,7 +42,7 @@ impl Client {
         } else if request.is_write() {
             Box::pin(write::run(self, &request)).await?
         } else {
-            match Box::pin(catch_up(&self.broker)).await {
+            match Box::pin(catch_up(&self.registry)).await {
                 Some(current) => self.decide(&request, current, true).await,
                 None => self.decide_outdated(&request).await?,
             }
@@ -55,9 +55,9 @@ impl Client {
 
     /// Decides with an image that can lack records.
     pub async fn decide_outdated(&self, request: &Arc<Request>) -> Result<Decision, Error> {
-        let replayed = self.broker.schemas.replayed();
+        let replayed = self.registry.replayed();
         if !replayed.is_loaded {
-            return Err(not_current(&self.broker));
+            return Err(not_current(&self.registry));
         }
         Ok(self.decide(request, replayed, false).await)
     }
@@ -72,7 +72,7 @@ impl Client {
         if !request.is_costly() {
             return self.decision(request, &replayed, is_current);
         }
-        let slot = Arc::clone(&self.broker.schemas.decision_slots).acquire_owned().await;
+        let slot = Arc::clone(&self.registry.decision_slots).acquire_owned().await;
         let (client, request) = (self.clone(), Arc::clone(request));
         chronik_env::blocking(move || {
             let _slot = slot;
@@ -82,21 +82,21 @@ impl Client {
     }
 
     fn decision(&self, request: &Request, replayed: &Replayed, is_current: bool) -> Decision {
-        let broker = &self.broker;
-        let read_only = read_only_reason(broker);
+        let registry = &self.registry;
+        let read_only = read_only_reason(registry);
         let environment = Environment {
             rights: &|operation, topic| self.allows(operation, topic),
-            cache: &broker.schemas.cache,
+            cache: &registry.cache,
             read_only: read_only.as_deref(),
             is_current,
-            limits: if request.is_write() { limits(broker) } else { Limits::default() },
-            cluster_id: &broker.cluster_id.to_string(),
+            limits: if request.is_write() { limits(registry) } else { Limits::default() },
+            cluster_id: &registry.core.cluster_id.to_string(),
         };
         decide(&replayed.image, request, &environment)
     }
 
     pub fn allows(&self, operation: Operation, topic: Option<&str>) -> bool {
-        self.broker.allows(&self.principal, self.address, action(operation, topic))
+        self.registry.core.allows(&self.principal, self.address, action(operation, topic))
     }
 
     pub fn audit_denial(&self, right: &Right) {
@@ -107,7 +107,7 @@ impl Client {
 
     pub fn audit(&self, kind: Kind, action: &str) {
         let action = format!("schema registry: {action}");
-        self.broker.audit(kind, self.principal.as_str(), self.address, &action);
+        self.registry.core.audit(kind, self.principal.as_str(), self.address, &action);
     }
 
     /// Writes a change that has taken effect to the audit log and the event log.
@@ -119,10 +119,10 @@ impl Client {
             return;
         }
         let topic = change.right.topic.as_deref();
-        let topic = topic.filter(|topic| self.broker.exists(topic, 0)).unwrap_or(SCHEMAS);
+        let topic = topic.filter(|topic| self.registry.core.exists(topic, 0)).unwrap_or(SCHEMAS);
         let text = format!("{} changed the schema registry: {text}.", self.principal.as_str());
         let event = Event { about: vec![format!("topic/{topic}")], severity: Severity::Info, text };
-        self.broker.monitoring.event_log.add(self.broker.env.clock.wall(), event);
+        self.registry.core.add_event(event);
     }
 }
 
@@ -149,17 +149,17 @@ fn action(operation: Operation, topic: Option<&str>) -> Action<'_> {
 }
 
 /// The error if this node has no current image.
-pub(super) fn not_current(broker: &Broker) -> Error {
+pub(super) fn not_current(registry: &Registry) -> Error {
     let message = format!(
         "Node {} has not read the topic {SCHEMAS} to its end: it is starting, or does not reach the leader of the \
          topic or of the metadata quorum. Try again; `chronik cluster health` shows lasting causes.",
-        broker.options.node_id
+        registry.core.options.node_id
     );
     Error::new(code::UNKNOWN_LEADER, message)
 }
 
-fn read_only_reason(broker: &Broker) -> Option<String> {
-    let committed = broker.committed.borrow();
+fn read_only_reason(registry: &Registry) -> Option<String> {
+    let committed = registry.core.committed.borrow();
     match committed.image.topic_named(SCHEMAS) {
         Some(topic) if is_managed(topic) => None,
         topic => check_schemas_level(&committed.image, "Writing to the schema registry").err().or_else(|| {
@@ -173,11 +173,11 @@ fn read_only_reason(broker: &Broker) -> Option<String> {
     }
 }
 
-fn limits(broker: &Broker) -> Limits {
-    let (image, none) = (broker.committed.borrow().image.clone(), ConfigMap::new());
+fn limits(registry: &Registry) -> Limits {
+    let (image, none) = (registry.core.image(), ConfigMap::new());
     let configs = image.topic_named(SCHEMAS).map_or(&none, |topic| &*topic.configs);
-    let options = broker.options.controller();
+    let options = registry.core.options.controller();
     let config = options.with_layers(&image, configs, |layers| TopicConfig::resolve(&layers));
     let batch_bytes = usize::try_from(config.max_message_bytes).unwrap_or(0);
-    Limits { batch_bytes, total_bytes: bytes_max(broker) }
+    Limits { batch_bytes, total_bytes: bytes_max(registry) }
 }

@@ -35,6 +35,7 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 
 use crate::authorization::tests::acls;
+use crate::feature::Feature;
 use crate::testing::{Cluster, content, eventually, send};
 use crate::{Broker, SchemaRegistry};
 
@@ -71,8 +72,10 @@ async fn call_as(broker: &Arc<Broker>, user: &str, line: &str, body: &Value) -> 
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let body = if body.is_null() { String::new() } else { body.to_string() };
     let request = Request::parse(method, path, query, body.as_bytes()).unwrap();
-    let (registry, user) =
-        (SchemaRegistry(Arc::clone(broker)), Principal::authenticated(user).unwrap());
+    let (registry, user) = (
+        SchemaRegistry(Arc::clone(&broker.features.registry)),
+        Principal::authenticated(user).unwrap(),
+    );
     serde_json::from_str(&registry.call(&user, [127, 0, 0, 1].into(), request).await.body).unwrap()
 }
 
@@ -172,7 +175,7 @@ async fn set_config(broker: &Arc<Broker>, topic: &str, (name, value): (&str, &st
 }
 
 fn problem_kinds(broker: &Broker) -> Vec<String> {
-    crate::monitoring::problems::schemas::of(broker).into_iter().map(|one| one.kind).collect()
+    broker.features.registry.measured_problems().into_iter().map(|one| one.kind).collect()
 }
 
 #[tokio::test]

@@ -13,7 +13,7 @@ use chronik_schema::framing::{Framed, KEY_HEADER, SchemaId, VALUE_HEADER};
 use chronik_types::Monotonic;
 
 use super::reader::Replayed;
-use crate::Broker;
+use crate::schema_registry::Registry;
 
 /// The time limit for the payloads of one batch. Each has its own budget, but a batch can have many.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(10);
@@ -87,7 +87,7 @@ impl Part {
 
 impl RecordCheck {
     pub fn new(
-        broker: &Broker,
+        registry: &Registry,
         rules: SchemaRules,
         topic: &Arc<str>,
         replayed: Arc<Replayed>,
@@ -96,8 +96,8 @@ impl RecordCheck {
             rules,
             topic: Arc::clone(topic),
             replayed,
-            cache: Arc::clone(&broker.schemas.cache),
-            clock: Arc::clone(&broker.env.clock),
+            cache: Arc::clone(&registry.cache),
+            clock: Arc::clone(&registry.core.env.clock),
             deadline: None,
             accepted: [None, None],
             doubt: None,

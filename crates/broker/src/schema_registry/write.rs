@@ -19,9 +19,9 @@ use super::catch_up;
 use super::messages::{LogPrefix, OTHER_RECORDS, Source};
 use super::reader::Replayed;
 use super::requests::{Client, describe};
-use crate::Broker;
+use crate::audit::Kind;
 use crate::controller::RETRY_BACKOFF;
-use crate::monitoring::audit::Kind;
+use crate::schema_registry::Registry;
 
 /// The time limit of a write.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -30,7 +30,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const YIELD_TIME: Duration = Duration::from_millis(20);
 
 pub(super) async fn run(client: &Client, request: &Arc<Request>) -> Result<Decision, Error> {
-    let deadline = client.broker.env.clock.monotonic().after(TIMEOUT);
+    let deadline = client.registry.core.after(TIMEOUT);
     let written = tokio::time::timeout(TIMEOUT, decide_and_append(client, request, deadline));
     written.await.unwrap_or_else(|_| Err(timed_out()))
 }
@@ -40,8 +40,8 @@ async fn decide_and_append(
     request: &Arc<Request>,
     deadline: Monotonic,
 ) -> Result<Decision, Error> {
-    let (broker, schemas) = (&client.broker, &client.broker.schemas);
-    let (mut replayed, mut is_current) = (schemas.replayed(), false);
+    let registry = &client.registry;
+    let (mut replayed, mut is_current) = (registry.replayed(), false);
     let mut turn: Option<OwnedMutexGuard<()>> = None;
     loop {
         let decision = client.decide(request, Arc::clone(&replayed), true).await;
@@ -51,7 +51,7 @@ async fn decide_and_append(
             if is_current {
                 return Ok(decision);
             }
-            let Some(current) = catch_up(broker).await else {
+            let Some(current) = catch_up(registry).await else {
                 return client.decide_outdated(request).await;
             };
             // An error can also depend on the metadata, which is now current too.
@@ -64,15 +64,15 @@ async fn decide_and_append(
         is_current = false;
         let held = match turn.take() {
             Some(held) => held,
-            None => Arc::clone(&schemas.write_turn).lock_owned().await,
+            None => Arc::clone(&registry.write_turn).lock_owned().await,
         };
-        if schemas.is_contended.swap(false, Ordering::Relaxed) {
-            next_image(broker, after, YIELD_TIME).await;
+        if registry.is_contended.swap(false, Ordering::Relaxed) {
+            next_image(registry, after, YIELD_TIME).await;
         }
-        if schemas.replayed().prefix != after {
+        if registry.replayed().prefix != after {
             turn = Some(held);
         } else if after.topic_id.is_zero() {
-            create_topic(broker, deadline).await?;
+            create_topic(registry, deadline).await?;
             turn = Some(held);
         } else {
             // In a task, so that the change is audited also if the client has left.
@@ -81,17 +81,17 @@ async fn decide_and_append(
             if let Some(decision) = committed? {
                 return Ok(decision);
             }
-            broker.monitoring.metrics.schemas.conflicts.inc();
+            registry.metrics.conflicts.inc();
             turn = Some(held);
         }
-        replayed = next_image(broker, after, RETRY_BACKOFF).await;
+        replayed = next_image(registry, after, RETRY_BACKOFF).await;
     }
 }
 
 /// The image after the one with this prefix, or the newest one after `timeout`.
-async fn next_image(broker: &Broker, after: LogPrefix, timeout: Duration) -> Arc<Replayed> {
-    let next = tokio::time::timeout(timeout, broker.schemas.wait_for(|now| now.prefix != after));
-    next.await.unwrap_or_else(|_| broker.schemas.replayed())
+async fn next_image(registry: &Registry, after: LogPrefix, timeout: Duration) -> Arc<Replayed> {
+    let next = tokio::time::timeout(timeout, registry.wait_for(|now| now.prefix != after));
+    next.await.unwrap_or_else(|_| registry.replayed())
 }
 
 /// Returns the decision when the image of this node has its records; `None` after a conflict.
@@ -102,17 +102,17 @@ async fn commit(
     deadline: Monotonic,
     turn: OwnedMutexGuard<()>,
 ) -> (Result<Option<Decision>, Error>, OwnedMutexGuard<()>) {
-    let broker = &client.broker;
-    let timeout = deadline.since(broker.env.clock.monotonic());
-    let appended = tokio::time::timeout(timeout, append(broker, after, &decision.records)).await;
+    let registry = &client.registry;
+    let timeout = deadline.since(registry.core.now());
+    let appended = tokio::time::timeout(timeout, append(registry, after, &decision.records)).await;
     let result = match appended {
         Ok(Ok(true)) => {
             decision.change.iter().for_each(|change| client.report(change));
             let has_batch = |now: &Replayed| {
                 now.prefix.topic_id != after.topic_id || now.prefix.end > after.end
             };
-            let timeout = deadline.since(broker.env.clock.monotonic());
-            let replayed = tokio::time::timeout(timeout, broker.schemas.wait_for(has_batch)).await;
+            let timeout = deadline.since(registry.core.now());
+            let replayed = tokio::time::timeout(timeout, registry.wait_for(has_batch)).await;
             replayed.map(|_| Some(decision)).map_err(|_| timed_out())
         }
         Ok(Ok(false)) => Ok(None),
@@ -131,15 +131,15 @@ async fn commit(
 ///
 /// After an unknown outcome, the same batch is sent again instead of a new decision, which would delete a second
 /// version for `latest`, or report that its own deletion has already happened.
-async fn append(broker: &Broker, after: LogPrefix, records: &[Record]) -> Result<bool, Error> {
-    let batch = build(broker, records).ok_or_else(too_large)?;
+async fn append(registry: &Registry, after: LogPrefix, records: &[Record]) -> Result<bool, Error> {
+    let batch = build(registry, records).ok_or_else(too_large)?;
     let mut is_unknown = false;
     loop {
-        let source = Source::current(broker).filter(|source| source.topic_id == after.topic_id);
+        let source = Source::current(registry).filter(|source| source.topic_id == after.topic_id);
         let Some(source) = source else { return Ok(false) };
-        match source.append(broker, after, batch.clone()).await {
+        match source.append(registry, after, batch.clone()).await {
             Ok(()) => return Ok(true),
-            Err(OTHER_RECORDS) if is_unknown => match source.read(broker, after, 1, true).await {
+            Err(OTHER_RECORDS) if is_unknown => match source.read(registry, after, 1, true).await {
                 Ok((state, found)) if state.read.end > after.end => {
                     return Ok(is_same_batch(&found, &batch));
                 }
@@ -163,8 +163,8 @@ async fn append(broker: &Broker, after: LogPrefix, records: &[Record]) -> Result
     }
 }
 
-fn build(broker: &Broker, records: &[Record]) -> Option<Bytes> {
-    let (mut builder, now) = (BatchBuilder::new(), broker.env.clock.wall());
+fn build(registry: &Registry, records: &[Record]) -> Option<Bytes> {
+    let (mut builder, now) = (BatchBuilder::new(), registry.core.env.clock.wall());
     for Record { key, value } in records {
         builder.append(now, Some(key), value.as_deref(), &[]).ok()?;
     }
@@ -179,12 +179,13 @@ fn is_same_batch(stored: &[u8], sent: &[u8]) -> bool {
         && records(stored).zip(records(sent)).is_some_and(|(a, b)| a.bytes() == b.bytes())
 }
 
-async fn create_topic(broker: &Broker, deadline: Monotonic) -> Result<(), Error> {
-    let image = broker.committed.borrow().image.clone();
-    let topic_id = TopicId(broker.env.rng.uuid());
-    let topic = chronik_controller::schemas(&broker.options.controller(), &image, topic_id);
+async fn create_topic(registry: &Registry, deadline: Monotonic) -> Result<(), Error> {
+    let image = registry.core.image();
+    let topic_id = TopicId(registry.core.env.rng.uuid());
+    let topic = chronik_controller::schemas(&registry.core.options.controller(), &image, topic_id);
     let request = CreateTopics { topics: vec![topic], validate_only: false, client: None };
-    let response = broker.controller.send(ControllerRequest::CreateTopics(request), deadline).await;
+    let response =
+        registry.core.controller.send(ControllerRequest::CreateTopics(request), deadline).await;
     let Ok(Response::CreateTopics(results)) = response else { return Err(timed_out()) };
     match results.and_then(|results| results.into_iter().try_for_each(|one| one.result.map(drop))) {
         Err(error) if error.code != ErrorCode::TopicAlreadyExists => {

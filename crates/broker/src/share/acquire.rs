@@ -13,15 +13,13 @@ use chronik_protocol::batch::{BatchHeader, batches};
 use chronik_share::{AcquireLimits, AcquiredRange, Selection, SharePartition};
 use chronik_types::{ErrorCode, Offset};
 
-use crate::Broker;
+use crate::error::read_error_code;
 use crate::partition::Partition;
 use crate::reader::Source;
 use crate::reader::isolation::IsolationLevel;
-use crate::reader::remote::{self, OldRecords};
-use crate::request::error::read_error_code;
-use crate::share::ShareSettings;
+use crate::reader::remote::{self, Download, OldRecords};
 use crate::share::driver::ShareDriver;
-use crate::tier::cache::Download;
+use crate::share::{Queues, ShareSettings};
 
 /// The sizes of a read. It grows while the members use all that is read; repeated deliveries use the smallest.
 const READ_BYTES_MIN: usize = 64 << 10;
@@ -90,7 +88,7 @@ impl ReadBatches {
     }
 
     async fn read(
-        broker: &Broker,
+        queues: &Queues,
         partition: &Partition,
         isolation: IsolationLevel,
         from: Offset,
@@ -104,27 +102,31 @@ impl ReadBatches {
             batches: VecDeque::new(),
             download: None,
         };
-        let (mut fetched, source) =
-            match broker.reader.read_for_client(log, isolation.visibility(), from, limit).await {
-                Ok(read) => read,
-                Err(ReadError::OutOfRange { start, .. }) if from < start => {
-                    match remote::read(broker, partition, isolation, from, limit)? {
-                        OldRecords::Ready(fetched) => (fetched, Source::Segment),
-                        OldRecords::Pending(download) => {
-                            return Ok(Self { download: Some(download), ..this });
-                        }
-                        OldRecords::Deleted(start) => {
-                            this.batches.push_back(LogBatch {
-                                offsets: from..start,
-                                bytes: None,
-                                source: Source::Memory,
-                            });
-                            return Ok(this);
-                        }
+        let (mut fetched, source) = match queues
+            .core
+            .reader
+            .read_for_client(log, isolation.visibility(), from, limit)
+            .await
+        {
+            Ok(read) => read,
+            Err(ReadError::OutOfRange { start, .. }) if from < start => {
+                match remote::read(&queues.core, partition, isolation, from, limit)? {
+                    OldRecords::Ready(fetched) => (fetched, Source::Segment),
+                    OldRecords::Pending(download) => {
+                        return Ok(Self { download: Some(download), ..this });
+                    }
+                    OldRecords::Deleted(start) => {
+                        this.batches.push_back(LogBatch {
+                            offsets: from..start,
+                            bytes: None,
+                            source: Source::Memory,
+                        });
+                        return Ok(this);
                     }
                 }
-                Err(error) => return Err(read_error_code(broker, partition.tp, &error)),
-            };
+            }
+            Err(error) => return Err(read_error_code(&queues.core, partition.tp, &error)),
+        };
         fetched
             .aborted
             .sort_unstable_by_key(|transaction| (transaction.producer_id, transaction.last_offset));
@@ -154,7 +156,7 @@ fn is_delivered(header: &BatchHeader, aborted: &[AbortedTransaction]) -> bool {
 
 /// One acquisition in progress.
 struct Acquisition<'a> {
-    broker: &'a Broker,
+    queues: &'a Queues,
     driver: &'a ShareDriver,
     isolation: IsolationLevel,
     /// The records from the log start offset to the end of the readable ones.
@@ -179,12 +181,12 @@ impl Acquisition<'_> {
             let limit = ReadLimit { max_bytes, end: self.readable.end, at_least_one: true };
             let partition = &self.driver.partition;
             *batches =
-                ReadBatches::read(self.broker, partition, self.isolation, missing, limit).await?;
+                ReadBatches::read(self.queues, partition, self.isolation, missing, limit).await?;
             if batches.batches.is_empty() {
                 self.result.download = batches.download.take();
                 return Ok(());
             }
-            self.driver.keep_batches(self.broker);
+            self.driver.keep_batches(self.queues);
         }
         self.select_from(ahead, &mut retried);
         Ok(())
@@ -234,7 +236,7 @@ impl ShareDriver {
     /// If the first available record cannot be read.
     pub async fn acquire(
         &self,
-        broker: &Broker,
+        queues: &Queues,
         member: &Arc<str>,
         settings: &ShareSettings,
         readable: Range<Offset>,
@@ -254,7 +256,7 @@ impl ShareDriver {
         }
         let result = AcquiredBatches::default();
         let mut acquisition = Acquisition {
-            broker,
+            queues,
             driver: self,
             isolation,
             readable,
@@ -267,7 +269,7 @@ impl ShareDriver {
         let is_alone = selection.is_alone();
         // After the end of the term, the log can have the records of another leader.
         let acquire =
-            || self.update(broker, &config, |share, now| share.acquire(selection, member, now));
+            || self.update(queues, &config, |share, now| share.acquire(selection, member, now));
         result.ranges = (!self.partition.has_ended()).then(acquire).flatten().unwrap_or_default();
         if result.ranges.is_empty() {
             return read.map(|()| AcquiredBatches {

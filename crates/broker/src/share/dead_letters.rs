@@ -19,15 +19,15 @@ use chronik_config_keys::{DeadLetterConfig, TopicConfig};
 use chronik_log::{ReadError, ReadLimit, Visibility};
 use chronik_share::Counts;
 use chronik_types::{ErrorCode, Monotonic, Offset, TopicPartition};
+use letters::{Letter, LetterSource};
 
 use crate::controller::auto_create;
-use crate::monitoring::event_log::{Event, Severity};
-use crate::request::error::read_error_code;
+use crate::error::read_error_code;
+use crate::event::{Event, Severity};
+use crate::mutations;
+use crate::reader::remote;
 use crate::share::driver::ShareDriver;
-use crate::share::{ShareSettings, group_config};
-use crate::{Broker, mutations};
-
-use letters::{Letter, LetterSource};
+use crate::share::{Queues, ShareSettings, group_config};
 
 /// The topic key that permits dead letters.
 const ENABLE_KEY: &str = "errors.deadletterqueue.group.enable";
@@ -59,7 +59,7 @@ pub(super) struct LetterFailure {
 }
 
 /// Writes the dead letters of a share partition. Never ends.
-pub(super) async fn run(broker: &Arc<Broker>, driver: &ShareDriver) {
+pub(super) async fn run(queues: &Arc<Queues>, driver: &ShareDriver) {
     let (mut backoff, mut limit) = (BACKOFF_MIN, LETTERS_MAX);
     loop {
         let letters = driver.read(|share| Letter::each(share.dead_letters()).take(limit).collect());
@@ -69,14 +69,14 @@ pub(super) async fn run(broker: &Arc<Broker>, driver: &ShareDriver) {
             continue;
         }
         if mutations::archive_before_dead_letter() {
-            archive(broker, driver, &letters);
+            archive(queues, driver, &letters);
         }
         let mut counts = Counts::default();
         // Boxed, because most share partitions have no dead letters.
-        match Box::pin(write(broker, driver, &mut letters)).await {
+        match Box::pin(write(queues, driver, &mut letters)).await {
             Ok(()) => {
                 counts.dead_letters_written = letters.len() as u64;
-                let now = broker.env.clock.monotonic();
+                let now = queues.core.now();
                 driver.dead_letter_error.lock().take_if(|failure| failure.until <= now);
                 limit = (limit * 2).min(LETTERS_MAX);
             }
@@ -89,16 +89,16 @@ pub(super) async fn run(broker: &Arc<Broker>, driver: &ShareDriver) {
                 counts.dead_letters_dropped = 1;
                 let offset = letters.first().map_or(Offset::UNKNOWN, |letter| letter.offset);
                 let effect = format!("are dropped, such as that of offset {offset}");
-                report(broker, driver, Severity::Bad, (&effect, reason), REFUSAL_MEMORY);
+                report(queues, driver, Severity::Bad, (&effect, reason), REFUSAL_MEMORY);
             }
             Err(LetterError::Permanent(reason)) => {
                 counts.dead_letters_dropped = letters.len() as u64;
-                report(broker, driver, Severity::Bad, ("are dropped", reason), Duration::ZERO);
+                report(queues, driver, Severity::Bad, ("are dropped", reason), Duration::ZERO);
             }
             Err(LetterError::Temporary(reason)) => {
                 // A change of the leader takes less time.
                 if backoff == BACKOFF_MAX {
-                    report(broker, driver, Severity::Warn, ("wait", reason), Duration::ZERO);
+                    report(queues, driver, Severity::Warn, ("wait", reason), Duration::ZERO);
                 }
                 tokio::time::sleep(backoff).await;
                 backoff = (backoff * 2).min(BACKOFF_MAX);
@@ -106,21 +106,21 @@ pub(super) async fn run(broker: &Arc<Broker>, driver: &ShareDriver) {
             }
         }
         backoff = BACKOFF_MIN;
-        broker.share_leader.count(&counts);
-        archive(broker, driver, &letters);
+        queues.count(&counts);
+        archive(queues, driver, &letters);
     }
 }
 
-fn archive(broker: &Broker, driver: &ShareDriver, letters: &[Letter]) {
-    let config = ShareSettings::of(broker, &driver.key.group).config;
-    driver.update(broker, &config, |share, _| {
+fn archive(queues: &Queues, driver: &ShareDriver, letters: &[Letter]) {
+    let config = ShareSettings::of(queues, &driver.key.group).config;
+    driver.update(queues, &config, |share, _| {
         letters.iter().for_each(|letter| share.archive(letter.offset..letter.offset.next()));
     });
 }
 
 /// Notes a failure for at least the time `memory`, and adds an event unless the previous one had the same reason.
 fn report(
-    broker: &Broker,
+    queues: &Queues,
     driver: &ShareDriver,
     severity: Severity,
     (effect, reason): (&str, String),
@@ -130,48 +130,51 @@ fn report(
         (&driver.key.group, &driver.partition.topic, driver.key.tp.partition);
     let problem = format!("{effect}: {reason}");
     let text = format!("Dead letters of group {group} for {topic}-{index} {problem}.");
-    let until = broker.env.clock.monotonic().after(memory);
+    let until = queues.core.after(memory);
     let failure = LetterFailure { text: text.clone(), reason: reason.clone(), until };
     let previous = driver.dead_letter_error.lock().replace(failure);
     if previous.is_none_or(|previous| previous.reason != reason) {
         tracing::warn!(?group, %topic, partition = index, ?problem, "dead letters not written");
         let about = vec![format!("group/{group}"), format!("topic/{topic}")];
-        broker.monitoring.event_log.add(broker.env.clock.wall(), Event { about, severity, text });
+        queues.core.add_event(Event { about, severity, text });
     }
 }
 
 /// Writes one batch of letters. `letters` is shortened to those that the result concerns.
 async fn write(
-    broker: &Arc<Broker>,
+    queues: &Arc<Queues>,
     driver: &ShareDriver,
     letters: &mut Vec<Letter>,
 ) -> Result<(), LetterError> {
-    let Some(config) = group_config(broker, &driver.key.group).dead_letters() else {
+    let Some(config) = group_config(queues, &driver.key.group).dead_letters() else {
         return Err(LetterError::Permanent("the group no longer has a dead-letter topic".into()));
     };
-    let (target, max_bytes) = target(broker, &config, driver.key.tp.partition).await?;
+    let (target, max_bytes) = target(queues, &config, driver.key.tp.partition).await?;
     let mut source = LetterSource {
         group: Arc::clone(&driver.key.group),
         topic: Arc::clone(&driver.partition.topic),
         partition: driver.key.tp.partition,
-        now: broker.env.clock.wall(),
+        now: queues.core.env.clock.wall(),
         max_bytes,
         originals: Vec::new(),
     };
     if config.copies_records {
-        source.originals = read_originals(broker, driver, letters).await.map_err(|code| {
+        source.originals = read_originals(queues, driver, letters).await.map_err(|code| {
             LetterError::Temporary(format!("their records cannot be read ({code})"))
         })?;
     }
     let read_bytes = source.originals.iter().map(bytes::Bytes::len).sum();
-    let (all, bytes_max) = (letters.clone(), broker.options.decompressed_batch_max_bytes);
+    let (all, bytes_max) = (letters.clone(), queues.core.options.decompressed_batch_max_bytes);
     let build = move |limit| source.build(&all, limit);
-    let built =
-        broker.options.decompression.run(read_bytes, bytes_max, build, |built| built.is_over_limit);
+    let built = queues
+        .core
+        .options
+        .decompression
+        .run(read_bytes, bytes_max, build, |built| built.is_over_limit);
     let built = built.await;
     letters.truncate(built.letters.max(1));
     let appended = match built.batch {
-        Some(batch) => append::send(broker, target, batch).await,
+        Some(batch) => append::send(&queues.core, target, batch).await,
         None => Err(ErrorCode::MessageTooLarge),
     };
     let name = format!("{}-{}", config.topic, target.partition);
@@ -188,7 +191,7 @@ async fn write(
 /// The partition for the letters of a source partition, and the size limit of its batches. Creates the topic if that
 /// is enabled.
 async fn target(
-    broker: &Arc<Broker>,
+    queues: &Arc<Queues>,
     config: &DeadLetterConfig,
     source: i32,
 ) -> Result<(TopicPartition, usize), LetterError> {
@@ -202,17 +205,17 @@ async fn target(
             "must begin with {topic_prefix} (errors.deadletterqueue.topic.name.prefix)"
         ));
     }
-    if *creates_topic && !broker.exists(name, 0) {
-        auto_create::create_topic(broker, name, (ENABLE_KEY, "true")).await;
+    if *creates_topic && !queues.core.exists(name, 0) {
+        auto_create::create_topic(&queues.core, name, (ENABLE_KEY, "true")).await;
     }
-    let image = broker.committed.borrow().image.clone();
+    let image = queues.core.image();
     let Some(topic) = image.topic_named(name) else {
         return match creates_topic {
             true => Err(LetterError::Temporary(format!("topic {name} could not be created"))),
             false => unusable(&format!("does not exist; create it with {ENABLE_KEY}=true")),
         };
     };
-    let options = broker.options.controller();
+    let options = queues.core.options.controller();
     let effective =
         options.with_layers(&image, &topic.configs, |layers| TopicConfig::resolve(&layers));
     if !effective.errors_deadletterqueue_group_enable {
@@ -228,27 +231,25 @@ async fn target(
 /// Reads the batches with the records of the first letters, and removes the other letters. Records that are deleted
 /// or lost have no batch.
 async fn read_originals(
-    broker: &Broker,
+    queues: &Queues,
     driver: &ShareDriver,
     letters: &mut Vec<Letter>,
 ) -> Result<Vec<bytes::Bytes>, ErrorCode> {
     let log = &driver.partition.log;
     let from = letters.first().map_or(Offset::ZERO, |letter| letter.offset);
     let limit = ReadLimit { max_bytes: READ_BYTES, end: log.end(), at_least_one: true };
-    let (chunks, end) = match broker.reader.read(log, Visibility::Appended, from, limit).await {
+    let (chunks, end) = match queues.core.reader.read(log, Visibility::Appended, from, limit).await
+    {
         Ok((fetched, _)) => (fetched.chunks, fetched.next_offset),
         Err(ReadError::OutOfRange { start, .. }) if from >= start => (Vec::new(), start),
-        Err(ReadError::OutOfRange { .. }) => {
-            match crate::reader::remote::locate(&driver.partition, from)? {
-                Ok(pointer) => {
-                    let read = broker.tier.cache.read_waiting(&pointer, from, limit).await;
-                    let fetched = read.map_err(crate::tier::error_code)?;
-                    (fetched.chunks, fetched.next_offset)
-                }
-                Err(start) => (Vec::new(), start),
+        Err(ReadError::OutOfRange { .. }) => match remote::locate(&driver.partition, from)? {
+            Ok(older) => {
+                let fetched = remote::wait_for(|| older.read(from, limit)).await?;
+                (fetched.chunks, fetched.next_offset)
             }
-        }
-        Err(error) => match read_error_code(broker, driver.key.tp, &error) {
+            Err(start) => (Vec::new(), start),
+        },
+        Err(error) => match read_error_code(&queues.core, driver.key.tp, &error) {
             ErrorCode::CorruptMessage => (Vec::new(), from),
             code => return Err(code),
         },

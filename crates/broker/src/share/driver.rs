@@ -14,10 +14,10 @@ use chronik_types::{ErrorCode, Monotonic, Offset};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-use crate::Broker;
+use crate::error::RequestError;
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
-use crate::request::error::RequestError;
+use crate::share::Queues;
 use crate::share::acquire::ReadBatches;
 use crate::share::dead_letters::LetterFailure;
 use crate::share::report::SharePartitionReport;
@@ -148,9 +148,9 @@ impl ShareDriver {
     }
 
     /// What a fetch can do now. `latch` is counted down when it can do more, except for new records in the log.
-    pub fn watch(&self, broker: &Broker, config: &ShareConfig, latch: &Arc<Latch>) -> Readiness {
+    pub fn watch(&self, queues: &Queues, config: &ShareConfig, latch: &Arc<Latch>) -> Readiness {
         let mut state = self.state.lock();
-        state.last_fetch = broker.share_leader.clock.now();
+        state.last_fetch = queues.coordinators.clock.now();
         state.call(config, |_| ());
         if state.waiters.len() == state.waiters.capacity() {
             state.waiters.retain(|waiter| waiter.strong_count() > 0);
@@ -169,12 +169,12 @@ impl ShareDriver {
     /// If the member does not own the records.
     pub fn acknowledge(
         &self,
-        broker: &Broker,
+        queues: &Queues,
         member: &str,
         acknowledgements: &Acknowledgements<'_>,
         config: &ShareConfig,
     ) -> Result<Option<PendingWrite>, RequestError> {
-        self.change(broker, |state, now| {
+        self.change(queues, |state, now| {
             let result = state
                 .call(config, |share| share.acknowledge(member, acknowledgements, now, config));
             let result = result.ok_or(ErrorCode::InvalidRecordState)?;
@@ -190,11 +190,11 @@ impl ShareDriver {
     /// Changes the state machine, if it is loaded. The second argument of `call` is the time.
     pub fn update<T>(
         &self,
-        broker: &Broker,
+        queues: &Queues,
         config: &ShareConfig,
         call: impl FnOnce(&mut SharePartition, Monotonic) -> T,
     ) -> Option<T> {
-        self.change(broker, |state, now| state.call(config, |share| call(share, now)))
+        self.change(queues, |state, now| state.call(config, |share| call(share, now)))
     }
 
     /// Reads the state machine, if it is loaded.
@@ -207,13 +207,12 @@ impl ShareDriver {
 
     fn change<T>(
         &self,
-        broker: &Broker,
+        queues: &Queues,
         change: impl FnOnce(&mut DriverState, Monotonic) -> T,
     ) -> T {
-        let leader = &broker.share_leader;
         let mut state = self.state.lock();
         let before = state.readiness();
-        let result = change(&mut state, leader.clock.now());
+        let result = change(&mut state, queues.coordinators.clock.now());
         let wakes_fetches = match (before, state.readiness()) {
             (Readiness::At(before), Readiness::At(after)) => after < before,
             (_, after) => after != Readiness::Blocked,
@@ -228,7 +227,7 @@ impl ShareDriver {
             }
             let counts = share.take_counts();
             state.dead += counts.rejected + counts.out_of_attempts;
-            leader.count(&counts);
+            queues.count(&counts);
         }
         drop(state);
         woken.iter().filter_map(Weak::upgrade).for_each(|latch| latch.count_down());
@@ -242,8 +241,8 @@ impl ShareDriver {
     }
 
     /// Ends the load.
-    pub(super) fn activate(&self, broker: &Broker, share: SharePartition, config: ShareConfig) {
-        self.change(broker, |state, _| {
+    pub(super) fn activate(&self, queues: &Queues, share: SharePartition, config: ShareConfig) {
+        self.change(queues, |state, _| {
             if matches!(state.phase, DriverPhase::Loading) {
                 state.phase = DriverPhase::Active(share, config);
             }
@@ -252,8 +251,8 @@ impl ShareDriver {
     }
 
     /// Notes that [`Self::batches`] can have new batches.
-    pub(super) fn keep_batches(&self, broker: &Broker) {
-        self.change(broker, |state, now| state.batches_until = Some(now.after(KEEP_BATCHES)));
+    pub(super) fn keep_batches(&self, queues: &Queues) {
+        self.change(queues, |state, now| state.batches_until = Some(now.after(KEEP_BATCHES)));
     }
 
     /// The next write, if there are changes or a check is due.
@@ -273,11 +272,11 @@ impl ShareDriver {
 
     pub(super) fn end_write(
         &self,
-        broker: &Broker,
+        queues: &Queues,
         write: WriteInFlight,
         result: Result<(), ErrorCode>,
     ) {
-        self.change(broker, |state, _| {
+        self.change(queues, |state, _| {
             let DriverPhase::Active(share, _) = &mut state.phase else { return };
             share.end_write(result.is_ok());
             if share.dead_letters().next().is_some() {
@@ -296,12 +295,12 @@ impl ShareDriver {
     /// neither sessions nor a fetch in `idle_after`.
     pub(super) fn on_timer(
         &self,
-        broker: &Broker,
+        queues: &Queues,
         config: &ShareConfig,
         idle_after: Duration,
     ) -> Option<Duration> {
-        let has_sessions = broker.share_leader.sessions.lock().has_group(&self.key.group);
-        self.change(broker, |state, now| {
+        let has_sessions = queues.sessions.lock().has_group(&self.key.group);
+        self.change(queues, |state, now| {
             state.call(config, |share| share.expire(now, config));
             if state.batches_until.is_some_and(|until| until <= now) {
                 let cleared = self.batches.try_lock().map(|mut batches| batches.clear());
@@ -322,8 +321,8 @@ impl ShareDriver {
     }
 
     /// Wakes all waiting requests. Acknowledgements that are not written fail.
-    pub(super) fn end(&self, broker: &Broker, error: Option<ErrorCode>) {
-        self.change(broker, |state, _| {
+    pub(super) fn end(&self, queues: &Queues, error: Option<ErrorCode>) {
+        self.change(queues, |state, _| {
             state.phase = DriverPhase::Ended(error);
             state.unwritten.clear();
         });

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use chronik_share::{Counts, Summary};
 use chronik_types::{Monotonic, TopicPartition};
 
-use crate::share::ShareLeader;
+use crate::share::Queues;
 
 /// A share partition that is loaded.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub(crate) struct SessionReport {
     pub last_refusal: Option<Monotonic>,
 }
 
-impl ShareLeader {
+impl Queues {
     /// The share partitions of one group or of all, by group and partition.
     pub fn reports(&self, group: Option<&str>) -> Vec<SharePartitionReport> {
         let mut drivers: Vec<_> = self.drivers.read().values().cloned().collect();

@@ -13,8 +13,8 @@ use crate::partition::latch::Latch;
 use crate::partition::offset_waiters::AckCondition;
 use crate::reader::timestamp;
 use crate::share::driver::ShareDriver;
-use crate::share::{ShareSettings, dead_letters, group_config};
-use crate::{Broker, share_state};
+use crate::share::{Queues, ShareSettings, dead_letters, group_config};
+use crate::share_state;
 
 /// The time without a fetch after which a share partition is idle.
 const IDLE_AFTER: Duration = Duration::from_secs(60);
@@ -22,26 +22,26 @@ const IDLE_AFTER: Duration = Duration::from_secs(60);
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Runs until the driver ends.
-pub(super) async fn run(broker: Arc<Broker>, driver: Arc<ShareDriver>) {
-    let mut stopped = broker.share_leader.stopped.clone();
+pub(super) async fn run(queues: Arc<Queues>, driver: Arc<ShareDriver>) {
+    let mut stopped = queues.core.stopped.clone();
     let error = tokio::select! {
         biased;
         _ = stopped.wait_for(|stopped| *stopped) => Some(ErrorCode::NotLeaderOrFollower),
         () = term_ended(&driver.partition) => None,
-        error = store(&broker, &driver) => match error {
+        error = store(&queues, &driver) => match error {
             ErrorCode::FencedStateEpoch => None,
             ErrorCode::FencedLeaderEpoch => Some(ErrorCode::NotLeaderOrFollower),
             // As in Kafka. The coordinator assigns only partitions whose state it has initialized.
             ErrorCode::GroupIdNotFound => Some(ErrorCode::UnknownServerError),
             error => Some(error),
         },
-        () = timer(&broker, &driver) => None,
-        () = dead_letters::run(&broker, &driver) => None,
+        () = timer(&queues, &driver) => None,
+        () = dead_letters::run(&queues, &driver) => None,
     };
     let (group, tp) = (&driver.key.group, driver.key.tp);
     tracing::debug!(?group, %tp, ?error, "share partition unloaded");
-    broker.share_leader.remove(&driver);
-    driver.end(&broker, error);
+    queues.remove(&driver);
+    driver.end(&queues, error);
 }
 
 async fn term_ended(partition: &Partition) {
@@ -53,18 +53,18 @@ async fn term_ended(partition: &Partition) {
 }
 
 /// Ends when the share partition is idle.
-async fn timer(broker: &Broker, driver: &ShareDriver) {
+async fn timer(queues: &Queues, driver: &ShareDriver) {
     while let Some(wait) =
-        driver.on_timer(broker, &ShareSettings::of(broker, &driver.key.group).config, IDLE_AFTER)
+        driver.on_timer(queues, &ShareSettings::of(queues, &driver.key.group).config, IDLE_AFTER)
     {
         let _ = tokio::time::timeout(wait, driver.timer_changed.notified()).await;
     }
 }
 
 /// Loads the state and writes its changes, until an error that a retry cannot correct.
-async fn store(broker: &Arc<Broker>, driver: &ShareDriver) -> ErrorCode {
+async fn store(queues: &Arc<Queues>, driver: &ShareDriver) -> ErrorCode {
     let epoch = loop {
-        match Box::pin(load(broker, driver)).await {
+        match Box::pin(load(queues, driver)).await {
             Ok(epoch) => break epoch,
             Err(ErrorCode::CoordinatorNotAvailable | ErrorCode::OffsetNotAvailable) => {}
             Err(error) => return error,
@@ -77,10 +77,10 @@ async fn store(broker: &Arc<Broker>, driver: &ShareDriver) -> ErrorCode {
             continue;
         };
         let (group, partition) = (&driver.key.group, &driver.partition);
-        match share_state::write(broker, group, partition, epoch, change).await {
-            Ok(()) => driver.end_write(broker, write, Ok(())),
+        match share_state::write(&queues.coordinators, group, partition, epoch, change).await {
+            Ok(()) => driver.end_write(queues, write, Ok(())),
             Err(error @ ErrorCode::CoordinatorNotAvailable) => {
-                driver.end_write(broker, write, Err(error));
+                driver.end_write(queues, write, Err(error));
                 tokio::time::sleep(RETRY_BACKOFF).await;
             }
             Err(error) => return error,
@@ -88,29 +88,30 @@ async fn store(broker: &Arc<Broker>, driver: &ShareDriver) -> ErrorCode {
     }
 }
 
-async fn load(broker: &Arc<Broker>, driver: &ShareDriver) -> Result<StateEpoch, ErrorCode> {
+async fn load(queues: &Arc<Queues>, driver: &ShareDriver) -> Result<StateEpoch, ErrorCode> {
     let (group, partition) = (&driver.key.group, &driver.partition);
-    let stored = share_state::open(broker, group, partition).await?;
+    let stored = share_state::open(&queues.coordinators, group, partition).await?;
     let start = match stored.start {
         Some(start) => start,
         None => {
-            let reset = group_config(broker, group).offset_reset();
-            let start = initial_offset(broker, partition, reset).await?;
+            let reset = group_config(queues, group).offset_reset();
+            let start = initial_offset(queues, partition, reset).await?;
             // Otherwise the next leader would choose a later offset, and skip records.
             let change = StateChange { start: Some(start), ranges: Vec::new() };
-            share_state::write(broker, group, partition, stored.epoch, change).await?;
+            share_state::write(&queues.coordinators, group, partition, stored.epoch, change)
+                .await?;
             start
         }
     };
-    let config = ShareSettings::of(broker, group).config;
-    let now = broker.share_leader.clock.now();
-    driver.activate(broker, SharePartition::load(start, &stored.ranges, now, &config), config);
+    let config = ShareSettings::of(queues, group).config;
+    let now = queues.coordinators.clock.now();
+    driver.activate(queues, SharePartition::load(start, &stored.ranges, now, &config), config);
     Ok(stored.epoch)
 }
 
 /// The offset at which a group begins to read a partition.
 async fn initial_offset(
-    broker: &Broker,
+    queues: &Queues,
     partition: &Partition,
     reset: OffsetReset,
 ) -> Result<Offset, ErrorCode> {
@@ -121,8 +122,10 @@ async fn initial_offset(
         OffsetReset::Latest => None,
         OffsetReset::ByDuration(age) => {
             let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
-            let since = Timestamp(broker.env.clock.wall().0.saturating_sub(age).max(0));
-            timestamp::at_or_after(broker, partition, since, end).await?.map(|record| record.offset)
+            let since = Timestamp(queues.core.env.clock.wall().0.saturating_sub(age).max(0));
+            timestamp::at_or_after(&queues.core, partition, since, end)
+                .await?
+                .map(|record| record.offset)
         }
     };
     found.or(is_current.then_some(end)).ok_or(ErrorCode::OffsetNotAvailable)

@@ -84,15 +84,21 @@ impl Queue {
     /// Initializes or resets the state of the group, as its coordinator does.
     async fn reset(&self, start: Option<i64>) {
         let (broker, key) = (self.cluster.broker(1), self.key());
-        let expected =
-            share_state::describe(broker, key.clone()).await.unwrap().map(|old| old.epoch);
+        let expected = share_state::describe(&broker.coordinators, key.clone())
+            .await
+            .unwrap()
+            .map(|old| old.epoch);
         let group_epoch = expected.map_or(1, |epoch| epoch.group_epoch + 1);
         let new = Some(InitialState { group_epoch, start: start.map(Offset) });
         let (_, coordinator_epoch) =
             coordinator_epoch(&self.cluster.controller.image(), GROUP).unwrap();
-        share_state::replace(broker, key, Replace { coordinator_epoch, expected, new })
-            .await
-            .unwrap();
+        share_state::replace(
+            &broker.coordinators,
+            key,
+            Replace { coordinator_epoch, expected, new },
+        )
+        .await
+        .unwrap();
     }
 
     fn key(&self) -> SharePartitionKey {
@@ -137,7 +143,7 @@ impl Queue {
     }
 
     fn summary(&self) -> Option<Summary> {
-        self.leader().share_leader.reports(Some(GROUP)).first().map(|report| report.records)
+        self.leader().features.queues.reports(Some(GROUP)).first().map(|report| report.records)
     }
 
     async fn wait_for_start(&self, start: i64) {

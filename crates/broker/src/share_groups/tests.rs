@@ -15,6 +15,7 @@ use chronik_protocol::messages::*;
 use chronik_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 
 use super::*;
+use crate::Broker;
 use crate::authorization::tests::acls;
 use crate::testing::{Cluster, append, eventually, replicated, send_as};
 
@@ -45,7 +46,7 @@ impl Client {
     async fn loaded(self) -> Self {
         until(async || {
             matches!(
-                initialized(&self.broker, GROUP).await,
+                initialized(&self.broker.coordinators, GROUP).await,
                 Ok(_) | Err(ErrorCode::GroupIdNotFound)
             )
         })
@@ -202,7 +203,7 @@ async fn an_operator_sets_describes_and_deletes_start_offsets() {
     let twice =
         ShareGroupDescribeRequest { group_ids: vec![GROUP.into(); 2], ..Default::default() };
     assert_eq!(client.ask(1, twice).await.groups.len(), 1);
-    let positions = positions(&client.broker).await;
+    let positions = positions(&client.broker.coordinators).await;
     assert_eq!(
         Vec::from_iter(positions.iter().map(|position| position.start)),
         [Offset(2), Offset(0)]
@@ -235,7 +236,7 @@ async fn a_new_coordinator_completes_a_deletion_and_the_initialization_after_it(
     // The operator gives up when the deletion has begun.
     tokio::select! {
         code = client.delete_group() => assert_eq!(code, ErrorCode::CoordinatorNotAvailable),
-        () = until(async || initialized(&client.broker, GROUP).await == Ok(vec![])) => {}
+        () = until(async || initialized(&client.broker.coordinators, GROUP).await == Ok(vec![])) => {}
     }
     let joined = client.heartbeat(0, "jobs").await;
     assert_eq!((joined.error_code, joined.assignment), (0, Some(HeartbeatAssignment::default())));
@@ -244,7 +245,10 @@ async fn a_new_coordinator_completes_a_deletion_and_the_initialization_after_it(
     cluster.reopen_listener(3).await;
     let client = Client::of(&cluster, 2).loaded().await;
     // Without a request of a client.
-    until(async || initialized(&client.broker, GROUP).await.is_ok_and(|all| all.len() == 2)).await;
+    until(async || {
+        initialized(&client.broker.coordinators, GROUP).await.is_ok_and(|all| all.len() == 2)
+    })
+    .await;
     client.join("jobs", 2).await;
     assert_eq!(client.offsets(None).await, Ok(vec![NO_OFFSET; 2]));
     cluster.stop().await;

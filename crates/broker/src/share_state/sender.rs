@@ -12,8 +12,8 @@ use chronik_types::{BrokerId, ErrorCode};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::Broker;
 use crate::control::{self, kind};
+use crate::coordinator::Coordinators;
 
 /// The messages that a broker gets at a time. With only one, each write would also wait for the sync of the previous.
 const MESSAGES_MAX: usize = 16;
@@ -44,19 +44,19 @@ struct Queue {
 impl StateSender {
     /// Sends an operation to `node`, which can be this broker. The receiver fails if there is no response.
     pub(super) fn send(
-        broker: &Arc<Broker>,
+        runtime: &Arc<Coordinators>,
         node: BrokerId,
         request: StateRequest,
     ) -> oneshot::Receiver<Response> {
         let (sender, receiver) = oneshot::channel();
-        let mut queues = broker.share_state_sender.queues.lock();
+        let mut queues = runtime.share_state_sender.queues.lock();
         let queue = queues.entry(node).or_default();
         queue.waiting.push_back((request, sender));
         if !queue.is_starting && queue.tasks < MESSAGES_MAX {
             queue.is_starting = true;
             queue.tasks += 1;
             drop(queues);
-            tokio::spawn(deliver(Arc::clone(broker), node));
+            tokio::spawn(deliver(Arc::clone(runtime), node));
         }
         receiver
     }
@@ -95,11 +95,11 @@ fn variable_bytes(request: &StateRequest) -> usize {
 }
 
 /// Sends messages to `node` until its queue is empty.
-async fn deliver(broker: Arc<Broker>, node: BrokerId) {
-    while let Some((requests, senders)) = broker.share_state_sender.take(node) {
-        let responses = match node == broker.options.node_id {
-            true => broker.share_state.execute(&broker, &requests).await,
-            false => call(&broker, node, requests).await.unwrap_or_default(),
+async fn deliver(runtime: Arc<Coordinators>, node: BrokerId) {
+    while let Some((requests, senders)) = runtime.share_state_sender.take(node) {
+        let responses = match node == runtime.core.options.node_id {
+            true => runtime.share_state.execute(&runtime, &requests).await,
+            false => call(&runtime, node, requests).await.unwrap_or_default(),
         };
         for (sender, response) in senders.into_iter().zip(responses) {
             // Fails if the operation has timed out.
@@ -109,13 +109,13 @@ async fn deliver(broker: Arc<Broker>, node: BrokerId) {
 }
 
 async fn call(
-    broker: &Broker,
+    runtime: &Coordinators,
     node: BrokerId,
     requests: Vec<StateRequest>,
 ) -> Option<Vec<Response>> {
-    let deadline = broker.env.clock.monotonic().after(super::TIMEOUT);
+    let deadline = runtime.core.after(super::TIMEOUT);
     let request = (kind::SHARE_STATE, &requests);
-    let response = broker.call(node, request, None, deadline).await;
+    let response = runtime.core.call(node, request, None, deadline).await;
     let response = response.inspect_err(
         |error| tracing::debug!(broker = %node, %error, "no response to share state operations"),
     );

@@ -35,7 +35,7 @@ async fn initialize(cluster: &Cluster, tp: TopicPartition) -> SharePartitionKey 
     let (_, coordinator_epoch) = coordinator_epoch(&cluster.controller.image(), "g").unwrap();
     let new = Some(InitialState { group_epoch: 2, start: Some(Offset::ZERO) });
     let initialization = Replace { coordinator_epoch, expected: None, new };
-    replace(cluster.broker(3), key.clone(), initialization).await.unwrap();
+    replace(&cluster.broker(3).coordinators, key.clone(), initialization).await.unwrap();
     key
 }
 
@@ -50,13 +50,13 @@ async fn the_first_initializations_create_the_topic_and_reach_all_brokers() {
     let topic_id = cluster.create_topic("jobs", 20, &[1]);
     let tp = |partition| TopicPartition { topic_id, partition };
     let unknown = SharePartitionKey { group: "g".into(), tp: tp(0) };
-    assert_eq!(describe(cluster.broker(1), unknown).await, Ok(None));
+    assert_eq!(describe(&cluster.broker(1).coordinators, unknown).await, Ok(None));
     let keys = join_all((0..20).map(|partition| initialize(&cluster, tp(partition)))).await;
     let leaders: BTreeSet<_> =
-        keys.iter().filter_map(|key| leader_of(cluster.broker(1), key)).collect();
+        keys.iter().filter_map(|key| leader_of(&cluster.broker(1).coordinators, key)).collect();
     assert_eq!(leaders.len(), 3);
     let key = &keys[7];
-    let id = leader_of(cluster.broker(1), key).unwrap().0;
+    let id = leader_of(&cluster.broker(1).coordinators, key).unwrap().0;
     let texts =
         [format!("g:{topic_id}:{}", key.tp.partition), format!(":{topic_id}:0"), "g:t:0".into()];
     let coordinator_keys = texts.map(Into::into).into();
@@ -68,7 +68,7 @@ async fn the_first_initializations_create_the_topic_and_reach_all_brokers() {
     assert_eq!(Vec::from_iter(found), [(id, 0), invalid, invalid]);
     cluster.delete_topic("jobs");
     let removed = async {
-        while describe(cluster.broker(1), key.clone()).await != Ok(None) {
+        while describe(&cluster.broker(1).coordinators, key.clone()).await != Ok(None) {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     };
@@ -86,10 +86,10 @@ async fn the_state_survives_pruning_and_the_loss_of_both_leaders() {
     let ends: Vec<_> = (0..3).map(|_| append(&first, tp, "job").unwrap()).collect();
     replicated(&first, tp, ends[2]).await;
     let partition = first.partitions.by_id(tp).unwrap();
-    let epoch = open(&first, &key.group, &partition).await.unwrap().epoch;
+    let epoch = open(&first.coordinators, &key.group, &partition).await.unwrap().epoch;
     // As if the offsets 3 and 4 had been consumed before an unclean election.
-    write(&first, &key.group, &partition, epoch, accepted(1, 4)).await.unwrap();
-    first.share_state.prune(&first).await;
+    write(&first.coordinators, &key.group, &partition, epoch, accepted(1, 4)).await.unwrap();
+    first.coordinators.share_state.prune(&first.coordinators).await;
     let state_partition = TopicPartition { topic_id: state_topic, partition: 0 };
     let follower = cluster.broker(3).partitions.opened(state_partition).unwrap();
     eventually("the follower starts at the snapshot", || follower.log.start() == Offset(1)).await;
@@ -97,11 +97,13 @@ async fn the_state_survives_pruning_and_the_loss_of_both_leaders() {
     cluster.fence(1);
     let second = cluster.broker(2);
     eventually("a new leader", || second.partitions.by_id(tp).is_ok()).await;
-    let state = open(second, &key.group, &second.partitions.by_id(tp).unwrap()).await.unwrap();
+    let state = open(&second.coordinators, &key.group, &second.partitions.by_id(tp).unwrap())
+        .await
+        .unwrap();
     assert_eq!((state.epoch, state.ranges), (epoch, accepted(1, 2).ranges));
-    let late = write(second, &key.group, &partition, epoch, accepted(0, 0)).await;
+    let late = write(&second.coordinators, &key.group, &partition, epoch, accepted(0, 0)).await;
     assert_eq!(late, Err(ErrorCode::FencedLeaderEpoch));
-    assert_eq!(describe(second, key).await.unwrap().unwrap().completed, 2);
+    assert_eq!(describe(&second.coordinators, key).await.unwrap().unwrap().completed, 2);
     cluster.stop().await;
 }
 

@@ -13,17 +13,10 @@ use tokio::task::JoinHandle;
 
 use super::TestCoordinator;
 use crate::broker::Broker;
-use crate::control::kind::{
-    ADD_PARTITIONS, ADDED_PARTITIONS, APPEND, APPEND_DEAD_LETTERS, APPEND_SCHEMAS, DESCRIBE_UNREAD,
-    READ_INTACT, READ_SCHEMAS, SHARE_STATE, WRITE_MARKERS,
-};
+use crate::control::kind::{ADD_PARTITIONS, ADDED_PARTITIONS};
 use crate::control::{decode_request, encode};
-use crate::monitoring::internal_log;
-use crate::monitoring::lag::unread;
-use crate::repair;
 use crate::replication;
-use crate::share::dead_letters;
-use crate::transaction::markers;
+use crate::request::connection_dispatcher::respond_to_node;
 use crate::transaction::messages::AddPartitions;
 
 /// Serves other nodes until `close`. The task ends when all connections are closed.
@@ -69,43 +62,22 @@ impl PeerService for TestPeerService {
         Ok(())
     }
 
-    fn call<'s>(&'s self, _: &'s Identity, _: Channel, request: Message) -> BoxFuture<'s, Message> {
+    fn call<'s>(
+        &'s self,
+        from: &'s Identity,
+        _: Channel,
+        request: Message,
+    ) -> BoxFuture<'s, Message> {
         Box::pin(async move {
-            match request.kind {
-                ADD_PARTITIONS => {
-                    let question: AddPartitions =
-                        decode_request(ADD_PARTITIONS, &request).expect("valid");
-                    let replaced = self.coordinator.lock().respond(&question);
-                    let answer = match replaced {
-                        Some(answer) => answer,
-                        None => {
-                            self.broker.transactions.add_partitions(&self.broker, question).await
-                        }
-                    };
-                    encode(ADDED_PARTITIONS, &answer, request.version)
-                }
-                DESCRIBE_UNREAD => unread::handle(&self.broker, &request).await.expect("valid"),
-                SHARE_STATE => {
-                    self.broker.share_state.handle(&self.broker, &request).await.expect("valid")
-                }
-                WRITE_MARKERS => markers::handle(&self.broker, &request).await.expect("valid"),
-                APPEND => internal_log::handle(&self.broker, &request).await.expect("valid"),
-                APPEND_DEAD_LETTERS => {
-                    dead_letters::append::handle(&self.broker, &request).await.expect("valid")
-                }
-                READ_SCHEMAS | APPEND_SCHEMAS => {
-                    let handled = crate::schema_registry::messages::handle(&self.broker, &request);
-                    handled.await.expect("valid")
-                }
-                READ_INTACT => {
-                    repair::messages::handle(&self.broker, &request).await.expect("valid")
-                }
-                _ => Message::default(),
+            let question = decode_request::<AddPartitions>(ADD_PARTITIONS, &request).ok();
+            match question.and_then(|question| self.coordinator.lock().respond(&question)) {
+                Some(answer) => encode(ADDED_PARTITIONS, &answer, request.version),
+                None => respond_to_node(&self.broker, from.node_id, &request).await.expect("valid"),
             }
         })
     }
 
     fn stream<'s>(&'s self, _: Channel, first: Message, stream: PeerStream) -> BoxFuture<'s, ()> {
-        Box::pin(replication::serve(Arc::clone(&self.broker), first, stream))
+        Box::pin(replication::serve(Arc::clone(&self.broker.core), first, stream))
     }
 }

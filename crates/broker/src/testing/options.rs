@@ -11,7 +11,7 @@ use chronik_coordinator::transaction::TransactionCoordinatorConfig;
 use chronik_net::Limits;
 use chronik_types::BrokerId;
 
-use crate::node::options::{Options, TierOptions};
+use crate::node::options::Options;
 
 pub(super) fn of_node(id: i32, replica_lag_time_max: Duration, cached_bytes_max: usize) -> Options {
     Options {
@@ -72,6 +72,5 @@ pub(super) fn of_node(id: i32, replica_lag_time_max: Duration, cached_bytes_max:
         retention_check: Duration::from_secs(3_600),
         groups: GroupCoordinatorConfig::default(),
         transactions: TransactionCoordinatorConfig::default(),
-        tier: TierOptions::default(),
     }
 }

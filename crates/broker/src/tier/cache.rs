@@ -11,7 +11,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -25,57 +25,19 @@ use futures_util::stream::FuturesOrdered;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::SIZES;
 use super::objects::RemoteObjects;
-use crate::partition::latch::Latch;
+use crate::reader::remote::{Download, OlderRead};
 
 const UNREAD_TIME: Duration = Duration::from_secs(10);
 /// The time after which an unused range is dropped although memory is free.
 const IDLE_TIME: Duration = Duration::from_secs(30);
 /// The interval at which a download that waits for memory looks for ranges to drop.
 const EVICTION_INTERVAL: Duration = Duration::from_millis(20);
-/// The distance that a sequential reader gets ahead.
-const AHEAD_BYTES: u64 = 2 * SIZES.object_bytes as u64;
+/// The distance that a sequential reader gets ahead: in full objects, and in objects of any size.
+const AHEAD_FULL_OBJECTS: u64 = 2;
 const AHEAD_OBJECTS: usize = 32;
 /// Limit of the ranges and searches. It bounds the tasks, and the overhead of small ranges.
 const ENTRIES_MAX: usize = 10_000;
-
-/// A running search or download.
-pub(crate) struct Download(Mutex<Option<Vec<Weak<Latch>>>>);
-
-impl Download {
-    fn new() -> Arc<Self> {
-        Arc::new(Self(Mutex::new(Some(Vec::new()))))
-    }
-
-    /// Counts `latch` down when the read should be repeated.
-    pub fn notify(&self, latch: &Arc<Latch>) {
-        match &mut *self.0.lock() {
-            Some(waiting) => {
-                waiting.retain(|other| other.strong_count() > 0);
-                waiting.push(Arc::downgrade(latch));
-            }
-            None => latch.count_down(),
-        }
-    }
-
-    fn end(&self) {
-        let waiting = self.0.lock().take().unwrap_or_default();
-        waiting.iter().filter_map(Weak::upgrade).for_each(|latch| latch.count_down());
-    }
-}
-
-impl std::fmt::Debug for Download {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Download")
-    }
-}
-
-/// The result of [`Cache::read`].
-pub(crate) enum TierRead {
-    Ready(FetchedBatches),
-    Pending(Arc<Download>),
-}
 
 struct Downloaded {
     /// The end offset and the bytes of each block.
@@ -111,7 +73,7 @@ struct State {
 
 /// See the module.
 pub(crate) struct Cache {
-    objects: Arc<RemoteObjects>,
+    pub(super) objects: Arc<RemoteObjects>,
     memory: Arc<Semaphore>,
     bytes_max: usize,
     state: Mutex<State>,
@@ -145,7 +107,7 @@ impl Cache {
         pointer: &Arc<TierPointer>,
         from: Offset,
         limit: ReadLimit,
-    ) -> Result<TierRead, Cause> {
+    ) -> Result<OlderRead, Cause> {
         let (tp, now, mut state) = (pointer.tp(), self.now(), self.state.lock());
         let after = (tp, from.0 + 1)..=(tp, i64::MAX);
         let began = pointer.oldest.map_or(0, |oldest| oldest.generation);
@@ -157,11 +119,11 @@ impl Cache {
         let Some((&(_, end), slot)) =
             state.slots.range_mut(after).next().filter(|(_, slot)| slot.first <= from.0)
         else {
-            return self.search(&mut state, pointer, from.0).map(TierRead::Pending);
+            return self.search(&mut state, pointer, from.0).map(OlderRead::Pending);
         };
         (slot.used_at, slot.is_consumed) = (now, false);
         let range = match slot.content.clone() {
-            Content::Loading(download) => return Ok(TierRead::Pending(download)),
+            Content::Loading(download) => return Ok(OlderRead::Pending(download)),
             Content::Ready(range) => range,
         };
         drop(state);
@@ -170,24 +132,7 @@ impl Cache {
             self.state.lock().slots.entry((tp, end)).and_modify(|slot| slot.is_consumed = true);
             tokio::spawn(Arc::clone(self).read_ahead(Arc::clone(pointer), end));
         }
-        Ok(TierRead::Ready(read))
-    }
-
-    /// The same, but waits for the download.
-    pub async fn read_waiting(
-        self: &Arc<Self>,
-        pointer: &Arc<TierPointer>,
-        from: Offset,
-        limit: ReadLimit,
-    ) -> Result<FetchedBatches, Cause> {
-        loop {
-            let latch = Arc::new(Latch::new(1));
-            match self.read(pointer, from, limit)? {
-                TierRead::Ready(read) => return Ok(read),
-                TierRead::Pending(download) => download.notify(&latch),
-            }
-            latch.opened().await;
-        }
+        Ok(OlderRead::Ready(read))
     }
 
     /// Lets other downloads have the memory of the range with this offset, although it was not read to its end.
@@ -255,16 +200,17 @@ impl Cache {
     /// Downloads the ranges from `from` on while memory is free, and the trailers of one more object.
     async fn read_ahead(self: Arc<Self>, pointer: Arc<TierPointer>, from: i64) {
         let (tp, remote) = (pointer.tp(), &self.objects);
+        let mut left = AHEAD_FULL_OBJECTS * remote.store.limits.sizes.object_bytes as u64;
         let (mut objects, mut trailers, mut bytes) =
             (Objects::new(&pointer, from), FuturesOrdered::new(), 0);
-        while bytes < 2 * AHEAD_BYTES
+        while bytes < 2 * left
             && trailers.len() < AHEAD_OBJECTS
             && let Ok(Some(object)) = remote.next(tp, &mut objects, |_| true).await
         {
             bytes += object.bytes;
             trailers.push_back(async move { (object, remote.trailer(tp, object).await) });
         }
-        let mut left = AHEAD_BYTES;
+
         while let Some((object, Ok(trailer))) = trailers.next().await {
             for blocks in trailer.ranges().filter(|blocks| offsets_of(blocks).end > from) {
                 let span = Block::span(blocks);

@@ -16,7 +16,7 @@ use chronik_tier::{Cause, CauseKind, names};
 use chronik_types::{ErrorCode, Monotonic, Uuid};
 
 use super::store::Operation;
-use crate::Broker;
+use crate::tier::Tier;
 
 /// The time for the image of this broker to learn of a listed catalog, and for a committed one to appear in the store.
 const GRACE: Duration = Duration::from_secs(5);
@@ -34,8 +34,8 @@ pub(super) struct Listing {
 }
 
 /// The catalogs of a cluster, in order.
-pub(crate) async fn list(broker: &Broker, cluster: Uuid) -> Result<Vec<TierCatalog>, Cause> {
-    let (store, folder) = (&broker.tier.store, names::catalogs(cluster));
+pub(crate) async fn list(tier: &Tier, cluster: Uuid) -> Result<Vec<TierCatalog>, Cause> {
+    let (store, folder) = (&tier.store, names::catalogs(cluster));
     let (mut catalogs, mut token) = (Vec::new(), None);
     loop {
         let page = store
@@ -52,31 +52,30 @@ pub(crate) async fn list(broker: &Broker, cluster: Uuid) -> Result<Vec<TierCatal
 
 /// The content of a catalog, and its bytes.
 pub(super) async fn read(
-    broker: &Broker,
+    tier: &Tier,
     cluster: Uuid,
     catalog: &TierCatalog,
 ) -> Result<(Catalog, Bytes), Cause> {
     let check = |bytes: Bytes| Catalog::read(&bytes).map(|content| (content, bytes));
-    broker.tier.store.get_checked(&names::catalog(cluster, catalog), None, check).await
+    tier.store.get_checked(&names::catalog(cluster, catalog), None, check).await
 }
 
 /// The newest catalog of this cluster that the store is known to have.
-pub(crate) fn newest(broker: &Broker, image: &MetadataImage) -> Option<TierCatalog> {
-    broker.tier.listing.lock().catalogs.iter().rfind(|catalog| is_own(image, catalog)).copied()
+pub(crate) fn newest(tier: &Tier, image: &MetadataImage) -> Option<TierCatalog> {
+    tier.listing.lock().catalogs.iter().rfind(|catalog| is_own(image, catalog)).copied()
 }
 
 /// Whether this broker may upload and delete.
-pub(super) fn is_owner(broker: &Broker, image: &MetadataImage) -> bool {
-    let listing = broker.tier.listing.lock();
+pub(super) fn is_owner(tier: &Tier, image: &MetadataImage) -> bool {
+    let listing = tier.listing.lock();
     listing.has_read
         && listing.without_own_since.is_none()
         && foreign(image, &listing.catalogs).is_none()
 }
 
 /// The reason why it may not, unless that is a failed request.
-pub(super) fn obstacle(broker: &Broker, image: &MetadataImage) -> Option<Cause> {
-    let (listing, url, id) =
-        (broker.tier.listing.lock(), &broker.options.tier.url, broker.cluster_id);
+pub(super) fn obstacle(tier: &Tier, image: &MetadataImage) -> Option<Cause> {
+    let (listing, url, id) = (tier.listing.lock(), &tier.options.url, tier.core.cluster_id);
     if let Some(TierCatalog { number, .. }) = foreign(image, &listing.catalogs) {
         return Some(CauseKind::ForeignCatalog.because(format!(
             "Another cluster with the ID {id} has written the catalog {number} to {url}. Uploads, local retention and \
@@ -84,16 +83,16 @@ pub(super) fn obstacle(broker: &Broker, image: &MetadataImage) -> Option<Cause> 
         )));
     }
     let since = listing.without_own_since.filter(|_| image.catalogs().next().is_some())?;
-    (broker.env.clock.monotonic().since(since) >= GRACE).then(|| {
+    (tier.core.now().since(since) >= GRACE).then(|| {
         CauseKind::NoCatalog.because(format!(
             "{url} has no catalog of this cluster. Uploads and local retention are stopped."
         ))
     })
 }
 
-pub(super) async fn refresh(broker: &Broker) -> Result<(), Cause> {
-    let (store, mut committed) = (&broker.tier.store, broker.committed.clone());
-    let mut listed = list(broker, broker.cluster_id).await?;
+pub(super) async fn refresh(tier: &Tier) -> Result<(), Cause> {
+    let (store, mut committed) = (&tier.store, tier.core.committed.clone());
+    let mut listed = list(tier, tier.core.cluster_id).await?;
     let _ = tokio::time::timeout(
         GRACE,
         committed.wait_for(|now| foreign(&now.image, &listed).is_none()),
@@ -103,54 +102,54 @@ pub(super) async fn refresh(broker: &Broker) -> Result<(), Cause> {
     let image = committed.borrow().image.clone();
     let own = listed.iter().rfind(|catalog| is_own(&image, catalog)).copied();
     let must_read = {
-        let mut listing = broker.tier.listing.lock();
+        let mut listing = tier.listing.lock();
         listed.extend(foreign(&image, &listing.catalogs));
         listed.sort_unstable();
         listed.dedup();
         listing.catalogs = listed;
-        let since = listing.without_own_since.unwrap_or(broker.env.clock.monotonic());
+        let since = listing.without_own_since.unwrap_or(tier.core.now());
         listing.without_own_since = own.is_none().then_some(since);
         !listing.has_read || store.failure().is_some()
     };
     if let Some(own) = own.filter(|_| must_read) {
-        let read = store.get(&names::catalog(broker.cluster_id, &own), Some(0..8)).await;
+        let read = store.get(&names::catalog(tier.core.cluster_id, &own), Some(0..8)).await;
         read.map_err(|error| store.cause(Operation::Get, &error))?;
-        broker.tier.listing.lock().has_read = true;
+        tier.listing.lock().has_read = true;
     }
     Ok(())
 }
 
-pub(super) async fn run(broker: &Arc<Broker>) {
-    let (interval, tick) = (broker.options.tier.catalog_interval, super::tick(broker));
+pub(super) async fn run(tier: &Arc<Tier>) {
+    let (interval, tick) = (tier.options.catalog_interval, super::tick(tier));
     let (mut listed_at, mut failures, mut unstored, mut is_outdated) =
         (None::<Monotonic>, 0, None, false);
-    while broker.options.tier.store.is_some() {
-        let (image, now) = (broker.committed.borrow().image.clone(), broker.env.clock.monotonic());
-        let age = newest(broker, &image).map(|newest| {
-            Duration::from_millis(broker.env.clock.wall().0.abs_diff(newest.time_ms))
+    while tier.options.store.is_some() {
+        let (image, now) = (tier.core.image(), tier.core.now());
+        let age = newest(tier, &image).map(|newest| {
+            Duration::from_millis(tier.core.env.clock.wall().0.abs_diff(newest.time_ms))
         });
         is_outdated |= image.running_restore().is_some();
-        let writes = broker.is_manager(&image)
+        let writes = tier.core.is_manager(&image)
             && image.running_restore().is_none()
             && (is_outdated || age.is_none_or(|age| age >= interval));
-        let is_sound = is_owner(broker, &image) && broker.tier.store.failure().is_none();
+        let is_sound = is_owner(tier, &image) && tier.store.failure().is_none();
         // A catalog that another broker has committed is in the store soon.
         let is_behind =
-            image.catalogs().next_back().is_some_and(|last| Some(*last) != newest(broker, &image));
+            image.catalogs().next_back().is_some_and(|last| Some(*last) != newest(tier, &image));
         if writes || !is_sound || is_behind || listed_at.is_none_or(|at| now.since(at) >= interval)
         {
             listed_at = Some(now);
-            let mut result = refresh(broker).await;
-            if writes && result.is_ok() && may_write(broker) {
-                result = write(broker, &mut unstored).await;
+            let mut result = refresh(tier).await;
+            if writes && result.is_ok() && may_write(tier) {
+                result = write(tier, &mut unstored).await;
                 is_outdated &= result.is_err();
             }
-            let image = broker.committed.borrow().image.clone();
-            let is_current = image.catalogs().next_back().copied() == newest(broker, &image);
+            let image = tier.core.image();
+            let is_current = image.catalogs().next_back().copied() == newest(tier, &image);
             let is_sound = result.is_ok()
                 && is_current
-                && is_owner(broker, &image)
-                && broker.tier.store.failure().is_none();
+                && is_owner(tier, &image)
+                && tier.store.failure().is_none();
             failures = if is_sound { 0 } else { (failures + 1).min(RETRY_TICKS_MAX) };
         }
         tokio::time::sleep(tick * failures.max(1)).await;
@@ -158,72 +157,70 @@ pub(super) async fn run(broker: &Arc<Broker>) {
 }
 
 /// A store without a catalog of this cluster is another one than before, unless the cluster has no objects.
-fn may_write(broker: &Broker) -> bool {
-    let (image, listing) = (broker.committed.borrow().image.clone(), broker.tier.listing.lock());
+fn may_write(tier: &Tier) -> bool {
+    let (image, listing) = (tier.core.image(), tier.listing.lock());
     foreign(&image, &listing.catalogs).is_none()
         && (listing.without_own_since.is_none()
             || image.pointers().all(|pointer| pointer.newest.is_none()))
 }
 
 /// Commits and stores a catalog. One that is `unstored` is stored instead, so that the image does not grow meanwhile.
-async fn write(
-    broker: &Broker,
-    unstored: &mut Option<(TierCatalog, Vec<Bytes>)>,
-) -> Result<(), Cause> {
-    let image = broker.committed.borrow().image.clone();
+async fn write(tier: &Tier, unstored: &mut Option<(TierCatalog, Vec<Bytes>)>) -> Result<(), Cause> {
+    let image = tier.core.image();
     let (catalog, chunks) = match unstored
         .take()
         .filter(|(catalog, _)| image.catalogs().next_back() == Some(catalog))
     {
         Some(earlier) => earlier,
-        None => commit(broker, next_number(&image)).await?,
+        None => commit(tier, next_number(&image)).await?,
     };
-    let store = &broker.tier.store;
+    let store = &tier.store;
     if let Err(error) =
-        store.put(&names::catalog(broker.cluster_id, &catalog), chunks.clone()).await
+        store.put(&names::catalog(tier.core.cluster_id, &catalog), chunks.clone()).await
     {
         *unstored = Some((catalog, chunks));
         return Err(store.cause(Operation::Put, &error));
     }
-    refresh(broker).await
+    refresh(tier).await
 }
 
-async fn commit(broker: &Broker, number: u64) -> Result<(TierCatalog, Vec<Bytes>), Cause> {
-    let catalog =
-        TierCatalog { number, time_ms: broker.env.clock.wall().0, random: broker.env.rng.u64() };
-    let sent = super::send(broker, TierChange::Catalog(catalog)).await;
-    let image = broker.committed.borrow().image.clone();
+async fn commit(tier: &Tier, number: u64) -> Result<(TierCatalog, Vec<Bytes>), Cause> {
+    let catalog = TierCatalog {
+        number,
+        time_ms: tier.core.env.clock.wall().0,
+        random: tier.core.env.rng.u64(),
+    };
+    let sent = super::send(tier, TierChange::Catalog(catalog)).await;
+    let image = tier.core.image();
     // The catalog of a running restore would lack topics.
     if sent.is_err() || !is_own(&image, &catalog) || image.running_restore().is_some() {
         return Err(CauseKind::StoreFailed.because("The controller has not confirmed the catalog."));
     }
-    let defaults = broker.options.controller().with_layers(&image, &ConfigMap::new(), |layers| {
-        TopicConfig::describe(layers)
-            .filter_map(|one| Some((one.key.name.to_owned(), one.value?)))
-            .collect()
-    });
+    let defaults =
+        tier.core.options.controller().with_layers(&image, &ConfigMap::new(), |layers| {
+            TopicConfig::describe(layers)
+                .filter_map(|one| Some((one.key.name.to_owned(), one.value?)))
+                .collect()
+        });
     Ok((catalog, chronik_env::background(move || Catalog { defaults, image }.write()).await))
 }
 
 /// Overrules the catalogs that the store has now, and writes one that stops their cluster. `send` commits a change.
 pub(crate) async fn claim<F>(
-    broker: &Broker,
+    tier: &Tier,
     send: impl FnOnce(TierChange) -> F,
 ) -> Result<(), ApiError>
 where
     F: Future<Output = Result<(), ApiError>>,
 {
     let failed = |cause: Cause| ApiError::new(ErrorCode::KafkaStorageError, cause.text);
-    let listed = list(broker, broker.cluster_id).await.map_err(failed)?;
-    let last = listed
-        .iter()
-        .chain(&broker.tier.listing.lock().catalogs)
-        .map(|catalog| catalog.number)
-        .max();
+    let listed = list(tier, tier.core.cluster_id).await.map_err(failed)?;
+    let last =
+        listed.iter().chain(&tier.listing.lock().catalogs).map(|catalog| catalog.number).max();
     send(TierChange::Claim(last.unwrap_or(0))).await?;
     // The claim also lets the usual writer continue, which can take the same number first.
-    match write(broker, &mut None).await {
+    match write(tier, &mut None).await {
         Ok(()) => Ok(()),
-        Err(_) => write(broker, &mut None).await.map_err(failed),
+        Err(_) => write(tier, &mut None).await.map_err(failed),
     }
 }

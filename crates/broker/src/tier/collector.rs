@@ -17,68 +17,67 @@ use futures_util::future::try_join_all;
 
 use super::catalogs;
 use super::store::Operation;
-use crate::{Broker, mutations};
+use crate::mutations;
+use crate::tier::Tier;
 
 const DELETIONS_AT_ONCE: usize = 16;
 
-pub(super) async fn run(broker: &Arc<Broker>) {
-    let options = &broker.options.tier;
+pub(super) async fn run(tier: &Arc<Tier>) {
+    let options = &tier.options;
     loop {
-        tokio::time::sleep(options.catalog_interval.max(super::tick(broker))).await;
-        let image = broker.committed.borrow().image.clone();
-        let listed = broker.tier.listing.lock().catalogs.clone();
-        let base = due_base(&image, &listed, broker.env.clock.wall().0, options.delete_delay);
-        if let Some(base) = base.filter(|_| broker.is_manager(&image))
-            && let Err(cause) = collect(broker, base).await
+        tokio::time::sleep(options.catalog_interval.max(super::tick(tier))).await;
+        let image = tier.core.image();
+        let listed = tier.listing.lock().catalogs.clone();
+        let base = due_base(&image, &listed, tier.core.env.clock.wall().0, options.delete_delay);
+        if let Some(base) = base.filter(|_| tier.core.is_manager(&image))
+            && let Err(cause) = collect(tier, base).await
         {
             tracing::warn!("old objects are not deleted: {}", cause.text);
         }
-        broker.tier.objects.check_damaged().await;
+        tier.objects.check_damaged().await;
     }
 }
 
-async fn collect(broker: &Broker, base: TierCatalog) -> Result<(), Cause> {
-    let own = broker.cluster_id;
-    let (content, _) = catalogs::read(broker, own, &base).await?;
-    catalogs::refresh(broker).await?;
-    let listed = broker.tier.listing.lock().catalogs.clone();
-    delete_catalogs(broker, own, &listed, base.number).await?;
-    delete_objects(broker, own, &content.image, |name| {
-        is_decided(&content.image, base.number, name)
-    })
-    .await?;
+async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {
+    let own = tier.core.cluster_id;
+    let (content, _) = catalogs::read(tier, own, &base).await?;
+    catalogs::refresh(tier).await?;
+    let listed = tier.listing.lock().catalogs.clone();
+    delete_catalogs(tier, own, &listed, base.number).await?;
+    delete_objects(tier, own, &content.image, |name| is_decided(&content.image, base.number, name))
+        .await?;
     // No catalog is written during a restore, so this base has all its topics.
     for taken in content.image.tier_state().restore.iter().flat_map(|restore| &restore.taken_over) {
         let cluster = taken.cluster_id.into();
-        let listed = catalogs::list(broker, cluster).await?;
+        let listed = catalogs::list(tier, cluster).await?;
         if listed.last().is_some_and(|last| last.number == taken.catalog) {
-            delete_catalogs(broker, cluster, &listed, taken.catalog).await?;
+            delete_catalogs(tier, cluster, &listed, taken.catalog).await?;
             // No pointer of this cluster can add an object with another ID.
-            delete_objects(broker, cluster, &content.image, |_| true).await?;
+            delete_objects(tier, cluster, &content.image, |_| true).await?;
         }
     }
-    if is_own(&broker.committed.borrow().image.clone(), &base) {
+    if is_own(&tier.core.image(), &base) {
         // After a failure, the next run repeats this one.
-        let _ = super::send(broker, TierChange::Forget(base.number)).await;
+        let _ = super::send(tier, TierChange::Forget(base.number)).await;
     }
     Ok(())
 }
 
 async fn delete_catalogs(
-    broker: &Broker,
+    tier: &Tier,
     cluster: Uuid,
     listed: &[TierCatalog],
     before: u64,
 ) -> Result<(), Cause> {
     let old = listed.iter().filter(|catalog| catalog.number < before);
-    delete(broker, &old.map(|catalog| names::catalog(cluster, catalog)).collect::<Vec<_>>()).await
+    delete(tier, &old.map(|catalog| names::catalog(cluster, catalog)).collect::<Vec<_>>()).await
 }
 
-async fn delete(broker: &Broker, names: &[String]) -> Result<(), Cause> {
-    let store = &broker.tier.store;
+async fn delete(tier: &Tier, names: &[String]) -> Result<(), Cause> {
+    let store = &tier.store;
     for part in names.chunks(DELETIONS_AT_ONCE) {
-        let image = broker.committed.borrow().image.clone();
-        if !catalogs::is_owner(broker, &image) {
+        let image = tier.core.image();
+        if !catalogs::is_owner(tier, &image) {
             return Err(CauseKind::ForeignCatalog
                 .because("The catalogs in the store are not those of this cluster."));
         }
@@ -89,12 +88,12 @@ async fn delete(broker: &Broker, names: &[String]) -> Result<(), Cause> {
 }
 
 async fn delete_objects(
-    broker: &Broker,
+    tier: &Tier,
     cluster: Uuid,
     base: &MetadataImage,
     is_decided: impl Fn(&ObjectName) -> bool,
 ) -> Result<(), Cause> {
-    let (store, folder, mut token) = (&broker.tier.store, names::data(cluster), None);
+    let (store, folder, mut token) = (&tier.store, names::data(cluster), None);
     // The objects of a partition follow each other in the listing.
     let mut current: Option<(TopicPartition, Option<BTreeSet<ObjectName>>)> = None;
     loop {
@@ -109,7 +108,7 @@ async fn delete_objects(
                 continue;
             };
             if current.as_ref().is_none_or(|(tp, _)| *tp != name.tp) {
-                let found = reached(broker, base, name.tp).await.ok();
+                let found = reached(tier, base, name.tp).await.ok();
                 current = Some((
                     name.tp,
                     found.or(mutations::collect_after_read_error().then(BTreeSet::new)),
@@ -119,7 +118,7 @@ async fn delete_objects(
                 garbage.push(whole);
             }
         }
-        delete(broker, &garbage).await?;
+        delete(tier, &garbage).await?;
         token = page.next;
         if token.is_none() {
             return Ok(());
@@ -129,14 +128,14 @@ async fn delete_objects(
 
 /// The objects of a partition in the base.
 async fn reached(
-    broker: &Broker,
+    tier: &Tier,
     base: &MetadataImage,
     tp: TopicPartition,
 ) -> Result<BTreeSet<ObjectName>, Cause> {
     let mut names = BTreeSet::new();
     if let Some(pointer) = base.pointer(tp) {
         let mut objects = Objects::new(pointer, pointer.log_start);
-        while let Some(object) = broker.tier.objects.next(tp, &mut objects, |_| true).await? {
+        while let Some(object) = tier.objects.next(tp, &mut objects, |_| true).await? {
             names.insert(ObjectName::of(tp, &object));
         }
     }

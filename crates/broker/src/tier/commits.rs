@@ -7,9 +7,9 @@ use chronik_types::{ErrorCode, Offset};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-use crate::Broker;
-use crate::mirror::ITEMS_PER_REQUEST;
+use crate::controller::client::ITEMS_PER_REQUEST;
 use crate::partition::Partition;
+use crate::tier::Tier;
 
 struct Waiting {
     partition: Arc<Partition>,
@@ -49,15 +49,15 @@ impl Commits {
         partition: &Arc<Partition>,
         start: Offset,
     ) -> Result<(), ErrorCode> {
-        while partition.is_tiered() && partition.log_start() < start {
+        while partition.has_older_records() && partition.log_start() < start {
             self.commit(partition, PointerChange::Start(start)).await?;
         }
         partition.delete_before(start)
     }
 }
 
-pub(super) async fn run(broker: &Arc<Broker>) {
-    let commits = &broker.tier.commits;
+pub(super) async fn run(tier: &Arc<Tier>) {
+    let commits = &tier.commits;
     loop {
         commits.added.notified().await;
         let mut all = std::mem::take(&mut *commits.waiting.lock());
@@ -76,7 +76,7 @@ pub(super) async fn run(broker: &Arc<Broker>) {
                 is_wanted
             });
             if !updates.is_empty()
-                && let Err(error) = super::send(broker, TierChange::Pointers(updates)).await
+                && let Err(error) = super::send(tier, TierChange::Pointers(updates)).await
             {
                 tracing::debug!(%error, "pointers not committed; trying again");
                 commits.waiting.lock().extend(part.into_iter().chain(std::mem::take(&mut all)));
@@ -84,10 +84,10 @@ pub(super) async fn run(broker: &Arc<Broker>) {
                 break;
             }
             for Waiting { partition, decided, .. } in part {
-                broker.partitions.apply_image(partition.tp);
+                tier.core.partitions.apply_image(partition.tp);
                 let _ = decided.send(());
             }
         }
-        tokio::time::sleep(super::tick(broker)).await;
+        tokio::time::sleep(super::tick(tier)).await;
     }
 }

@@ -20,8 +20,10 @@ use tokio::task::JoinSet;
 
 use super::store::Operation;
 use super::{catalogs, load, upload};
+use crate::mutations;
 use crate::partition::Partition;
-use crate::{Broker, mutations};
+use crate::tier::Tier;
+use crate::tier::partition::{TierSettings, pointer_for, pointer_of};
 
 /// The pause after a failed round, in ticks.
 const RETRY_TICKS: u32 = 5;
@@ -71,70 +73,78 @@ enum Round {
     },
 }
 
-pub(super) async fn run(broker: &Arc<Broker>) {
+pub(super) async fn run(tier: &Arc<Tier>) {
     let (mut rounds, mut opened_at) = (JoinSet::new(), None::<Monotonic>);
     loop {
-        let (image, now) = (broker.committed.borrow().image.clone(), broker.env.clock.monotonic());
-        let options = broker.options.controller();
+        let (image, now) = (tier.core.image(), tier.core.now());
+        let options = tier.core.options.controller();
         for (operation, key) in [
             (Operation::Put, "remote.log.manager.copy.max.bytes.per.second"),
             (Operation::Get, "remote.log.manager.fetch.max.bytes.per.second"),
         ] {
             let rate = options.dynamic_number(&image, key);
-            broker.tier.store.set_rate(operation, rate.filter(|rate| *rate < i64::MAX));
+            tier.store.set_rate(operation, rate.filter(|rate| *rate < i64::MAX));
         }
-        broker.tier.cache.drop_idle();
-        if broker.is_registered(&image) {
-            if opened_at.is_none_or(|at| now.since(at) >= broker.options.retention_check)
+        tier.cache.drop_idle();
+        if tier.core.is_registered(&image) {
+            if opened_at.is_none_or(|at| now.since(at) >= tier.core.options.retention_check)
                 || image.running_restore().is_some()
             {
-                open_partitions(broker, &image).await;
+                open_partitions(tier, &image).await;
                 opened_at = Some(now);
             }
-            let is_owner = catalogs::is_owner(broker, &image);
-            for led in update_led(broker) {
-                if let Some(round) = next_round(broker, &image, &led, is_owner) {
-                    rounds.spawn(run_round(Arc::clone(broker), led, round));
+            let is_owner = catalogs::is_owner(tier, &image);
+            for led in update_led(tier) {
+                if let Some(round) = next_round(tier, &image, &led, is_owner) {
+                    rounds.spawn(run_round(Arc::clone(tier), led, round));
                 }
             }
         }
-        tokio::time::sleep(super::tick(broker)).await;
+        tokio::time::sleep(super::tick(tier)).await;
         while rounds.try_join_next().is_some() {}
     }
 }
 
 /// Opens the partitions that no request has used since the start.
-async fn open_partitions(broker: &Arc<Broker>, image: &MetadataImage) {
-    let (broker, image) = (Arc::clone(broker), image.clone());
+async fn open_partitions(tier: &Arc<Tier>, image: &MetadataImage) {
+    let (tier, image) = (Arc::clone(tier), image.clone());
     chronik_env::blocking(move || {
         for (topic, partition, _) in
-            image.partitions().filter(|(_, _, state)| state.leader == broker.options.node_id)
+            image.partitions().filter(|(_, _, state)| state.leader == tier.core.options.node_id)
         {
             let tp = TopicPartition { topic_id: topic.id, partition };
             let has_objects =
                 image.pointer(tp).is_some_and(|pointer| pointer.kind() != TierKind::Off);
-            let uploads =
-                || broker.partitions.settings_of(&image, topic).tier.kind != TierKind::Off;
-            if has_objects || (broker.storage.is_written(tp) && uploads()) {
+            let uploads = || {
+                TierSettings::new(
+                    &image,
+                    &topic.name,
+                    &tier.core.partitions.settings_of(&image, topic),
+                )
+                .kind
+                    != TierKind::Off
+            };
+            if has_objects || (tier.core.storage.is_written(tp) && uploads()) {
                 // The repair reports a log that cannot be opened.
-                let _ = broker.partitions.by_id(tp);
+                let _ = tier.core.partitions.by_id(tp);
             }
         }
     })
     .await;
 }
 
-fn update_led(broker: &Broker) -> Vec<Arc<LeaderTier>> {
-    let mut open = broker.partitions.all_open();
+fn update_led(tier: &Tier) -> Vec<Arc<LeaderTier>> {
+    let mut open = tier.core.partitions.all_open();
     open.retain(|partition| {
         let has_records = || {
-            partition.settings().tier.kind != TierKind::Off && partition.log.end() > Offset::ZERO
+            TierSettings::of(tier, partition).kind != TierKind::Off
+                && partition.log.end() > Offset::ZERO
         };
         partition.is_leader()
-            && (partition.pointer().is_some_and(|pointer| pointer.kind() != TierKind::Off)
+            && (pointer_of(partition).is_some_and(|pointer| pointer.kind() != TierKind::Off)
                 || has_records())
     });
-    let mut led = broker.tier.led.lock();
+    let mut led = tier.led.lock();
     let mut old = std::mem::take(&mut *led);
     let keep = |partition: Arc<Partition>| {
         let known =
@@ -149,23 +159,23 @@ fn update_led(broker: &Broker) -> Vec<Arc<LeaderTier>> {
 }
 
 fn next_round(
-    broker: &Broker,
+    tier: &Tier,
     image: &MetadataImage,
     led: &LeaderTier,
     is_owner: bool,
 ) -> Option<Round> {
-    let (partition, now) = (&led.partition, broker.env.clock.monotonic());
-    let (pointer, tier, mut state) =
-        (partition.pointer(), partition.settings().tier, led.state.lock());
+    let (partition, now) = (&led.partition, tier.core.now());
+    let (pointer, settings, mut state) =
+        (pointer_of(partition), TierSettings::of(tier, partition), led.state.lock());
     let end = Offset(
         pointer
             .as_ref()
-            .filter(|pointer| pointer.kind() == tier.kind)
+            .filter(|pointer| pointer.kind() == settings.kind)
             .map_or(0, |pointer| pointer.end),
     );
-    let old_end = state.observe_end(now, end, broker.options.tier.local_delete_delay);
+    let old_end = state.observe_end(now, end, tier.options.local_delete_delay);
     let is_waiting =
-        tier.uploads && partition.log.high_watermark() > end.max(partition.log.start());
+        settings.uploads && partition.log.high_watermark() > end.max(partition.log.start());
     state.waiting_since = state.waiting_since.or(Some(now)).filter(|_| is_waiting);
     if state.is_busy || now < state.retry_at || partition.has_ended() {
         return None;
@@ -176,15 +186,15 @@ fn next_round(
                 pointer.is_restoring && restore.state() == RestoreState::Loading
             })?)
         } else {
-            let has_new_start = partition.is_tiered()
+            let has_new_start = partition.has_older_records()
                 && partition.wanted_start().max(partition.log_start())
                     > partition.log_start().min(partition.log.start());
             let is_due = now >= state.retention_at || has_new_start;
-            let uploads = is_owner && upload::is_due(broker, partition);
+            let uploads = is_owner && upload::is_due(tier, partition);
             if is_due {
-                state.retention_at = now.after(broker.options.retention_check);
+                state.retention_at = now.after(tier.core.options.retention_check);
             }
-            let limit = if is_owner && tier.uploads { old_end } else { Offset::ZERO };
+            let limit = if is_owner && settings.uploads { old_end } else { Offset::ZERO };
             (is_due || uploads)
                 .then_some(Round::Maintain { retention: is_due.then_some(limit), uploads })?
         };
@@ -192,7 +202,7 @@ fn next_round(
     Some(round)
 }
 
-async fn run_round(broker: Arc<Broker>, led: Arc<LeaderTier>, round: Round) {
+async fn run_round(tier: Arc<Tier>, led: Arc<LeaderTier>, round: Round) {
     let (tp, mut has_failed) = (led.partition.tp, false);
     let mut note = |result: Result<(), String>| {
         has_failed |= result
@@ -200,50 +210,47 @@ async fn run_round(broker: Arc<Broker>, led: Arc<LeaderTier>, round: Round) {
             .is_err();
     };
     match round {
-        Round::Load(pointer) => note(load::run(&broker, &led, &pointer).await),
+        Round::Load(pointer) => note(load::run(&tier, &led, &pointer).await),
         Round::Maintain { retention, uploads } => {
             if let Some(limit) = retention {
-                note(retain(&broker, &led.partition, limit).await);
+                note(retain(&tier, &led.partition, limit).await);
             }
             if uploads {
-                note(upload::run(&broker, &led).await);
+                note(upload::run(&tier, &led).await);
             }
         }
     }
     let mut state = led.state.lock();
     state.is_busy = false;
     if has_failed {
-        state.retry_at = broker.env.clock.monotonic().after(super::tick(&broker) * RETRY_TICKS);
+        state.retry_at = tier.core.after(super::tick(&tier) * RETRY_TICKS);
     }
 }
 
 /// Commits a pointer as the generation after its own.
 pub(super) async fn replace(
-    broker: &Broker,
+    tier: &Tier,
     partition: &Arc<Partition>,
     pointer: TierPointer,
 ) -> Result<(), String> {
     let generation = pointer.generation + 1;
     let change = PointerChange::Replace(Box::new(TierPointer { generation, ..pointer }));
-    broker.tier.commits.commit(partition, change).await.map_err(|code| code.to_string())?;
-    let is_decided = partition.pointer().is_some_and(|now| now.generation >= generation);
+    tier.commits.commit(partition, change).await.map_err(|code| code.to_string())?;
+    let is_decided = pointer_of(partition).is_some_and(|now| now.generation >= generation);
     if is_decided { Ok(()) } else { Err("the controller has rejected the pointer".to_owned()) }
 }
 
 /// Applies the total retention, and the local one up to `limit`. Gives up a backup that is no longer wanted.
-async fn retain(
-    broker: &Arc<Broker>,
-    partition: &Arc<Partition>,
-    limit: Offset,
-) -> Result<(), String> {
+async fn retain(tier: &Arc<Tier>, partition: &Arc<Partition>, limit: Offset) -> Result<(), String> {
     let (settings, log) = (partition.settings(), &partition.log);
-    if settings.tier.kind != TierKind::Tiered {
-        let backup = partition
-            .pointer()
-            .filter(|old| old.kind() == TierKind::Backup && settings.tier.kind == TierKind::Off);
+    let TierSettings { kind, expires, .. } =
+        TierSettings::new(&tier.core.image(), &partition.topic, &settings);
+    if kind != TierKind::Tiered {
+        let backup = pointer_of(partition)
+            .filter(|old| old.kind() == TierKind::Backup && kind == TierKind::Off);
         let Some(old) = backup else { return Ok(()) };
         return replace(
-            broker,
+            tier,
             partition,
             TierPointer::empty(partition.tp, TierKind::Off, old.generation, 0),
         )
@@ -256,14 +263,14 @@ async fn retain(
         );
         async move {
             let _hold = log.hold(limit);
-            broker
+            tier.core
                 .reader
                 .run(move || log.start_by_retention(&config))
                 .await
                 .map_err(|error| error.to_string())
         }
     };
-    let (config, commits) = (&settings.config, &broker.tier.commits);
+    let (config, commits) = (&settings.config, &tier.commits);
     let limit = if mutations::delete_local_before_commit() { Offset(i64::MAX) } else { limit };
     if let Some(start) =
         by_retention((config.local_retention_ms, config.local_retention_bytes), limit).await?
@@ -273,15 +280,12 @@ async fn retain(
     let start = partition.wanted_start().max(partition.log_start());
     commits.delete_before(partition, start).await.map_err(|code| code.to_string())?;
 
-    let (ms, bytes) = if settings.tier.expires {
-        (config.retention_ms, config.retention_bytes)
-    } else {
-        (-1, -1)
-    };
-    let old = partition.pointer_for(TierKind::Tiered);
+    let (ms, bytes) =
+        if expires { (config.retention_ms, config.retention_bytes) } else { (-1, -1) };
+    let old = pointer_for(partition, TierKind::Tiered);
     let later_bytes = log.bytes_between(Offset(old.end), log.end());
-    let retention = Retention { ms, bytes, now_ms: broker.env.clock.wall().0, later_bytes };
-    let mut new = trim(broker, &retention, &old).await.map_err(|cause| cause.text)?;
+    let retention = Retention { ms, bytes, now_ms: tier.core.env.clock.wall().0, later_bytes };
+    let mut new = trim(tier, &retention, &old).await.map_err(|cause| cause.text)?;
     if new.newest.is_none()
         && let Some(start) = by_retention((ms, bytes), Offset(i64::MAX)).await?
     {
@@ -290,12 +294,12 @@ async fn retain(
     if new == old {
         return Ok(());
     }
-    replace(broker, partition, new).await?;
+    replace(tier, partition, new).await?;
     partition.delete_before(partition.log_start()).map_err(|code| code.to_string())
 }
 
 async fn trim(
-    broker: &Broker,
+    tier: &Tier,
     retention: &Retention,
     pointer: &TierPointer,
 ) -> Result<TierPointer, Cause> {
@@ -310,7 +314,7 @@ async fn trim(
         match retention.trim(pointer, &mut objects) {
             Trimmed::Done(trimmed) => return Ok(*trimmed),
             Trimmed::Expand(list) => {
-                objects.expand(&*broker.tier.objects.trailer(pointer.tp(), list).await?)
+                objects.expand(&*tier.objects.trailer(pointer.tp(), list).await?)
             }
         }
     }

@@ -16,10 +16,10 @@ use chronik_protocol::batch::{
 use chronik_tier::CauseKind;
 use chronik_types::{Offset, Timestamp};
 
-use super::SIZES;
 use super::leader::{LeaderTier, replace};
-use crate::Broker;
 use crate::partition::Partition;
+use crate::reader::remote::wait_for;
+use crate::tier::Tier;
 
 /// The time limit for append capacity, and for the replication of one read.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -27,33 +27,33 @@ const LIMITS: Limits =
     Limits { batch_bytes: usize::MAX, append_bytes: 256 << 10, producer_ids: 0..0 };
 
 pub(super) async fn run(
-    broker: &Broker,
+    tier: &Tier,
     led: &LeaderTier,
     pointer: &Arc<TierPointer>,
 ) -> Result<(), String> {
-    let result = load(broker, &led.partition, pointer).await;
+    let result = load(tier, &led.partition, pointer).await;
     let cause = result.as_ref().err().map(|reason| CauseKind::RestoreFailed.because(reason));
-    led.state.lock().cause = cause.map(|cause| (cause, broker.env.clock.monotonic()));
+    led.state.lock().cause = cause.map(|cause| (cause, tier.core.now()));
     result
 }
 
 async fn load(
-    broker: &Broker,
+    tier: &Tier,
     partition: &Arc<Partition>,
     pointer: &Arc<TierPointer>,
 ) -> Result<(), String> {
-    let (log, cache) = (&partition.log, &broker.tier.cache);
+    let (log, cache) = (&partition.log, &tier.cache);
     while log.end().0 < pointer.end {
         let mut appends = Appends::after(log.end(), log.leader_epoch());
         let mut next = log.end().max(Offset(pointer.log_start));
         if next.0 < pointer.end {
             let limit = ReadLimit {
-                max_bytes: 4 * SIZES.block_bytes,
+                max_bytes: 4 * tier.sizes.block_bytes,
                 end: Offset(pointer.end),
                 at_least_one: true,
             };
             let read =
-                cache.read_waiting(pointer, next, limit).await.map_err(|cause| cause.text)?;
+                wait_for(|| cache.read(pointer, next, limit)).await.map_err(|cause| cause.text)?;
             let all = read.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
             // A placeholder can begin before the end of the log. The following batch gets a new one.
             for (header, batch) in all.filter(|(header, _)| !header.is_placeholder()) {
@@ -65,24 +65,24 @@ async fn load(
         if appends.end <= log.end() {
             return Err(format!("The backup has no batch at offset {}.", log.end()));
         }
-        append(broker, partition, appends).await?;
+        append(tier, partition, appends).await?;
     }
-    end_transactions(broker, partition, pointer).await?;
+    end_transactions(tier, partition, pointer).await?;
     partition.delete_before(Offset(pointer.log_start)).map_err(|code| code.to_string())?;
-    replace(broker, partition, TierPointer { is_restoring: false, ..TierPointer::clone(pointer) })
+    replace(tier, partition, TierPointer { is_restoring: false, ..TierPointer::clone(pointer) })
         .await
 }
 
 /// All transactions in a backup were decided, but their markers can follow after its end.
 async fn end_transactions(
-    broker: &Broker,
+    tier: &Tier,
     partition: &Partition,
     pointer: &Arc<TierPointer>,
 ) -> Result<(), String> {
     let log = Arc::clone(&partition.log);
     let mut appends = Appends::after(log.end(), log.leader_epoch());
     let mut producers =
-        broker.reader.run(move || log.producers()).await.map_err(|error| error.to_string())?;
+        tier.core.reader.run(move || log.producers()).await.map_err(|error| error.to_string())?;
     producers.sort_by_key(|producer| producer.producer_id);
     for producer in producers {
         let Some(start) =
@@ -91,10 +91,7 @@ async fn end_transactions(
             continue;
         };
         let limit = ReadLimit { max_bytes: 1, end: Offset(pointer.end), at_least_one: true };
-        let first = broker
-            .tier
-            .cache
-            .read_waiting(pointer, start, limit)
+        let first = wait_for(|| tier.cache.read(pointer, start, limit))
             .await
             .map_err(|cause| cause.text)?;
         let is_aborted = first.aborted.iter().any(|one| one.producer_id == producer.producer_id);
@@ -108,21 +105,24 @@ async fn end_transactions(
         let header = BatchHeader::of(&batch).map_err(|error| error.to_string())?;
         appends.push(&header, &batch, 0, &LIMITS).map_err(|cause| cause.text)?;
     }
-    append(broker, partition, appends).await
+    append(tier, partition, appends).await
 }
 
 /// Appends, and waits until the whole log is replicated.
-async fn append(broker: &Broker, partition: &Partition, appends: Appends) -> Result<(), String> {
-    let (deadline, end) = (broker.env.clock.monotonic().after(TIMEOUT), appends.end);
+async fn append(tier: &Tier, partition: &Partition, appends: Appends) -> Result<(), String> {
+    let (deadline, end) = (tier.core.after(TIMEOUT), appends.end);
     let failed =
         |reason: &dyn std::fmt::Display| format!("The log does not accept the backup: {reason}.");
     for batches in appends.finish() {
-        let mut permit =
-            broker.admit_client(batches.len(), deadline).await.map_err(|error| failed(&error))?;
+        let mut permit = tier
+            .core
+            .admit_client(batches.len(), deadline)
+            .await
+            .map_err(|error| failed(&error))?;
         let appended = partition.append_copied(&mut permit, batches);
         appended.map_err(|error| failed(&error.message.unwrap_or(error.code.name().into())))?;
     }
-    broker
+    tier.core
         .until_replicated(partition, end, deadline)
         .await
         .map_err(|_| failed(&"it is not replicated"))

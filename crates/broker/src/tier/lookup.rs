@@ -1,49 +1,42 @@
 //! Lookups by timestamp in a tier: the lists first, then the blocks of one object.
 
-use std::sync::Arc;
-
 use chronik_log::{ReadLimit, TimestampAndOffset};
-use chronik_metadata::record::TierPointer;
 use chronik_protocol::batch::{BatchError, batches, find_timestamp};
 use chronik_tier::Objects;
 use chronik_types::{ErrorCode, Offset, Timestamp};
 
-use super::{SIZES, error_code};
-use crate::Broker;
+use crate::reader::remote::wait_for;
+use crate::tier::partition::{StoredRecords, read_error};
 
 /// The first record of the tier with at least this timestamp. Objects from `end` on are not read.
-pub(crate) async fn find(
-    broker: &Broker,
-    pointer: &Arc<TierPointer>,
+pub(super) async fn find(
+    StoredRecords { pointer, cache, decompression }: &StoredRecords,
     time: Timestamp,
     end: Offset,
 ) -> Result<Option<TimestampAndOffset>, ErrorCode> {
-    let (tp, remote, start) = (pointer.tp(), &broker.tier.objects, pointer.log_start);
+    let (tp, remote, start) = (pointer.tp(), &cache.objects, pointer.log_start);
+    let block_bytes = remote.store.limits.sizes.block_bytes;
     let mut objects = Objects::new(pointer, start);
     let wanted =
         |first: i64, max_timestamp: i64| first.max(start) < end.0 && max_timestamp >= time.0;
     while let Some(object) = remote
         .next(tp, &mut objects, |one| wanted(one.first, one.max_timestamp))
         .await
-        .map_err(error_code)?
+        .map_err(read_error)?
     {
-        let trailer = remote.trailer(tp, object).await.map_err(error_code)?;
+        let trailer = remote.trailer(tp, object).await.map_err(read_error)?;
         for block in &trailer.blocks {
             let mut from = Offset(block.first.max(start));
             while from.0 < block.end && wanted(block.first, block.max_timestamp) {
                 let limit = ReadLimit {
-                    max_bytes: SIZES.block_bytes,
+                    max_bytes: block_bytes,
                     end: Offset(block.end),
                     at_least_one: true,
                 };
-                let read = broker
-                    .tier
-                    .cache
-                    .read_waiting(pointer, from, limit)
-                    .await
-                    .map_err(error_code)?;
+                let read =
+                    wait_for(|| cache.read(pointer, from, limit)).await.map_err(read_error)?;
                 // Otherwise a search in many partitions would wait for the ranges of the first ones to expire.
-                broker.tier.cache.release(tp, from);
+                cache.release(tp, from);
                 from = if read.chunks.is_empty() { Offset(block.end) } else { read.next_offset };
                 let search = move |bytes_max| {
                     for (header, batch) in
@@ -64,11 +57,8 @@ pub(crate) async fn find(
                 let is_over_limit = |result: &Result<_, BatchError>| {
                     result.as_ref().is_err_and(BatchError::is_over_limit)
                 };
-                let found = broker
-                    .options
-                    .decompression
-                    .run(SIZES.block_bytes, i32::MAX as usize, search, is_over_limit)
-                    .await;
+                let found =
+                    decompression.run(block_bytes, i32::MAX as usize, search, is_over_limit).await;
                 if let Some(found) = found.map_err(|_| ErrorCode::CorruptMessage)? {
                     return Ok(Some(found));
                 }

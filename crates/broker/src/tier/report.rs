@@ -10,8 +10,9 @@ use chronik_types::{Offset, TopicPartition};
 
 use super::catalogs;
 use super::leader::LeaderTier;
-use crate::Broker;
 use crate::partition::Partition;
+use crate::tier::Tier;
+use crate::tier::partition::{TierSettings, pointer_for};
 
 /// The time for which a gap is reported. The event log keeps it for longer.
 const GAP_TIME: Duration = Duration::from_secs(86_400);
@@ -27,25 +28,24 @@ pub(crate) struct Sizes {
     pub pending_time: Duration,
 }
 
-fn all_led(broker: &Broker) -> Vec<Arc<LeaderTier>> {
-    broker.tier.led.lock().values().filter(|led| !led.partition.has_ended()).cloned().collect()
+fn all_led(tier: &Tier) -> Vec<Arc<LeaderTier>> {
+    tier.led.lock().values().filter(|led| !led.partition.has_ended()).cloned().collect()
 }
 
-pub(crate) fn sizes(broker: &Broker, partition: &Partition) -> Sizes {
-    let (tier, log) = (partition.settings().tier, &partition.log);
-    let pointer = partition.pointer_for(tier.kind);
+pub(crate) fn sizes(tier: &Tier, partition: &Partition) -> Sizes {
+    let (settings, log) = (TierSettings::of(tier, partition), &partition.log);
+    let pointer = pointer_for(partition, settings.kind);
     let pending_bytes =
-        if tier.uploads { log.bytes_between(Offset(pointer.end), log.end()) } else { 0 };
-    let led = broker.tier.led.lock().get(&partition.tp).cloned();
+        if settings.uploads { log.bytes_between(Offset(pointer.end), log.end()) } else { 0 };
+    let led = tier.led.lock().get(&partition.tp).cloned();
     let since = led.and_then(|led| led.state.lock().waiting_since).filter(|_| pending_bytes > 0);
-    let pending_time =
-        since.map(|since| broker.env.clock.monotonic().since(since)).unwrap_or_default();
+    let pending_time = since.map(|since| tier.core.now().since(since)).unwrap_or_default();
     Sizes { remote_bytes: pointer.bytes, pending_bytes, pending_time }
 }
 
 /// The sums over the partitions that this broker leads.
-pub(crate) fn totals(broker: &Broker) -> Sizes {
-    all_led(broker).iter().map(|led| sizes(broker, &led.partition)).fold(
+pub(crate) fn totals(tier: &Tier) -> Sizes {
+    all_led(tier).iter().map(|led| sizes(tier, &led.partition)).fold(
         Sizes::default(),
         |sum, one| Sizes {
             remote_bytes: sum.remote_bytes.saturating_add(one.remote_bytes),
@@ -56,13 +56,11 @@ pub(crate) fn totals(broker: &Broker) -> Sizes {
 }
 
 /// The faults of this broker, each with its partition if it has one.
-pub(crate) fn causes(
-    broker: &Broker,
-    image: &MetadataImage,
-) -> Vec<(Option<TopicPartition>, Cause)> {
-    let (tier, now, led) = (&broker.tier, broker.env.clock.monotonic(), all_led(broker));
-    let is_needed = led.iter().any(|led| led.partition.settings().tier.kind != TierKind::Off);
-    let failure = match broker.options.tier.store {
+pub(crate) fn causes(tier: &Tier, image: &MetadataImage) -> Vec<(Option<TopicPartition>, Cause)> {
+    let (now, led) = (tier.core.now(), all_led(tier));
+    let is_needed =
+        led.iter().any(|led| TierSettings::of(tier, &led.partition).kind != TierKind::Off);
+    let failure = match tier.options.store {
         None => is_needed.then(|| {
             CauseKind::NoStore
                 .because("This node leads tiered partitions, but has no remote.log.storage.url.")
@@ -70,9 +68,9 @@ pub(crate) fn causes(
         Some(_) => tier.store.failure(),
     };
     let restore = tier.restore_failure.lock().clone().filter(|_| image.running_restore().is_some());
-    let own = [failure, catalogs::obstacle(broker, image), restore].into_iter().flatten();
+    let own = [failure, catalogs::obstacle(tier, image), restore].into_iter().flatten();
     let mut partitions = tier.objects.damaged(image);
-    let wait_max = broker.options.tier.upload_interval * 2 + Duration::from_secs(60);
+    let wait_max = tier.options.upload_interval * 2 + Duration::from_secs(60);
     for led in led {
         let (partition, known) = (&led.partition, led.state.lock().cause.clone());
         partitions.extend(
@@ -80,7 +78,7 @@ pub(crate) fn causes(
                 .filter(|(_, at)| now.since(*at) < GAP_TIME)
                 .map(|(cause, _)| (partition.tp, cause)),
         );
-        let Sizes { pending_bytes, pending_time, .. } = sizes(broker, partition);
+        let Sizes { pending_bytes, pending_time, .. } = sizes(tier, partition);
         if pending_time > wait_max {
             let text = format!(
                 "{pending_bytes} bytes have waited up to {} s for their upload.",

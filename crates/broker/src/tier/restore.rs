@@ -26,8 +26,8 @@ use futures_util::future::join_all;
 
 use super::store::Operation;
 use super::{CONTROLLER_TIMEOUT, catalogs};
-use crate::Broker;
-use crate::mirror::{ITEMS_PER_REQUEST, split_by_weight};
+use crate::controller::client::{ITEMS_PER_REQUEST, split_by_weight};
+use crate::tier::Tier;
 
 /// The distance of the catalog of a takeover from the last one, which the old cluster can be writing at that moment.
 const TAKEOVER_STEP: u64 = 1_000;
@@ -54,20 +54,16 @@ fn store_error(cause: Cause) -> ApiError {
 }
 
 /// Reads the newest catalog of `cluster` up to a time. A repetition selects the catalog of the running restore.
-pub(crate) async fn select(
-    broker: &Broker,
-    cluster: Uuid,
-    at_ms: i64,
-) -> Result<Selected, ApiError> {
-    if cluster == broker.cluster_id {
+pub(crate) async fn select(tier: &Tier, cluster: Uuid, at_ms: i64) -> Result<Selected, ApiError> {
+    if cluster == tier.core.cluster_id {
         let message = "A restored cluster needs a new ID. Start an empty one without cluster.id, or with another value.";
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
     }
-    let image = broker.committed.borrow().image.clone();
+    let image = tier.core.image();
     let begun = image.tier_state().restore.as_ref();
     let begun = begun
         .filter(|begun| Uuid::from(begun.cluster_id) == cluster && begun.catalog.time_ms <= at_ms);
-    let listed = catalogs::list(broker, cluster).await.map_err(store_error)?;
+    let listed = catalogs::list(tier, cluster).await.map_err(store_error)?;
     let newest = listed
         .iter()
         .filter(|one| one.time_ms <= at_ms)
@@ -82,11 +78,11 @@ pub(crate) async fn select(
         _ => check_empty(&image).map(|()| newest)?,
     };
     let catalog = *catalog.ok_or_else(|| {
-        let (url, when) = (&broker.options.tier.url, if listed.is_empty() { "" } else { " up to this time" });
+        let (url, when) = (&tier.options.url, if listed.is_empty() { "" } else { " up to this time" });
         let message = format!("{url} has no catalog of the cluster {cluster}{when}; `chronik tier catalogs` lists them.");
         ApiError::new(ErrorCode::ResourceNotFound, message)
     })?;
-    let (content, bytes) = catalogs::read(broker, cluster, &catalog).await.map_err(|cause| {
+    let (content, bytes) = catalogs::read(tier, cluster, &catalog).await.map_err(|cause| {
         store_error(
             cause
                 .kind
@@ -104,12 +100,12 @@ pub(crate) async fn select(
 
 impl Selected {
     /// Stores the catalog once more under the old ID, which stops a surviving cluster.
-    pub async fn take_over(&mut self, broker: &Broker) -> Result<(), ApiError> {
-        let (number, store) = (self.last_number.saturating_add(TAKEOVER_STEP), &broker.tier.store);
+    pub async fn take_over(&mut self, tier: &Tier) -> Result<(), ApiError> {
+        let (number, store) = (self.last_number.saturating_add(TAKEOVER_STEP), &tier.store);
         let TierRestore { cluster_id, catalog, taken_over, .. } = &mut self.restore;
         let name = names::catalog(
             (*cluster_id).into(),
-            &TierCatalog { number, random: broker.env.rng.u64(), ..*catalog },
+            &TierCatalog { number, random: tier.core.env.rng.u64(), ..*catalog },
         );
         let stored = store.put(&name, vec![self.bytes.clone()]).await;
         stored.map_err(|error| store_error(store.cause(Operation::Put, &error)))?;
@@ -121,36 +117,36 @@ impl Selected {
     }
 }
 
-pub(super) async fn run(broker: &Arc<Broker>) {
-    let mut committed = broker.committed.clone();
+pub(super) async fn run(tier: &Arc<Tier>) {
+    let mut committed = tier.core.committed.clone();
     loop {
         let running = committed.wait_for(|now| {
-            now.image.running_restore().is_some() && broker.is_registered(&now.image)
+            now.image.running_restore().is_some() && tier.core.is_registered(&now.image)
         });
         let Ok(image) = running.await.map(|now| now.image.clone()) else { return };
         let result = match image.running_restore() {
             Some(restore) if restore.state() == RestoreState::Loading => {
-                settle(broker, &image, restore).await
+                settle(tier, &image, restore).await
             }
-            Some(restore) if broker.is_manager(&image) => create(broker, restore).await,
+            Some(restore) if tier.core.is_manager(&image) => create(tier, restore).await,
             _ => Ok(()),
         };
-        *broker.tier.restore_failure.lock() =
+        *tier.restore_failure.lock() =
             result.err().map(|reason| CauseKind::RestoreFailed.because(reason));
-        tokio::time::sleep(super::tick(broker)).await;
+        tokio::time::sleep(super::tick(tier)).await;
     }
 }
 
-async fn create(broker: &Broker, restore: &TierRestore) -> Result<(), String> {
-    let (content, _) = catalogs::read(broker, restore.cluster_id.into(), &restore.catalog)
+async fn create(tier: &Tier, restore: &TierRestore) -> Result<(), String> {
+    let (content, _) = catalogs::read(tier, restore.cluster_id.into(), &restore.catalog)
         .await
         .map_err(|cause| cause.text)?;
-    let own = broker.committed.borrow().image.clone();
+    let own = tier.core.image();
     let requests: Vec<Request> =
-        settings(&content.image).chain(rights(broker, &content.image, &own)).collect();
+        settings(&content.image).chain(rights(tier, &content.image, &own)).collect();
     for request in requests {
-        let deadline = broker.env.clock.monotonic().after(CONTROLLER_TIMEOUT);
-        let response = broker.controller.send(request, deadline).await;
+        let deadline = tier.core.after(CONTROLLER_TIMEOUT);
+        let response = tier.core.controller.send(request, deadline).await;
         let refusals: Vec<ApiError> =
             match response.map_err(|error| format!("A setting is not stored: {error}."))? {
                 Response::IncrementalAlterConfigs(results) => {
@@ -172,15 +168,15 @@ async fn create(broker: &Broker, restore: &TierRestore) -> Result<(), String> {
             };
         refusals.iter().for_each(|error| tracing::warn!(%error, "the restore omits a setting"));
     }
-    let own = broker.committed.borrow().image.clone();
+    let own = tier.core.image();
     let parts =
-        restored_topics(&content.image).flat_map(|topic| partitions(broker, &own, &content, topic));
+        restored_topics(&content.image).flat_map(|topic| partitions(tier, &own, &content, topic));
     let parts = split_by_weight(parts.map(|part| {
         let weight = part.configs.len() + usize::try_from(part.count).unwrap_or(0);
         (part, weight)
     }));
     for change in parts.into_iter().map(TierChange::Restore).chain([TierChange::EndCreation]) {
-        super::send(broker, change)
+        super::send(tier, change)
             .await
             .map_err(|error| format!("The topics are not created: {error}"))?;
     }
@@ -216,7 +212,7 @@ fn settings(image: &MetadataImage) -> impl Iterator<Item = Request> {
 }
 
 /// The users of the `own` image keep their passwords, so that the operator keeps the login.
-fn rights(broker: &Broker, image: &MetadataImage, own: &MetadataImage) -> Vec<Request> {
+fn rights(tier: &Tier, image: &MetadataImage, own: &MetadataImage) -> Vec<Request> {
     let acls: Vec<_> = image.acls().iter().collect();
     let acls = acls
         .chunks(RIGHTS_PER_REQUEST)
@@ -238,7 +234,7 @@ fn rights(broker: &Broker, image: &MetadataImage, own: &MetadataImage) -> Vec<Re
                 mechanism: user.mechanism.code(),
                 credential: Some((**credential).clone()),
             };
-            let unknown_user_key = broker.env.rng.bytes::<32>().to_vec();
+            let unknown_user_key = tier.core.env.rng.bytes::<32>().to_vec();
             Request::AlterScramCredentials(AlterScramCredentials {
                 changes: vec![change],
                 unknown_user_key,
@@ -249,7 +245,7 @@ fn rights(broker: &Broker, image: &MetadataImage, own: &MetadataImage) -> Vec<Re
 
 /// A topic in parts that fit into a request.
 fn partitions(
-    broker: &Broker,
+    tier: &Tier,
     own: &MetadataImage,
     catalog: &Catalog,
     topic: &Topic,
@@ -265,9 +261,13 @@ fn partitions(
             is_on_topic: true,
         })
         .collect();
-    let (copied, is_enabled) = broker.options.controller().with_layers(own, &configs, |layers| {
-        (settings_to_copy(&defaults, &layers), TopicConfig::resolve(&layers).remote_storage_enable)
-    });
+    let (copied, is_enabled) =
+        tier.core.options.controller().with_layers(own, &configs, |layers| {
+            (
+                settings_to_copy(&defaults, &layers),
+                TopicConfig::resolve(&layers).remote_storage_enable,
+            )
+        });
     configs.extend(copied);
     if catalog.image.has_tier(topic.id) && !is_enabled {
         configs.insert("remote.storage.enable".to_owned(), "true".to_owned());
@@ -296,14 +296,14 @@ fn partitions(
 /// Lowers the offsets that are above a restored end in the loaded shards of this broker, and reports these. A report
 /// without shards lets the controller end a restore whose last backup was deleted.
 async fn settle(
-    broker: &Arc<Broker>,
+    tier: &Arc<Tier>,
     image: &MetadataImage,
     restore: &TierRestore,
 ) -> Result<(), String> {
     let mut shards = Vec::new();
     if let Some(topic) = image.topic_named(CONSUMER_OFFSETS) {
         for (partition, _) in
-            topic.partitions.iter().filter(|(_, state)| state.leader == broker.options.node_id)
+            topic.partitions.iter().filter(|(_, state)| state.leader == tier.core.options.node_id)
         {
             let pointer = image.pointer(TopicPartition { topic_id: topic.id, partition });
             if !restore.settled_shards.contains(&partition)
@@ -316,7 +316,13 @@ async fn settle(
     let topics: BTreeSet<_> = image.topics().map(|topic| topic.id).collect();
     let calls: Vec<_> = shards
         .iter()
-        .map(|shard| broker.groups.change_offsets(broker, *shard, LowerOffsets(&topics)))
+        .map(|shard| {
+            tier.coordinators.groups.change_offsets(
+                &tier.coordinators,
+                *shard,
+                LowerOffsets(&topics),
+            )
+        })
         .collect();
     let changed = join_all(calls).await;
     let settled: Vec<_> = shards
@@ -325,8 +331,8 @@ async fn settle(
         .filter(|(_, changed)| changed.error.is_none())
         .map(|(shard, _)| shard)
         .collect();
-    if settled.is_empty() && !broker.is_manager(image) {
+    if settled.is_empty() && !tier.core.is_manager(image) {
         return Ok(());
     }
-    super::send(broker, TierChange::Settle(settled)).await.map_err(|error| error.to_string())
+    super::send(tier, TierChange::Settle(settled)).await.map_err(|error| error.to_string())
 }

@@ -12,13 +12,10 @@ use chronik_types::Monotonic;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
-use crate::node::options::TierOptions;
+use crate::{TierLimits, TierOptions};
 
 /// The time limit for the download of a range, a listing or a deletion.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The time limit for a whole object.
-const OBJECT_TIMEOUT: Duration =
-    Duration::from_secs(if cfg!(any(test, chronik_sim)) { 10 } else { 120 });
 /// Limit of the concurrent requests of each type.
 const REQUESTS_MAX: usize = 64;
 /// A failure that no later request of its type confirms or ends is reported for this time.
@@ -67,6 +64,7 @@ struct Lane {
 pub(crate) struct Store {
     inner: Option<Arc<dyn ObjectStore>>,
     url: String,
+    pub limits: TierLimits,
     pub clock: Arc<dyn Clock>,
     backoff: Mutex<Backoff>,
     lanes: [Lane; 4],
@@ -79,6 +77,7 @@ impl Store {
         Self {
             inner: options.store.clone(),
             url: options.url.clone(),
+            limits: options.limits,
             clock,
             backoff: Mutex::default(),
             lanes,
@@ -199,7 +198,10 @@ impl Store {
 
     pub async fn put(&self, name: &str, chunks: Vec<Bytes>) -> Result<(), StoreError> {
         let bytes: u64 = chunks.iter().map(|chunk| chunk.len() as u64).sum();
-        self.call(Operation::Put, OBJECT_TIMEOUT, |store| store.put(name, chunks.clone())).await?;
+        self.call(Operation::Put, self.limits.object_timeout, |store| {
+            store.put(name, chunks.clone())
+        })
+        .await?;
         self.lane(Operation::Put).requests.lock().bytes += bytes;
         Ok(())
     }
@@ -211,7 +213,7 @@ impl Store {
     }
 
     pub async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
-        let timeout = if range.is_some() { TIMEOUT } else { OBJECT_TIMEOUT };
+        let timeout = if range.is_some() { TIMEOUT } else { self.limits.object_timeout };
         let bytes =
             self.call(Operation::Get, timeout, |store| store.get(name, range.clone())).await?;
         self.lane(Operation::Get).requests.lock().bytes += bytes.len() as u64;

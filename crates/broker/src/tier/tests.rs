@@ -22,8 +22,8 @@ use chronik_types::{
 
 use super::store::Operation;
 use super::{catalogs, report};
-use crate::node::options::TierOptions;
 use crate::testing::{Cluster, append_to, batch, content, eventually, replicated, send};
+use crate::{TierLimits, TierOptions};
 
 const OFTEN: Duration = Duration::from_millis(10);
 const NEVER: Duration = Duration::from_secs(3_600);
@@ -40,6 +40,7 @@ impl Test {
     async fn start(replicas: &[i32], delay: Duration, configs: &[(&str, &str)]) -> Self {
         let store = SimStore::new(1);
         let tier = TierOptions {
+            limits: TierLimits { memory_timeout: Duration::from_millis(50), ..TierLimits::SMALL },
             store: Some(Arc::new(store.clone())),
             url: "s3://test".to_owned(),
             upload_interval: OFTEN,
@@ -48,8 +49,8 @@ impl Test {
             catalog_interval: delay,
             cache_bytes: 16 << 10,
         };
-        let cluster = Cluster::configured(replicas.len() as i32, move |options| {
-            (options.tier, options.retention_check, options.cached_bytes_max) =
+        let cluster = Cluster::configured(replicas.len() as i32, move |options, of_tier| {
+            (*of_tier, options.retention_check, options.cached_bytes_max) =
                 (tier.clone(), OFTEN, 0);
             options.static_configs =
                 Arc::new([("remote.log.backup.enable".into(), "true".into())].into());
@@ -66,7 +67,10 @@ impl Test {
         };
         let test = Self { cluster, store, tp };
         eventually("a catalog", || {
-            catalogs::is_owner(test.cluster.broker(1), &test.cluster.controller.image())
+            catalogs::is_owner(
+                &test.cluster.broker(1).features.tier,
+                &test.cluster.controller.image(),
+            )
         })
         .await;
         test
@@ -109,7 +113,8 @@ impl Test {
     }
 
     fn causes(&self) -> Vec<CauseKind> {
-        let causes = report::causes(self.cluster.broker(1), &self.cluster.controller.image());
+        let causes =
+            report::causes(&self.cluster.broker(1).features.tier, &self.cluster.controller.image());
         causes.into_iter().map(|(_, cause)| cause.kind).collect()
     }
 
@@ -209,7 +214,10 @@ pub(crate) async fn each_replica_reads_old_records_from_the_tier() {
     for node in [1, 2] {
         eventually("local retention", || test.local_start(node) == end).await;
         let partition = test.cluster.broker(node).partitions.opened(test.tp).unwrap();
-        eventually("the pointer", || partition.tier().is_some_and(|tier| tier.end == end.0)).await;
+        eventually("the pointer", || {
+            partition.older_offsets().is_some_and(|older| older.end == end)
+        })
+        .await;
         test.consume(node, 0, end).await;
     }
     for (timestamp, offset) in
@@ -235,7 +243,7 @@ pub(crate) async fn a_store_that_fails_loses_no_record_and_resets_no_consumer() 
     let uploaded = test.upload().await;
     eventually("local retention", || test.local_start(1) == uploaded).await;
     test.set_outage(true);
-    let (end, store) = (test.append().await, &test.cluster.broker(1).tier.store);
+    let (end, store) = (test.append().await, &test.cluster.broker(1).features.tier.store);
     let has_moved = || (test.pointer().end, test.local_start(1)) != (uploaded.0, uploaded);
     eventually("several failed rounds", || {
         store.requests(Operation::Put).failed >= 12 || has_moved()
@@ -274,7 +282,8 @@ pub(crate) async fn a_transaction_is_uploaded_when_it_is_decided() {
     let end = test.append().await;
     eventually("the first upload", || test.pointer().end > 0).await;
     let partition = broker.partitions.by_id(test.tp).unwrap();
-    eventually("nothing to upload", || !super::upload::is_due(broker, &partition)).await;
+    eventually("nothing to upload", || !super::upload::is_due(&broker.features.tier, &partition))
+        .await;
     assert_eq!(test.pointer().end, 1);
     let marker = EndTransactionMarker { result: TransactionResult::Abort, coordinator_epoch: 0 };
     append(vec![end_transaction_marker(marker, producer, ProducerEpoch(0), now).unwrap()]);
@@ -316,8 +325,8 @@ async fn a_damaged_segment_of_a_sole_replica_is_repaired_from_the_tier() {
     // The journal then knows the segment.
     broker.storage.save_vote(broker.storage.vote().unwrap()).await.unwrap();
     test.cluster.disk(1).flip_bits(segment.as_ref(), 100, 1).unwrap();
-    broker.repairs.verify(test.tp);
-    eventually("the repair", || broker.monitoring.metrics.repair.repaired_records.get() > 0).await;
+    broker.features.repairs.verify(test.tp);
+    eventually("the repair", || broker.features.repairs.metrics.repaired_records.get() > 0).await;
     assert_eq!(content(&log), written);
     test.cluster.stop().await;
 }
@@ -359,12 +368,18 @@ async fn a_foreign_catalog_stops_uploads_until_a_claim() {
     eventually("the cause", || test.causes() == [CauseKind::ForeignCatalog]).await;
     let end = test.append().await;
     let partition = broker.partitions.by_id(test.tp).unwrap();
-    eventually("many ticks", || report::sizes(broker, &partition).pending_time > 20 * OFTEN).await;
+    eventually("many ticks", || {
+        report::sizes(&broker.features.tier, &partition).pending_time > 20 * OFTEN
+    })
+    .await;
     assert_eq!((test.objects().len(), test.local_start(1)), (0, Offset::ZERO));
-    catalogs::claim(broker, |change| super::send(broker, change)).await.unwrap();
+    catalogs::claim(&broker.features.tier, |change| super::send(&broker.features.tier, change))
+        .await
+        .unwrap();
     eventually("local retention", || test.local_start(1) == end).await;
     assert!(
-        catalogs::newest(broker, &test.cluster.controller.image()).unwrap().number > foreign.number
+        catalogs::newest(&broker.features.tier, &test.cluster.controller.image()).unwrap().number
+            > foreign.number
     );
     test.cluster.stop().await;
 }

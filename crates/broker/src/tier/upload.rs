@@ -14,17 +14,16 @@ use chronik_tier::{
 use chronik_types::{LeaderEpoch, Offset};
 use tokio::task::JoinSet;
 
-use super::SIZES;
 use super::leader::{LeaderTier, replace};
-use crate::monitoring::event_log::{Event, Severity};
+use crate::event::{Event, Severity};
+use crate::mutations;
 use crate::partition::Partition;
 use crate::reader::isolation::IsolationLevel;
-use crate::{Broker, mutations};
+use crate::tier::Tier;
+use crate::tier::partition::{TierSettings, local_log, pointer_for, pointer_of};
 
 /// Limit of the objects that one pointer adds to a tier. A backup is consistent only as a whole, and has none.
 const OBJECTS_PER_POINTER: usize = 16;
-/// The maximum wait of a tier for memory, so that a store that hangs does not delay its retention for long.
-const MEMORY_TIMEOUT: Duration = Duration::from_millis(if cfg!(test) { 50 } else { 30_000 });
 
 /// An upload that is due.
 struct Plan {
@@ -36,54 +35,52 @@ struct Plan {
     takes_all: bool,
 }
 
-fn plan(broker: &Broker, partition: &Partition, stable: Offset) -> Option<Plan> {
-    let tier = partition.settings().tier;
-    if !tier.uploads || !partition.is_high_watermark_current() {
+fn plan(tier: &Tier, partition: &Partition, stable: Offset) -> Option<Plan> {
+    let TierSettings { kind, uploads, .. } = TierSettings::of(tier, partition);
+    if !uploads || !partition.is_high_watermark_current() {
         return None;
     }
-    let (old, log) = (partition.pointer_for(tier.kind), &partition.log);
+    let (old, log) = (pointer_for(partition, kind), &partition.log);
     let end = if mutations::upload_above_last_stable() { log.high_watermark() } else { stable }
         .min(log.durable_end());
-    let local = partition.local_log(&old);
-    let is_backup = tier.kind == TierKind::Backup;
+    let local = local_log(log, &old);
+    let is_backup = kind == TierKind::Backup;
     let base = match is_backup {
-        true if must_copy_again(&old, &local, SIZES) => {
-            TierPointer::empty(partition.tp, tier.kind, old.generation, local.start)
+        true if must_copy_again(&old, &local, tier.sizes) => {
+            TierPointer::empty(partition.tp, kind, old.generation, local.start)
         }
         true => with_start(&old, local.start),
         false => old.clone(),
     };
-    let waited = Duration::from_millis(broker.env.clock.wall().0.abs_diff(old.uploaded_ms));
-    let has_waited = waited >= broker.options.tier.upload_interval
-        && (end.0 > base.end || base.newest != old.newest);
-    let is_full = log.bytes_between(Offset(old.end), end) >= SIZES.object_bytes as u64;
+    let waited = Duration::from_millis(tier.core.env.clock.wall().0.abs_diff(old.uploaded_ms));
+    let has_waited =
+        waited >= tier.options.upload_interval && (end.0 > base.end || base.newest != old.newest);
+    let is_full = log.bytes_between(Offset(old.end), end) >= tier.sizes.object_bytes as u64;
     let takes_all = has_waited || is_backup || has_gap(&base, &local);
     (has_waited || is_full || has_gap(&base, &local)).then_some(Plan { base, end, takes_all })
 }
 
 /// Whether an upload can be due. The last stable offset is not read from disk for this.
-pub(super) fn is_due(broker: &Broker, partition: &Partition) -> bool {
+pub(super) fn is_due(tier: &Tier, partition: &Partition) -> bool {
     let offsets = partition.log.offsets();
-    plan(broker, partition, offsets.last_stable.unwrap_or(offsets.high_watermark)).is_some()
+    plan(tier, partition, offsets.last_stable.unwrap_or(offsets.high_watermark)).is_some()
 }
 
-pub(super) async fn run(broker: &Arc<Broker>, led: &LeaderTier) -> Result<(), String> {
-    let (partition, log, began) =
-        (&led.partition, &led.partition.log, broker.env.clock.monotonic());
+pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String> {
+    let (partition, log, began) = (&led.partition, &led.partition.log, tier.core.now());
     let _hold = log.hold_purges();
     let purged_end = log.position().purged.end;
     let (stable, _) = IsolationLevel::ReadCommitted
-        .readable_end(broker, log)
+        .readable_end(&tier.core, log)
         .await
         .map_err(|code| code.to_string())?;
-    let Some(Plan { base: mut pointer, end, mut takes_all }) = plan(broker, partition, stable)
-    else {
+    let Some(Plan { base: mut pointer, end, mut takes_all }) = plan(tier, partition, stable) else {
         return Ok(());
     };
     let (tp, is_backup) = (partition.tp, pointer.kind() == TierKind::Backup);
     let mut last: Option<(TierObject, Arc<Trailer>)> = None;
     if let Some(newest) = pointer.newest {
-        match broker.tier.objects.trailer(tp, newest).await {
+        match tier.objects.trailer(tp, newest).await {
             Ok(trailer) => last = Some((newest, trailer)),
             // The log has all records, so new objects can replace the damaged ones.
             Err(cause)
@@ -98,21 +95,28 @@ pub(super) async fn run(broker: &Arc<Broker>, led: &LeaderTier) -> Result<(), St
         }
     }
     let (from, gap) = (Offset(pointer.end), pointer.end..log.start().0);
-    let catalog =
-        broker.committed.borrow().image.catalogs().next_back().map_or(0, |catalog| catalog.number);
+    let catalog = tier
+        .core
+        .committed
+        .borrow()
+        .image
+        .catalogs()
+        .next_back()
+        .map_or(0, |catalog| catalog.number);
     let (mut puts, mut count) = (JoinSet::new(), 0);
     while pointer.end < end.0 && (is_backup || count < OBJECTS_PER_POINTER) {
         let waiting =
             usize::try_from(log.bytes_between(Offset(pointer.end), end)).unwrap_or(usize::MAX);
-        if waiting < SIZES.object_bytes && !takes_all {
+        if waiting < tier.sizes.object_bytes && !takes_all {
             break;
         }
-        let bytes = waiting.saturating_mul(2).clamp(SIZES.block_bytes, SIZES.object_bytes);
-        let memory = Arc::clone(&broker.tier.upload_memory).acquire_many_owned(bytes as u32);
+        let bytes =
+            waiting.saturating_mul(2).clamp(tier.sizes.block_bytes, tier.sizes.object_bytes);
+        let memory = Arc::clone(&tier.upload_memory).acquire_many_owned(bytes as u32);
         let memory = if is_backup {
             Ok(memory.await)
         } else {
-            tokio::time::timeout(MEMORY_TIMEOUT, memory).await
+            tokio::time::timeout(tier.options.limits.memory_timeout, memory).await
         };
         // The objects so far are committed. Otherwise a slow store would receive them again and again.
         let Ok(memory) = memory else { break };
@@ -123,21 +127,22 @@ pub(super) async fn run(broker: &Arc<Broker>, led: &LeaderTier) -> Result<(), St
         if count == 0 && !gap.is_empty() {
             builder.push(placeholders(gap.clone(), LeaderEpoch(pointer.last_epoch.max(0))));
         }
-        let Some((builder, aborted)) = read(broker, partition, builder, end, bytes).await? else {
+        let Some((builder, aborted)) = read(tier, partition, builder, end, bytes).await? else {
             break;
         };
-        let random = broker.env.rng.u64();
+        let random = tier.core.env.rng.u64();
         let named = TierObject {
-            cluster_id: broker.cluster_id.into(),
+            cluster_id: tier.core.cluster_id.into(),
             generation: pointer.generation + 1,
             catalog,
             random,
             ..Default::default()
         };
-        let earlier = last
-            .map(|(object, trailer)| earlier_after(&object, &trailer, pointer.log_start, SIZES));
+        let earlier = last.map(|(object, trailer)| {
+            earlier_after(&object, &trailer, pointer.log_start, tier.sizes)
+        });
         let (object, trailer, chunks) = builder.finish(named, aborted, earlier.unwrap_or_default());
-        let store = Arc::clone(&broker.tier.store);
+        let store = Arc::clone(&tier.store);
         puts.spawn(async move {
             let _memory = memory;
             store.put_records(&names::object(tp, &object), chunks).await.map_err(|cause| cause.text)
@@ -157,31 +162,30 @@ pub(super) async fn run(broker: &Arc<Broker>, led: &LeaderTier) -> Result<(), St
     if count == 0 && pointer.end < end.0 {
         return Err("no memory, or no whole batch below the last stable offset".to_owned());
     }
-    last.into_iter()
-        .for_each(|(object, trailer)| broker.tier.objects.remember(tp, &object, trailer));
+    last.into_iter().for_each(|(object, trailer)| tier.objects.remember(tp, &object, trailer));
     // After a part of the records, the rest stays due.
     let is_complete = pointer.end >= end.0;
     let uploaded_ms =
-        if is_complete || !takes_all { broker.env.clock.wall().0 } else { pointer.uploaded_ms };
-    replace(broker, partition, TierPointer { uploaded_ms, ..pointer }).await?;
+        if is_complete || !takes_all { tier.core.env.clock.wall().0 } else { pointer.uploaded_ms };
+    replace(tier, partition, TierPointer { uploaded_ms, ..pointer }).await?;
     let rest = log.bytes_between(Offset(pointer.end), end);
-    if is_complete || (!takes_all && rest < SIZES.object_bytes as u64) {
+    if is_complete || (!takes_all && rest < tier.sizes.object_bytes as u64) {
         led.state.lock().waiting_since = Some(began);
     }
     // DeleteRecords can have replaced the pointer meanwhile, and its offsets are no gap.
     if !gap.is_empty()
-        && partition
-            .tier()
+        && pointer_of(partition)
+            .filter(|now| now.kind() == TierKind::Tiered)
             .is_some_and(|now| now.newest == pointer.newest && now.log_start < gap.end)
     {
-        report_gap(broker, led, gap);
+        report_gap(tier, led, gap);
     }
     Ok(())
 }
 
 /// Adds blocks of about `bytes` in total. Also returns the aborted transactions; `None` for an empty object.
 async fn read(
-    broker: &Broker,
+    tier: &Tier,
     partition: &Partition,
     mut builder: ObjectBuilder,
     end: Offset,
@@ -197,8 +201,10 @@ async fn read(
     while builder.offsets().end < end.0 {
         let (from, left) =
             (Offset(builder.offsets().end), bytes.saturating_sub(builder.bytes() as usize));
-        let limit = ReadLimit { max_bytes: SIZES.block_bytes.min(left), end, at_least_one: true };
-        let (fetched, _) = broker
+        let limit =
+            ReadLimit { max_bytes: tier.sizes.block_bytes.min(left), end, at_least_one: true };
+        let (fetched, _) = tier
+            .core
             .reader
             .read(log, visibility, from, limit)
             .await
@@ -215,7 +221,7 @@ async fn read(
             builder.push(fetched.chunks.concat().into());
             builder
         };
-        builder = broker.reader.run(add).await;
+        builder = tier.core.reader.run(add).await;
     }
     // A transaction can span blocks. If a compaction has removed its first records meanwhile, the earlier start counts.
     aborted.sort_unstable_by_key(|one| (one.last, one.first));
@@ -233,7 +239,7 @@ fn placeholders(offsets: std::ops::Range<i64>, epoch: LeaderEpoch) -> Bytes {
     block.freeze()
 }
 
-fn report_gap(broker: &Broker, led: &LeaderTier, gap: std::ops::Range<i64>) {
+fn report_gap(tier: &Tier, led: &LeaderTier, gap: std::ops::Range<i64>) {
     let Partition { topic, tp, .. } = &*led.partition;
     let text = format!(
         "The offsets {} to {} of {topic}-{} were not uploaded, and its leader does not have them.",
@@ -242,7 +248,7 @@ fn report_gap(broker: &Broker, led: &LeaderTier, gap: std::ops::Range<i64>) {
         tp.partition
     );
     tracing::error!("{text}");
-    led.state.lock().cause = Some((CauseKind::Gap.because(&text), broker.env.clock.monotonic()));
+    led.state.lock().cause = Some((CauseKind::Gap.because(&text), tier.core.now()));
     let event = Event { about: vec![format!("topic/{topic}")], severity: Severity::Bad, text };
-    broker.monitoring.event_log.add(broker.env.clock.wall(), event);
+    tier.core.add_event(event);
 }

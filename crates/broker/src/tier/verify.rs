@@ -8,7 +8,7 @@ use chronik_metadata::record::TierPointer;
 use chronik_tier::{Cause, CauseKind, Objects};
 
 use super::store::Operation;
-use crate::Broker;
+use crate::tier::Tier;
 
 /// The time after which a request checks no further object.
 const TIME_MAX: Duration = Duration::from_secs(5);
@@ -31,12 +31,12 @@ pub(crate) struct Verified {
 /// # Errors
 /// If the store fails, which says nothing about the objects.
 pub(crate) async fn objects(
-    broker: &Broker,
+    tier: &Tier,
     pointer: &TierPointer,
     from: i64,
     is_deep: bool,
 ) -> Result<Verified, Cause> {
-    let (tp, remote, clock) = (pointer.tp(), &broker.tier.objects, &broker.env.clock);
+    let (tp, remote, clock) = (pointer.tp(), &tier.objects, &tier.core.env.clock);
     let (mut objects, mut verified, began) =
         (Objects::new(pointer, from), Verified::default(), clock.monotonic());
     while let Some(object) = objects.first() {
@@ -69,16 +69,16 @@ pub(crate) async fn objects(
 }
 
 /// Tries each type of request. A read is not tried after a failed write.
-pub(crate) async fn probe(broker: &Broker) -> Vec<(Operation, Result<(), StoreError>)> {
+pub(crate) async fn probe(tier: &Tier) -> Vec<(Operation, Result<(), StoreError>)> {
     async fn limited<T>(
         request: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<(), StoreError> {
         let late = || StoreError { kind: StoreErrorKind::Other, message: "no response".to_owned() };
         tokio::time::timeout(PROBE_TIMEOUT, request).await.map_err(|_| late())?.map(drop)
     }
-    let (store, folder) = (&broker.tier.store, format!("{}/probes", broker.cluster_id));
+    let (store, folder) = (&tier.store, format!("{}/probes", tier.core.cluster_id));
     // One name for each broker, so that a key without the permission to delete leaves one object.
-    let name = format!("{folder}/{}", broker.options.node_id);
+    let name = format!("{folder}/{}", tier.core.options.node_id);
     let put = limited(store.put(&name, vec![Bytes::from_static(b"probe")])).await;
     let mut results = vec![(Operation::Put, put.clone())];
     if put.is_ok() {

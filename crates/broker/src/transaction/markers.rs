@@ -23,10 +23,10 @@ use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{BrokerId, ErrorCode, Monotonic, ProducerEpoch, Timestamp, TopicPartition};
 use futures_util::future::join_all;
 
-use crate::Broker;
 use crate::control::{self, kind};
+use crate::coordinator::Coordinators;
+use crate::error::RequestError;
 use crate::mutations;
-use crate::request::error::RequestError;
 use crate::transaction::messages::{TransactionMarker, WriteMarkers, WrittenMarkers};
 
 impl TransactionMarker {
@@ -51,31 +51,32 @@ impl TransactionMarker {
 
 /// Appends markers to partitions that this broker leads, and waits until they are replicated.
 pub(crate) async fn write(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     markers: Vec<TransactionMarker>,
     deadline: Monotonic,
 ) -> Vec<Result<(), ErrorCode>> {
-    join_all(markers.iter().map(|marker| write_one(broker, marker, deadline))).await
+    join_all(markers.iter().map(|marker| write_one(runtime, marker, deadline))).await
 }
 
 async fn write_one(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     marker: &TransactionMarker,
     deadline: Monotonic,
 ) -> Result<(), ErrorCode> {
     let tp = TopicPartition { topic_id: marker.topic_id, partition: marker.partition };
-    let partition = broker.partitions.by_id(tp).map_err(|error| error.code)?;
+    let partition = runtime.core.partitions.by_id(tp).map_err(|error| error.code)?;
     partition.check_epoch(marker.leader_epoch)?;
     if partition.check_writable().is_err() {
         // No transaction of this cluster has a record here, and those of the source must not be aborted by hand.
         return marker.prepare_offset.map(|_| ()).ok_or(ErrorCode::PolicyViolation);
     }
-    let batch = marker.batch(broker.env.clock.wall())?;
+    let batch = marker.batch(runtime.core.env.clock.wall())?;
     let end = if *partition.topic == *CONSUMER_OFFSETS {
         // The loaded groups must receive the marker in the order of the log.
-        broker.groups.append_marker(broker, marker, batch).await?
+        runtime.groups.append_marker(runtime, marker, batch).await?
     } else {
-        let permit = broker.storage.admit(WriteClass::Internal, batch.batch.len(), deadline).await;
+        let permit =
+            runtime.core.storage.admit(WriteClass::Internal, batch.batch.len(), deadline).await;
         let mut permit = permit.map_err(|error| RequestError::from(error).code)?;
         let appended = partition.append(&mut permit, batch, marker.origin());
         appended.map_err(|error| error.code)?.last_offset.next()
@@ -83,7 +84,7 @@ async fn write_one(
     if mutations::report_markers_before_replicated() {
         return Ok(());
     }
-    broker.until_replicated(&partition, end, deadline).await
+    runtime.core.until_replicated(&partition, end, deadline).await
 }
 
 /// Writes markers to partitions that `node` leads, which can be this broker.
@@ -91,21 +92,21 @@ async fn write_one(
 /// # Errors
 /// If there is no answer; the markers may have been written.
 pub(crate) async fn send(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     node: BrokerId,
     markers: Vec<TransactionMarker>,
     deadline: Monotonic,
 ) -> Result<Vec<Result<(), ErrorCode>>, CallError> {
-    if node == broker.options.node_id {
-        return Ok(write(broker, markers, deadline).await);
+    if node == runtime.core.options.node_id {
+        return Ok(write(runtime, markers, deadline).await);
     }
     let count = markers.len();
     // The receiver needs a part of the time for its response. Otherwise one marker that cannot be replicated would
     // make those of other transactions fail, too.
-    let timeout = deadline.since(broker.env.clock.monotonic()) / 2;
+    let timeout = deadline.since(runtime.core.now()) / 2;
     let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
     let request = (kind::WRITE_MARKERS, &WriteMarkers { markers, timeout_ms });
-    let response = broker.call(node, request, None, deadline).await?;
+    let response = runtime.core.call(node, request, None, deadline).await?;
     match control::decode_response::<WrittenMarkers>(kind::WRITTEN_MARKERS, &response) {
         Ok(written) if written.results.len() == count => Ok(written.results),
         _ => Err(CallError::Unknown("the response is malformed".to_owned())),
@@ -113,13 +114,13 @@ pub(crate) async fn send(
 }
 
 /// Handles markers from the transaction coordinator on another node; `None` if the message is malformed.
-pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Option<Message> {
+pub(crate) async fn handle(runtime: &Arc<Coordinators>, message: &Message) -> Option<Message> {
     let WriteMarkers { markers, timeout_ms } =
         control::decode_request(kind::WRITE_MARKERS, message).ok()?;
-    let deadline = broker.env.clock.monotonic().after(Duration::from_millis(timeout_ms));
-    let image = broker.committed.borrow().image.clone();
-    let results = if broker.is_registered(&image) {
-        write(broker, markers, deadline).await
+    let deadline = runtime.core.after(Duration::from_millis(timeout_ms));
+    let image = runtime.core.image();
+    let results = if runtime.core.is_registered(&image) {
+        write(runtime, markers, deadline).await
     } else {
         // On a new disk, a marker would be the first record of the log, and this log differs from all others.
         vec![Err(ErrorCode::NotLeaderOrFollower); markers.len()]

@@ -108,7 +108,7 @@ fn marker(topic_id: TopicId, prepare_offset: i64, is_commit: bool) -> Transactio
 }
 
 fn deadline(broker: &Broker) -> Monotonic {
-    broker.env.clock.monotonic().after(Duration::from_secs(20))
+    broker.after(Duration::from_secs(20))
 }
 
 /// The read_committed view of partition 0: records without control records, aborted transactions, high
@@ -163,7 +163,9 @@ async fn records_are_visible_to_read_committed_consumers_after_the_marker() {
     replicated(leader, tp, end).await;
     let markers = vec![marker(topic_id, 1, false)];
     // Another broker sends the marker.
-    let sent = markers::send(cluster.broker(2), BrokerId(1), markers, deadline(leader)).await;
+    let sent =
+        markers::send(&cluster.broker(2).coordinators, BrokerId(1), markers, deadline(leader))
+            .await;
     assert_eq!(sent.unwrap(), [Ok(())]);
     assert_eq!(waiting.await.unwrap(), (3, vec![0], 4, 4));
     cluster.stop().await;
@@ -215,14 +217,15 @@ async fn markers_of_other_leader_epochs_are_rejected() {
     let next = LeaderEpoch(epoch.0 + 1);
     let unknown = TopicId(chronik_types::Uuid([9; 16]));
     let markers = vec![in_epoch(next), in_epoch(epoch), in_epoch(epoch), marker(unknown, 1, true)];
-    let written = markers::write(leader, markers, deadline(leader)).await;
+    let written = markers::write(&leader.coordinators, markers, deadline(leader)).await;
     let rejected = |code| Err::<(), _>(code);
     assert_eq!(written[..3], [rejected(ErrorCode::UnknownLeaderEpoch), Ok(()), Ok(())]);
     assert_eq!(written[3], rejected(ErrorCode::UnknownTopicId));
     // The repeated marker was not appended.
     assert_eq!(leader.partitions.by_id(tp).unwrap().log.end(), Offset(1));
     let elsewhere =
-        markers::write(cluster.broker(3), vec![in_epoch(epoch)], deadline(leader)).await;
+        markers::write(&cluster.broker(3).coordinators, vec![in_epoch(epoch)], deadline(leader))
+            .await;
     assert_eq!(elsewhere, [rejected(ErrorCode::NotLeaderOrFollower)]);
     cluster.stop().await;
 }
@@ -236,7 +239,7 @@ async fn markers_do_not_wait_for_append_capacity_of_clients() {
     let permits: Vec<_> = std::iter::from_fn(admit).collect();
     assert!(!permits.is_empty());
     let markers = vec![marker(topic_id, 1, true)];
-    assert_eq!(markers::write(leader, markers, deadline(leader)).await, [Ok(())]);
+    assert_eq!(markers::write(&leader.coordinators, markers, deadline(leader)).await, [Ok(())]);
     cluster.stop().await;
 }
 
@@ -324,7 +327,7 @@ async fn replicas_agree_on_transactions_after_a_power_failure_and_a_leader_chang
         let leader = cluster.broker(1);
         assert_eq!(produce(leader, 11, &[0], (0, transaction)).await, [ErrorCode::None]);
         let markers = vec![marker(topic_id, i64::from(transaction), transaction == 1)];
-        assert_eq!(markers::write(leader, markers, deadline(leader)).await, [Ok(())]);
+        assert_eq!(markers::write(&leader.coordinators, markers, deadline(leader)).await, [Ok(())]);
     }
     assert_eq!(produce(cluster.broker(1), 11, &[0], (0, 3)).await, [ErrorCode::None]);
     let expected = (Offset(6), vec![Offset(0), Offset(4)]);
@@ -360,7 +363,8 @@ pub(crate) async fn a_marker_is_not_reported_before_it_is_replicated() {
     let leader = cluster.broker(1);
     for attempt in ["first", "repeated"] {
         let soon = leader.env.clock.monotonic().after(Duration::from_millis(100));
-        let written = markers::write(leader, vec![marker(topic_id, 1, true)], soon).await;
+        let written =
+            markers::write(&leader.coordinators, vec![marker(topic_id, 1, true)], soon).await;
         assert_eq!(written, [Err(ErrorCode::RequestTimedOut)], "{attempt}");
     }
     let tp = TopicPartition { topic_id, partition: 0 };

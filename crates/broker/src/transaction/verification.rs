@@ -13,8 +13,8 @@ use chronik_log::{TransactionStart, VerificationGuard};
 use chronik_types::internal_topics::TRANSACTION_STATE;
 use chronik_types::{BrokerId, ErrorCode, Monotonic};
 
-use crate::Broker;
 use crate::control::{self, kind};
+use crate::coordinator::Coordinators;
 use crate::partition::Partition;
 use crate::transaction::messages::{AddPartitions, AddedPartitions};
 
@@ -22,7 +22,7 @@ use crate::transaction::messages::{AddPartitions, AddedPartitions};
 /// partition is the error code of the log or of the coordinator; COORDINATOR_NOT_AVAILABLE means that there
 /// was no answer.
 pub(crate) async fn verify(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     transactional_id: &str,
     partitions: Vec<(Arc<Partition>, TransactionStart)>,
     deadline: Monotonic,
@@ -52,7 +52,7 @@ pub(crate) async fn verify(
             .map(|question| (question.partition.tp.topic_id, question.partition.tp.partition))
             .collect(),
     };
-    let (coordinator_epoch, answers) = match ask(broker, request, deadline).await {
+    let (coordinator_epoch, answers) = match ask(runtime, request, deadline).await {
         Ok(added) => (added.coordinator_epoch, added.results),
         Err(code) => (-1, vec![Err(code); questions.len()]),
     };
@@ -93,19 +93,19 @@ impl Question<'_> {
 
 /// Asks the coordinator, which can be this broker.
 async fn ask(
-    broker: &Arc<Broker>,
+    runtime: &Arc<Coordinators>,
     request: AddPartitions,
     deadline: Monotonic,
 ) -> Result<AddedPartitions, ErrorCode> {
     let unavailable = ErrorCode::CoordinatorNotAvailable;
-    let coordinator = coordinator_of(broker, &request.transactional_id).ok_or(unavailable)?;
-    if coordinator == broker.options.node_id {
-        let left = deadline.since(broker.env.clock.monotonic());
-        let answer = broker.transactions.add_partitions(broker, request);
+    let coordinator = coordinator_of(runtime, &request.transactional_id).ok_or(unavailable)?;
+    if coordinator == runtime.core.options.node_id {
+        let left = deadline.since(runtime.core.now());
+        let answer = runtime.transactions.add_partitions(runtime, request);
         return tokio::time::timeout(left, answer).await.unwrap_or(Err(unavailable));
     }
     let question = (kind::ADD_PARTITIONS, &request);
-    let answer = broker.call(coordinator, question, None, deadline).await;
+    let answer = runtime.core.call(coordinator, question, None, deadline).await;
     let answer = answer.map_err(|error| {
         tracing::debug!(coordinator = coordinator.0, %error, "no answer from the transaction coordinator");
         unavailable
@@ -114,8 +114,8 @@ async fn ask(
 }
 
 /// The leader of the partition of `__transaction_state` for a transactional ID.
-fn coordinator_of(broker: &Broker, transactional_id: &str) -> Option<BrokerId> {
-    let committed = broker.committed.borrow();
+fn coordinator_of(runtime: &Coordinators, transactional_id: &str) -> Option<BrokerId> {
+    let committed = runtime.core.committed.borrow();
     let partitions = &committed.image.topic_named(TRANSACTION_STATE)?.partitions;
     let partition = partition_of(transactional_id, i32::try_from(partitions.len()).ok()?);
     let leader = partitions.get(partition)?.leader;

@@ -19,8 +19,8 @@ use chronik_security::sasl::{
 use chronik_types::{ErrorCode, Monotonic};
 
 use crate::Broker;
+use crate::audit::Kind;
 use crate::authentication::token_keys::ProviderKeys;
-use crate::monitoring::audit::Kind;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 
@@ -71,7 +71,7 @@ pub(crate) async fn handle_token(
     connection: &Arc<Connection>,
     token: &[u8],
 ) -> ServiceResponse {
-    let received = broker.env.clock.monotonic();
+    let received = broker.now();
     match authenticate(broker, connection, token, received).await {
         Some(Ok(LoginResponse { message, .. })) => {
             ServiceResponse::Ready(Chunks::from(vec![Bytes::from(message)]))
@@ -100,7 +100,7 @@ async fn authenticate(
     }
     let credentials = ListenerCredentials {
         plain_users: &sasl.plain_users,
-        image: broker.committed.borrow().image.clone(),
+        image: broker.image(),
         tokens: provider.map(|provider| (&**provider, provider.current())),
     };
     let lifetime = |mechanism: Mechanism| {
@@ -129,7 +129,7 @@ async fn authenticate(
             connection.set_principal(session.principal.clone());
         }
         Ok(_) => {}
-        Err(error) if broker.monitoring.client_log.allows(&*broker.env.clock) => {
+        Err(error) if broker.client_log.allows(&*broker.env.clock) => {
             tracing::warn!(peer = %connection.peer, %error, "login failed");
         }
         Err(_) => {}
@@ -158,7 +158,7 @@ pub(super) fn delayed<R: Send + 'static>(
 /// The remaining time until the response to a failed login that arrived at `received`.
 fn failure_time(broker: &Broker, received: Monotonic) -> Duration {
     let end = received.after(broker.options.failed_login_delay);
-    end.since(broker.env.clock.monotonic())
+    end.since(broker.now())
 }
 
 fn millis(duration: Duration) -> i64 {

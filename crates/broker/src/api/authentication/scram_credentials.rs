@@ -24,7 +24,7 @@ pub(crate) async fn describe(
     ctx: &RequestContext,
     request: DescribeUserScramCredentialsRequest<'_>,
 ) -> DescribeUserScramCredentialsResponse<'static> {
-    let image = ctx.broker.committed.borrow().image.clone();
+    let image = ctx.broker.image();
     let mut users: BTreeMap<String, Vec<ScramCredentialInfo>> = BTreeMap::new();
     for (user, credential) in image.scram_credentials() {
         users.entry(user.name.to_string()).or_default().push(ScramCredentialInfo {

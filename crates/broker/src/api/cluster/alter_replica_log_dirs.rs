@@ -11,7 +11,7 @@ use chronik_protocol::messages::{
 };
 use chronik_types::{ErrorCode, TopicPartition};
 
-use crate::monitoring::audit::Kind;
+use crate::audit::Kind;
 use crate::request::context::RequestContext;
 
 /// Handles AlterReplicaLogDirs. The response does not wait for the moves; DescribeLogDirs shows them.
@@ -53,7 +53,7 @@ async fn request_move(
     if !broker.options.log_dirs.iter().any(|dir| dir == target) {
         return Err(ErrorCode::LogDirNotFound);
     }
-    let image = broker.committed.borrow().image.clone();
+    let image = broker.image();
     let topic = image.topic_named(name).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let state = topic.partitions.get(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     if !state.replicas.contains(&broker.options.node_id) {

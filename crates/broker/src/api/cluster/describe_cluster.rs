@@ -11,8 +11,9 @@ use chronik_types::ErrorCode;
 
 use crate::Broker;
 use crate::api::topics::metadata::{CLUSTER_OPERATIONS, controller};
-use crate::monitoring::problems::{self, Problem};
+use crate::monitoring::problems;
 use crate::node::releases::{self, NodeRelease};
+use crate::problem::Problem;
 use crate::request::context::RequestContext;
 
 /// Endpoint types.
@@ -33,9 +34,12 @@ pub(crate) async fn handle(
     }
     let node_versions =
         if request.include_node_versions { node_versions(broker).await } else { Vec::new() };
-    let problems =
-        if request.include_problems { problems::watch::current(broker).await } else { Vec::new() };
-    let image = broker.committed.borrow().image.clone();
+    let problems = if request.include_problems {
+        problems::watch::current(&broker.monitoring).await
+    } else {
+        Vec::new()
+    };
+    let image = broker.image();
     let included = image.brokers().filter(|b| request.include_fenced_brokers || !b.fenced);
     let brokers = included
         .filter_map(|registration| {

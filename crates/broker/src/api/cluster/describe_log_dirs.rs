@@ -10,8 +10,8 @@ use chronik_protocol::messages::{
 };
 use chronik_types::{ErrorCode, TopicPartition};
 
-use crate::Broker;
 use crate::request::context::RequestContext;
+use crate::{Broker, repair};
 
 /// The requested partitions, by topic.
 type Named = BTreeMap<String, BTreeSet<i32>>;
@@ -23,7 +23,7 @@ pub(crate) async fn handle(
 ) -> DescribeLogDirsResponse<'static> {
     let broker = &ctx.broker;
     if request.damage_action != 0 {
-        return super::check_logs::handle(broker, &request);
+        return repair::api::handle(&ctx.broker.features.repairs, &request);
     }
     let named = request.topics.map(|topics| {
         let mut named = Named::new();
@@ -51,7 +51,7 @@ pub(crate) async fn handle(
 
 /// The requested partitions of this broker in each directory, ordered by name. Reads directories.
 fn sizes(broker: &Broker, named: Option<Named>) -> Vec<Vec<DescribeLogDirsTopic<'static>>> {
-    let image = broker.committed.borrow().image.clone();
+    let image = broker.image();
     let mut by_dir = vec![Vec::new(); broker.options.log_dirs.len()];
     match named {
         None => {

@@ -32,7 +32,7 @@ pub(crate) async fn handle(
 ) -> QuorumResponse<DescribeQuorumResponse<'static>> {
     let broker = &ctx.broker;
     if !broker.leads_quorum() {
-        let deadline = broker.env.clock.monotonic().after(RELAY_TIMEOUT);
+        let deadline = broker.after(RELAY_TIMEOUT);
         if let Some(response) = broker
             .controller
             .relay_to_quorum_leader((ctx.api_key, ctx.version), &request, deadline)

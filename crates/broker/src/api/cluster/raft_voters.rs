@@ -10,8 +10,8 @@ use chronik_raft::{Member, MembershipError};
 use chronik_types::{BrokerId, DirectoryId, ErrorCode, Uuid};
 
 use crate::Broker;
+use crate::audit::Kind;
 use crate::controller::quorum_relay::QuorumResponse;
-use crate::monitoring::audit::Kind;
 use crate::request::context::RequestContext;
 
 /// Time limit of RemoveRaftVoter, which has no timeout field: the default `request.timeout.ms` of Kafka's
@@ -57,7 +57,7 @@ pub(crate) async fn remove(
     if broker.leads_quorum() {
         return QuorumResponse::Local(remove_as_leader(broker, request).await);
     }
-    let deadline = broker.env.clock.monotonic().after(TIMEOUT);
+    let deadline = broker.after(TIMEOUT);
     match broker
         .controller
         .relay_to_quorum_leader((ctx.api_key, ctx.version), &request, deadline)
@@ -122,7 +122,7 @@ pub(crate) async fn remove_as_leader(
             (ErrorCode::InvalidRequest, Some(reason.to_owned()))
         }
         None => {
-            let deadline = broker.env.clock.monotonic().after(TIMEOUT);
+            let deadline = broker.after(TIMEOUT);
             let voter = BrokerId(request.voter_id);
             let directory = DirectoryId(request.voter_directory_id);
             outcome_of(broker.metadata.remove_voter(voter, directory, deadline).await)

@@ -18,7 +18,7 @@ pub(crate) async fn handle(
     request: UnregisterBrokerRequest,
 ) -> UnregisterBrokerResponse<'static> {
     let broker = &ctx.broker;
-    let deadline = broker.env.clock.monotonic().after(TIMEOUT);
+    let deadline = broker.after(TIMEOUT);
     let unregister = Request::UnregisterBroker(BrokerId(request.broker_id));
     let (code, message) = match ctx.send_change(unregister, deadline).await {
         Ok(Response::UnregisterBroker(Ok(()))) => (ErrorCode::None, None),

@@ -33,7 +33,7 @@ pub(crate) async fn handle(
     let validate_only = request.validate_only;
     let update = Request::UpdateFeatures(UpdateFeatures { updates, validate_only });
     // As in Kafka, the timeout in the request has no effect.
-    let deadline = broker.env.clock.monotonic().after(TIMEOUT);
+    let deadline = broker.after(TIMEOUT);
     let (code, message) = match ctx.send_change(update, deadline).await {
         Ok(Response::UpdateFeatures(Ok(()))) => (ErrorCode::None, None),
         Ok(Response::UpdateFeatures(Err(error))) => {

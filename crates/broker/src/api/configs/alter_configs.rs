@@ -119,7 +119,7 @@ async fn alter<C>(
         }
     }
     let names: Vec<_> = accepted.iter().map(|(name, _)| name.clone()).collect();
-    let deadline = broker.env.clock.monotonic().after(TIMEOUT);
+    let deadline = broker.after(TIMEOUT);
     let resource_result = |result: AlterConfigsResult| match result.result {
         Ok(()) => (result.resource, ErrorCode::None, None),
         Err(error) => (result.resource, error.code, error.message),

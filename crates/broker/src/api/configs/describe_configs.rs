@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use chronik_config_keys::{self as keys, ConfigMap, ConfigSource, Effective, Layers};
+use chronik_config_keys as keys;
+use chronik_config_keys::{ConfigMap, ConfigSource, Effective, Layers};
 use chronik_metadata::{ConfigResource, MetadataImage};
 use chronik_protocol::messages::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
@@ -12,8 +13,8 @@ use chronik_types::{BrokerId, ErrorCode};
 
 use crate::Broker;
 use crate::api::topics::topic_view::TopicView;
+use crate::error::RequestError;
 use crate::request::context::RequestContext;
-use crate::request::error::RequestError;
 
 /// Kafka's resource types.
 const TOPIC: i8 = 2;

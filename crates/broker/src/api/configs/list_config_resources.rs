@@ -31,7 +31,7 @@ pub(crate) async fn handle(
         let error_code = ErrorCode::UnsupportedVersion.code();
         return ListConfigResourcesResponse { error_code, ..Default::default() };
     }
-    let image = broker.committed.borrow().image.clone();
+    let image = broker.image();
     let mut config_resources = Vec::new();
     let mut add = |resource_type: i8, name: String| {
         config_resources.push(ConfigResource { resource_name: name.into(), resource_type });

@@ -33,7 +33,12 @@ pub(crate) async fn heartbeat(
     loop {
         let heartbeat =
             ConsumerGroupHeartbeat { request: &request, member_uuid, matches: matches.as_ref() };
-        match broker.groups.request(broker, ctx.into(), &request.group_id, &heartbeat).await {
+        match broker
+            .coordinators
+            .groups
+            .request(&broker.coordinators, ctx.into(), &request.group_id, &heartbeat)
+            .await
+        {
             HeartbeatOutcome::Response(response, query) => {
                 if let Some(query) = query {
                     tokio::spawn(refresh(ctx.clone(), query));
@@ -52,14 +57,18 @@ pub(crate) async fn heartbeat(
 async fn refresh(ctx: RequestContext, query: PatternQuery) {
     if let Ok(matches) = run(ctx.clone(), query).await {
         let broker = &ctx.broker;
-        broker.groups.request(broker, (&ctx).into(), &matches.group, &matches).await;
+        broker
+            .coordinators
+            .groups
+            .request(&broker.coordinators, (&ctx).into(), &matches.group, &matches)
+            .await;
     }
 }
 
 /// Runs a query with the rights of the client, on a thread that serves no requests.
 async fn run(ctx: RequestContext, query: PatternQuery) -> Result<PatternMatches, GroupError> {
     let slot = ctx.broker.pattern_slots.clone().acquire_owned().await;
-    let image = ctx.broker.committed.borrow().image.clone();
+    let image = ctx.broker.image();
     let work = move || {
         // The thread continues if the client disconnects.
         let _slot = slot;

@@ -32,7 +32,7 @@ pub(super) async fn describe_each<'r, R: Request<GroupShard, Response: Described
             DescribedGroup::failed(id, ErrorCode::InvalidGroupId.code(), None)
         } else {
             let request = query(id);
-            broker.groups.request(broker, ctx.into(), id, &request).await
+            broker.coordinators.groups.request(&broker.coordinators, ctx.into(), id, &request).await
         };
         if with_operations && group.is_found() {
             *group.operations() = GROUP_OPERATIONS;

@@ -59,13 +59,18 @@ async fn find<'r>(ctx: &RequestContext, key_type: i8, key: Cow<'r, str>) -> Coor
         error_message: Some(message.unwrap_or_default().into()),
     };
     let (topic, partition) = match key_type {
-        GROUP => (CONSUMER_OFFSETS, broker.groups.partition_of(broker, &key)),
-        TRANSACTION => (TRANSACTION_STATE, broker.transactions.partition_of(broker, &key)),
+        GROUP => {
+            (CONSUMER_OFFSETS, broker.coordinators.groups.partition_of(&broker.coordinators, &key))
+        }
+        TRANSACTION => (
+            TRANSACTION_STATE,
+            broker.coordinators.transactions.partition_of(&broker.coordinators, &key),
+        ),
         SHARE => {
             let Some(share) = share_partition(&key).filter(|_| ctx.version >= SHARE_FROM) else {
                 return error(key, ErrorCode::InvalidRequest, None);
             };
-            let count = ShareCoordinator::partition_count(broker);
+            let count = ShareCoordinator::partition_count(&broker.coordinators);
             (SHARE_GROUP_STATE, count.map(|count| share.state_partition(count)))
         }
         _ => {
@@ -79,7 +84,7 @@ async fn find<'r>(ctx: &RequestContext, key_type: i8, key: Cow<'r, str>) -> Coor
         return error(key, ErrorCode::CoordinatorNotAvailable, None);
     };
     let leader = {
-        let image = broker.committed.borrow().image.clone();
+        let image = broker.image();
         image.topic_named(topic).and_then(|t| Some(t.partitions.get(partition)?.leader))
     };
     let endpoint = leader.and_then(|leader| broker.endpoint_of(leader, ctx));

@@ -39,7 +39,8 @@ async fn list_shards(
     request: &ListGroupsRequest<'_>,
 ) -> Result<Vec<ListedGroup<'static>>, ErrorCode> {
     let code = |response: &ListGroupsResponse<'_>| response.error_code;
-    let responses = broker.groups.request_all(broker, client, request, code).await?;
+    let responses =
+        broker.coordinators.groups.request_all(&broker.coordinators, client, request, code).await?;
     Ok(responses.into_iter().flat_map(|response| response.groups).collect())
 }
 
@@ -52,7 +53,11 @@ pub(crate) async fn describe(
     let mut response = DescribeGroupsResponse::default();
     for group in request.groups {
         let one = DescribeGroupsRequest { groups: vec![group.clone()], ..Default::default() };
-        let described = broker.groups.request(broker, ctx.into(), &group, &one).await;
+        let described = broker
+            .coordinators
+            .groups
+            .request(&broker.coordinators, ctx.into(), &group, &one)
+            .await;
         response.groups.extend(described.groups);
     }
     if request.include_authorized_operations {
@@ -75,12 +80,17 @@ pub(crate) async fn delete(
     for group in groups {
         let one = DeleteGroupsRequest { groups_names: vec![group.clone()] };
         // A share group loses its state first.
-        let deleted = match share_groups::delete(broker, &Arc::from(&*group), None).await {
-            Ok(_) | Err(ErrorCode::GroupIdNotFound | ErrorCode::InvalidGroupId) => {
-                broker.groups.request(broker, ctx.into(), &group, &one).await
-            }
-            Err(code) => Request::<GroupShard>::error_response(&one, code, ctx.version),
-        };
+        let deleted =
+            match share_groups::delete(&broker.coordinators, &Arc::from(&*group), None).await {
+                Ok(_) | Err(ErrorCode::GroupIdNotFound | ErrorCode::InvalidGroupId) => {
+                    broker
+                        .coordinators
+                        .groups
+                        .request(&broker.coordinators, ctx.into(), &group, &one)
+                        .await
+                }
+                Err(code) => Request::<GroupShard>::error_response(&one, code, ctx.version),
+            };
         response.results.extend(deleted.results);
     }
     response
@@ -113,7 +123,11 @@ pub(crate) async fn delete_offsets(
         topic.partitions.retain(|part| broker.exists(&topic.name, part.partition_index));
     }
     request.topics.retain(|topic| !topic.partitions.is_empty());
-    let mut response = broker.groups.request(broker, ctx.into(), &request.group_id, &request).await;
+    let mut response = broker
+        .coordinators
+        .groups
+        .request(&broker.coordinators, ctx.into(), &request.group_id, &request)
+        .await;
     if response.error_code == ErrorCode::None.code() {
         merge(&mut response.topics, unknown);
     }

@@ -31,7 +31,11 @@ pub(crate) async fn join(
     let version = ctx.version;
     let join = JoinGroup { request: &request, member_uuid: broker.env.rng.uuid() };
     let error = |code| join.error_response(code, version);
-    let submitted = broker.groups.submit(broker, ctx.into(), &request.group_id, &join).await;
+    let submitted = broker
+        .coordinators
+        .groups
+        .submit(&broker.coordinators, ctx.into(), &request.group_id, &join)
+        .await;
     let (submitted, not_coordinator) = (submitted.map_err(error), error(ErrorCode::NotCoordinator));
     Deferred::Response(async move {
         let response = completed(submitted, not_coordinator).await;
@@ -54,7 +58,11 @@ pub(crate) async fn sync(
     let submitted = if ctx.version >= SYNC_PROTOCOL_FROM && !has_protocol {
         Err(ErrorCode::InconsistentGroupProtocol)
     } else {
-        broker.groups.submit(broker, ctx.into(), &request.group_id, &request).await
+        broker
+            .coordinators
+            .groups
+            .submit(&broker.coordinators, ctx.into(), &request.group_id, &request)
+            .await
     };
     Deferred::Response(completed(submitted.map_err(error), error(ErrorCode::NotCoordinator)))
 }
@@ -73,7 +81,11 @@ pub(crate) async fn heartbeat(
     request: HeartbeatRequest<'_>,
 ) -> HeartbeatResponse {
     let broker = &ctx.broker;
-    broker.groups.request(broker, ctx.into(), &request.group_id, &request).await
+    broker
+        .coordinators
+        .groups
+        .request(&broker.coordinators, ctx.into(), &request.group_id, &request)
+        .await
 }
 
 /// Handles LeaveGroup.
@@ -82,5 +94,9 @@ pub(crate) async fn leave(
     request: LeaveGroupRequest<'_>,
 ) -> LeaveGroupResponse<'static> {
     let broker = &ctx.broker;
-    broker.groups.request(broker, ctx.into(), &request.group_id, &request).await
+    broker
+        .coordinators
+        .groups
+        .request(&broker.coordinators, ctx.into(), &request.group_id, &request)
+        .await
 }

@@ -26,7 +26,11 @@ pub(crate) async fn handle(
     if request.topics.is_empty() && !response.topics.is_empty() {
         return response;
     }
-    let committed = broker.groups.request(broker, ctx.into(), &request.group_id, &request).await;
+    let committed = broker
+        .coordinators
+        .groups
+        .request(&broker.coordinators, ctx.into(), &request.group_id, &request)
+        .await;
     set_codes(&mut response, &committed);
     response
 }

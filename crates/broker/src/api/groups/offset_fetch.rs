@@ -28,7 +28,11 @@ pub(crate) async fn handle<'r>(
     let mut fetched = Vec::with_capacity(groups.len());
     for group in &groups {
         let fetch = OffsetFetch { group, require_stable };
-        let mut response = broker.groups.request(broker, ctx.into(), &group.group_id, &fetch).await;
+        let mut response = broker
+            .coordinators
+            .groups
+            .request(&broker.coordinators, ctx.into(), &group.group_id, &fetch)
+            .await;
         if has_topic_ids {
             mark_unknown_topics(&mut response);
         }

@@ -14,7 +14,7 @@ use crate::request::context::RequestContext;
 
 /// The image for a request; `None` if share groups are not enabled.
 pub(super) fn enabled_image(ctx: &RequestContext) -> Option<MetadataImage> {
-    let image = || ctx.broker.committed.borrow().image.clone();
+    let image = || ctx.broker.image();
     is_enabled(&ctx.broker, GroupFeature::ShareGroups).then(image)
 }
 
@@ -26,7 +26,11 @@ pub(crate) async fn heartbeat(
     if !is_enabled(&ctx.broker, GroupFeature::ShareGroups) {
         return GroupError::from(ErrorCode::UnsupportedVersion).into();
     }
-    ctx.broker.groups.request(&ctx.broker, ctx.into(), &request.group_id, &request).await
+    ctx.broker
+        .coordinators
+        .groups
+        .request(&ctx.broker.coordinators, ctx.into(), &request.group_id, &request)
+        .await
 }
 
 /// Handles ShareGroupDescribe.

@@ -83,7 +83,7 @@ async fn describe_group(
     let mut added = Vec::new();
     let topics = match request.topics {
         Some(topics) => topics,
-        None => match share_groups::initialized(broker, &group).await {
+        None => match share_groups::initialized(&broker.coordinators, &group).await {
             Err(ErrorCode::GroupIdNotFound | ErrorCode::InvalidGroupId) => Vec::new(),
             initialized => {
                 let mut partitions = initialized?;
@@ -102,10 +102,13 @@ async fn describe_group(
         existing.extend(named.filter(|tp| image.partition(*tp).is_some()));
     }
     let existing = Vec::from_iter(existing);
-    let summaries = share_groups::describe(broker, &group, &existing).await;
+    let summaries = share_groups::describe(&broker.coordinators, &group, &existing).await;
     // After the start offsets, so that these are not above them.
-    let ends =
-        lag::high_watermarks(broker, if ctx.version >= LAG_FROM { &existing } else { &[] }).await;
+    let ends = lag::high_watermarks(
+        &broker.monitoring,
+        if ctx.version >= LAG_FROM { &existing } else { &[] },
+    )
+    .await;
     let summaries: BTreeMap<_, _> = existing.iter().zip(summaries).collect();
     let partition = |tp: TopicPartition| {
         let result = summaries.get(&tp).copied().unwrap_or(Ok(None));
@@ -195,7 +198,7 @@ async fn alter_topics(
         let (topic_name, topic_id) = (topic.topic_name.to_string().into(), topic_id.0);
         topics.push(AlterShareGroupOffsetsResponseTopic { topic_name, topic_id, partitions });
     }
-    share_groups::reset(&ctx.broker, &Arc::from(&*request.group_id), &offsets).await?;
+    share_groups::reset(&ctx.broker.coordinators, &Arc::from(&*request.group_id), &offsets).await?;
     Ok(topics)
 }
 
@@ -219,7 +222,8 @@ async fn delete_topics(
     let ids: Vec<_> =
         request.topics.iter().map(|topic| topic_id(&image, &topic.topic_name)).collect();
     let deleted =
-        share_groups::delete(&ctx.broker, &Arc::from(&*request.group_id), Some(&ids)).await?;
+        share_groups::delete(&ctx.broker.coordinators, &Arc::from(&*request.group_id), Some(&ids))
+            .await?;
     let deleted = BTreeSet::from_iter(deleted);
     let responses = request.topics.iter().zip(ids).map(|(topic, id)| {
         let topic_name = topic.topic_name.to_string().into();

@@ -46,7 +46,11 @@ pub(crate) async fn heartbeat(
             ..error.response
         };
     }
-    let mut outcome = broker.groups.request(broker, ctx.into(), &request.group_id, &request).await;
+    let mut outcome = broker
+        .coordinators
+        .groups
+        .request(&broker.coordinators, ctx.into(), &request.group_id, &request)
+        .await;
     // With the clone, a change of rights does not repeat the heartbeat, which has had its effect.
     if !outcome.missing_topics.is_empty()
         && let Some(reason) = create_topics(&ctx.clone(), &outcome.missing_topics).await

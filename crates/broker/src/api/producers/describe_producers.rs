@@ -9,8 +9,8 @@ use chronik_protocol::messages::{
 use chronik_types::ErrorCode;
 
 use crate::Broker;
+use crate::error::{RequestError, read_error_code};
 use crate::request::context::RequestContext;
-use crate::request::error::{RequestError, read_error_code};
 
 /// Handles DescribeProducers.
 pub(crate) async fn handle<'r>(

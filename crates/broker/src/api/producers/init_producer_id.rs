@@ -65,6 +65,11 @@ async fn submit(
         expected,
         new_id,
     };
-    let submitted = broker.transactions.submit(broker, ctx.into(), &init.transactional_id, &init);
+    let submitted = broker.coordinators.transactions.submit(
+        &broker.coordinators,
+        ctx.into(),
+        &init.transactional_id,
+        &init,
+    );
     submitted.await.map(Submission::Transactional)
 }

@@ -25,7 +25,7 @@ pub(crate) async fn handle<'r>(
     ctx: &RequestContext,
     request: WriteTxnMarkersRequest<'r>,
 ) -> WriteTxnMarkersResponse<'r> {
-    let deadline = ctx.broker.env.clock.monotonic().after(TIMEOUT);
+    let deadline = ctx.broker.after(TIMEOUT);
     let mut results = Vec::with_capacity(request.markers.len());
     for mut marker in request.markers {
         // A repeated partition gets one marker and one result.
@@ -50,7 +50,7 @@ async fn write<'r>(
     indexes: BTreeSet<PartitionId>,
     deadline: Monotonic,
 ) -> WritableTxnMarkerTopicResult<'r> {
-    let image = ctx.broker.committed.borrow().image.clone();
+    let image = ctx.broker.image();
     let topic = image.topic_named(&name);
     // The size of the topic limits the number of concurrent appends.
     let (known, unknown): (Vec<PartitionId>, Vec<PartitionId>) = indexes
@@ -75,7 +75,7 @@ async fn write<'r>(
                 prepare_offset: None,
             };
             let markers = known.iter().map(to_partition).collect();
-            markers::write(&ctx.broker, markers, deadline).await
+            markers::write(&ctx.broker.coordinators, markers, deadline).await
         }
     };
     let unknown = unknown.into_iter().map(|index| (index, Err(ErrorCode::UnknownTopicOrPartition)));

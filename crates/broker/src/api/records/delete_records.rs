@@ -40,7 +40,7 @@ pub(crate) async fn handle<'r>(
         .flat_map(|(_, partitions)| partitions)
         .filter_map(|(_, one)| one.as_ref().ok());
     let commits: Vec<_> = accepted
-        .map(|(partition, start)| broker.tier.commits.delete_before(partition, *start))
+        .map(|(partition, start)| broker.features.tier.commits.delete_before(partition, *start))
         .collect();
     broker.until(deadline, async { drop(join_all(commits).await) }).await;
     let mut topics = Vec::with_capacity(deleted.len());
@@ -90,7 +90,7 @@ fn delete(
     if start < Offset::ZERO || start > high_watermark {
         return Err(ErrorCode::OffsetOutOfRange);
     }
-    if !partition.is_tiered() {
+    if !partition.has_older_records() {
         partition.delete_before(start)?;
     }
     Ok((partition, start))

@@ -20,23 +20,20 @@ use chronik_security::acl::Operation;
 use chronik_security::quota::Quota;
 use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 use futures_util::future::join_all;
+use response::{response, throttled, unknown_isolation};
 
-use crate::Broker;
 use crate::api::records::preferred_read_replica;
+use crate::error::read_error_code;
 use crate::fetch_sessions::{FetchPartition, SessionRequest, TopicKey};
 use crate::monitoring::metrics::phases::Phase;
-use crate::mutations;
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
 use crate::reader::Source;
 use crate::reader::isolation::IsolationLevel;
-use crate::reader::remote::{self, OldRecords};
+use crate::reader::remote::{self, Download, OldRecords};
 use crate::request::context::RequestContext;
-use crate::request::error::read_error_code;
 use crate::request::handler::Deferred;
-use crate::tier::cache::Download;
-
-use response::{response, throttled, unknown_isolation};
+use crate::{Broker, mutations};
 
 /// The first version that identifies topics by ID.
 const BY_TOPIC_ID: i16 = 13;
@@ -118,7 +115,7 @@ pub(crate) async fn handle(
 ) -> Deferred<impl Future<Output = FetchResponse<'static>> + Send + use<>> {
     let ctx = ctx.clone();
     let broker = &ctx.broker;
-    let now = broker.env.clock.monotonic();
+    let now = broker.now();
     let by_topic_id = ctx.version >= BY_TOPIC_ID;
     let session =
         SessionRequest { id: request.session_id, epoch: request.session_epoch, by_topic_id };
@@ -233,7 +230,7 @@ async fn fetch(
         let bytes: usize = fetched.iter().map(FetchedPartition::counted_bytes).sum();
         let urgent = fetched.iter().any(FetchedPartition::is_urgent);
         let enough = bytes >= params.min_bytes || urgent || requested.is_empty();
-        if enough || broker.env.clock.monotonic() >= deadline {
+        if enough || broker.now() >= deadline {
             return fetched;
         }
         // Read again when any partition has more readable records.

@@ -31,7 +31,7 @@ impl<'b> LeaderHints<'b> {
         if !matches!(code, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch) {
             return None;
         }
-        let image = || self.ctx.broker.committed.borrow().image.clone();
+        let image = || self.ctx.broker.image();
         let image = self.image.get_or_insert_with(image);
         let topic = match topic {
             TopicRef::Name(name) => image.topic_named(name),

@@ -134,13 +134,13 @@ async fn find(
         let (end, _) = isolation.readable_end(broker, &partition.log).await?;
         found_record(timestamp::highest(broker, &partition, end).await?, current)
     } else if is_special(LATEST_TIERED) {
-        let tier = partition.tier().filter(|pointer| pointer.newest.is_some());
-        Ok(tier.map_or(NOT_FOUND, |tier| {
-            (Offset(tier.end - 1), Timestamp::NONE, LeaderEpoch(tier.last_epoch))
+        let last = partition.older().and_then(|older| older.offsets().zip(older.last_epoch()));
+        Ok(last.map_or(NOT_FOUND, |(offsets, epoch)| {
+            (Offset(offsets.end.0 - 1), Timestamp::NONE, epoch)
         }))
     } else if is_special(EARLIEST_PENDING_UPLOAD) {
-        let end = partition.tier().map_or(partition.log.start(), |tier| Offset(tier.end));
-        Ok(if partition.is_tiered() {
+        let end = partition.older_offsets().map_or(partition.log.start(), |older| older.end);
+        Ok(if partition.has_older_records() {
             (end, Timestamp::NONE, partition.log.epoch_at(end))
         } else {
             NOT_FOUND

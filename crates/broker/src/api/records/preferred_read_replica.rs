@@ -22,7 +22,7 @@ pub(crate) fn preferred(
         return None;
     }
     let followers = partition.read_leader(LeaderPartition::followers_in_sync).unwrap_or_default();
-    let image = broker.committed.borrow().image.clone();
+    let image = broker.image();
     let is_in_rack = |id: BrokerId| {
         image
             .broker(id)

@@ -30,21 +30,18 @@ use chronik_protocol::validate::ValidBatch;
 use chronik_security::acl::Operation;
 use chronik_security::quota::Quota;
 use chronik_types::{Acks, ErrorCode, Monotonic, TopicId, TopicPartition};
+use response::{Appended, PartitionOutcome, RejectedAppend, RequestedTopic, response};
 
-use crate::Broker;
-use crate::monitoring::audit::Kind;
-use crate::monitoring::metrics::limits;
+use crate::audit::Kind;
+use crate::error::RequestError;
 use crate::monitoring::metrics::phases::Phase;
-use crate::mutations;
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
 use crate::partition::offset_waiters::AckCondition;
 use crate::request::context::RequestContext;
-use crate::request::error::RequestError;
 use crate::request::handler::Deferred;
 use crate::request::quotas::millis;
-
-use response::{Appended, PartitionOutcome, RejectedAppend, RequestedTopic, response};
+use crate::{Broker, metrics, mutations};
 
 /// The client ID that can write to internal topics, as in Kafka.
 const ADMIN_CLIENT: &str = "__admin_client";
@@ -93,7 +90,7 @@ pub(crate) async fn handle(
         Box::pin(verification::verify(ctx, transactional_id, &mut batches, &buffer)).await;
         ctx.phase_ended(Phase::Queue);
     }
-    let deadline = ctx.broker.env.clock.monotonic().after(timeout);
+    let deadline = ctx.broker.after(timeout);
     let needs_no_response = matches!(acks, Ok(Acks::None));
     let is_transactional = transactional_id.is_some();
     let params = acks.map(|acks| AppendParams { acks, is_transactional, deadline });
@@ -263,7 +260,7 @@ async fn append(
     let mut permit = permit?;
     let appended = append_valid(&ctx.broker, acks, partition, valid, &mut permit)?;
     ctx.broker.monitoring.metrics.produced_bytes.inc_by(bytes as u64);
-    ctx.broker.monitoring.metrics.traffic.produced(&appended.partition, bytes as u64, records);
+    ctx.broker.metrics.traffic.produced(&appended.partition, bytes as u64, records);
     Ok(appended)
 }
 
@@ -278,7 +275,7 @@ fn append_valid(
         .append(permit, batch, AppendOrigin::Client)
         .inspect_err(|error| {
             if error.code == ErrorCode::PolicyViolation {
-                limits::refused(broker, limits::PRODUCERS_KEY, &partition);
+                metrics::refused(broker, metrics::PRODUCERS_KEY, &partition);
             }
         })
         .map_err(|error| RejectedAppend::by_log(error, &partition))?;

@@ -18,9 +18,9 @@ use chronik_types::{ErrorCode, Offset, TopicId, TopicPartition};
 
 use crate::api::groups::is_enabled;
 use crate::api::records::leader_hint::{LeaderHints, TopicRef};
+use crate::error::RequestError;
 use crate::monitoring::metrics::phases::Phase;
 use crate::request::context::RequestContext;
-use crate::request::error::RequestError;
 use crate::request::handler::Deferred;
 use crate::request::quotas::millis;
 use crate::share::ShareSettings;
@@ -59,7 +59,7 @@ fn begin(
 ) -> Result<(AppliedAcknowledgements, ShareConfig), ErrorCode> {
     let (group, member) = (request.group_id.as_deref(), request.member_id.as_deref());
     let key = session_request(ctx, group, member, request.share_session_epoch)?;
-    let leader = &ctx.broker.share_leader;
+    let leader = &ctx.broker.features.queues;
     let session = leader.sessions.lock().begin_acknowledge(key)?;
     let requested = request.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|part| {
@@ -70,10 +70,10 @@ fn begin(
             (tp, part.acknowledgement_batches.as_slice())
         })
     });
-    let config = ShareSettings::of(&ctx.broker, &session.group).config;
+    let config = ShareSettings::of(&ctx.broker.features.queues, &session.group).config;
     let applied = apply(ctx, &session, &requested.collect(), request.is_renew_ack, &config);
     if key.epoch == FINAL_EPOCH {
-        leader.close_session(&ctx.broker, &session);
+        leader.close_session(&session);
     }
     Ok((applied, config))
 }
@@ -158,8 +158,13 @@ fn apply_valid(
     config: &ShareConfig,
 ) -> Result<Option<PendingWrite>, RequestError> {
     let broker = &ctx.broker;
-    if let Some(driver) = broker.share_leader.loaded(&session.group, tp) {
-        return driver.acknowledge(broker, &session.member, acknowledgements, config);
+    if let Some(driver) = broker.features.queues.loaded(&session.group, tp) {
+        return driver.acknowledge(
+            &broker.features.queues,
+            &session.member,
+            acknowledgements,
+            config,
+        );
     }
     let leader = broker.committed.borrow().image.partition(tp).map(|state| state.leader);
     if leader != Some(broker.options.node_id) {

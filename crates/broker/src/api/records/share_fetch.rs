@@ -66,7 +66,7 @@ pub(crate) async fn handle(
             Err(code) => code,
         };
         if code == ErrorCode::ShareSessionLimitReached {
-            ctx.broker.share_leader.count_refusal(ctx.received);
+            ctx.broker.features.queues.count_refusal(ctx.received);
             // As in Kafka, because clients retry at once.
             ctx.broker.until(deadline, std::future::pending()).await;
             ctx.phase_ended(Phase::Wait);
@@ -101,9 +101,9 @@ fn begin(
         forgotten: &forgotten.collect::<Vec<_>>(),
         has_acknowledgements,
     };
-    let leader = &ctx.broker.share_leader;
+    let leader = &ctx.broker.features.queues;
     let (session, partitions) = leader.sessions.lock().begin_fetch(key, update)?;
-    let settings = ShareSettings::of(&ctx.broker, &session.group);
+    let settings = ShareSettings::of(&ctx.broker.features.queues, &session.group);
     let applied = match has_acknowledgements {
         true => share_acknowledge::apply(
             ctx,
@@ -115,7 +115,7 @@ fn begin(
         false => AppliedAcknowledgements::default(),
     };
     if key.epoch == FINAL_EPOCH {
-        leader.close_session(&ctx.broker, &session);
+        leader.close_session(&session);
     }
     let partitions = partitions.into_iter().filter(|_| !request.is_renew_ack).map(|of_session| {
         let acquired = AcquiredBatches::default();
@@ -158,13 +158,13 @@ impl ShareFetch {
             return Ok(());
         }
         let mut is_last = false;
-        while broker.share_leader.sessions.lock().is_open(&self.session) {
+        while broker.features.queues.sessions.lock().is_open(&self.session) {
             // The rights can change while the request waits.
             if !ctx.allows_group(Operation::Read, &self.session.group) {
                 ctx.audit_denial();
                 return Err(ErrorCode::GroupAuthorizationFailed);
             }
-            is_last |= broker.env.clock.monotonic() >= deadline;
+            is_last |= broker.now() >= deadline;
             let latch = Arc::new(Latch::new(1));
             self.attempt(ctx, &latch, is_last).await;
             let has_moved = |part: &FetchedPartition| {
@@ -213,7 +213,10 @@ impl ShareFetch {
                 && budget.limits.max_records > 0
                 && (budget.is_empty || budget.max_bytes > 0)
             {
-                match driver.acquire(broker, &session.member, settings, readable, budget).await {
+                match driver
+                    .acquire(&broker.features.queues, &session.member, settings, readable, budget)
+                    .await
+                {
                     Ok(acquired) => part.acquired = acquired,
                     Err(code) => part.error = code,
                 }
@@ -246,11 +249,11 @@ impl FetchedPartition {
         let known = known.filter(|driver| {
             !driver.partition.has_ended() && driver.readiness() != Readiness::Ended(None)
         });
-        let find = || broker.share_leader.driver(broker, (&session.group, tp), is_new_reader);
+        let find = || broker.features.queues.driver((&session.group, tp), is_new_reader);
         let found = check_partition(ctx, tp).and_then(|()| known.map_or_else(find, Ok));
         self.error = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
         let driver = self.driver.insert(found.ok()?);
-        match driver.watch(broker, &settings.config, latch) {
+        match driver.watch(&broker.features.queues, &settings.config, latch) {
             Readiness::At(next) => return Some((Arc::clone(driver), next)),
             Readiness::Blocked => {}
             Readiness::Ended(None) => latch.count_down(),

@@ -38,7 +38,7 @@ pub(crate) async fn handle(
     let best = match election {
         ElectionType::Preferred => Vec::new(),
         ElectionType::Unclean => {
-            unclean_recovery::best_replicas(broker, partitions.as_deref()).await
+            unclean_recovery::best_replicas(&broker.core, partitions.as_deref()).await
         }
     };
     let change =

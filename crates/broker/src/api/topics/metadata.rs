@@ -13,8 +13,8 @@ use chronik_protocol::messages::{
 use chronik_types::{BrokerId, ErrorCode, TopicId, Uuid};
 
 use crate::Broker;
+use crate::api::topics::auto_create;
 use crate::api::topics::topic_view::TopicView;
-use crate::controller::auto_create;
 use crate::request::context::RequestContext;
 
 /// The first version that lists replicas on brokers that are not active. Older versions omit them.
@@ -112,7 +112,7 @@ fn brokers(
     ctx: &RequestContext,
     image: &MetadataImage,
 ) -> Vec<MetadataResponseBroker<'static>> {
-    let (now, software) = (broker.env.clock.monotonic(), ctx.connection.software());
+    let (now, software) = (broker.now(), ctx.connection.software());
     let listed = image.brokers().filter(|registration| {
         !registration.fenced || broker.lost_brokers.is_listed(registration.id, software, now)
     });

@@ -103,7 +103,7 @@ pub(crate) async fn list(
     request: ListPartitionReassignmentsRequest<'_>,
 ) -> ListPartitionReassignmentsResponse<'static> {
     let broker = &ctx.broker;
-    let image = broker.committed.borrow().image.clone();
+    let image = broker.image();
     let topics: Vec<_> = match request.topics {
         None => image
             .topics_by_name()

@@ -23,7 +23,7 @@ impl TopicView {
     pub fn of(broker: &Broker) -> Self {
         // Read the acknowledged image first: a topic that leaves it is already in the committed image.
         let acknowledged = broker.controller.acknowledged();
-        Self { acknowledged, committed: broker.committed.borrow().image.clone() }
+        Self { acknowledged, committed: broker.image() }
     }
 
     /// The image with all visible topics.

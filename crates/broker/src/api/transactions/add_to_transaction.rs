@@ -15,8 +15,8 @@ use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{ErrorCode, PartitionId, ProducerEpoch, ProducerId, TransactionProtocol};
 
 use crate::api::transactions::{Submitted, client_code, completed};
+use crate::audit::Kind;
 use crate::controller::auto_create;
-use crate::monitoring::audit::Kind;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 
@@ -101,7 +101,11 @@ async fn submit(
             verify_only: transaction.verify_only,
             partitions: topics.iter().flat_map(partitions_of).collect(),
         };
-        broker.transactions.submit(broker, ctx.into(), transactional_id, &add).await
+        broker
+            .coordinators
+            .transactions
+            .submit(&broker.coordinators, ctx.into(), transactional_id, &add)
+            .await
     };
     let topics = transaction.topics.into_iter();
     Transaction {
@@ -171,10 +175,11 @@ async fn submit_offsets(
     if request.transactional_id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
-    if broker.groups.partition_of(broker, &request.group_id).is_none() {
+    if broker.coordinators.groups.partition_of(&broker.coordinators, &request.group_id).is_none() {
         auto_create::create_internal_topic(broker, CONSUMER_OFFSETS).await;
     }
-    let partition = broker.groups.partition_of(broker, &request.group_id);
+    let partition =
+        broker.coordinators.groups.partition_of(&broker.coordinators, &request.group_id);
     let partition = partition.ok_or(ErrorCode::CoordinatorLoadInProgress)?;
     let add = AddPartitions {
         transactional_id: (&*request.transactional_id).into(),
@@ -186,5 +191,9 @@ async fn submit_offsets(
         verify_only: false,
         partitions: vec![(CONSUMER_OFFSETS.into(), partition)],
     };
-    broker.transactions.submit(broker, ctx.into(), &add.transactional_id, &add).await
+    broker
+        .coordinators
+        .transactions
+        .submit(&broker.coordinators, ctx.into(), &add.transactional_id, &add)
+        .await
 }

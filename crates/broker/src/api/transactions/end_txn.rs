@@ -63,5 +63,9 @@ async fn submit(ctx: &RequestContext, request: &EndTxnRequest<'_>) -> Submitted<
         },
         new_id,
     };
-    broker.transactions.submit(broker, ctx.into(), &end.transactional_id, &end).await
+    broker
+        .coordinators
+        .transactions
+        .submit(&broker.coordinators, ctx.into(), &end.transactional_id, &end)
+        .await
 }

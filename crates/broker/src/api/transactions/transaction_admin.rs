@@ -25,7 +25,11 @@ pub(crate) async fn describe(
     let mut response = DescribeTransactionsResponse::default();
     for id in request.transactional_ids {
         let one = DescribeTransactionsRequest { transactional_ids: vec![id.clone()] };
-        let mut described = broker.transactions.request(broker, ctx.into(), &id, &one).await;
+        let mut described = broker
+            .coordinators
+            .transactions
+            .request(&broker.coordinators, ctx.into(), &id, &one)
+            .await;
         if id.is_empty() {
             for state in &mut described.transaction_states {
                 state.error_code = ErrorCode::InvalidRequest.code();
@@ -52,7 +56,12 @@ pub(crate) async fn list(
         Err(_) => return error(ErrorCode::InvalidRegularExpression),
     };
     let code = |response: &ListTransactionsResponse<'_>| response.error_code;
-    match broker.transactions.request_all(broker, ctx.into(), &request, code).await {
+    match broker
+        .coordinators
+        .transactions
+        .request_all(&broker.coordinators, ctx.into(), &request, code)
+        .await
+    {
         Ok(responses) => {
             let listed = responses.into_iter().flat_map(|response| response.transaction_states);
             let is_match = |id: &Cow<'_, str>| pattern.as_ref().is_none_or(|p| p.is_match(id));

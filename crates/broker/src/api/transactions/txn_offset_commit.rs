@@ -73,9 +73,10 @@ async fn verify(ctx: &RequestContext, commit: &Commit) -> Result<(), ErrorCode> 
     if commit.offsets.group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    let partition = broker.groups.partition_of(broker, &commit.offsets.group_id);
+    let partition =
+        broker.coordinators.groups.partition_of(&broker.coordinators, &commit.offsets.group_id);
     let partition = partition.ok_or(ErrorCode::CoordinatorNotAvailable)?;
-    let partition = GroupCoordinator::leader_partition(broker, partition)?;
+    let partition = GroupCoordinator::leader_partition(&broker.coordinators, partition)?;
     let start = TransactionStart {
         producer_id: commit.producer.id,
         producer_epoch: commit.producer.epoch,
@@ -85,9 +86,10 @@ async fn verify(ctx: &RequestContext, commit: &Commit) -> Result<(), ErrorCode> 
             false => TransactionProtocol::V1,
         },
     };
-    let deadline = broker.env.clock.monotonic().after(VERIFICATION_TIMEOUT);
+    let deadline = broker.after(VERIFICATION_TIMEOUT);
     let partitions = vec![(partition, start)];
-    let results = verification::verify(broker, &commit.transactional_id, partitions, deadline);
+    let results =
+        verification::verify(&broker.coordinators, &commit.transactional_id, partitions, deadline);
     let result = results.await.into_iter().next().unwrap_or(Err(ErrorCode::UnknownServerError));
     result.map_err(|code| verification_error(code, ctx.version))
 }
@@ -108,7 +110,11 @@ fn verification_error(code: ErrorCode, version: i16) -> ErrorCode {
 async fn commit_verified(ctx: &RequestContext, commit: &Commit) -> OffsetCommitResponse<'static> {
     let broker = &ctx.broker;
     let request = TransactionalOffsetCommit { request: &commit.offsets, producer: commit.producer };
-    broker.groups.request(broker, ctx.into(), &commit.offsets.group_id, &request).await
+    broker
+        .coordinators
+        .groups
+        .request(&broker.coordinators, ctx.into(), &commit.offsets.group_id, &request)
+        .await
 }
 
 fn owned(request: TxnOffsetCommitRequest<'_>) -> Commit {

@@ -8,8 +8,8 @@ use chronik_types::ErrorCode;
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
 
 use super::{ask, cluster};
+use crate::audit::Kind;
 use crate::authorization::{GROUP_DENIED, TOPIC_DENIED};
-use crate::monitoring::audit::Kind;
 use crate::testing::Cluster;
 
 /// Joins a group whose topology reads a topic and has the changelog `store`, with this replication factor.
@@ -96,7 +96,7 @@ async fn internal_topics_are_created_with_the_rights_of_the_member() {
         denied,
         "Internal topics are missing: store; Unauthorized to CREATE on topics store."
     );
-    let audit_log = &cluster.broker(1).monitoring.audit_log;
+    let audit_log = &cluster.broker(1).audit_log;
     assert!(audit_log.actions(Kind::Denied).iter().any(|action| action == "Create Topic:store"));
     let failed = last_status(join(&cluster, "admin", ("replicated", "open"), 3).await);
     assert!(

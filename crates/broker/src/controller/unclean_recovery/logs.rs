@@ -11,7 +11,7 @@ use chronik_types::{
     BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Monotonic, Offset, TopicPartition,
 };
 
-use crate::Broker;
+use crate::Core;
 use crate::control::{self, kind};
 
 /// The number of epochs of a log in a response. A log that is further behind is not recognized as a part of it.
@@ -30,53 +30,50 @@ pub(crate) struct LogExtents {
 
 /// Requests the logs from `node`, which can be this broker; `None` without a response.
 pub(super) async fn request(
-    broker: &Arc<Broker>,
+    core: &Arc<Core>,
     node: BrokerId,
     partitions: LeaderlessPartitions,
     deadline: Monotonic,
 ) -> Option<LogExtents> {
-    let response = if node == broker.options.node_id {
-        let timeout = deadline.since(broker.env.clock.monotonic());
-        tokio::time::timeout(timeout, read(broker, partitions)).await.ok()?
+    let response = if node == core.options.node_id {
+        let timeout = deadline.since(core.now());
+        tokio::time::timeout(timeout, read(core, partitions)).await.ok()?
     } else {
         let request = (kind::DESCRIBE_LOG_EXTENTS, &partitions);
-        let reply = control::call(broker.controller.peers(), node, request, None, deadline).await;
+        let reply = control::call(core.controller.peers(), node, request, None, deadline).await;
         control::decode_response(kind::LOG_EXTENTS, &reply.ok()?).ok()?
     };
     response.ok()
 }
 
 /// Handles [`kind::DESCRIBE_LOG_EXTENTS`]; `None` if the message is malformed.
-pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Option<Message> {
+pub(crate) async fn handle(core: &Arc<Core>, message: &Message) -> Option<Message> {
     let partitions = control::decode_request(kind::DESCRIBE_LOG_EXTENTS, message).ok()?;
-    Some(control::encode(kind::LOG_EXTENTS, &read(broker, partitions).await, message.version))
+    Some(control::encode(kind::LOG_EXTENTS, &read(core, partitions).await, message.version))
 }
 
-async fn read(
-    broker: &Arc<Broker>,
-    partitions: LeaderlessPartitions,
-) -> Result<LogExtents, ErrorCode> {
-    let image = broker.committed.borrow().image.clone();
-    let own = image.broker(broker.options.node_id).filter(|_| broker.is_registered(&image));
+async fn read(core: &Arc<Core>, partitions: LeaderlessPartitions) -> Result<LogExtents, ErrorCode> {
+    let image = core.image();
+    let own = image.broker(core.options.node_id).filter(|_| core.is_registered(&image));
     let broker_epoch = own.ok_or(ErrorCode::BrokerIdNotRegistered)?.epoch;
-    let broker = Arc::clone(broker);
+    let core = Arc::clone(core);
     let read_all = move || {
         let read_one = |(tp, epoch): (TopicPartition, LeaderEpoch)| {
             image.partition(tp).filter(|state| state.leader_epoch == epoch)?;
-            extent(&broker, tp)
+            extent(&core, tp)
         };
         partitions.into_iter().map(read_one).collect()
     };
     Ok(LogExtents { broker_epoch, logs: chronik_env::blocking(read_all).await })
 }
 
-fn extent(broker: &Broker, tp: TopicPartition) -> Option<LogExtent> {
+fn extent(core: &Core, tp: TopicPartition) -> Option<LogExtent> {
     // Ends the appends and truncations of an earlier epoch.
-    broker.partitions.apply_image(tp);
-    if !broker.storage.is_written(tp) {
+    core.partitions.apply_image(tp);
+    if !core.storage.is_written(tp) {
         return Some(LogExtent::EMPTY);
     }
-    let partition = broker.partitions.replica_by_id(tp).ok()?;
+    let partition = core.partitions.replica_by_id(tp).ok()?;
     let offsets = partition.log.offsets();
     // An epoch without records proves nothing: a broker on a new disk can begin one before its registration.
     let last = if offsets.end > offsets.start { Offset(offsets.end.0 - 1) } else { offsets.end };

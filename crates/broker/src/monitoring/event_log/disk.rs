@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use chronik_journal::JournalStats;
 
-use crate::Broker;
-use crate::monitoring::event_log::Severity;
+use crate::event::Severity;
+use crate::monitoring::Monitoring;
 use crate::monitoring::metrics::disk_times::DiskTimes;
 
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -16,24 +16,26 @@ pub(super) struct DiskWatch {
 }
 
 impl DiskWatch {
-    pub fn new(broker: &Broker) -> Self {
-        Self { journal: broker.storage.stats().journal }
+    pub fn new(monitoring: &Monitoring) -> Self {
+        Self { journal: monitoring.core.storage.stats().journal }
     }
 
-    pub fn check(&mut self, broker: &Broker) {
-        let journal = broker.storage.stats().journal;
+    pub fn check(&mut self, monitoring: &Monitoring) {
+        let journal = monitoring.core.storage.stats().journal;
         let before = std::mem::replace(&mut self.journal, journal);
         let writes = journal.write_times.since(&before.write_times);
         let syncs = journal.sync_times.since(&before.sync_times);
-        let times = DiskTimes::new(broker.options.node_id.0, &writes, &syncs);
-        *broker.monitoring.metrics.disk_times.lock() = times;
+        let times = DiskTimes::new(monitoring.core.options.node_id.0, &writes, &syncs);
+        *monitoring.metrics.disk_times.lock() = times;
         let millis = (journal.slow_sync_micros - before.slow_sync_micros) / 1_000;
         match journal.slow_syncs - before.slow_syncs {
             0 => {}
-            1 => broker.add_node_event(Severity::Warn, format!("A disk sync took {millis} ms.")),
+            1 => monitoring
+                .core
+                .add_node_event(Severity::Warn, format!("A disk sync took {millis} ms.")),
             count => {
                 let text = format!("{count} disk syncs took {millis} ms.");
-                broker.add_node_event(Severity::Warn, text);
+                monitoring.core.add_node_event(Severity::Warn, text);
             }
         }
     }

@@ -8,9 +8,9 @@ use chronik_controller::is_internal;
 use chronik_types::{Offset, TopicId, TopicPartition};
 use serde::Serialize;
 
+use crate::metrics::series::{NAME_BYTES_MAX, keep_first};
+use crate::metrics::traffic::{TopicCounters, TopicTraffic};
 use crate::monitoring::lag::{Lag, PartitionLag};
-use crate::monitoring::metrics::series::{NAME_BYTES_MAX, keep_first};
-use crate::monitoring::metrics::traffic::{TopicCounters, TopicTraffic};
 
 /// Limit of the topics and of the lagging groups in a summary.
 const OBJECTS_MAX: usize = 20;

@@ -7,11 +7,10 @@ use std::time::Duration;
 use chronik_journal::Durations;
 use serde::Serialize;
 
-use crate::Broker;
+use crate::metrics::traffic::Traffic;
 use crate::monitoring::event_log::objects::{ObjectSummarizer, Objects};
-use crate::monitoring::lag;
 use crate::monitoring::metrics::phases::PhaseTimes;
-use crate::monitoring::metrics::traffic::Traffic;
+use crate::monitoring::{Monitoring, lag};
 
 pub(super) const INTERVAL: Duration = Duration::from_secs(60);
 /// The APIs whose time applications notice.
@@ -57,14 +56,15 @@ pub(crate) struct Summarizer {
 
 impl Summarizer {
     /// The summary of the time since the last call; `None` if the node was idle.
-    pub async fn take(&mut self, broker: &Arc<Broker>) -> Option<Summary> {
-        let lags = broker.monitoring.lag.measure(broker).await;
-        let image = broker.committed.borrow().image.clone();
-        let objects = self.objects.take(&broker.monitoring.metrics.traffic.topics(&image), &lags);
-        let before = std::mem::replace(&mut self.syncs, broker.storage.stats().journal.sync_times);
+    pub async fn take(&mut self, monitoring: &Arc<Monitoring>) -> Option<Summary> {
+        let lags = monitoring.lag.measure(monitoring).await;
+        let image = monitoring.core.image();
+        let objects = self.objects.take(&monitoring.core.metrics.traffic.topics(&image), &lags);
+        let before =
+            std::mem::replace(&mut self.syncs, monitoring.core.storage.stats().journal.sync_times);
         let syncs = self.syncs.since(&before);
-        let traffic = broker.monitoring.metrics.traffic.take();
-        let mut totals = broker.monitoring.metrics.phases.recent.take_totals();
+        let traffic = monitoring.core.metrics.traffic.take();
+        let mut totals = monitoring.metrics.phases.recent.take_totals();
         // A node at which all producers fail has no traffic, but is not idle.
         if traffic == Traffic::default() && !totals.contains_key("Produce") && !objects.has_changed
         {
@@ -77,7 +77,7 @@ impl Summarizer {
             sync_ms: syncs.quantile(0.5).map(millis),
             sync_p99_ms: syncs.quantile(0.99).map(millis),
             apis: apis.collect(),
-            objects: lag::is_measured(broker).then_some(objects),
+            objects: lag::is_measured(monitoring).then_some(objects),
         })
     }
 }

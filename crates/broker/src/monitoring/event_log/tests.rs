@@ -78,14 +78,14 @@ async fn every_node_can_write_events_and_minor_ones_do_not_create_the_topic() {
     for id in [1, 2] {
         let broker = cluster.broker(id);
         broker.add_node_event(Severity::Info, format!("minor {id}"));
-        assert_eq!(write(broker).await, Ok(()));
+        assert_eq!(write(&broker.monitoring).await, Ok(()));
     }
     assert!(!has_topic());
     cluster.broker(1).add_node_event(Severity::Warn, "major".to_owned());
     for id in [1, 2] {
         // The first attempt creates the topic.
         let written = async {
-            while write(cluster.broker(id)).await.is_err() {
+            while write(&cluster.broker(id).monitoring).await.is_err() {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };
@@ -143,9 +143,9 @@ async fn only_minutes_with_traffic_of_applications_have_a_summary() {
             topic: None,
             phases,
         };
-        broker.monitoring.metrics.phases.add(broker.env.clock.monotonic(), request);
+        broker.monitoring.metrics.phases.add(broker.now(), request);
     };
-    let (traffic, mut summarizer) = (&broker.monitoring.metrics.traffic, Summarizer::default());
+    let (traffic, mut summarizer) = (&broker.metrics.traffic, Summarizer::default());
     let [orders, history] = ["orders", HISTORY].map(|topic| {
         cluster.create_topic(topic, 1, &[1]);
         broker.partitions.by_name(topic, 0).unwrap()
@@ -154,18 +154,21 @@ async fn only_minutes_with_traffic_of_applications_have_a_summary() {
     traffic.consumed(None, &history, 5);
     traffic.replicated(HISTORY, 5);
     measure_fetch(100);
-    assert!(summarizer.take(broker).await.is_none());
+    assert!(summarizer.take(&broker.monitoring).await.is_none());
 
     traffic.consumed(None, &orders, 7);
     measure_fetch(1);
     measure_fetch(4);
-    let summary = json!(summarizer.take(broker).await);
+    let summary = json!(summarizer.take(&broker.monitoring).await);
     assert_eq!(summary["consumed_bytes"], 7);
-    assert_eq!(summary.get("topics").is_some(), crate::monitoring::lag::is_measured(broker));
+    assert_eq!(
+        summary.get("topics").is_some(),
+        crate::monitoring::lag::is_measured(&broker.monitoring)
+    );
     assert_eq!(
         summary["apis"],
         json!([{"api": "Fetch", "requests": 2, "phases": {"process": 2.5}}])
     );
-    assert!(summarizer.take(broker).await.is_none());
+    assert!(summarizer.take(&broker.monitoring).await.is_none());
     cluster.stop().await;
 }

@@ -79,7 +79,10 @@ fn text(series: impl Collector) -> String {
 }
 
 async fn lag_text(broker: &Arc<Broker>) -> String {
-    text(GroupSeries::new(&broker.monitoring.lag.measure(broker).await, &broker.options))
+    text(GroupSeries::new(
+        &broker.monitoring.lag.measure(&broker.monitoring).await,
+        &broker.options,
+    ))
 }
 
 fn value(text: &str, series: &str) -> Option<f64> {
@@ -166,17 +169,23 @@ async fn summaries_contain_busy_topics_and_changes_of_the_lag() {
     let (coordinator, leader) = (cluster.broker(1), cluster.broker(2));
     produce(leader, ("orders", 0), 10, 0).await;
     commit(coordinator, "billing", ("orders", 0), 4).await;
-    let summary = json!(Summarizer::default().take(leader).await);
+    let summary = json!(Summarizer::default().take(&leader.monitoring).await);
     assert_eq!(summary["produced_records"], 10);
     assert_eq!(summary["topics"]["orders"]["produced_bytes"], summary["produced_bytes"]);
 
     let mut summarizer = Summarizer::default();
-    assert_eq!(json!(summarizer.take(coordinator).await)["groups"]["billing"]["lag"], 6);
-    assert!(summarizer.take(coordinator).await.is_none(), "an idle cluster writes nothing");
+    assert_eq!(
+        json!(summarizer.take(&coordinator.monitoring).await)["groups"]["billing"]["lag"],
+        6
+    );
+    assert!(
+        summarizer.take(&coordinator.monitoring).await.is_none(),
+        "an idle cluster writes nothing"
+    );
     commit(coordinator, "billing", ("orders", 0), 10).await;
-    let summary = json!(summarizer.take(coordinator).await);
+    let summary = json!(summarizer.take(&coordinator.monitoring).await);
     assert_eq!(summary["groups"], json!({"billing": {"lag": 0, "behind_ms": 0}}));
     assert_eq!(summary["committed_records"], 6);
-    assert!(summarizer.take(coordinator).await.is_none());
+    assert!(summarizer.take(&coordinator.monitoring).await.is_none());
     cluster.stop().await;
 }

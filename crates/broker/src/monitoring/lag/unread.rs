@@ -8,7 +8,7 @@ use chronik_peer::Message;
 use chronik_protocol::batch::batches;
 use chronik_types::{Offset, TopicId, TopicPartition};
 
-use crate::Broker;
+use crate::Core;
 use crate::control::{self, kind};
 use crate::reader::Source;
 
@@ -43,14 +43,14 @@ pub(crate) struct Unread {
 }
 
 /// Handles [`kind::DESCRIBE_UNREAD`]; `None` if the message is malformed.
-pub(crate) async fn handle(broker: &Broker, message: &Message) -> Option<Message> {
+pub(crate) async fn handle(core: &Core, message: &Message) -> Option<Message> {
     let positions: Vec<_> = control::decode_request(kind::DESCRIBE_UNREAD, message).ok()?;
-    Some(control::encode(kind::UNREAD, &describe(broker, &positions).await, message.version))
+    Some(control::encode(kind::UNREAD, &describe(core, &positions).await, message.version))
 }
 
 /// The records after each position; `None` if this broker does not know the end of the partition.
-pub(super) async fn describe(broker: &Broker, positions: &[ReadPosition]) -> Vec<Option<Unread>> {
-    let clock = &broker.env.clock;
+pub(super) async fn describe(core: &Core, positions: &[ReadPosition]) -> Vec<Option<Unread>> {
+    let clock = &core.env.clock;
     let deadline = clock.monotonic().after(READ_TIME_MAX);
     let mut segment_reads = 0;
     let mut results = Vec::with_capacity(positions.len());
@@ -60,7 +60,7 @@ pub(super) async fn describe(broker: &Broker, positions: &[ReadPosition]) -> Vec
     for position in positions.iter().cycle().skip(first).take(positions.len()) {
         tokio::task::consume_budget().await;
         let tp = TopicPartition { topic_id: position.topic_id, partition: position.partition };
-        let Some((start, end, log)) = offsets_of(broker, tp) else {
+        let Some((start, end, log)) = offsets_of(core, tp) else {
             results.push(None);
             continue;
         };
@@ -71,7 +71,7 @@ pub(super) async fn describe(broker: &Broker, positions: &[ReadPosition]) -> Vec
             && segment_reads < SEGMENT_READS_MAX
             && clock.monotonic() < deadline
         {
-            segment_reads += read_time(broker, &log, position.offset, &mut unread).await;
+            segment_reads += read_time(core, &log, position.offset, &mut unread).await;
             // The tier is not read for this, so the time is that of the first local record.
             unread.has_no_records &= position.offset.max(start) >= log.start();
         }
@@ -83,13 +83,13 @@ pub(super) async fn describe(broker: &Broker, positions: &[ReadPosition]) -> Vec
 
 /// The log start offset and the high watermark of a partition that this broker leads. A partition without records is not
 /// opened.
-fn offsets_of(broker: &Broker, tp: TopicPartition) -> Option<(Offset, Offset, Option<Arc<Log>>)> {
-    if !broker.storage.has_log(tp) && broker.committed.borrow().image.pointer(tp).is_none() {
-        let image = &broker.committed.borrow().image;
-        let leads = image.partition(tp)?.leader == broker.options.node_id;
+fn offsets_of(core: &Core, tp: TopicPartition) -> Option<(Offset, Offset, Option<Arc<Log>>)> {
+    if !core.storage.has_log(tp) && !core.partitions.has_older(&core.image(), tp) {
+        let image = &core.committed.borrow().image;
+        let leads = image.partition(tp)?.leader == core.options.node_id;
         return leads.then_some((Offset::ZERO, Offset::ZERO, None));
     }
-    let partition = broker.partitions.by_id(tp).ok()?;
+    let partition = core.partitions.by_id(tp).ok()?;
     let log = Arc::clone(&partition.log);
     partition
         .is_high_watermark_current()
@@ -97,7 +97,7 @@ fn offsets_of(broker: &Broker, tp: TopicPartition) -> Option<(Offset, Offset, Op
 }
 
 /// Finds the first batch of an application from an offset on. Returns the number of reads from segments.
-async fn read_time(broker: &Broker, log: &Arc<Log>, from: Offset, unread: &mut Unread) -> usize {
+async fn read_time(core: &Core, log: &Arc<Log>, from: Offset, unread: &mut Unread) -> usize {
     let limit = ReadLimit { max_bytes: READ_BYTES, end: unread.end, at_least_one: true };
     let (mut from, mut segment_reads) = (from.max(log.start()), 0);
     for _ in 0..READS_MAX {
@@ -106,7 +106,7 @@ async fn read_time(broker: &Broker, log: &Arc<Log>, from: Offset, unread: &mut U
             break;
         }
         let Ok((fetched, source)) =
-            broker.reader.read(log, Visibility::Replicated, from, limit).await
+            core.reader.read(log, Visibility::Replicated, from, limit).await
         else {
             return segment_reads + 1;
         };

@@ -8,16 +8,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_protocol::api::ApiKey;
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
-
-use crate::request::context::RequestContext;
 
 const CLIENTS_MAX: usize = 1_000;
 const PERIOD: Duration = Duration::from_secs(60);
 /// Texts that clients choose are shortened to this number of characters.
-const TEXT_MAX: usize = 128;
+pub const TEXT_MAX: usize = 128;
 
 /// The connections of one program.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,7 +92,7 @@ impl Totals {
 pub(crate) struct Clients(Mutex<BTreeMap<Option<ClientName>, Arc<Mutex<Totals>>>>);
 
 impl Clients {
-    fn connect(&self, name: ClientName, now: Monotonic) -> ConnectionUsage {
+    pub fn connect(&self, name: ClientName, now: Monotonic) -> ConnectionUsage {
         let mut clients = self.0.lock();
         let mut name = Some(name);
         if clients.len() >= CLIENTS_MAX && !clients.contains_key(&name) {
@@ -125,18 +122,18 @@ impl Clients {
     }
 }
 
-struct ConnectionUsage {
+pub struct ConnectionUsage {
     totals: Arc<Mutex<Totals>>,
     /// The times of the last fetch and of its response, if this did not contain all available records.
     partial_fetch: Mutex<Option<(Monotonic, Monotonic)>>,
 }
 
 impl ConnectionUsage {
-    fn count(&self, now: Monotonic, count: impl Fn(&mut Usage)) {
+    pub fn count(&self, now: Monotonic, count: impl Fn(&mut Usage)) {
         self.totals.lock().at(now).iter_mut().for_each(|(_, usage)| count(usage));
     }
 
-    fn fetched(&self, received: Monotonic, now: Monotonic, is_partial: bool) {
+    pub fn fetched(&self, received: Monotonic, now: Monotonic, is_partial: bool) {
         let this = is_partial.then_some((received, now));
         let last = std::mem::replace(&mut *self.partial_fetch.lock(), this);
         let Some((last_received, responded)) = last else { return };
@@ -145,42 +142,6 @@ impl ConnectionUsage {
             usage.pause_ms += received.since(responded).as_secs_f64() * 1_000.0;
             usage.response_ms += responded.since(last_received).as_secs_f64() * 1_000.0;
         });
-    }
-}
-
-impl RequestContext {
-    /// Adds to the totals of the client.
-    pub fn count_usage(&self, count: impl Fn(&mut Usage)) {
-        if let Some(connection) = self.connection_usage() {
-            connection.count(self.received, count);
-        }
-    }
-
-    /// Measures how soon the client fetches again. With `is_partial`, more records are available.
-    pub fn count_fetch(&self, now: Monotonic, is_partial: bool) {
-        if let Some(connection) = self.connection_usage() {
-            connection.fetched(self.received, now, is_partial);
-        }
-    }
-
-    /// `None` for the requests by which software and user become known.
-    fn connection_usage(&self) -> Option<&ConnectionUsage> {
-        use ApiKey::{ApiVersions, SaslAuthenticate, SaslHandshake};
-        if matches!(self.api_key, ApiVersions | SaslHandshake | SaslAuthenticate) {
-            return None;
-        }
-        let attachment = self.connection.attachment.get_or_init(|| {
-            let short = |text: &str| text.chars().take(TEXT_MAX).collect::<String>();
-            let software = self.connection.software();
-            let name = ClientName {
-                principal: short(self.principal().as_str()),
-                client_id: short(self.client_id.as_deref().unwrap_or_default()),
-                host: self.connection.peer.ip().to_canonical().to_string(),
-                software: software.map(|one| short(&format!("{} {}", one.name, one.version))),
-            };
-            Box::new(self.broker.monitoring.metrics.clients.connect(name, self.received))
-        });
-        attachment.downcast_ref()
     }
 }
 

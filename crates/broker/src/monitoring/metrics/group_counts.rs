@@ -6,12 +6,10 @@ use std::fmt;
 use chronik_coordinator::group::GroupType;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
-use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
-use prometheus_client::registry::Registry;
 
-use crate::Broker;
-use crate::monitoring::metrics::series::{Label, gauges};
+use crate::coordinator::Coordinators;
+use crate::metrics::series::{Label, counters, gauges};
+use crate::monitoring::Monitoring;
 
 /// One measurement: the number of groups by type and state.
 #[derive(Debug)]
@@ -34,9 +32,10 @@ impl Default for GroupCounts {
 }
 
 impl GroupCounts {
-    pub async fn measure(broker: &Broker) -> Self {
+    pub async fn measure(monitoring: &Monitoring) -> Self {
         let mut counts = Self::default();
-        broker
+        monitoring
+            .coordinators
             .groups
             .for_each_state(|kind, state| *counts.0.entry((kind, state)).or_default() += 1)
             .await;
@@ -57,27 +56,12 @@ impl Collector for GroupCounts {
     }
 }
 
-type TypeLabel = [(&'static str, &'static str); 1];
-
-/// The counters of completed rebalances. Clones share them.
-#[derive(Clone)]
-pub(crate) struct Rebalances(Family<TypeLabel, Counter>);
-
-impl Rebalances {
-    pub(super) fn register(registry: &mut Registry) -> Self {
-        let family = Family::<TypeLabel, Counter>::default();
-        for kind in GroupType::ALL {
-            family.get_or_create(&[("type", kind.name())]).inc_by(0);
-        }
-        registry.register(
-            "group_rebalances",
-            "Completed rebalances, by type of group",
-            family.clone(),
-        );
-        Self(family)
-    }
-
-    pub fn count(&self, kind: GroupType) {
-        self.0.get_or_create(&[("type", kind.name())]).inc();
-    }
+pub(super) fn encode_rebalances(
+    coordinators: &Coordinators,
+    encoder: &mut DescriptorEncoder<'_>,
+) -> fmt::Result {
+    let series = GroupType::ALL
+        .into_iter()
+        .map(|kind| ([("type", Label::Text(kind.name()))], coordinators.rebalances(kind)));
+    counters(encoder, ("group_rebalances", "Completed rebalances, by type of group"), series)
 }

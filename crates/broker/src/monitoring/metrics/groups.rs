@@ -7,10 +7,8 @@ use std::sync::Arc;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 
+use crate::metrics::series::{Label, Labels, NAME_BYTES_MAX, OTHER, gauges, keep_first};
 use crate::monitoring::lag::{Lag, PartitionLag};
-use crate::monitoring::metrics::series::{
-    Label, Labels, NAME_BYTES_MAX, OTHER, gauges, keep_first,
-};
 use crate::node::options::Options;
 
 /// One measurement.

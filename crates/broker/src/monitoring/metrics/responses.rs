@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
 use chronik_protocol::api::ApiKey;
 use chronik_types::ErrorCode;
@@ -11,7 +12,7 @@ use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 
-use crate::monitoring::metrics::series::{Label, counters};
+use crate::metrics::series::{Label, counters};
 
 /// Clones share the counters.
 #[derive(Clone, Debug)]

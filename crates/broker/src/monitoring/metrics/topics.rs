@@ -12,9 +12,9 @@ use chronik_types::{TopicId, TopicPartition};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 
-use crate::Broker;
-use crate::monitoring::metrics::series::{Label, OTHER, counters, gauges, keep_first};
-use crate::monitoring::metrics::traffic::{TopicCounters, TopicTraffic};
+use crate::Core;
+use crate::metrics::series::{Label, OTHER, counters, gauges, keep_first};
+use crate::metrics::traffic::{TopicCounters, TopicTraffic};
 
 /// One measurement.
 #[derive(Debug, Default)]
@@ -51,11 +51,11 @@ pub(crate) struct TopicMeter {
 
 impl TopicMeter {
     /// Blocks on the disk.
-    pub fn measure(&mut self, broker: &Broker) -> TopicSeries {
-        let image = broker.committed.borrow().image.clone();
-        let limit = broker.options.metric_series_max;
-        let traffic = self.traffic(broker.monitoring.metrics.traffic.topics(&image), limit);
-        let mut partitions = self.partitions(broker, &image);
+    pub fn measure(&mut self, core: &Core) -> TopicSeries {
+        let image = core.image();
+        let limit = core.options.metric_series_max;
+        let traffic = self.traffic(core.metrics.traffic.topics(&image), limit);
+        let mut partitions = self.partitions(core, &image);
         let mut by_topic: BTreeMap<Arc<str>, u64> = BTreeMap::new();
         for row in &partitions {
             *by_topic.entry(Arc::clone(&row.topic)).or_default() += row.bytes;
@@ -63,7 +63,7 @@ impl TopicMeter {
         let mut sizes: Vec<_> = by_topic.into_iter().collect();
         let others = keep_first(&mut sizes, limit, |(_, bytes)| Reverse(*bytes));
         sizes.push((OTHER.into(), others.iter().map(|(_, bytes)| bytes).sum()));
-        let partitions = broker.options.partition_metrics.then(|| {
+        let partitions = core.options.partition_metrics.then(|| {
             let others = keep_first(&mut partitions, limit, |row| Reverse(row.bytes));
             let bytes = others.iter().map(|row| row.bytes).sum();
             partitions.push(PartitionRow {
@@ -75,7 +75,7 @@ impl TopicMeter {
             partitions
         });
         let other_traffic = self.other_traffic;
-        TopicSeries { traffic, other_traffic, sizes, partitions, disks: disks(broker) }
+        TopicSeries { traffic, other_traffic, sizes, partitions, disks: disks(core) }
     }
 
     /// The topics with the most bytes since the start. The new traffic of the others is added to their sum.
@@ -96,28 +96,28 @@ impl TopicMeter {
         listed.into_iter().map(|(_, topic)| topic).collect()
     }
 
-    fn partitions(&mut self, broker: &Broker, image: &MetadataImage) -> Vec<PartitionRow> {
+    fn partitions(&mut self, core: &Core, image: &MetadataImage) -> Vec<PartitionRow> {
         let known = std::mem::take(&mut self.unopened);
         let row = |tp: TopicPartition| {
             let topic = Arc::clone(&image.topic(tp.topic_id)?.name);
-            let log = broker.storage.log(tp);
+            let log = core.storage.log(tp);
             let bytes = match &log {
                 Some(log) => log.size_bytes(),
                 None => {
-                    let read = || broker.storage.log_size(tp, &topic).bytes;
+                    let read = || core.storage.log_size(tp, &topic).bytes;
                     *self.unopened.entry(tp).or_insert(known.get(&tp).copied().unwrap_or_else(read))
                 }
             };
-            let leads = image.partition(tp)?.leader == broker.options.node_id;
+            let leads = image.partition(tp)?.leader == core.options.node_id;
             let end = log.filter(|_| leads).map(|log| log.high_watermark().0);
             Some(PartitionRow { topic, partition: Some(tp.partition), bytes, end })
         };
-        broker.storage.written_logs().into_iter().filter_map(row).collect()
+        core.storage.written_logs().into_iter().filter_map(row).collect()
     }
 }
 
-fn disks(broker: &Broker) -> Vec<(String, u64, u64)> {
-    let (options, disk) = (&broker.options, &broker.env.disk);
+fn disks(core: &Core) -> Vec<(String, u64, u64)> {
+    let (options, disk) = (&core.options, &core.env.disk);
     let dirs: BTreeSet<_> = options.log_dirs.iter().chain(&options.journal_dir).collect();
     let space = dirs.into_iter().filter_map(|dir| {
         Some((dir.display().to_string(), disk.free_bytes(dir).ok()?, disk.total_bytes(dir).ok()?))

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use chronik_types::Monotonic;
 
-use super::{Problem, Severity};
-use crate::monitoring::event_log::{self, Event};
+use crate::event::{self, Event};
+use crate::problem::{Problem, Severity};
 
 /// Shorter problems are part of normal operation, such as elections and new replicas.
 const DELAY: Duration = Duration::from_secs(4);
@@ -58,10 +58,10 @@ impl Announcement {
     pub fn event(&self) -> Event {
         let (Self::Began(problem) | Self::Ended(problem)) = self;
         let (severity, prefix) = match (self, problem.severity()) {
-            (Self::Ended(_), _) => (event_log::Severity::Info, "Resolved: "),
-            (_, Severity::Bad) => (event_log::Severity::Bad, ""),
-            (_, Severity::Warn) => (event_log::Severity::Warn, ""),
-            (_, Severity::Notice) => (event_log::Severity::Info, ""),
+            (Self::Ended(_), _) => (event::Severity::Info, "Resolved: "),
+            (_, Severity::Bad) => (event::Severity::Bad, ""),
+            (_, Severity::Warn) => (event::Severity::Warn, ""),
+            (_, Severity::Notice) => (event::Severity::Info, ""),
         };
         let mut about: Vec<_> = problem.objects.iter().take(OBJECTS_MAX).cloned().collect();
         if about.is_empty() {

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use chronik_metadata::{MetadataImage, Partition};
 use chronik_types::BrokerId;
 
-use super::Problem;
 use super::kinds::UNEVEN;
 use crate::monitoring::metrics::image::MinIsr;
+use crate::problem::Problem;
 
 /// A node has too few replicas if another one has this many more, and a third more.
 const DIFFERENCE_MIN: usize = 4;

@@ -11,10 +11,11 @@ use super::kinds::{
     DISK_FULL, DISK_STALLED, HANGING_TRANSACTION, MIXED_VERSIONS, NETWORK_PARTITION, NO_QUORUM,
     NODE_DOWN, NODE_INACTIVE,
 };
+use super::partitions;
 use super::report::NodeReport;
-use super::{Problem, Severity, by_count, name_nodes, partitions};
 use crate::monitoring::metrics::image::MinIsr;
 use crate::mutations;
+use crate::problem::{Problem, Severity, by_count, name_nodes};
 
 /// A node that has responded for this long must also have responded to the last check of every other node.
 const SETTLED: Duration = Duration::from_secs(5);

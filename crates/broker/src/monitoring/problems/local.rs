@@ -12,9 +12,9 @@ use super::kinds::{
     DISK_STALLED, HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED,
     UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
 };
-use super::{Problem, by_count, name_nodes};
-use crate::Broker;
 use crate::controller::unclean_recovery::Waiting;
+use crate::monitoring::Monitoring;
+use crate::problem::{Problem, by_count, name_nodes};
 
 /// Less free space is little for any node.
 const LITTLE_BYTES: u64 = 5 << 30;
@@ -25,54 +25,57 @@ const HOUR_MS: i64 = 60 * 60 * 1_000;
 const EXPIRY_NOTICE_MS: i64 = 30 * 24 * HOUR_MS;
 
 /// The faults that are known without I/O and without a visit of the partitions. Called for each report.
-pub(super) fn known(broker: &Broker) -> Vec<Problem> {
-    let (node, now) = (broker.options.node_id, broker.env.clock.wall());
-    let mut faults = Vec::from_iter(stalled_disk(broker));
-    faults.extend(awaited_replicas(broker));
-    faults.extend(super::damaged_logs::of(broker));
-    faults.extend(abstention(broker));
-    faults.extend(unsupported_clients(broker));
-    let certificates = broker.options.certificates.validities();
+pub(super) fn known(monitoring: &Monitoring) -> Vec<Problem> {
+    let (node, now) = (monitoring.core.options.node_id, monitoring.core.env.clock.wall());
+    let mut faults = Vec::from_iter(stalled_disk(monitoring));
+    faults.extend(awaited_replicas(monitoring));
+    faults.extend(monitoring.core.features.iter().flat_map(|feature| feature.known_problems()));
+    faults.extend(abstention(monitoring));
+    faults.extend(unsupported_clients(monitoring));
+    let certificates = monitoring.core.options.certificates.validities();
     faults.extend(certificates.filter_map(|(name, valid)| certificate(node, name, &valid, now)));
     faults
 }
 
 /// The other faults. Called every few seconds, on a thread that can block.
-pub(super) fn measured(broker: &Broker) -> Vec<Problem> {
-    let mut faults = Vec::from_iter(disk_space(broker));
-    faults.extend(blocked_journal(broker));
-    faults.extend(failing_cleanup(broker));
-    faults.extend(hanging_transactions(broker));
-    faults.extend(super::queues::of(broker));
-    faults.extend(super::schemas::of(broker));
-    faults.extend(super::mirrors::of(broker));
-    let image = broker.committed.borrow().image.clone();
-    faults.extend(super::tier::of(broker, &image));
-    faults.extend(overridden_settings(&broker.options.controller(), &image).iter().map(overridden));
+pub(super) fn measured(monitoring: &Monitoring) -> Vec<Problem> {
+    let mut faults = Vec::from_iter(disk_space(monitoring));
+    faults.extend(blocked_journal(monitoring));
+    faults.extend(failing_cleanup(monitoring));
+    faults.extend(hanging_transactions(monitoring));
+    faults.extend(monitoring.core.features.iter().flat_map(|feature| feature.measured_problems()));
+    let image = monitoring.core.image();
+    faults.extend(
+        overridden_settings(&monitoring.core.options.controller(), &image).iter().map(overridden),
+    );
     faults
 }
 
-fn abstention(broker: &Broker) -> Option<Problem> {
-    let (node, status) = (broker.options.node_id, broker.metadata.abstention()?);
+fn abstention(monitoring: &Monitoring) -> Option<Problem> {
+    let (node, status) = (monitoring.core.options.node_id, monitoring.core.metadata.abstention()?);
     let text = format!(
         "Node {node} may have lost entries of the metadata log, and does not vote: {status}."
     );
     Some(Problem { command: status.command(), ..Problem::of_node(&VOTER_ABSTAINS, node, text) })
 }
 
-fn unsupported_clients(broker: &Broker) -> Option<Problem> {
+fn unsupported_clients(monitoring: &Monitoring) -> Option<Problem> {
     const SHOWN: usize = 3;
-    let mut recent = broker.monitoring.unsupported_requests.recent(broker.env.clock.monotonic());
+    let mut recent = monitoring.unsupported_requests.recent(monitoring.core.now());
     recent.truncate(SHOWN);
-    let node = broker.options.node_id;
+    let node = monitoring.core.options.node_id;
     let text = format!("Node {node} disconnects clients. {}", recent.join(" "));
     (!recent.is_empty()).then(|| Problem::new(&UNSUPPORTED_CLIENT, text).subject(node))
 }
 
-fn stalled_disk(broker: &Broker) -> Option<Problem> {
-    let (node, clock, health) = (broker.options.node_id, &broker.env.clock, broker.disk_health());
+fn stalled_disk(monitoring: &Monitoring) -> Option<Problem> {
+    let (node, clock, health) = (
+        monitoring.core.options.node_id,
+        &monitoring.core.env.clock,
+        monitoring.core.disk_health(),
+    );
     let text = if health.is_stalled() {
-        let detail = match broker.disk_watch.stalled_directory(clock.monotonic()) {
+        let detail = match monitoring.core.disk_watch.stalled_directory(clock.monotonic()) {
             Some((directory, Some(error))) => format!(" In {}: {error}.", directory.display()),
             Some((directory, None)) => format!(" A write in {} waits.", directory.display()),
             None => String::new(),
@@ -91,9 +94,9 @@ fn stalled_disk(broker: &Broker) -> Option<Problem> {
 }
 
 /// Partitions whose election waits for replicas that could be the best. Only the leader of the quorum knows them.
-fn awaited_replicas(broker: &Broker) -> Option<Problem> {
-    let Waiting { partitions, topics, nodes } = broker.unclean_recovery.waiting();
-    let image = broker.committed.borrow().image.clone();
+fn awaited_replicas(monitoring: &Monitoring) -> Option<Problem> {
+    let Waiting { partitions, topics, nodes } = monitoring.core.unclean_recovery.waiting();
+    let image = monitoring.core.image();
     let topics = topics.into_iter().filter_map(|id| Some(&*image.topic(id)?.name));
     let text = format!(
         "{partitions} {} no replica that is known to be complete. The election waits for {}, which can have more \
@@ -105,9 +108,9 @@ fn awaited_replicas(broker: &Broker) -> Option<Problem> {
 }
 
 /// The problem of the directory with the least free space.
-fn disk_space(broker: &Broker) -> Option<Problem> {
-    let (options, disk) = (&broker.options, &broker.env.disk);
-    let full = broker.storage.full_disk();
+fn disk_space(monitoring: &Monitoring) -> Option<Problem> {
+    let (options, disk) = (&monitoring.core.options, &monitoring.core.env.disk);
+    let full = monitoring.core.storage.full_disk();
     let problems = options.log_dirs.iter().chain(&options.journal_dir).filter_map(|directory| {
         // If the filesystem does not report its free space, there is no limit.
         let (free, total) = (disk.free_bytes(directory).ok()?, disk.total_bytes(directory).ok()?);
@@ -115,16 +118,16 @@ fn disk_space(broker: &Broker) -> Option<Problem> {
         let floor =
             if full.as_ref() == Some(directory) { u64::MAX } else { options.free_bytes_floor };
         let problem = space(options.node_id, directory, free, total, floor)?;
-        (problem.is(&DISK_FULL) || is_little(broker, free)).then_some((free, problem))
+        (problem.is(&DISK_FULL) || is_little(monitoring, free)).then_some((free, problem))
     });
     problems.min_by_key(|(free, _)| *free).map(|(_, problem)| problem)
 }
 
 /// Whether `free` bytes are little for this node. A small node on a large disk that others have filled has enough.
-fn is_little(broker: &Broker, free: u64) -> bool {
-    let (logs, image) = (broker.storage.written_logs(), broker.committed.borrow().image.clone());
+fn is_little(monitoring: &Monitoring, free: u64) -> bool {
+    let (logs, image) = (monitoring.core.storage.written_logs(), monitoring.core.image());
     let size = |tp: &TopicPartition| {
-        Some(broker.storage.log_size(*tp, &image.topic(tp.topic_id)?.name).bytes)
+        Some(monitoring.core.storage.log_size(*tp, &image.topic(tp.topic_id)?.name).bytes)
     };
     free < LITTLE_BYTES
         || logs.len() > SMALL_NODE_LOGS
@@ -167,8 +170,9 @@ fn overridden(setting: &OverriddenSetting) -> Problem {
     Problem { command: Some(format!("chronik {command}")), ..problem }
 }
 
-fn blocked_journal(broker: &Broker) -> Option<Problem> {
-    let (node, count) = (broker.options.node_id, broker.storage.logs_blocking_journal().len());
+fn blocked_journal(monitoring: &Monitoring) -> Option<Problem> {
+    let (node, count) =
+        (monitoring.core.options.node_id, monitoring.core.storage.logs_blocking_journal().len());
     let logs =
         by_count(count, "log that cannot be opened keeps", "logs that cannot be opened keep");
     let text = format!("{count} {logs} the journal of node {node} from shrinking.");
@@ -176,12 +180,11 @@ fn blocked_journal(broker: &Broker) -> Option<Problem> {
 }
 
 /// The problem has the error of the oldest failure.
-fn failing_cleanup(broker: &Broker) -> Option<Problem> {
-    let (failures, image) =
-        (broker.storage.cleanup_failures(), broker.committed.borrow().image.clone());
+fn failing_cleanup(monitoring: &Monitoring) -> Option<Problem> {
+    let (failures, image) = (monitoring.core.storage.cleanup_failures(), monitoring.core.image());
     let oldest = failures.iter().min_by_key(|failure| failure.since)?;
     let logs: BTreeSet<_> = failures.iter().map(|failure| failure.partition).collect();
-    let (node, count, error) = (broker.options.node_id, logs.len(), &oldest.error);
+    let (node, count, error) = (monitoring.core.options.node_id, logs.len(), &oldest.error);
     let text = format!(
         "Node {node} cannot remove old records from {count} {}: {error}.",
         by_count(count, "log", "logs")
@@ -191,15 +194,16 @@ fn failing_cleanup(broker: &Broker) -> Option<Problem> {
 }
 
 /// Open transactions that their coordinator should have aborted.
-fn hanging_transactions(broker: &Broker) -> Option<Problem> {
-    let timeout = i64::try_from(broker.options.transactions.timeout_max.as_millis()).ok()?;
-    let latest = Timestamp(broker.env.clock.wall().0.saturating_sub(timeout));
-    let mut partitions = broker.partitions.all_open();
+fn hanging_transactions(monitoring: &Monitoring) -> Option<Problem> {
+    let timeout =
+        i64::try_from(monitoring.core.options.transactions.timeout_max.as_millis()).ok()?;
+    let latest = Timestamp(monitoring.core.env.clock.wall().0.saturating_sub(timeout));
+    let mut partitions = monitoring.core.partitions.all_open();
     partitions.retain(|one| one.is_leader() && one.log.transactions_idle_since(latest) > 0);
-    let image = broker.committed.borrow().image.clone();
+    let image = monitoring.core.image();
     let topics: BTreeSet<_> = partitions.iter().map(|partition| partition.tp.topic_id).collect();
     let topics = topics.into_iter().filter_map(|id| Some(&*image.topic(id)?.name));
-    let (node, count) = (broker.options.node_id, partitions.len());
+    let (node, count) = (monitoring.core.options.node_id, partitions.len());
     let text = format!(
         "A hanging transaction stops read_committed consumers in {count} {} of node {node}.",
         by_count(count, "partition", "partitions")

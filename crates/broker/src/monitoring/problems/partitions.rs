@@ -6,8 +6,8 @@ use chronik_metadata::MetadataImage;
 use chronik_types::BrokerId;
 
 use super::diagnosis::Evidence;
-use super::kinds::{BELOW_MIN_ISR, Kind, PARTITIONS_OFFLINE, UNDER_REPLICATED};
-use super::{Problem, by_count};
+use super::kinds::{BELOW_MIN_ISR, PARTITIONS_OFFLINE, UNDER_REPLICATED};
+use crate::problem::{Kind, Problem, by_count};
 
 /// Whether each partition has a leader and all its replicas in sync.
 pub(super) fn are_in_sync(image: &MetadataImage) -> bool {

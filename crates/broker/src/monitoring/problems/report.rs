@@ -1,6 +1,6 @@
 //! Report of a node: what only it knows about the health of the cluster.
 
-use super::Problem;
+use crate::problem::Problem;
 
 /// The response to `DESCRIBE_HEALTH`. Unknown fields are ignored.
 #[derive(Clone, PartialEq, Eq, prost::Message)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use chronik_config_keys::ConfigMap;
 use chronik_metadata::MetadataImage;
-use chronik_types::Monotonic;
+use chronik_types::{BrokerId, Monotonic, Timestamp};
 use prost::Message as _;
 
 use super::announcement::{Announcement, Announcer};
@@ -15,6 +15,7 @@ use super::kinds::{DISK_FULL, DISK_STALLED, NODE_DOWN};
 use super::report::{NodeReport, Start};
 use super::*;
 use crate::monitoring::metrics::image::MinIsr;
+use crate::problem::{Kind, Problem, Severity};
 use crate::testing::Cluster;
 
 const NOW: Timestamp = Timestamp(1_000_000);
@@ -218,11 +219,13 @@ fn a_report_matches_its_golden_file() {
     chronik_golden::check("messages/health-report", "3", &report.encode_to_vec());
 }
 
-#[test]
-fn each_kind_has_an_alert_and_a_remedy_in_the_manual() {
+#[tokio::test]
+async fn each_kind_has_an_alert_and_a_remedy_in_the_manual() {
     let manual = include_str!("../../../../../docs/operations.md");
     let alerts = include_str!("../../../../../packaging/prometheus/alerts.yml");
-    for Kind { name, severity, .. } in kinds::ALL {
+    let cluster = crate::testing::Cluster::start(1, std::time::Duration::from_secs(30)).await;
+    let of_features = cluster.broker(1).core.features.iter().flat_map(|one| one.problem_kinds());
+    for Kind { name, severity, .. } in kinds::KINDS.iter().chain(of_features) {
         assert!(manual.contains(&format!("| `{name}` | {} |", severity.name())), "{name}");
         assert!(alerts.contains(name), "{name}");
     }

@@ -16,10 +16,11 @@ use prost::Message as _;
 use super::announcement::{Announcement, Announcer};
 use super::diagnosis::{Contact, Evidence, Response, diagnose};
 use super::report::{NodeReport, Start};
-use super::{Problem, Severity, balance, local, partitions};
-use crate::Broker;
+use super::{balance, local, partitions};
 use crate::control::{self, kind};
+use crate::monitoring::Monitoring;
 use crate::monitoring::metrics::image::MinIsr;
+use crate::problem::{Problem, Severity};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 const MEASURE_INTERVAL: Duration = Duration::from_secs(5);
@@ -73,11 +74,11 @@ impl ProblemWatch {
 }
 
 /// Checks the cluster and announces changes until the node stops.
-pub(crate) async fn run(broker: Arc<Broker>) {
-    let watch = &broker.monitoring.problems;
+pub(crate) async fn run(monitoring: Arc<Monitoring>) {
+    let watch = &monitoring.problems;
     let measure = async {
         loop {
-            let own = Arc::clone(&broker);
+            let own = Arc::clone(&monitoring);
             let faults = chronik_env::blocking(move || local::measured(&own)).await;
             *watch.measured.lock() = faults;
             tokio::time::sleep(MEASURE_INTERVAL).await;
@@ -86,8 +87,8 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let announce = async {
         let (mut announcer, mut written) = (Announcer::default(), BTreeSet::new());
         loop {
-            let problems = current(&broker).await;
-            for change in announcer.changes(&problems, broker.env.clock.monotonic()) {
+            let problems = current(&monitoring).await;
+            for change in announcer.changes(&problems, monitoring.core.now()) {
                 change.log();
                 // The node that wrote the start also writes the end, even if another one has taken over.
                 let is_own = match &change {
@@ -99,7 +100,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                     Announcement::Ended(problem) => written.remove(&problem.id),
                 };
                 if is_own {
-                    broker.monitoring.event_log.add(broker.env.clock.wall(), change.event());
+                    monitoring.core.add_event(change.event());
                 }
             }
             tokio::time::sleep(CHECK_INTERVAL).await;
@@ -109,32 +110,32 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 }
 
 /// The problems according to a check that begins after this call.
-pub(crate) async fn current(broker: &Broker) -> Vec<Problem> {
-    let (watch, called) = (&broker.monitoring.problems, broker.env.clock.monotonic());
+pub(crate) async fn current(monitoring: &Monitoring) -> Vec<Problem> {
+    let (watch, called) = (&monitoring.problems, monitoring.core.now());
     let mut checker = watch.checker.lock().await;
     if watch.last.lock().began <= called {
-        let outcome = checker.check(broker).await;
+        let outcome = checker.check(monitoring).await;
         *watch.last.lock() = outcome;
     }
     watch.last()
 }
 
 /// Handles [`kind::DESCRIBE_HEALTH`].
-pub(crate) fn describe_health(broker: &Broker, version: u32) -> Message {
-    Message { version, ..Message::new(kind::HEALTH, own_report(broker).encode_to_vec()) }
+pub(crate) fn describe_health(monitoring: &Monitoring, version: u32) -> Message {
+    Message { version, ..Message::new(kind::HEALTH, own_report(monitoring).encode_to_vec()) }
 }
 
-fn own_report(broker: &Broker) -> NodeReport {
-    let watch = &broker.monitoring.problems;
-    let mut faults = local::known(broker);
+fn own_report(monitoring: &Monitoring) -> NodeReport {
+    let watch = &monitoring.problems;
+    let mut faults = local::known(monitoring);
     faults.extend(watch.measured.lock().iter().cloned());
     let last = watch.last.lock();
     let start = |one: &Problem| Some(Start { id: one.id.clone(), since_ms: one.since_ms? });
-    let age = broker.env.clock.monotonic().since(last.began);
+    let age = monitoring.core.now().since(last.began);
     NodeReport {
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        leader: broker.metadata.leadership().leader.map(|leader| leader.0),
-        has_lease: broker.metadata.leadership_status().has_lease,
+        leader: monitoring.core.metadata.leadership().leader.map(|leader| leader.0),
+        has_lease: monitoring.core.metadata.leadership_status().has_lease,
         faults,
         check_age_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX),
         reached: last.reached.clone(),
@@ -144,14 +145,20 @@ fn own_report(broker: &Broker) -> NodeReport {
     }
 }
 
-async fn request_report(broker: &Broker, node: BrokerId, timeout: Duration) -> Response {
+async fn request_report(monitoring: &Monitoring, node: BrokerId, timeout: Duration) -> Response {
     // An older node logs a warning for each unknown request, so it gets a cheap one that it knows.
     let request = |version| match version {
         REPORT_VERSION.. => Message::new(kind::DESCRIBE_HEALTH, Bytes::new()),
         _ => control::encode(kind::DESCRIBE_TRAFFIC, &(), version),
     };
-    let deadline = broker.env.clock.monotonic().after(timeout);
-    match broker.controller.peers().call_with(node, Channel::Control, request, deadline).await {
+    let deadline = monitoring.core.after(timeout);
+    match monitoring
+        .core
+        .controller
+        .peers()
+        .call_with(node, Channel::Control, request, deadline)
+        .await
+    {
         Ok(reply) if reply.kind == kind::HEALTH => {
             NodeReport::decode(reply.head).map_or(Response::Silent, Response::Report)
         }
@@ -161,19 +168,19 @@ async fn request_report(broker: &Broker, node: BrokerId, timeout: Duration) -> R
 }
 
 impl Checker {
-    async fn check(&mut self, broker: &Broker) -> Outcome {
-        let (me, clock) = (broker.options.node_id, &broker.env.clock);
+    async fn check(&mut self, monitoring: &Monitoring) -> Outcome {
+        let (me, clock) = (monitoring.core.options.node_id, &monitoring.core.env.clock);
         let began = clock.monotonic();
-        let members = broker.metadata.members().into_iter();
+        let members = monitoring.core.metadata.members().into_iter();
         let voters: BTreeSet<_> = members.filter(|one| one.voter).map(|one| one.node_id).collect();
         let mut others = voters.clone();
-        others.extend(broker.committed.borrow().image.brokers().map(|broker| broker.id));
+        others.extend(monitoring.core.committed.borrow().image.brokers().map(|broker| broker.id));
         others.remove(&me);
         let responding = &self.responding;
         let requests = others.iter().map(|node| async move {
             let was_silent = responding.get(node).is_some_and(|(responds, _)| !responds);
             let timeout = if was_silent { SILENT_TIMEOUT } else { TIMEOUT };
-            (*node, request_report(broker, *node, timeout).await)
+            (*node, request_report(monitoring, *node, timeout).await)
         });
         let mut responses: BTreeMap<_, _> = join_all(requests).await.into_iter().collect();
         let ids = |is_silent: bool| {
@@ -182,8 +189,11 @@ impl Checker {
             nodes.map(|(node, _)| node.0).collect::<Vec<_>>()
         };
         let (reached, silent) = (ids(false), ids(true));
-        let own =
-            NodeReport { reached: reached.clone(), silent: silent.clone(), ..own_report(broker) };
+        let own = NodeReport {
+            reached: reached.clone(),
+            silent: silent.clone(),
+            ..own_report(monitoring)
+        };
         responses.insert(me, Response::Report(own));
         let reports = || {
             responses.iter().filter_map(|(node, response)| match response {
@@ -197,15 +207,15 @@ impl Checker {
         let writer = reports().min_by_key(|(node, report)| (is_failing(report), *node));
         let writes_events = writer.is_some_and(|(node, _)| node == me);
         let now = clock.monotonic();
-        if now.since(broker.monitoring.problems.last.lock().began) > PAUSE {
+        if now.since(monitoring.problems.last.lock().began) > PAUSE {
             self.responding.clear();
         }
         let contacts = self.contacts(responses, now);
         let (image, end) = {
-            let committed = broker.committed.borrow();
+            let committed = monitoring.core.committed.borrow();
             (committed.image.clone(), committed.end())
         };
-        let min_isr = MinIsr::new(&image, me, &broker.options.static_configs);
+        let min_isr = MinIsr::new(&image, me, &monitoring.core.options.static_configs);
         let known = self.in_sync.filter(|(known, _)| *known == end);
         let (known, now) = (known.map(|(_, it)| (it, self.uneven.clone())), clock.wall());
         // This can visit all partitions.

@@ -15,6 +15,7 @@ use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
 
 use super::*;
+use crate::feature::Feature;
 use crate::monitoring::metrics::register_collectors;
 use crate::testing::{Cluster, append, batch, content, eventually, replicated};
 
@@ -38,7 +39,7 @@ async fn write(
     let before = broker.storage.stats().journal.bytes;
     while broker.storage.stats().journal.bytes < before + times * JOURNAL_BYTES {
         let batch = batch(&"x".repeat(1 << 10), 32);
-        let deadline = broker.env.clock.monotonic().after(timeout);
+        let deadline = broker.after(timeout);
         let mut permit = broker.admit_client(batch.batch.len(), deadline).await?;
         let appended =
             partition.append(&mut permit, batch, AppendOrigin::Client).expect("appended");
@@ -96,7 +97,7 @@ fn reassign(cluster: &Cluster, replicas: &[i32]) {
 /// The metric that counts unopened logs that block the journal.
 fn blocking_logs(cluster: &Cluster) -> String {
     let mut registry = Registry::default();
-    register_collectors(&mut registry, cluster.broker(1));
+    register_collectors(&mut registry, &cluster.broker(1).monitoring);
     let mut text = String::new();
     encode(&mut text, &registry).unwrap();
     let name = "chronik_journal_held_by_unopened_logs ";
@@ -120,7 +121,7 @@ async fn a_log_whose_files_are_lost_does_not_fill_the_journal() {
     let mut cluster = Cluster::with_journal(1, REPLICA_LAG_TIME_MAX, JOURNAL_BYTES).await;
     let [idle, busy] = with_idle_topic(&mut cluster, &[1], remove_directory).await;
     write(&cluster, busy, 3, Duration::from_secs(20)).await.expect("append capacity");
-    eventually("the damage", || cluster.broker(1).repairs.has_loss(idle, Offset(0))).await;
+    eventually("the damage", || cluster.broker(1).features.repairs.has_lost(idle, Offset(0))).await;
     cluster.stop().await;
 }
 

@@ -9,12 +9,12 @@ use chronik_replication::{
 };
 use chronik_types::{LeaderEpoch, Offset, TopicPartition};
 
-use crate::Broker;
+use crate::Core;
+use crate::error::RequestError;
 use crate::partition::role::Role;
 use crate::partition::{Partition, Truncation};
 use crate::replication::follower::link_inbox::LinkInbox;
 use crate::replication::log_position::log_position;
-use crate::request::error::RequestError;
 
 /// See the module.
 pub(crate) struct FollowerPartition {
@@ -95,17 +95,17 @@ impl OpenReplica {
     /// Opens the log of a partition that follows the leader of `inbox`. `None` if the committed image has
     /// another leader or epoch; the inbox then receives the change.
     pub fn open(
-        broker: &Broker,
+        core: &Core,
         inbox: &Arc<LinkInbox>,
         tp: TopicPartition,
         epoch: LeaderEpoch,
     ) -> Option<Result<Box<Self>, RequestError>> {
         let expected = Role::Follower { leader: inbox.leader, epoch };
-        let mut found = broker.partitions.replica_by_id(tp);
+        let mut found = core.partitions.replica_by_id(tp);
         if found.as_ref().is_ok_and(|partition| partition.role() != expected) {
             // The partition has not processed the newest image yet.
-            broker.partitions.apply_image(tp);
-            found = broker.partitions.replica_by_id(tp);
+            core.partitions.apply_image(tp);
+            found = core.partitions.replica_by_id(tp);
         }
         match found {
             Ok(partition) if partition.role() == expected => {

@@ -24,7 +24,7 @@ use chronik_replication::{
 };
 use chronik_types::{BrokerEpoch, Monotonic, TopicPartition};
 
-use crate::Broker;
+use crate::Core;
 use crate::replication::codec::{from_leader, to_leader};
 use crate::replication::follower::catch_up_pace::CatchUpPace;
 use crate::replication::follower::follower_partition::FollowerPartition;
@@ -52,7 +52,7 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 
 /// See the module.
 pub(super) struct Link {
-    broker: Arc<Broker>,
+    core: Arc<Core>,
     inbox: Arc<LinkInbox>,
     ids: SubscriptionIds,
     partitions: BTreeMap<TopicPartition, FollowerPartition>,
@@ -104,10 +104,10 @@ enum Event {
 }
 
 impl Link {
-    pub fn new(broker: Arc<Broker>, inbox: Arc<LinkInbox>) -> Self {
-        let ids = SubscriptionIds::starting_at(broker.env.rng.u64());
+    pub fn new(core: Arc<Core>, inbox: Arc<LinkInbox>) -> Self {
+        let ids = SubscriptionIds::starting_at(core.env.rng.u64());
         let (partitions, retries) = (BTreeMap::new(), BTreeSet::new());
-        Self { broker, inbox, ids, partitions, retries, pace: CatchUpPace::default() }
+        Self { core, inbox, ids, partitions, retries, pace: CatchUpPace::default() }
     }
 
     /// Runs the link for as long as the broker runs.
@@ -120,7 +120,7 @@ impl Link {
                 self.inbox.woken().await;
                 continue;
             }
-            let started = self.broker.env.clock.monotonic();
+            let started = self.core.now();
             let leader = self.inbox.leader;
             let end = self.session().await;
             self.unsubscribe_all();
@@ -131,7 +131,7 @@ impl Link {
                 }
                 end => tracing::info!(%leader, reason = %end, "disconnected from a leader"),
             }
-            let lasted = self.broker.env.clock.monotonic().since(started);
+            let lasted = self.core.now().since(started);
             backoff = if lasted > longest { shortest } else { (backoff * 2).min(longest) };
             tokio::time::sleep(backoff).await;
         }
@@ -151,13 +151,13 @@ impl Link {
 
     /// The window of a stream: `max`, limited so that its records fit into one journal append.
     fn window(&self, max: u64) -> u64 {
-        max.min(u64::from(self.broker.options.journal_file_bytes / 4))
+        max.min(u64::from(self.core.options.journal_file_bytes / 4))
     }
 
     /// The epoch of this broker's registration in the committed image.
     fn registration(&self) -> BrokerEpoch {
-        let me = self.broker.options.node_id;
-        let registered = self.broker.committed.borrow().image.broker(me).map(|broker| broker.epoch);
+        let me = self.core.options.node_id;
+        let registered = self.core.committed.borrow().image.broker(me).map(|broker| broker.epoch);
         registered.unwrap_or(BrokerEpoch::NONE)
     }
 
@@ -165,7 +165,7 @@ impl Link {
         &self,
         broker_epoch: BrokerEpoch,
     ) -> Result<(PeerStream, PeerStream), SessionEnd> {
-        let session = self.broker.env.rng.u64();
+        let session = self.core.env.rng.u64();
         let open = |stream, window| OpenRequest { stream, broker_epoch, session, window };
         let live = open(StreamKind::Live, self.window(LIVE_WINDOW));
         let catch_up = open(StreamKind::CatchUp, self.window(CATCH_UP_WINDOW));
@@ -173,13 +173,13 @@ impl Link {
     }
 
     async fn open_stream(&self, request: OpenRequest) -> Result<PeerStream, SessionEnd> {
-        let broker = &self.broker;
+        let core = &self.core;
         let channel = match request.stream {
             StreamKind::Live => Channel::Live,
             StreamKind::CatchUp => Channel::CatchUp,
         };
-        let deadline = broker.env.clock.monotonic().after(OPEN_TIMEOUT);
-        let peers = &broker.replication.links.peers;
+        let deadline = core.after(OPEN_TIMEOUT);
+        let peers = &core.replication.links.peers;
         let open = to_leader(&ToLeader::Open(request));
         let mut stream = peers.open(self.inbox.leader, channel, open, deadline).await?;
         let first = stream.receiver.next().await.ok_or(SessionEnd::Closed)?;
@@ -196,7 +196,7 @@ impl Link {
         live: PeerStream,
         catch_up: PeerStream,
     ) -> Result<(), SessionEnd> {
-        let broker = Arc::clone(&self.broker);
+        let core = Arc::clone(&self.core);
         let mut live_in = LeaderStream::new(live.receiver, self.window(LIVE_WINDOW));
         let mut catch_up_in = LeaderStream::new(catch_up.receiver, self.window(CATCH_UP_WINDOW));
         let mut out = Outgoing {
@@ -204,7 +204,7 @@ impl Link {
             catch_up: catch_up.sender,
             acks: AckBatch::default(),
             to_subscribe: self.with_log(true).chain(self.with_log(false)).collect(),
-            subscribe_after: broker.env.clock.monotonic(),
+            subscribe_after: core.now(),
             to_unsubscribe: Vec::new(),
             to_pause: Vec::new(),
         };
@@ -222,7 +222,7 @@ impl Link {
             }
             let next_retry = self.retries.first().map(|(at, _)| *at);
             let next_subscribe = (!out.to_subscribe.is_empty()).then_some(out.subscribe_after);
-            let paused_until = self.pace.paused_until(broker.env.clock.monotonic(), |tp, end| {
+            let paused_until = self.pace.paused_until(core.now(), |tp, end| {
                 let replica = self.partitions.get(&tp).and_then(|it| it.replica.as_ref());
                 replica.is_some_and(|replica| replica.awaits_sync(end))
             });
@@ -230,11 +230,11 @@ impl Link {
             let event = tokio::select! {
                 biased;
                 () = self.inbox.woken() => Event::Inbox,
-                received = live_in.next(&broker.storage) => Event::Live(received),
-                received = catch_up_in.next(&broker.storage), if paused_until.is_none() => {
+                received = live_in.next(&core.storage) => Event::Live(received),
+                received = catch_up_in.next(&core.storage), if paused_until.is_none() => {
                     Event::CatchUp(received)
                 }
-                () = sleep_until(&broker, timer) => Event::Timer,
+                () = sleep_until(&core, timer) => Event::Timer,
                 () = tokio::task::yield_now(), if self.inbox.has_changed() => continue,
             };
             match event {
@@ -264,7 +264,7 @@ impl Link {
             let paused = ToLeader::Pause(std::mem::take(&mut out.to_pause));
             out.live.send(to_leader(&paused)).await?;
         }
-        let now = self.broker.env.clock.monotonic();
+        let now = self.core.now();
         let is_due = now >= out.subscribe_after || self.are_urgent(&out.to_subscribe);
         if !out.to_subscribe.is_empty() && is_due {
             let partitions = take_front(&mut out.to_subscribe, PARTITIONS_AT_ONCE);
@@ -311,12 +311,12 @@ impl Link {
         let ended = partition.unsubscribe();
         out.to_unsubscribe
             .extend(ended.map(|subscription| PartitionUnsubscribe { tp, subscription }));
-        let at = self.broker.env.clock.monotonic().after(RETRY_BACKOFF);
+        let at = self.core.after(RETRY_BACKOFF);
         self.retries.insert((at, tp));
     }
 
     fn retry_due(&mut self, out: &mut Outgoing) {
-        let now = self.broker.env.clock.monotonic();
+        let now = self.core.now();
         while self.retries.first().is_some_and(|(at, _)| *at <= now) {
             let Some((_, tp)) = self.retries.pop_first() else { return };
             if self.partitions.get(&tp).is_some_and(|partition| partition.subscription.is_none()) {
@@ -327,9 +327,9 @@ impl Link {
 }
 
 /// Sleeps until `at`. Never completes if there is no timer.
-async fn sleep_until(broker: &Broker, at: Option<Monotonic>) {
+async fn sleep_until(core: &Core, at: Option<Monotonic>) {
     match at {
-        Some(at) => tokio::time::sleep(at.since(broker.env.clock.monotonic())).await,
+        Some(at) => tokio::time::sleep(at.since(core.now())).await,
         None => std::future::pending().await,
     }
 }

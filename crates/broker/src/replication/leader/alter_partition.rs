@@ -17,27 +17,27 @@ use chronik_metadata::MetadataImage;
 use chronik_replication::{IsrProposal, IsrView, ProposalOutcome};
 use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, TopicPartition};
 
-use crate::Broker;
+use crate::Core;
 use crate::controller::ControllerError;
 use crate::replication::leader::leader_partition::LeaderPartition;
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Sends the queued proposals, one request at a time.
-pub(crate) async fn run(broker: &Broker) {
+pub(crate) async fn run(core: &Core) {
     loop {
-        let proposals = broker.replication.leader.isr_changes.next().await;
-        send(broker, proposals).await;
+        let proposals = core.replication.leader.isr_changes.next().await;
+        send(core, proposals).await;
     }
 }
 
-async fn send(broker: &Broker, mut proposals: Vec<(TopicPartition, IsrProposal)>) {
-    let (me, options) = (broker.options.node_id, broker.options.controller());
-    let image = broker.committed.borrow().image.clone();
+async fn send(core: &Core, mut proposals: Vec<(TopicPartition, IsrProposal)>) {
+    let (me, options) = (core.options.node_id, core.options.controller());
+    let image = core.image();
     proposals.retain_mut(|(tp, proposal)| {
         let is_valid = remove_inactive(&options, &image, me, *tp, proposal);
         if !is_valid {
-            respond(broker, *tp, proposal, ProposalOutcome::Refused(ErrorCode::IneligibleReplica));
+            respond(core, *tp, proposal, ProposalOutcome::Refused(ErrorCode::IneligibleReplica));
         }
         is_valid
     });
@@ -47,7 +47,7 @@ async fn send(broker: &Broker, mut proposals: Vec<(TopicPartition, IsrProposal)>
     let epoch = image.broker(me).map(|broker| broker.epoch);
     let others = image.brokers().map(|other| other.id).filter(|other| *other != me);
     let is_unconnected = |other: &BrokerId| {
-        broker.has_recovery_level() && broker.replication.leader.session(*other).is_none()
+        core.has_recovery_level() && core.replication.leader.session(*other).is_none()
     };
     let request = AlterPartition {
         unconnected: others.filter(is_unconnected).collect(),
@@ -55,22 +55,18 @@ async fn send(broker: &Broker, mut proposals: Vec<(TopicPartition, IsrProposal)>
         broker_epoch: epoch.unwrap_or(BrokerEpoch::NONE),
         partitions: proposals.iter().map(|(tp, proposal)| data(*tp, proposal)).collect(),
     };
-    let deadline = broker.env.clock.monotonic().after(TIMEOUT);
-    match broker.controller.send(Request::AlterPartition(request), deadline).await {
-        Ok(Response::AlterPartition(Ok(results))) => deliver(broker, &proposals, results),
+    let deadline = core.after(TIMEOUT);
+    match core.controller.send(Request::AlterPartition(request), deadline).await {
+        Ok(Response::AlterPartition(Ok(results))) => deliver(core, &proposals, results),
         Ok(Response::AlterPartition(Err(error))) => {
             tracing::info!(%error, "AlterPartition request refused by the controller");
-            respond_all(broker, &proposals, ProposalOutcome::Refused(error.code));
+            respond_all(core, &proposals, ProposalOutcome::Refused(error.code));
         }
         Err(ControllerError::Rejected(error)) => {
             tracing::info!(%error, "AlterPartition request refused");
-            respond_all(
-                broker,
-                &proposals,
-                ProposalOutcome::Refused(ErrorCode::UnknownServerError),
-            );
+            respond_all(core, &proposals, ProposalOutcome::Refused(ErrorCode::UnknownServerError));
         }
-        Ok(_) | Err(_) => respond_all(broker, &proposals, ProposalOutcome::Unknown),
+        Ok(_) | Err(_) => respond_all(core, &proposals, ProposalOutcome::Unknown),
     }
 }
 
@@ -109,7 +105,7 @@ fn data(tp: TopicPartition, proposal: &IsrProposal) -> AlterPartitionData {
 }
 
 fn deliver(
-    broker: &Broker,
+    core: &Core,
     proposals: &[(TopicPartition, IsrProposal)],
     results: Vec<AlterPartitionResult>,
 ) {
@@ -124,21 +120,21 @@ fn deliver(
     for (tp, proposal) in proposals {
         match by_partition.remove(tp) {
             Some(Ok(state)) => {
-                let (removed, added) = size_change(broker, *tp, proposal, &state);
+                let (removed, added) = size_change(core, *tp, proposal, &state);
                 (shrunk, expanded) = (shrunk + removed, expanded + added);
-                respond(broker, *tp, proposal, ProposalOutcome::Committed(view(&state)));
+                respond(core, *tp, proposal, ProposalOutcome::Committed(view(&state)));
             }
             Some(Err(error)) => {
                 tracing::debug!(%tp, %error, "in-sync set change refused");
                 refused += 1;
-                respond(broker, *tp, proposal, ProposalOutcome::Refused(error.code));
+                respond(core, *tp, proposal, ProposalOutcome::Refused(error.code));
             }
-            None => respond(broker, *tp, proposal, ProposalOutcome::Unknown),
+            None => respond(core, *tp, proposal, ProposalOutcome::Unknown),
         }
     }
     let partitions = proposals.len();
     tracing::info!(partitions, shrunk, expanded, refused, "in-sync sets changed");
-    broker.monitoring.metrics.cluster.isr_changed(shrunk, expanded);
+    core.metrics.cluster.isr_changed(shrunk, expanded);
 }
 
 fn view(state: &PartitionState) -> IsrView<'_> {
@@ -151,12 +147,12 @@ fn view(state: &PartitionState) -> IsrView<'_> {
 
 /// The numbers of replicas by which an in-sync set shrank and expanded.
 fn size_change(
-    broker: &Broker,
+    core: &Core,
     tp: TopicPartition,
     proposal: &IsrProposal,
     state: &PartitionState,
 ) -> (u64, u64) {
-    let before = broker
+    let before = core
         .partitions
         .opened(tp)
         .and_then(|partition| partition.read_leader(LeaderPartition::isr_len));
@@ -169,22 +165,17 @@ fn size_change(
 }
 
 fn respond_all(
-    broker: &Broker,
+    core: &Core,
     proposals: &[(TopicPartition, IsrProposal)],
     outcome: ProposalOutcome<'_>,
 ) {
     for (tp, proposal) in proposals {
-        respond(broker, *tp, proposal, outcome);
+        respond(core, *tp, proposal, outcome);
     }
 }
 
-fn respond(
-    broker: &Broker,
-    tp: TopicPartition,
-    proposal: &IsrProposal,
-    outcome: ProposalOutcome<'_>,
-) {
-    if let Some(partition) = broker.partitions.opened(tp) {
+fn respond(core: &Core, tp: TopicPartition, proposal: &IsrProposal, outcome: ProposalOutcome<'_>) {
+    if let Some(partition) = core.partitions.opened(tp) {
         let epoch = proposal.leader_epoch;
         partition.update_leader(|leader| leader.on_proposal_outcome(epoch, outcome));
     }

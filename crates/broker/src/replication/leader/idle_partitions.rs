@@ -12,7 +12,7 @@ use chronik_raft::CommittedImage;
 use chronik_types::{BrokerEpoch, TopicPartition};
 use tokio::task::coop::consume_budget;
 
-use crate::Broker;
+use crate::Core;
 use crate::replication::leader::alter_partition::TIMEOUT;
 use crate::replication::leader::follower_session::FollowerSession;
 use crate::replication::leader::isr_changes::PARTITIONS_MAX;
@@ -21,12 +21,12 @@ use crate::replication::leader::isr_changes::PARTITIONS_MAX;
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Proposes followers for as long as the broker runs, one request at a time.
-pub(crate) async fn run(broker: &Broker) {
-    let runtime = &broker.replication.leader;
+pub(crate) async fn run(core: &Core) {
+    let runtime = &core.replication.leader;
     loop {
         let mut proposals = Vec::new();
         for topic_id in runtime.idle_additions.next().await {
-            let image = broker.committed.borrow().image.clone();
+            let image = core.image();
             let mut sessions = runtime.sessions();
             sessions.retain(|session| is_eligible(&image, session));
             let Some(topic) = image.topic(topic_id) else { continue };
@@ -34,17 +34,17 @@ pub(crate) async fn run(broker: &Broker) {
                 let lacks = |session: &Arc<FollowerSession>| !state.isr.contains(&session.follower);
                 if state.leader == runtime.me && sessions.iter().any(lacks) {
                     let tp = TopicPartition { topic_id, partition };
-                    proposals.extend(propose(broker, &image, &sessions, tp));
+                    proposals.extend(propose(core, &image, &sessions, tp));
                     consume_budget().await;
                 }
                 if proposals.len() == PARTITIONS_MAX {
-                    send(broker, std::mem::take(&mut proposals)).await;
+                    send(core, std::mem::take(&mut proposals)).await;
                 }
             }
             consume_budget().await;
         }
         if !proposals.is_empty() {
-            send(broker, proposals).await;
+            send(core, proposals).await;
         }
     }
 }
@@ -57,22 +57,22 @@ fn is_eligible(image: &MetadataImage, session: &FollowerSession) -> bool {
 
 /// The proposal for a partition, if it is idle and can get more in-sync replicas.
 fn propose(
-    broker: &Broker,
+    core: &Core,
     image: &MetadataImage,
     sessions: &[Arc<FollowerSession>],
     tp: TopicPartition,
 ) -> Option<AlterPartitionData> {
-    let state = image.partition(tp).filter(|_| image.pointer(tp).is_none())?;
+    let state = image.partition(tp).filter(|_| !core.partitions.has_older(image, tp))?;
     let mut new_isr: Vec<_> = state.isr.iter().map(|id| (*id, BrokerEpoch::NONE)).collect();
     for session in sessions {
         let id = session.follower;
         if !state.isr.contains(&id) && session.is_idle(tp, state.leader_epoch) {
-            broker.replication.leader.idle_additions.add(tp, state.partition_epoch, id);
+            core.replication.leader.idle_additions.add(tp, state.partition_epoch, id);
             new_isr.push((id, session.broker_epoch));
         }
     }
     // Checked last: a partition that gets its log after this finds the additions.
-    (new_isr.len() > state.isr.len() && !broker.storage.has_log(tp)).then_some(AlterPartitionData {
+    (new_isr.len() > state.isr.len() && !core.storage.has_log(tp)).then_some(AlterPartitionData {
         topic_id: tp.topic_id,
         partition: tp.partition,
         leader_epoch: state.leader_epoch,
@@ -82,27 +82,27 @@ fn propose(
     })
 }
 
-async fn send(broker: &Broker, partitions: Vec<AlterPartitionData>) {
-    let additions = &broker.replication.leader.idle_additions;
+async fn send(core: &Core, partitions: Vec<AlterPartitionData>) {
+    let additions = &core.replication.leader.idle_additions;
     let sent: Vec<_> = partitions.iter().map(Sent::of).collect();
     let request = AlterPartition {
         unconnected: Vec::new(),
-        broker_id: broker.options.node_id,
-        broker_epoch: broker.controller.broker_epoch().borrow().unwrap_or(BrokerEpoch::NONE),
+        broker_id: core.options.node_id,
+        broker_epoch: core.controller.broker_epoch().borrow().unwrap_or(BrokerEpoch::NONE),
         partitions,
     };
-    let deadline = broker.env.clock.monotonic().after(TIMEOUT);
-    let results = match broker.controller.send(Request::AlterPartition(request), deadline).await {
+    let deadline = core.after(TIMEOUT);
+    let results = match core.controller.send(Request::AlterPartition(request), deadline).await {
         Ok(Response::AlterPartition(Ok(results))) => results,
         _ => Vec::new(),
     };
     let expanded = results.iter().filter(|one| one.result.is_ok()).count();
     tracing::debug!(partitions = sent.len(), expanded, "in-sync sets of idle partitions changed");
-    broker.monitoring.metrics.cluster.isr_changed(0, expanded as u64);
-    let mut committed = broker.committed.clone();
+    core.metrics.cluster.isr_changed(0, expanded as u64);
+    let mut committed = core.committed.clone();
     let is_visible = |now: &CommittedImage| sent.iter().all(|one| one.is_settled(&now.image));
     let _ = tokio::time::timeout(RETRY_BACKOFF, committed.wait_for(is_visible)).await;
-    additions.settle(&broker.partitions.image_of_next_terms());
+    additions.settle(&core.partitions.image_of_next_terms());
     if expanded < sent.len() {
         additions.check(sent.iter().map(|one| one.tp.topic_id));
     }

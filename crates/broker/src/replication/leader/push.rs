@@ -16,7 +16,7 @@ use chronik_replication::{
 };
 use chronik_types::{ErrorCode, Offset};
 
-use crate::Broker;
+use crate::Core;
 use crate::partition::Partition;
 use crate::reader::Source;
 use crate::replication::codec::to_follower;
@@ -78,12 +78,12 @@ impl DataBuilder {
 }
 
 /// The next message of the live stream: new records of one or more partitions, from memory.
-pub(crate) fn live_data(broker: &Broker, session: &Arc<FollowerSession>) -> Option<Message> {
+pub(crate) fn live_data(core: &Core, session: &Arc<FollowerSession>) -> Option<Message> {
     let mut message = DataBuilder::default();
     while message.bytes < MESSAGE_BYTES && message.data.parts.len() < PARTS_MAX {
         let Some((pending, credit)) = session.next_send(StreamKind::Live) else { break };
-        let Some(partition) = as_leader(broker, &pending) else { continue };
-        if must_wait(broker, session, &pending, &partition) {
+        let Some(partition) = as_leader(core, &pending) else { continue };
+        if must_wait(core, session, &pending, &partition) {
             continue;
         }
         let max_bytes = credit.min(MESSAGE_BYTES.saturating_sub(message.bytes));
@@ -97,7 +97,7 @@ pub(crate) fn live_data(broker: &Broker, session: &Arc<FollowerSession>) -> Opti
                 }
             }
             Ok(LogRead::Memory(fetched)) => {
-                count_throttled(broker, &partition, &fetched);
+                count_throttled(core, &partition, &fetched);
                 add_records(session, StreamKind::Live, &pending, &partition, fetched, &mut message);
             }
             Ok(LogRead::Segment(_)) => {
@@ -112,34 +112,29 @@ pub(crate) fn live_data(broker: &Broker, session: &Arc<FollowerSession>) -> Opti
 }
 
 /// The next message of the catch-up stream: old records of one partition.
-pub(crate) async fn catch_up_data(
-    broker: &Broker,
-    session: &Arc<FollowerSession>,
-) -> Option<Message> {
+pub(crate) async fn catch_up_data(core: &Core, session: &Arc<FollowerSession>) -> Option<Message> {
     loop {
         let (pending, credit) = session.next_send(StreamKind::CatchUp)?;
-        let Some(partition) = as_leader(broker, &pending) else { continue };
-        if must_wait(broker, session, &pending, &partition) {
+        let Some(partition) = as_leader(core, &pending) else { continue };
+        if must_wait(core, session, &pending, &partition) {
             continue;
         }
         let limit = limit(&partition, credit.min(MESSAGE_BYTES), true);
-        let read = match broker
-            .reader
-            .read(&partition.log, Visibility::Appended, pending.from, limit)
-            .await
-        {
-            Ok((_, Source::Memory)) if !is_far_behind(&partition.log, pending.from) => {
-                partition.read_leader(|leader| {
-                    leader.switch_stream(session, &pending, StreamKind::Live)
-                });
-                continue;
-            }
-            read => read.map(|(fetched, _)| fetched),
-        };
+        let read =
+            match core.reader.read(&partition.log, Visibility::Appended, pending.from, limit).await
+            {
+                Ok((_, Source::Memory)) if !is_far_behind(&partition.log, pending.from) => {
+                    partition.read_leader(|leader| {
+                        leader.switch_stream(session, &pending, StreamKind::Live)
+                    });
+                    continue;
+                }
+                read => read.map(|(fetched, _)| fetched),
+            };
         match read {
             Ok(fetched) if fetched.chunks.is_empty() => session.requeue(&pending),
             Ok(fetched) => {
-                count_throttled(broker, &partition, &fetched);
+                count_throttled(core, &partition, &fetched);
                 let mut message = DataBuilder::default();
                 add_records(
                     session,
@@ -159,9 +154,9 @@ pub(crate) async fn catch_up_data(
 }
 
 /// The next message of high watermarks and log start offsets that advanced without new records.
-pub(crate) fn watermarks(broker: &Broker, session: &FollowerSession) -> Option<Message> {
+pub(crate) fn watermarks(core: &Core, session: &FollowerSession) -> Option<Message> {
     let read = |(tp, subscription)| {
-        let partition = broker.partitions.opened(tp).filter(|partition| partition.is_leader())?;
+        let partition = core.partitions.opened(tp).filter(|partition| partition.is_leader())?;
         let Watermarks { high_watermark, log_start } = Watermarks::of(&partition);
         Some(PartitionWatermark { tp, subscription, high_watermark, log_start })
     };
@@ -175,39 +170,39 @@ pub(crate) fn watermarks(broker: &Broker, session: &FollowerSession) -> Option<M
 
 /// The partition, if this broker still leads it in the leader epoch of the subscription. Otherwise the
 /// subscription ends with that epoch.
-fn as_leader(broker: &Broker, pending: &PendingSend) -> Option<Arc<Partition>> {
-    let partition = broker.partitions.opened(pending.tp)?;
+fn as_leader(core: &Core, pending: &PendingSend) -> Option<Arc<Partition>> {
+    let partition = core.partitions.opened(pending.tp)?;
     (partition.is_leader() && partition.leader_epoch() == pending.leader_epoch).then_some(partition)
 }
 
 /// Whether the records of a partition have to wait for the replication quota of this broker.
 fn must_wait(
-    broker: &Broker,
+    core: &Core,
     session: &Arc<FollowerSession>,
     pending: &PendingSend,
     partition: &Partition,
 ) -> bool {
-    let quota = &broker.replication_quotas.leader;
+    let quota = &core.replication_quotas.leader;
     if !quota.is_limited() || !partition.settings().throttled.has_leader(pending.tp.partition) {
         return false;
     }
-    let now = broker.env.clock.monotonic();
+    let now = core.now();
     // The quota is checked again soon, because its limit can change.
     let wait = quota.excess(now).min(CHECK_INTERVAL);
     let is_in_sync = || partition.read_leader(|leader| leader.is_in_sync(session.follower));
     if wait.is_zero() || is_in_sync() == Some(true) {
         return false;
     }
-    broker.monitoring.metrics.throttled(quota.key);
-    session.pause(&broker.env.clock, pending.tp, pending.subscription, now.after(wait));
+    core.metrics.throttled(quota.key);
+    session.pause(&core.env.clock, pending.tp, pending.subscription, now.after(wait));
     true
 }
 
 /// Counts records for the replication quota, also those for in-sync followers.
-fn count_throttled(broker: &Broker, partition: &Partition, fetched: &FetchedBatches) {
-    let quota = &broker.replication_quotas.leader;
+fn count_throttled(core: &Core, partition: &Partition, fetched: &FetchedBatches) {
+    let quota = &core.replication_quotas.leader;
     if quota.is_limited() && partition.settings().throttled.has_leader(partition.tp.partition) {
-        quota.record(fetched.bytes as u64, broker.env.clock.monotonic());
+        quota.record(fetched.bytes as u64, core.now());
     }
 }
 

@@ -21,7 +21,7 @@ use chronik_replication::{
 };
 use chronik_types::{BrokerEpoch, BrokerId, Monotonic};
 
-use crate::Broker;
+use crate::Core;
 use crate::replication::codec::{from_follower, to_follower};
 use crate::replication::leader::follower_session::FollowerSession;
 use crate::replication::leader::{push, subscribe};
@@ -54,12 +54,12 @@ impl From<StreamClosed> for StreamEnd {
 }
 
 /// Serves a stream that another broker opened with the message `first`, until it ends.
-pub(crate) async fn serve(broker: Arc<Broker>, first: Message, stream: PeerStream) {
+pub(crate) async fn serve(core: Arc<Core>, first: Message, stream: PeerStream) {
     let follower = stream.peer.node_id;
     let end = match from_follower(&first) {
         Ok(ToLeader::Open(open)) => match open.stream {
-            StreamKind::Live => live(&broker, follower, open, stream).await,
-            StreamKind::CatchUp => catch_up(&broker, follower, open, stream).await,
+            StreamKind::Live => live(&core, follower, open, stream).await,
+            StreamKind::CatchUp => catch_up(&core, follower, open, stream).await,
         },
         Ok(_) => StreamEnd::Unexpected,
         Err(error) => error.into(),
@@ -68,64 +68,64 @@ pub(crate) async fn serve(broker: Arc<Broker>, first: Message, stream: PeerStrea
 }
 
 async fn live(
-    broker: &Arc<Broker>,
+    core: &Arc<Core>,
     follower: BrokerId,
     open: OpenRequest,
     mut stream: PeerStream,
 ) -> StreamEnd {
-    if stream.sender.send(opened(broker)).await.is_err() {
+    if stream.sender.send(opened(core)).await.is_err() {
         return StreamEnd::Closed;
     }
     let window = open.window.min(WINDOW_MAX);
     let session = FollowerSession::new(follower, open.broker_epoch, open.session, window);
     let session = Arc::new(session);
-    if let Some(earlier) = broker.replication.leader.add_session(&session) {
-        close(broker, &earlier);
+    if let Some(earlier) = core.replication.leader.add_session(&session) {
+        close(core, &earlier);
     }
     tracing::info!(%follower, broker_epoch = %open.broker_epoch, "follower connected");
     let end = tokio::select! {
         biased;
-        end = receive_live(broker, &session, stream.receiver) => end,
-        end = send_live(broker, &session, stream.sender) => end,
+        end = receive_live(core, &session, stream.receiver) => end,
+        end = send_live(core, &session, stream.sender) => end,
     };
-    broker.replication.leader.remove_session(&session);
-    close(broker, &session);
+    core.replication.leader.remove_session(&session);
+    close(core, &session);
     tracing::info!(%follower, reason = %end, "follower disconnected");
     end
 }
 
 async fn catch_up(
-    broker: &Arc<Broker>,
+    core: &Arc<Core>,
     follower: BrokerId,
     open: OpenRequest,
     mut stream: PeerStream,
 ) -> StreamEnd {
-    let session = broker.replication.leader.session(follower);
+    let session = core.replication.leader.session(follower);
     let Some(session) = session.filter(|session| session.id == open.session) else {
         return StreamEnd::Replaced;
     };
-    if stream.sender.send(opened(broker)).await.is_err() {
+    if stream.sender.send(opened(core)).await.is_err() {
         return StreamEnd::Closed;
     }
     session.open_catch_up(open.window.min(WINDOW_MAX));
     tokio::select! {
         biased;
         end = receive_catch_up(&session, stream.receiver) => end,
-        end = send_catch_up(broker, &session, stream.sender) => end,
+        end = send_catch_up(core, &session, stream.sender) => end,
     }
 }
 
-fn opened(broker: &Broker) -> Message {
-    let me = broker.options.node_id;
-    let epoch = broker.committed.borrow().image.broker(me).map(|broker| broker.epoch);
+fn opened(core: &Core) -> Message {
+    let me = core.options.node_id;
+    let epoch = core.committed.borrow().image.broker(me).map(|broker| broker.epoch);
     let broker_epoch = epoch.unwrap_or(BrokerEpoch::NONE);
     to_follower(&ToFollower::Opened(OpenResponse { broker_epoch }), Vec::new())
 }
 
 /// Closes a session and notifies the partitions that it was subscribed to.
-fn close(broker: &Broker, session: &FollowerSession) {
+fn close(core: &Core, session: &FollowerSession) {
     for (tp, subscription) in session.close() {
-        if let Some(partition) = broker.partitions.opened(tp) {
+        if let Some(partition) = core.partitions.opened(tp) {
             partition
                 .update_leader(|leader| leader.on_unsubscribed(session.follower, subscription));
         }
@@ -133,7 +133,7 @@ fn close(broker: &Broker, session: &FollowerSession) {
 }
 
 async fn receive_live(
-    broker: &Arc<Broker>,
+    core: &Arc<Core>,
     session: &Arc<FollowerSession>,
     mut receiver: StreamReceiver,
 ) -> StreamEnd {
@@ -141,7 +141,7 @@ async fn receive_live(
         let message = tokio::select! {
             biased;
             retrying = session.retried() => {
-                subscribe::subscribe(broker, session, &retrying).await;
+                subscribe::subscribe(core, session, &retrying).await;
                 continue;
             }
             message = receiver.next() => message,
@@ -150,7 +150,7 @@ async fn receive_live(
         match from_follower(&message) {
             Ok(ToLeader::Acks(acks)) => {
                 for ack in &acks {
-                    if let Some(partition) = broker.partitions.opened(ack.tp) {
+                    if let Some(partition) = core.partitions.opened(ack.tp) {
                         let log = &partition.log;
                         partition.update_leader(|leader| leader.on_ack(session, ack, log));
                     }
@@ -158,12 +158,12 @@ async fn receive_live(
                 }
             }
             Ok(ToLeader::Subscribe(requests)) => {
-                subscribe::subscribe(broker, session, &requests).await;
+                subscribe::subscribe(core, session, &requests).await;
             }
             Ok(ToLeader::Unsubscribe(ended)) => {
                 for part in ended {
                     if session.unsubscribe(part.tp, part.subscription)
-                        && let Some(partition) = broker.partitions.opened(part.tp)
+                        && let Some(partition) = core.partitions.opened(part.tp)
                     {
                         partition.update_leader(|leader| {
                             leader.on_unsubscribed(session.follower, part.subscription)
@@ -173,10 +173,10 @@ async fn receive_live(
             }
             Ok(ToLeader::Credit(bytes)) => session.grant(StreamKind::Live, bytes),
             Ok(ToLeader::Pause(paused)) => {
-                let now = broker.env.clock.monotonic();
+                let now = core.now();
                 for PartitionPause { tp, subscription, millis } in paused {
                     let until = now.after(Duration::from_millis(millis.into()));
-                    session.pause(&broker.env.clock, tp, subscription, until);
+                    session.pause(&core.env.clock, tp, subscription, until);
                 }
             }
             Ok(ToLeader::Open(_)) => return StreamEnd::Unexpected,
@@ -197,7 +197,7 @@ async fn receive_catch_up(session: &FollowerSession, mut receiver: StreamReceive
 }
 
 async fn send_live(
-    broker: &Broker,
+    core: &Core,
     session: &Arc<FollowerSession>,
     mut sender: StreamSender,
 ) -> StreamEnd {
@@ -209,9 +209,9 @@ async fn send_live(
         if let Err(end) = send_control_messages(session, &mut sender).await {
             return end;
         }
-        let message = match push::live_data(broker, session) {
+        let message = match push::live_data(core, session) {
             Some(data) => Some(data),
-            None => due_watermarks(broker, session, &mut watermarks_due),
+            None => due_watermarks(core, session, &mut watermarks_due),
         };
         match (message, watermarks_due) {
             (Some(message), _) => {
@@ -221,7 +221,7 @@ async fn send_live(
             }
             (None, None) => session.woken(StreamKind::Live).await,
             (None, Some(due)) => {
-                let _ = broker.until(due, session.woken(StreamKind::Live)).await;
+                let _ = core.until(due, session.woken(StreamKind::Live)).await;
             }
         }
     }
@@ -229,7 +229,7 @@ async fn send_live(
 
 /// The next message with watermarks, after [`WATERMARK_DELAY`]. `due` is the end of the current delay.
 fn due_watermarks(
-    broker: &Broker,
+    core: &Core,
     session: &FollowerSession,
     due: &mut Option<Monotonic>,
 ) -> Option<Message> {
@@ -237,12 +237,12 @@ fn due_watermarks(
         *due = None;
         return None;
     }
-    let now = broker.env.clock.monotonic();
+    let now = core.now();
     if now < *due.get_or_insert(now.after(WATERMARK_DELAY)) {
         return None;
     }
     *due = None;
-    push::watermarks(broker, session)
+    push::watermarks(core, session)
 }
 
 async fn send_control_messages(
@@ -260,7 +260,7 @@ async fn send_control_messages(
 }
 
 async fn send_catch_up(
-    broker: &Broker,
+    core: &Core,
     session: &Arc<FollowerSession>,
     mut sender: StreamSender,
 ) -> StreamEnd {
@@ -268,7 +268,7 @@ async fn send_catch_up(
         if session.is_closed() {
             return StreamEnd::Replaced;
         }
-        match push::catch_up_data(broker, session).await {
+        match push::catch_up_data(core, session).await {
             Some(message) => {
                 if sender.send(message).await.is_err() {
                     return StreamEnd::Closed;

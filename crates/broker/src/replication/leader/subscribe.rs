@@ -16,7 +16,7 @@ use chronik_metadata::Partition as PartitionState;
 use chronik_replication::{LeaderWatermarks, PartitionSubscribe, SubscribeResponse};
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
-use crate::Broker;
+use crate::Core;
 use crate::partition::Partition;
 use crate::replication::leader::follower_session::FollowerSession;
 
@@ -25,20 +25,20 @@ const OPENED_AT_ONCE: usize = 64;
 
 /// Responds to subscription requests. A request that requires a newer committed image waits for it.
 pub(crate) async fn subscribe(
-    broker: &Arc<Broker>,
+    core: &Arc<Core>,
     session: &Arc<FollowerSession>,
     requests: &[PartitionSubscribe],
 ) {
     let mut unopened = Vec::new();
     for request in requests {
-        if !respond(broker, session, request) {
+        if !respond(core, session, request) {
             unopened.push(*request);
         }
         tokio::task::coop::consume_budget().await;
     }
     for requests in unopened.chunks(OPENED_AT_ONCE) {
         let partitions: Vec<TopicPartition> = requests.iter().map(|request| request.tp).collect();
-        let opener = Arc::clone(broker);
+        let opener = Arc::clone(core);
         let opened = chronik_env::blocking(move || {
             let open = |tp: TopicPartition| opener.partitions.by_id(tp);
             partitions.into_iter().map(open).collect::<Vec<_>>()
@@ -64,18 +64,14 @@ enum ImageCheck {
 
 /// Responds to a subscription, or queues it until the image changes. Returns `false` if the partition
 /// must be opened first.
-fn respond(
-    broker: &Arc<Broker>,
-    session: &Arc<FollowerSession>,
-    request: &PartitionSubscribe,
-) -> bool {
-    match check(broker, session, request) {
+fn respond(core: &Arc<Core>, session: &Arc<FollowerSession>, request: &PartitionSubscribe) -> bool {
+    match check(core, session, request) {
         ImageCheck::ImageBehind => {
             let (tp, epoch) = (request.tp, request.leader_epoch);
             tracing::debug!(%tp, %epoch, follower = %session.follower, "subscription waits for metadata");
             session.wait_for_image(request);
             // The image may have changed between the check and `wait_for_image`.
-            if !matches!(check(broker, session, request), ImageCheck::ImageBehind) {
+            if !matches!(check(core, session, request), ImageCheck::ImageBehind) {
                 session.image_changed(request.tp);
             }
             return true;
@@ -86,26 +82,26 @@ fn respond(
         }
         ImageCheck::Valid => {}
     }
-    if let Some(partition) = open_partition(broker, request.tp, request.leader_epoch) {
+    if let Some(partition) = open_partition(core, request.tp, request.leader_epoch) {
         pass_to_partition(session, &partition, request);
         return true;
     }
     let log = &request.log;
     let is_empty = log.end == Offset::ZERO && log.last_epoch == LeaderEpoch::NONE;
-    let has_objects = broker.committed.borrow().image.pointer(request.tp).is_some();
-    if !is_empty || has_objects || broker.storage.is_written(request.tp) {
+    let has_objects = core.partitions.has_older(&core.committed.borrow().image, request.tp);
+    if !is_empty || has_objects || core.storage.is_written(request.tp) {
         return false;
     }
     let accepted = LeaderWatermarks { high_watermark: Offset::ZERO, log_start: Offset::ZERO };
     session.accept_idle(request, SubscribeResponse::Accepted(accepted));
     // The image is read after the subscription is stored, so that no removal from the set is missed.
     let is_missing = |state: &PartitionState| !state.isr.contains(&session.follower);
-    if broker.committed.borrow().image.partition(request.tp).is_some_and(is_missing) {
-        broker.replication.leader.idle_additions.check([request.tp.topic_id]);
+    if core.committed.borrow().image.partition(request.tp).is_some_and(is_missing) {
+        core.replication.leader.idle_additions.check([request.tp.topic_id]);
     }
     // A concurrent open of the partition also calls `take_idle`. Only one of the two calls returns the
     // subscription.
-    if let Some(partition) = broker.partitions.opened(request.tp)
+    if let Some(partition) = core.partitions.opened(request.tp)
         && session.take_idle(request.tp, request.leader_epoch).is_some()
     {
         pass_to_partition(session, &partition, request);
@@ -113,10 +109,10 @@ fn respond(
     true
 }
 
-fn check(broker: &Broker, session: &FollowerSession, request: &PartitionSubscribe) -> ImageCheck {
-    let committed = broker.committed.borrow();
+fn check(core: &Core, session: &FollowerSession, request: &PartitionSubscribe) -> ImageCheck {
+    let committed = core.committed.borrow();
     // Followers would truncate their logs to the records that remain on this disk.
-    if !broker.is_registered(&committed.image) {
+    if !core.is_registered(&committed.image) {
         return ImageCheck::Refused(ErrorCode::NotLeaderOrFollower);
     }
     let Some(state) = committed.image.partition(request.tp) else {
@@ -126,7 +122,7 @@ fn check(broker: &Broker, session: &FollowerSession, request: &PartitionSubscrib
         ImageCheck::ImageBehind
     } else if state.leader_epoch > request.leader_epoch {
         ImageCheck::Refused(ErrorCode::FencedLeaderEpoch)
-    } else if state.leader != broker.options.node_id {
+    } else if state.leader != core.options.node_id {
         ImageCheck::Refused(ErrorCode::NotLeaderOrFollower)
     } else {
         ImageCheck::Valid
@@ -134,18 +130,14 @@ fn check(broker: &Broker, session: &FollowerSession, request: &PartitionSubscrib
 }
 
 /// The open partition in this leader epoch or a later one, if there is one.
-fn open_partition(
-    broker: &Broker,
-    tp: TopicPartition,
-    epoch: LeaderEpoch,
-) -> Option<Arc<Partition>> {
-    let partition = broker.partitions.opened(tp)?;
+fn open_partition(core: &Core, tp: TopicPartition, epoch: LeaderEpoch) -> Option<Arc<Partition>> {
+    let partition = core.partitions.opened(tp)?;
     if partition.is_leader() && partition.leader_epoch() >= epoch {
         return Some(partition);
     }
     // The image has this epoch, but the partition has not processed the change yet.
-    broker.partitions.apply_image(tp);
-    broker.partitions.opened(tp)
+    core.partitions.apply_image(tp);
+    core.partitions.opened(tp)
 }
 
 fn pass_to_partition(

@@ -142,6 +142,6 @@ async fn a_damaged_record_is_not_skipped_but_read_after_its_repair() {
     cluster.start_node(3).await;
     assert_eq!(get(cluster.broker(3), "/subjects/s/versions").await, json!([1, 2, 3]));
     assert_eq!(get(cluster.broker(3), "/schemas/ids/1").await["schema"], schema(1));
-    assert!(cluster.broker(1).monitoring.metrics.repair.damages.get() > 0);
+    assert!(cluster.broker(1).features.repairs.metrics.damages.get() > 0);
     cluster.stop().await;
 }

@@ -47,7 +47,9 @@ async fn end_transaction(cluster: &Cluster, tp: TopicPartition, producer: i64, i
         prepare_offset: Some(Offset(producer)),
     };
     let sender = cluster.broker(2);
-    let sent = markers::send(sender, BrokerId(1), vec![marker], sender.deadline(20_000)).await;
+    let sent =
+        markers::send(&sender.coordinators, BrokerId(1), vec![marker], sender.deadline(20_000))
+            .await;
     assert_eq!(sent.unwrap(), [Ok(())]);
 }
 

@@ -47,7 +47,7 @@ async fn each_record_needs_an_id_of_its_subject_with_every_compression() {
     let (_, message, _) =
         produce(broker, "payloads", values(BatchBuilder::new(), &[&truncated])).await;
     assert!(message.contains("does not match schema 1: f1"), "{message}");
-    assert_eq!(broker.monitoring.metrics.schemas.rejected_batches.get(), 12);
+    assert_eq!(broker.features.registry.metrics.rejected_batches.get(), 12);
     cluster.stop().await;
 }
 

@@ -47,7 +47,7 @@ async fn rejected_and_exhausted_records_get_letters_in_a_topic_that_is_created()
         "a-2|jobs|0|2|workers|2|Offset delivery count exceeded the threshold.",
     ];
     assert_eq!(letters(queue.leader(), topic_id), expected);
-    let leader = &queue.leader().share_leader;
+    let leader = &queue.leader().features.queues;
     assert_eq!((leader.totals().dead_letters_written, leader.reports(None)[0].dead), (2, 2));
     queue.cluster.stop().await;
 }
@@ -102,10 +102,11 @@ async fn letters_for_an_unusable_topic_are_dropped_with_the_reason() {
         queue.configure(&[(TOPIC_KEY, topic)]);
         assert_eq!(member.acknowledge(&[(offset, offset, REJECT)]).await, ErrorCode::None);
         queue.wait_for_start(offset + 1).await;
-        let error = queue.leader().share_leader.reports(None)[0].dead_letter_error.clone().unwrap();
+        let error =
+            queue.leader().features.queues.reports(None)[0].dead_letter_error.clone().unwrap();
         assert!(error.contains(reason), "{error}");
     }
-    assert_eq!(queue.leader().share_leader.totals().dead_letters_dropped, 4);
+    assert_eq!(queue.leader().features.queues.totals().dead_letters_dropped, 4);
     queue.cluster.stop().await;
 }
 

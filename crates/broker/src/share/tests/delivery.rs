@@ -35,7 +35,7 @@ async fn members_share_the_records_and_receive_only_their_batches() {
     assert_eq!(second.fetch(&[(2, 2, RELEASE)]).await, [(2, 2, 2), (4, 5, 1)]);
     let summary = queue.summary().unwrap();
     assert_eq!((summary.start, summary.in_flight, summary.retried), (Offset(2), 4, 1));
-    let totals = queue.leader().share_leader.totals();
+    let totals = queue.leader().features.queues.totals();
     assert_eq!((totals.acquired, totals.accepted, totals.released), (7, 2, 1));
     queue.cluster.stop().await;
 }
@@ -129,7 +129,10 @@ async fn a_new_share_partition_starts_at_the_configured_position() {
         queue.reset(None).await;
         let (ranges, ()) = tokio::join!(member.fetch(&[]), async {
             queue.wait_for_start(expected).await;
-            let stored = share_state::describe(queue.leader(), queue.key()).await.unwrap().unwrap();
+            let stored = share_state::describe(&queue.leader().coordinators, queue.key())
+                .await
+                .unwrap()
+                .unwrap();
             assert_eq!(stored.start, Some(Offset(expected)), "stored before the first delivery");
             queue.produce("new", 1).await;
         });
@@ -171,7 +174,7 @@ async fn markers_and_aborted_records_are_archived_and_open_transactions_wait() {
             prepare_offset: Some(Offset(producer)),
         };
         assert_eq!(
-            markers::write(broker, vec![marker], broker.deadline(LONG_WAIT_MS)).await,
+            markers::write(&broker.coordinators, vec![marker], broker.deadline(LONG_WAIT_MS)).await,
             [Ok(())]
         );
     };
@@ -240,11 +243,15 @@ async fn a_share_partition_without_sessions_is_unloaded_and_loaded_again() {
     let mut member = queue.member("first");
     assert_eq!(member.fetch(&[]).await, [(0, 1, 1)]);
     assert_eq!(member.acknowledge(&[(0, 0, ACCEPT), (1, 1, RELEASE)]).await, ErrorCode::None);
-    let (broker, config) = (queue.leader(), ShareSettings::of(queue.leader(), GROUP).config);
-    let driver = broker.share_leader.loaded(&GROUP.into(), queue.tp).unwrap();
-    assert!(driver.on_timer(broker, &config, Duration::ZERO).is_some(), "it has a session");
-    broker.share_leader.close_connection(broker, 0);
-    assert_eq!(driver.on_timer(broker, &config, Duration::ZERO), None);
+    let (broker, config) =
+        (queue.leader(), ShareSettings::of(&queue.leader().features.queues, GROUP).config);
+    let driver = broker.features.queues.loaded(&GROUP.into(), queue.tp).unwrap();
+    assert!(
+        driver.on_timer(&broker.features.queues, &config, Duration::ZERO).is_some(),
+        "it has a session"
+    );
+    broker.features.queues.close_connection(0);
+    assert_eq!(driver.on_timer(&broker.features.queues, &config, Duration::ZERO), None);
     driver.timer_changed.notify_one();
     eventually("the task ends", || Arc::strong_count(&driver) == 1).await;
     assert_eq!(queue.member("second").fetch(&[]).await, [(1, 1, 2)]);

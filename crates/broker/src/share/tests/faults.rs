@@ -28,7 +28,7 @@ async fn a_new_leader_delivers_what_was_not_accepted_and_the_old_one_names_it() 
     );
     eventually("broker 3 leads", || queue.leader().partitions.by_id(queue.tp).is_ok()).await;
     assert_eq!(queue.member("first").fetch(&[]).await, [(1, 1, 1), (4, 4, 2)]);
-    eventually("the old leader unloads", || old.broker.share_leader.drivers.read().is_empty())
+    eventually("the old leader unloads", || old.broker.features.queues.drivers.read().is_empty())
         .await;
     queue.cluster.stop().await;
 }
@@ -81,6 +81,6 @@ async fn the_deletion_of_the_topic_ends_a_waiting_fetch() {
         queue.cluster.delete_topic(TOPIC);
     });
     assert_eq!(partition_error(&response), ErrorCode::UnknownTopicId);
-    eventually("it is unloaded", || member.broker.share_leader.drivers.read().is_empty()).await;
+    eventually("it is unloaded", || member.broker.features.queues.drivers.read().is_empty()).await;
     queue.cluster.stop().await;
 }

@@ -20,7 +20,7 @@ async fn the_end_of_a_session_or_its_connection_releases_the_records() {
     assert_eq!(first.acknowledge(&[(1, 1, ACCEPT)]).await, ErrorCode::ShareSessionNotFound);
     assert_eq!(second.fetch(&[]).await, [(1, 2, 2)]);
     // All requests of these tests have connection 0.
-    queue.leader().share_leader.close_connection(queue.leader(), 0);
+    queue.leader().features.queues.close_connection(0);
     assert_eq!(queue.member("third").fetch(&[]).await, [(1, 2, 3)]);
     queue.cluster.stop().await;
 }
@@ -83,7 +83,7 @@ async fn invalid_requests_get_the_errors_of_kafka() {
     ] {
         assert_eq!(code(member.send(&request).await.error_code), expected, "{request:?}");
     }
-    assert_eq!(queue.leader().share_leader.session_report().refused, 1);
+    assert_eq!(queue.leader().features.queues.session_report().refused, 1);
     for acknowledged in
         [&[(0, i64::MAX, ACCEPT)][..], &[(2, 4, ACCEPT), (0, 3, ACCEPT)], &[(0, 0, 9)]]
     {

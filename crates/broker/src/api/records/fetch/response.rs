@@ -81,7 +81,7 @@ pub(super) fn response(
             (part.request.clone(), result)
         })
         .collect();
-    let now = broker.env.clock.monotonic();
+    let now = broker.now();
     ctx.count_fetch(now, fetched.iter().any(|part| part.is_partial));
     count_partitions(ctx, &fetched);
     let draw = || i32::from_be_bytes(broker.env.rng.bytes::<4>());
@@ -184,7 +184,7 @@ fn count_partitions(ctx: &RequestContext, fetched: &[FetchedPartition]) {
         usage.errors += errors;
         usage.segment_bytes += segment_bytes as u64;
     });
-    let traffic = &ctx.broker.monitoring.metrics.traffic;
+    let traffic = &ctx.broker.metrics.traffic;
     for part in fetched {
         let Some(partition) = &part.partition else { continue };
         traffic.consumed(ctx.client_id.as_deref(), partition, part.bytes as u64);

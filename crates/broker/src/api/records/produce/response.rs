@@ -11,10 +11,10 @@ use chronik_types::{ErrorCode, Offset, TopicId, Uuid};
 
 use crate::NodeEndpoint;
 use crate::api::records::leader_hint::{LeaderHints, TopicRef};
+use crate::error::RequestError;
 use crate::partition::Partition;
 use crate::partition::offset_waiters::AckCondition;
 use crate::request::context::RequestContext;
-use crate::request::error::RequestError;
 
 /// The first version with current leaders in errors (KIP-951).
 const WITH_LEADERS: i16 = 10;

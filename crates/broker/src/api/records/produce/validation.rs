@@ -20,9 +20,9 @@ use chronik_types::ErrorCode;
 
 use super::response::RejectedAppend;
 use crate::Broker;
+use crate::error::RequestError;
 use crate::partition::Partition;
 use crate::request::context::RequestContext;
-use crate::request::error::RequestError;
 use crate::schema_registry::catch_up;
 use crate::schema_registry::validation::{Doubt, RecordCheck, SchemaRules};
 
@@ -50,7 +50,7 @@ pub(super) async fn validate(
 ) -> Result<ValidBatch, RejectedAppend> {
     let settings = partition.settings();
     let rules = settings.rules(ctx.broker.env.clock.wall(), ctx.version);
-    let validated = match settings.schemas {
+    let validated = match SchemaRules::of(&settings.config) {
         None => run(&ctx.broker, batch, &rules, None).await,
         Some(schemas) => {
             Box::pin(with_schemas(&ctx.broker, partition, batch, &rules, schemas)).await
@@ -76,22 +76,33 @@ async fn with_schemas(
     rules: &BatchRules,
     schemas: SchemaRules,
 ) -> Validated {
-    let check = |image| Some(Box::new(RecordCheck::new(broker, schemas, &partition.topic, image)));
-    let validated = match run(broker, batch, rules, check(broker.schemas.replayed())).await {
-        Err(Rejected { invalid, unknown: Some(batch) }) => match catch_up(broker).await {
-            Some(current) => run(broker, batch, rules, check(current)).await,
-            None => {
-                let message = "the broker cannot look up a schema ID, because it does not reach the \
+    let check = |image| {
+        Some(Box::new(RecordCheck::new(
+            &broker.features.registry,
+            schemas,
+            &partition.topic,
+            image,
+        )))
+    };
+    let validated = match run(broker, batch, rules, check(broker.features.registry.replayed()))
+        .await
+    {
+        Err(Rejected { invalid, unknown: Some(batch) }) => {
+            match catch_up(&broker.features.registry).await {
+                Some(current) => run(broker, batch, rules, check(current)).await,
+                None => {
+                    let message = "the broker cannot look up a schema ID, because it does not reach the \
                                leader of the topic _schemas or of the metadata quorum";
-                let invalid = InvalidBatch { message: message.into(), ..invalid };
-                Err(retriable(invalid, ErrorCode::NotEnoughReplicas))
+                    let invalid = InvalidBatch { message: message.into(), ..invalid };
+                    Err(retriable(invalid, ErrorCode::NotEnoughReplicas))
+                }
             }
-        },
+        }
         validated => validated,
     };
     if validated.as_ref().is_err_and(|rejected| rejected.invalid.error == ErrorCode::InvalidRecord)
     {
-        broker.monitoring.metrics.schemas.rejected_batches.inc();
+        broker.features.registry.metrics.rejected_batches.inc();
     }
     validated
 }
@@ -135,9 +146,9 @@ async fn run(
     let is_over_limit =
         |result: &Validated| result.as_ref().is_err_and(|e| e.invalid.is_over_limit);
     if bytes <= SMALL_BYTES && !is_costly {
-        let started = broker.env.clock.monotonic();
+        let started = broker.now();
         let result = within(SMALL_DECOMPRESSED_BYTES.min(bytes_max));
-        match broker.env.clock.monotonic().since(started) > YIELD_AFTER {
+        match broker.now().since(started) > YIELD_AFTER {
             true => tokio::task::yield_now().await,
             false => tokio::task::coop::consume_budget().await,
         }

@@ -8,8 +8,8 @@ use chronik_protocol::batch::BatchHeader;
 use chronik_types::{ErrorCode, TransactionProtocol};
 
 use crate::api::records::produce::PartitionBatch;
+use crate::error::RequestError;
 use crate::request::context::RequestContext;
-use crate::request::error::RequestError;
 use crate::transaction::verification;
 
 /// The first version whose partitions the leader adds to the transaction (KIP-890).
@@ -50,8 +50,10 @@ pub(super) async fn verify(
         partitions.push((partition.clone(), start));
         positions.push(position);
     }
-    let deadline = ctx.broker.env.clock.monotonic().after(TIMEOUT);
-    let results = verification::verify(&ctx.broker, transactional_id, partitions, deadline).await;
+    let deadline = ctx.broker.after(TIMEOUT);
+    let results =
+        verification::verify(&ctx.broker.coordinators, transactional_id, partitions, deadline)
+            .await;
     for (position, result) in positions.into_iter().zip(results) {
         if let (Err(code), Some(batch)) = (result, batches.get_mut(position)) {
             batch.partition = Err(produce_error(code, ctx.version));

@@ -13,8 +13,8 @@ use chronik_types::TopicPartition;
 use super::{FetchedPartition, ShareFetch};
 use crate::api::records::leader_hint::LeaderHints;
 use crate::api::records::share_acknowledge::{current_leader, node_endpoints};
+use crate::error::RequestError;
 use crate::request::context::RequestContext;
-use crate::request::error::RequestError;
 use crate::request::quotas::millis;
 
 /// Builds the response. It omits partitions about which the client knows everything.
@@ -25,7 +25,7 @@ pub(super) fn response(
 ) -> ShareFetchResponse<'static> {
     let bytes: usize = fetch.partitions.iter().map(|part| part.acquired.bytes).sum();
     let throttle_time = ctx.use_quota(Quota::ConsumerByteRate, bytes as f64);
-    let sessions = &ctx.broker.share_leader.sessions;
+    let sessions = &ctx.broker.features.queues.sessions;
     if !throttle_time.is_zero() || !sessions.lock().is_open(&fetch.session) {
         withdraw(ctx, &mut fetch);
     }
@@ -71,7 +71,7 @@ pub(super) fn response(
 fn withdraw(ctx: &RequestContext, fetch: &mut ShareFetch) {
     for FetchedPartition { driver, acquired, .. } in std::mem::take(&mut fetch.partitions) {
         if let Some(driver) = driver {
-            driver.update(&ctx.broker, &fetch.settings.config, |share, _| {
+            driver.update(&ctx.broker.features.queues, &fetch.settings.config, |share, _| {
                 share.unacquire(&fetch.session.member, &acquired.ranges);
             });
         }
@@ -107,14 +107,14 @@ fn count(ctx: &RequestContext, partitions: &[FetchedPartition]) {
         counts.acquired += acquired.records().unsigned_abs();
         metrics.fetched_bytes.inc_by(acquired.bytes as u64);
         if let Some(driver) = driver {
-            metrics.traffic.consumed(
+            ctx.broker.metrics.traffic.consumed(
                 ctx.client_id.as_deref(),
                 &driver.partition,
                 acquired.bytes as u64,
             );
         }
     }
-    ctx.broker.share_leader.count(&counts);
+    ctx.broker.features.queues.count(&counts);
     ctx.count_usage(|usage| {
         usage.errors += errors;
         usage.segment_bytes += segment_bytes;

@@ -49,7 +49,7 @@ impl Link {
             if self.partitions.get(&tp).is_some_and(|present| present.leader_epoch == epoch) {
                 continue;
             }
-            if self.broker.storage.is_written(tp) {
+            if self.core.storage.is_written(tp) {
                 written.push((tp, epoch));
             } else {
                 self.partitions.insert(tp, FollowerPartition::new(epoch, None));
@@ -63,15 +63,15 @@ impl Link {
     }
 
     fn role(&self, tp: TopicPartition) -> Option<Role> {
-        let committed = self.broker.committed.borrow();
-        Role::of(committed.image.partition(tp)?, self.broker.options.node_id)
+        let committed = self.core.committed.borrow();
+        Role::of(committed.image.partition(tp)?, self.core.options.node_id)
     }
 
     /// Opens logs; returns the partitions to subscribe.
     async fn open(&mut self, logs: Vec<(TopicPartition, LeaderEpoch)>) -> Vec<TopicPartition> {
-        let (broker, inbox) = (Arc::clone(&self.broker), Arc::clone(&self.inbox));
+        let (core, inbox) = (Arc::clone(&self.core), Arc::clone(&self.inbox));
         let opened = chronik_env::blocking(move || {
-            let open = |(tp, epoch)| (tp, epoch, OpenReplica::open(&broker, &inbox, tp, epoch));
+            let open = |(tp, epoch)| (tp, epoch, OpenReplica::open(&core, &inbox, tp, epoch));
             logs.into_iter().map(open).collect::<Vec<_>>()
         });
         let mut to_subscribe = Vec::new();

@@ -12,7 +12,7 @@ use chronik_replication::{
 };
 use chronik_types::{ErrorCode, LeaderEpoch, Purged, TopicPartition};
 
-use crate::Broker;
+use crate::Core;
 use crate::partition::{Partition, Truncation};
 use crate::replication::codec::to_leader;
 use crate::replication::follower::follower_partition::{FollowerPartition, OpenReplica};
@@ -101,8 +101,8 @@ impl Link {
     ) {
         let tp = part.tp;
         let Some(partition) = self.partitions.get_mut(&tp) else { return };
-        let (broker, inbox, epoch) = (&self.broker, &self.inbox, partition.leader_epoch);
-        let open = || OpenReplica::open(broker, inbox, tp, epoch);
+        let (core, inbox, epoch) = (&self.core, &self.inbox, partition.leader_epoch);
+        let open = || OpenReplica::open(core, inbox, tp, epoch);
         let replica = match partition.replica_for(part.subscription, open) {
             None => return,
             Some(Ok(replica)) => replica,
@@ -123,12 +123,12 @@ impl Link {
         let bytes = batches.len() as u64;
         match replica.partition.append_replicated(permit, batches) {
             Ok(()) => {
-                broker.monitoring.metrics.traffic.replicated(&replica.partition.topic, bytes);
-                out.to_pause.extend(pause(broker, &replica.partition, part.subscription, bytes));
+                core.metrics.traffic.replicated(&replica.partition.topic, bytes);
+                out.to_pause.extend(pause(core, &replica.partition, part.subscription, bytes));
                 let position = log_position(&replica.partition.log);
                 let backlog_end = *replica.backlog_end.get_or_insert(part.high_watermark);
                 if kind == StreamKind::CatchUp && part.base_offset < backlog_end {
-                    self.pace.on_appended(broker.env.clock.monotonic(), tp, position.end, bytes);
+                    self.pace.on_appended(core.now(), tp, position.end, bytes);
                 }
                 let update = replica.follower.on_appended(part, position);
                 out.acks.extend(replica.apply(update));
@@ -235,7 +235,7 @@ impl Link {
             SubscribeResponse::Diverges { end: start, .. } => (start, Purged::default()),
             SubscribeResponse::Reset { start, purged } => (start, purged),
         };
-        match OpenReplica::open(&self.broker, &self.inbox, tp, epoch) {
+        match OpenReplica::open(&self.core, &self.inbox, tp, epoch) {
             Some(Ok(replica)) => {
                 self.partitions.insert(tp, FollowerPartition::new(epoch, Some(replica)));
                 self.truncate(tp, Truncation::Reset { start, purged }, out).await;
@@ -268,23 +268,23 @@ impl Link {
 
 /// Counts received records for the replication quota of this broker. Returns the pause that the leader must make.
 fn pause(
-    broker: &Broker,
+    core: &Core,
     partition: &Partition,
     subscription: SubscriptionId,
     bytes: u64,
 ) -> Option<PartitionPause> {
-    let (quota, tp) = (&broker.replication_quotas.follower, partition.tp);
+    let (quota, tp) = (&core.replication_quotas.follower, partition.tp);
     if !quota.is_limited() || !partition.settings().throttled.has_follower(tp.partition) {
         return None;
     }
-    let now = broker.env.clock.monotonic();
+    let now = core.now();
     quota.record(bytes, now);
     let millis = u32::try_from(quota.excess(now).as_millis()).ok().filter(|millis| *millis > 0)?;
-    let committed = broker.committed.borrow();
-    let is_in_sync = committed.image.partition(tp)?.isr.contains(&broker.options.node_id);
+    let committed = core.committed.borrow();
+    let is_in_sync = committed.image.partition(tp)?.isr.contains(&core.options.node_id);
     if is_in_sync {
         return None;
     }
-    broker.monitoring.metrics.throttled(quota.key);
+    core.metrics.throttled(quota.key);
     Some(PartitionPause { tp, subscription, millis })
 }

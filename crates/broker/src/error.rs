@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use chronik_log::{AdmitError, AppendError, DiskError, LogError, ReadError};
 use chronik_types::{ErrorCode, TopicPartition};
 
-use crate::Broker;
+use crate::Core;
 
 /// The error of a request or of a part of it, as the response reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,12 +67,12 @@ pub(crate) fn append_error(error: &AppendError) -> RequestError {
 
 /// The error code of a failed read. Disk failures and corruption are logged here, because the
 /// error contains the file and the position.
-pub(crate) fn read_error_code(broker: &Broker, tp: TopicPartition, error: &ReadError) -> ErrorCode {
+pub(crate) fn read_error_code(core: &Core, tp: TopicPartition, error: &ReadError) -> ErrorCode {
     if let ReadError::Disk(error) = error
         && let Some(segment) = error.damaged_segment()
     {
         // The repair logs the damage. Clients retry until it has ended, unless it cannot succeed.
-        return match broker.repairs.has_loss(tp, segment) {
+        return match core.features.iter().any(|feature| feature.has_lost(tp, segment)) {
             true => ErrorCode::CorruptMessage,
             false => ErrorCode::KafkaStorageError,
         };

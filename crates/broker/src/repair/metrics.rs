@@ -1,10 +1,14 @@
 //! Counters of the scrubber and of repairs.
 
+use std::fmt;
+
+use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::registry::Registry;
+
+use crate::metrics::series::metric;
 
 /// See the module.
-#[derive(Clone, Default)]
+#[derive(Default)]
 pub(crate) struct RepairMetrics {
     pub scrubbed_bytes: Counter,
     pub damages: Counter,
@@ -14,29 +18,28 @@ pub(crate) struct RepairMetrics {
 }
 
 impl RepairMetrics {
-    pub fn register(registry: &mut Registry) -> Self {
-        let this = Self::default();
+    pub fn encode(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         for (name, help, counter) in [
-            ("scrubbed_bytes", "Bytes of segments read to find damage", &this.scrubbed_bytes),
-            ("log_damages", "Damaged ranges of offsets found in segments", &this.damages),
+            ("scrubbed_bytes", "Bytes of segments read to find damage", &self.scrubbed_bytes),
+            ("log_damages", "Damaged ranges of offsets found in segments", &self.damages),
             (
                 "repaired_records",
                 "Damaged records restored from other replicas",
-                &this.repaired_records,
+                &self.repaired_records,
             ),
             (
                 "skipped_records",
                 "Damaged records that an operator has given up",
-                &this.skipped_records,
+                &self.skipped_records,
             ),
             (
                 "repair_handovers",
                 "Leaderships handed over because of a damaged log",
-                &this.handovers,
+                &self.handovers,
             ),
         ] {
-            registry.register(name, help, counter.clone());
+            metric(encoder, (name, help), counter)?;
         }
-        this
+        Ok(())
     }
 }

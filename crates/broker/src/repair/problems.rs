@@ -3,21 +3,28 @@
 use chronik_types::TopicPartition;
 use chronik_types::internal_topics::METADATA_TOPIC;
 
-use super::Problem;
-use super::kinds::{DAMAGED_LOG, LOST_RECORDS};
-use crate::Broker;
-use crate::repair::{DamagedLog, Obstacle, describe_offsets};
+use crate::kinds;
+use crate::problem::Problem;
+use crate::repair::{DamagedLog, Obstacle, Repairs, describe_offsets};
+
+kinds! {
+    DAMAGED_LOG: "damaged_log", Warn,
+        "The node repeats the repair by itself. Remove what prevents it (docs/operations.md#damaged-records).";
+    LOST_RECORDS: "lost_records", Bad,
+        "Restore the file from a backup, or give up these records, so that consumers continue \
+         (docs/operations.md#records-without-an-intact-copy).";
+}
 
 /// The maximum number of damaged ranges with a problem of their own.
 const NAMED_MAX: usize = 10;
 
 /// One problem for each damaged range, the lost ones first.
-pub(super) fn of(broker: &Broker) -> Vec<Problem> {
-    let mut damaged = broker.repairs.damaged();
+pub(super) fn of(repairs: &Repairs) -> Vec<Problem> {
+    let mut damaged = repairs.damaged();
     if damaged.is_empty() {
         return Vec::new();
     }
-    let (node, image) = (broker.options.node_id, broker.committed.borrow().image.clone());
+    let (node, image) = (repairs.core.options.node_id, repairs.core.image());
     let is_lost = |log: &DamagedLog| log.obstacle.as_ref().is_some_and(Obstacle::is_loss);
     let kind = |log: &DamagedLog| if is_lost(log) { &LOST_RECORDS } else { &DAMAGED_LOG };
     let topic = |log: &DamagedLog| {

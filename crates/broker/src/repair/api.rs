@@ -8,15 +8,14 @@ use chronik_protocol::messages::{
 use chronik_types::internal_topics::METADATA_TOPIC;
 use chronik_types::{ErrorCode, Offset, TopicPartition};
 
-use crate::Broker;
-use crate::repair::DamagedLog;
+use crate::repair::{DamagedLog, Repairs};
 
-pub(super) fn handle(
-    broker: &Broker,
+pub(crate) fn handle(
+    repairs: &Repairs,
     request: &DescribeLogDirsRequest<'_>,
 ) -> DescribeLogDirsResponse<'static> {
     let mut response = DescribeLogDirsResponse { has_checks: true, ..Default::default() };
-    let (repairs, image) = (&broker.repairs, broker.committed.borrow().image.clone());
+    let image = repairs.core.image();
     let mut replicas = BTreeSet::new();
     for requested in request.topics.iter().flatten() {
         if requested.topic == METADATA_TOPIC
@@ -27,7 +26,7 @@ pub(super) fn handle(
         let Some(topic) = image.topic_named(&requested.topic) else { continue };
         let is_own = |index: &&i32| {
             let state = topic.partitions.get(**index);
-            state.is_some_and(|state| state.replicas.contains(&broker.options.node_id))
+            state.is_some_and(|state| state.replicas.contains(&repairs.core.options.node_id))
         };
         for &partition in requested.partitions.iter().filter(is_own) {
             replicas.insert((&*topic.name, TopicPartition { topic_id: topic.id, partition }));
@@ -37,16 +36,16 @@ pub(super) fn handle(
     match (request.damage_action, replicas.first()) {
         (DescribeLogDirsRequest::REPORT, _) => {}
         (DescribeLogDirsRequest::VERIFY, _) => {
-            let written = replicas.iter().filter(|(_, tp)| broker.storage.is_written(*tp));
+            let written = replicas.iter().filter(|(_, tp)| repairs.core.storage.is_written(*tp));
             written.for_each(|(_, tp)| repairs.verify(*tp));
         }
         (DescribeLogDirsRequest::REPAIR, _) => {
-            replicas.iter().for_each(|(_, tp)| repairs.retry(broker, *tp));
+            replicas.iter().for_each(|(_, tp)| repairs.retry(*tp));
         }
         (DescribeLogDirsRequest::SKIP, Some((_, tp)))
             if replicas.len() == 1 && !skip.is_empty() =>
         {
-            repairs.skip(broker, *tp, skip);
+            repairs.skip(*tp, skip);
         }
         _ => {
             response.error_code = ErrorCode::InvalidRequest.code();

@@ -16,19 +16,13 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{
-    AlterMirror, AlterTier, MirrorChange, Request, TierChange, TopicReference,
-};
-use chronik_security::acl::Acl;
 use chronik_types::internal_topics::AUDIT;
 use chronik_types::{ErrorCode, Timestamp};
 use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::sync::Notify;
 
-use crate::Broker;
-use crate::monitoring::internal_log;
-use crate::request::context::RequestContext;
+use crate::{Core, internal_log};
 
 /// The time in which equal events are counted.
 const PERIOD: Duration = Duration::from_secs(60);
@@ -133,7 +127,7 @@ impl State {
     }
 }
 
-impl Broker {
+impl Core {
     /// Adds an event, if the audit log is enabled.
     pub fn audit(&self, kind: Kind, principal: &str, address: IpAddr, action: &str) {
         if !self.options.audit {
@@ -146,32 +140,25 @@ impl Broker {
             address: Some(address.to_canonical()),
             action: text(action),
         };
-        self.monitoring.audit_log.state.lock().add(self.env.clock.wall(), event);
-        self.monitoring.audit_log.added.notify_one();
-    }
-}
-
-impl RequestContext {
-    /// Adds an event of this client.
-    pub fn audit(&self, kind: Kind, action: &str) {
-        self.broker.audit(kind, self.principal().as_str(), self.connection.peer.ip(), action);
+        self.audit_log.state.lock().add(self.env.clock.wall(), event);
+        self.audit_log.added.notify_one();
     }
 }
 
 /// Writes the events until the node stops.
-pub(crate) async fn run(broker: Arc<Broker>) {
-    let log = &broker.monitoring.audit_log;
+pub(crate) async fn run(core: Arc<Core>) {
+    let log = &core.audit_log;
     let mut period = tokio::time::interval(PERIOD);
     loop {
         tokio::select! {
-            _ = period.tick() => log.state.lock().end_period(broker.env.clock.wall()),
+            _ = period.tick() => log.state.lock().end_period(core.env.clock.wall()),
             () = log.added.notified() => tokio::time::sleep(LINGER).await,
         }
         let lines = std::mem::take(&mut log.state.lock().lines);
         if lines.is_empty() {
             continue;
         }
-        if let Err(error) = write(&broker, &lines).await {
+        if let Err(error) = write(&core, &lines).await {
             tracing::debug!(%error, "audit records not written; trying again");
             let mut state = log.state.lock();
             let added = std::mem::replace(&mut state.lines, lines);
@@ -180,85 +167,12 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     }
 }
 
-async fn write(broker: &Arc<Broker>, lines: &[(Timestamp, Event, u64)]) -> Result<(), ErrorCode> {
-    let node = broker.options.node_id.0;
+async fn write(core: &Arc<Core>, lines: &[(Timestamp, Event, u64)]) -> Result<(), ErrorCode> {
+    let node = core.options.node_id.0;
     let lines = lines.iter().map(|(at, event, count)| {
         (*at, None, Line { time_ms: at.0, node, event: event.clone(), count: *count })
     });
-    internal_log::append(broker, AUDIT, internal_log::batch(lines)?).await
-}
-
-/// What a change concerns, without values, which can be secret.
-pub(crate) fn describe(change: &Request) -> Option<String> {
-    fn names<T: ToString>(names: impl IntoIterator<Item = T>) -> String {
-        names.into_iter().map(|name| name.to_string()).collect::<Vec<_>>().join(",")
-    }
-    let reference = |topic: &TopicReference| match &topic.name {
-        Some(name) => name.clone(),
-        None => topic.topic_id.to_string(),
-    };
-    let entry = |acl: &Acl| {
-        format!(
-            "{:?} {} {:?} {:?}:{} ({:?}) from {}",
-            acl.permission,
-            acl.principal,
-            acl.operation,
-            acl.resource_type,
-            acl.resource,
-            acl.pattern_type,
-            acl.host
-        )
-    };
-    Some(match change {
-        Request::CreateTopics(change) if !change.validate_only => {
-            format!("create topic {}", names(change.topics.iter().map(|topic| &topic.name)))
-        }
-        Request::CreatePartitions(change) if !change.validate_only => {
-            format!("add partitions {}", names(change.topics.iter().map(|topic| &topic.name)))
-        }
-        Request::DeleteTopics(change) => {
-            format!("delete topic {}", names(change.topics.iter().map(reference)))
-        }
-        Request::AlterConfigs(change) if !change.validate_only => {
-            format!("alter config {}", names(change.resources.iter().map(|(of, _)| &of.name)))
-        }
-        Request::IncrementalAlterConfigs(change) if !change.validate_only => {
-            let keys = |changes: &[chronik_controller::ConfigChange]| {
-                names(changes.iter().map(|change| &change.name))
-            };
-            let resources = change.resources.iter();
-            let resources = resources.map(|(of, changes)| format!("{} {}", of.name, keys(changes)));
-            format!("alter config {}", names(resources))
-        }
-        Request::UnregisterBroker(broker) => format!("unregister broker {broker}"),
-        Request::ElectLeaders(_) => "elect leaders".to_owned(),
-        Request::AlterPartitionReassignments(_) => "move replicas".to_owned(),
-        Request::UpdateFeatures(change) if !change.validate_only => "update features".to_owned(),
-        Request::AlterScramCredentials(change) => {
-            format!("alter user {}", names(change.changes.iter().map(|change| &change.user)))
-        }
-        Request::CreateAcls(change) => format!("add acl {}", names(change.acls.iter().map(entry))),
-        Request::DeleteAcls(change) => {
-            format!("delete acl {}", names(change.filters.iter().map(|of| format!("{of:?}"))))
-        }
-        Request::AlterMirror(AlterMirror { name, change, .. }) => match change {
-            MirrorChange::Define(new) if new.version == 0 => format!("create mirror {name}"),
-            MirrorChange::Delete => format!("delete mirror {name}"),
-            MirrorChange::DeleteTopics(topics) => {
-                format!("delete topic {} of mirror {name}", names(topics))
-            }
-            MirrorChange::Stop { is_failover: true, .. } => format!("fail over mirror {name}"),
-            MirrorChange::Stop { .. } => format!("promote mirror {name}"),
-            _ => format!("alter mirror {name}"),
-        },
-        Request::AlterTier(AlterTier { change: TierChange::Claim(_), .. }) => {
-            "claim object store".to_owned()
-        }
-        Request::AlterTier(AlterTier { change: TierChange::BeginRestore(restore), .. }) => {
-            format!("restore cluster {}", chronik_types::Uuid::from(restore.cluster_id))
-        }
-        _ => return None,
-    })
+    internal_log::append(core, AUDIT, internal_log::batch(lines)?).await
 }
 
 #[cfg(test)]

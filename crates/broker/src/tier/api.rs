@@ -13,13 +13,23 @@ use chronik_protocol::messages::{
     DescribedCatalog, DescribedRestore, DescribedTierPartition, DescribedTierTopic, TierCause,
     TierProbe,
 };
+use chronik_security::acl;
 use chronik_tier::Cause;
 use chronik_types::{ErrorCode, TopicPartition, Uuid};
 
-use crate::Broker;
-use crate::request::context::RequestContext;
+use crate::feature::{Caller, ClusterRight};
+use crate::tier::partition::{TierSettings, pointer_for};
 use crate::tier::store::Operation;
-use crate::tier::{self, catalogs, report, restore, verify};
+use crate::tier::{self, Tier, catalogs, report, restore, verify};
+
+pub(crate) const ALTER: ClusterRight = ClusterRight {
+    operation: acl::Operation::Alter,
+    denial: "Restore, claim and verify require the right Alter on the cluster.",
+};
+pub(crate) const DESCRIBE: ClusterRight = ClusterRight {
+    operation: acl::Operation::Describe,
+    denial: "The state of tiered storage requires the right Describe on the cluster.",
+};
 
 /// The time limit of each request to the controller.
 const TIMEOUT_MS: i32 = 15_000;
@@ -68,19 +78,20 @@ fn wire_cause(
 
 /// Handles DescribeTier.
 pub(crate) async fn describe(
-    ctx: &RequestContext,
-    request: DescribeTierRequest<'_>,
-) -> DescribeTierResponse<'static> {
-    let (broker, image) = (&ctx.broker, ctx.broker.committed.borrow().image.clone());
-    let has_store = broker.options.tier.store.is_some();
+    tier: &Arc<Tier>,
+    _: &dyn Caller,
+    request: &DescribeTierRequest<'_>,
+) -> Result<DescribeTierResponse<'static>, ApiError> {
+    let image = tier.core.image();
+    let has_store = tier.options.store.is_some();
     let mut response = DescribeTierResponse {
-        url: broker.options.tier.url.clone().into(),
-        is_backup_enabled: broker.options.controller().with_layers(
+        url: tier.options.url.clone().into(),
+        is_backup_enabled: tier.core.options.controller().with_layers(
             &image,
             &ConfigMap::new(),
             |layers| chronik_config_keys::TopicConfig::resolve(&layers).remote_storage_enable,
         ),
-        newest_catalog_ms: catalogs::newest(broker, &image).map_or(-1, |catalog| catalog.time_ms),
+        newest_catalog_ms: catalogs::newest(tier, &image).map_or(-1, |catalog| catalog.time_ms),
         restore: image
             .tier_state()
             .restore
@@ -88,7 +99,7 @@ pub(crate) async fn describe(
             .map(|restore| describe_restore(&image, restore)),
         ..Default::default()
     };
-    let causes = report::causes(broker, &image).into_iter();
+    let causes = report::causes(tier, &image).into_iter();
     response.causes = causes.map(|(tp, cause)| wire_cause(&image, tp, cause)).collect();
     let topics: Vec<Arc<Topic>> = match &request.topics {
         _ if !has_store && image.catalogs().next().is_none() => Vec::new(),
@@ -98,12 +109,12 @@ pub(crate) async fn describe(
         }
         None => image.topics_by_name().cloned().collect(),
     };
-    let own = Arc::clone(broker);
+    let own = Arc::clone(tier);
     let describe =
         move || topics.iter().filter_map(|topic| describe_topic(&own, &image, topic)).collect();
     response.topics = chronik_env::blocking(describe).await;
     if request.probes && has_store {
-        let results = verify::probe(broker).await.into_iter();
+        let results = verify::probe(tier).await.into_iter();
         let probes = results.map(|(operation, result)| TierProbe {
             operation: operation.name().into(),
             is_denied: result.as_ref().is_err_and(|error| error.kind == StoreErrorKind::Denied),
@@ -112,7 +123,7 @@ pub(crate) async fn describe(
         response.probes = probes.collect();
     }
     if let Some(cluster) = &request.catalogs_of {
-        match list_catalogs(broker, cluster).await {
+        match list_catalogs(tier, cluster).await {
             Ok(catalogs) => response.catalogs = catalogs,
             Err(error) => {
                 (response.error_code, response.error_message) =
@@ -120,7 +131,7 @@ pub(crate) async fn describe(
             }
         }
     }
-    response
+    Ok(response)
 }
 
 fn describe_restore(image: &MetadataImage, restore: &TierRestore) -> DescribedRestore<'static> {
@@ -141,27 +152,34 @@ fn describe_restore(image: &MetadataImage, restore: &TierRestore) -> DescribedRe
 
 /// Blocks: opens the partitions that have a log.
 fn describe_topic(
-    broker: &Broker,
+    tier: &Tier,
     image: &MetadataImage,
     topic: &Topic,
 ) -> Option<DescribedTierTopic<'static>> {
-    let mode = match broker.partitions.settings_of(image, topic).tier.kind {
+    let mode = match TierSettings::new(
+        image,
+        &topic.name,
+        &tier.core.partitions.settings_of(image, topic),
+    )
+    .kind
+    {
         TierKind::Off => return None,
         TierKind::Tiered => "tiered",
         TierKind::Backup => "backup",
     };
-    let led = topic.partitions.iter().filter(|(_, state)| state.leader == broker.options.node_id);
+    let led =
+        topic.partitions.iter().filter(|(_, state)| state.leader == tier.core.options.node_id);
     let partitions = led.filter_map(|(index, _)| {
         let tp = TopicPartition { topic_id: topic.id, partition: index };
-        if !broker.storage.is_written(tp) && image.pointer(tp).is_none() {
+        if !tier.core.storage.is_written(tp) && image.pointer(tp).is_none() {
             return Some(DescribedTierPartition { index, ..Default::default() });
         }
-        let partition = broker.partitions.by_id(tp).ok()?;
-        let (sizes, offsets) = (report::sizes(broker, &partition), partition.log.offsets());
+        let partition = tier.core.partitions.by_id(tp).ok()?;
+        let (sizes, offsets) = (report::sizes(tier, &partition), partition.log.offsets());
         Some(DescribedTierPartition {
             index,
             log_start: partition.log_start().0,
-            tier_end: partition.pointer_for(partition.settings().tier.kind).end,
+            tier_end: pointer_for(&partition, TierSettings::of(tier, &partition).kind).end,
             local_start: offsets.start.0,
             log_end: offsets.end.0,
             local_bytes: signed(partition.log.size_bytes()),
@@ -179,10 +197,10 @@ fn describe_topic(
 
 /// All catalogs of one cluster, or the newest one of each.
 async fn list_catalogs(
-    broker: &Broker,
+    tier: &Tier,
     cluster: &str,
 ) -> Result<Vec<DescribedCatalog<'static>>, ApiError> {
-    let store = &broker.tier.store;
+    let store = &tier.store;
     let clusters = match cluster {
         "" => {
             let folders = store
@@ -193,7 +211,7 @@ async fn list_catalogs(
         }
         one => vec![cluster_id(one)?],
     };
-    let calls: Vec<_> = clusters.iter().map(|id| catalogs::list(broker, *id)).collect();
+    let calls: Vec<_> = clusters.iter().map(|id| catalogs::list(tier, *id)).collect();
     let mut described = Vec::new();
     for (id, mut listed) in
         clusters.iter().zip(futures_util::future::try_join_all(calls).await.map_err(store_error)?)
@@ -205,41 +223,29 @@ async fn list_catalogs(
     Ok(described)
 }
 
+async fn send(tier: &Tier, caller: &dyn Caller, change: TierChange) -> Result<(), ApiError> {
+    tier::outcome(caller.change(tier::request(tier, change), tier.core.deadline(TIMEOUT_MS)).await)
+}
+
 /// Handles AlterTier.
 pub(crate) async fn alter(
-    ctx: &RequestContext,
-    request: AlterTierRequest<'_>,
-) -> AlterTierResponse<'static> {
-    execute(ctx, &request).await.unwrap_or_else(|ApiError { code, message }| AlterTierResponse {
-        error_code: code.code(),
-        error_message: message.map(Into::into),
-        ..Default::default()
-    })
-}
-
-async fn send(ctx: &RequestContext, change: TierChange) -> Result<(), ApiError> {
-    tier::outcome(
-        ctx.send_change(tier::request(&ctx.broker, change), ctx.broker.deadline(TIMEOUT_MS)).await,
-    )
-}
-
-async fn execute(
-    ctx: &RequestContext,
+    tier: &Tier,
+    caller: &dyn Caller,
     request: &AlterTierRequest<'_>,
 ) -> Result<AlterTierResponse<'static>, ApiError> {
-    let (broker, image) = (&ctx.broker, ctx.broker.committed.borrow().image.clone());
+    let image = tier.core.image();
     check_tier_level(&image)?;
-    if broker.options.tier.store.is_none() {
+    if tier.options.store.is_none() {
         let message = format!(
             "Node {} has no object store. Set remote.log.storage.url, and restart it.",
-            broker.options.node_id
+            tier.core.options.node_id
         );
         return Err(ApiError::new(ErrorCode::InvalidConfig, message));
     }
     match request.action {
-        AlterTierRequest::RESTORE => begin_restore(ctx, request, &image).await,
+        AlterTierRequest::RESTORE => begin_restore(tier, caller, request, &image).await,
         AlterTierRequest::CLAIM if request.validate_only => Ok(AlterTierResponse::default()),
-        AlterTierRequest::CLAIM => catalogs::claim(broker, |change| send(ctx, change))
+        AlterTierRequest::CLAIM => catalogs::claim(tier, |change| send(tier, caller, change))
             .await
             .map(|()| AlterTierResponse::default()),
         AlterTierRequest::VERIFY => {
@@ -250,7 +256,7 @@ async fn execute(
                 || ApiError::new(ErrorCode::UnknownTopicOrPartition, "There is no such partition.");
             let tp = tp.filter(|tp| image.partition(*tp).is_some()).ok_or_else(unknown)?;
             let Some(pointer) = image.pointer(tp) else { return Ok(AlterTierResponse::default()) };
-            let verified = verify::objects(broker, pointer, request.from, request.is_deep)
+            let verified = verify::objects(tier, pointer, request.from, request.is_deep)
                 .await
                 .map_err(store_error)?;
             Ok(AlterTierResponse {
@@ -273,7 +279,8 @@ async fn execute(
 }
 
 async fn begin_restore(
-    ctx: &RequestContext,
+    tier: &Tier,
+    caller: &dyn Caller,
     request: &AlterTierRequest<'_>,
     image: &MetadataImage,
 ) -> Result<AlterTierResponse<'static>, ApiError> {
@@ -281,7 +288,7 @@ async fn begin_restore(
         cluster_id(&request.cluster_id)?,
         if request.at_ms < 0 { i64::MAX } else { request.at_ms },
     );
-    let mut selected = restore::select(&ctx.broker, cluster, at_ms).await?;
+    let mut selected = restore::select(tier, cluster, at_ms).await?;
     match &image.tier_state().restore {
         Some(begun) if request.takes_over && begun.taken_over.is_empty() => {
             let message = "This cluster was restored without --take-over. Restore into a new one to take over.";
@@ -289,9 +296,10 @@ async fn begin_restore(
         }
         None if !request.validate_only => {
             if request.takes_over {
-                selected.take_over(&ctx.broker).await?;
+                selected.take_over(tier).await?;
             }
-            send(ctx, TierChange::BeginRestore(Box::new(selected.restore.clone()))).await?;
+            send(tier, caller, TierChange::BeginRestore(Box::new(selected.restore.clone())))
+                .await?;
         }
         _ => {}
     }

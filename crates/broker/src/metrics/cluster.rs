@@ -47,7 +47,7 @@ impl ClusterMetrics {
             "Time from the proposal of a metadata change until it is synced on the leader",
             metrics.wal_write_ms.clone(),
         );
-        let registry = root.sub_registry_with_prefix(crate::monitoring::metrics::PREFIX);
+        let registry = root.sub_registry_with_prefix(super::PREFIX);
         registry.register(
             "metadata_commit_seconds",
             "Time from the proposal of a metadata change until it is committed and applied",

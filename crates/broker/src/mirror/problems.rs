@@ -4,14 +4,24 @@ use std::collections::BTreeMap;
 
 use chronik_mirror::CauseKind;
 
-use super::Problem;
-use super::kinds::{MIRROR_SOURCE_WRITTEN, MIRROR_STOPPED, MIRROR_UNREACHABLE};
-use crate::Broker;
+use crate::kinds;
+use crate::mirror::Mirrors;
+use crate::problem::Problem;
 
-pub(super) fn of(broker: &Broker) -> Vec<Problem> {
+kinds! {
+    MIRROR_UNREACHABLE: "mirror_unreachable", Warn,
+        "Check the source, the network and the login of the mirror. If the source is lost, fail over \
+         (docs/migrating.md).";
+    MIRROR_STOPPED: "mirror_stopped", Warn,
+        "The status of the mirror has the cause and the remedy for each partition.";
+    MIRROR_SOURCE_WRITTEN: "mirror_source_written", Bad,
+        "Stop the producers that still use the source, and copy their records by hand. Then delete the mirror.";
+}
+
+pub(super) fn of(mirrors: &Mirrors) -> Vec<Problem> {
     let mut problems = Vec::new();
-    for mirror in broker.mirrors.all() {
-        let (name, causes) = (&mirror.name, mirror.causes(broker.env.clock.monotonic()));
+    for mirror in mirrors.all() {
+        let (name, causes) = (&mirror.name, mirror.causes(mirrors.core.now()));
         let mut topics: BTreeMap<_, Vec<&str>> = BTreeMap::new();
         for cause in &causes {
             let topic = Some(cause.topic.as_str()).filter(|topic| !topic.is_empty());

@@ -2,20 +2,29 @@
 
 use std::collections::BTreeMap;
 
-use chronik_metadata::MetadataImage;
 use chronik_tier::{Cause, CauseKind};
 
-use super::Problem;
-use super::kinds::{
-    RESTORE_INCOMPLETE, TIER_BEHIND, TIER_DAMAGED, TIER_FOREIGN_CATALOG, TIER_UNAVAILABLE,
-};
-use crate::Broker;
-use crate::tier::report;
+use crate::kinds;
+use crate::problem::Problem;
+use crate::tier::{Tier, report};
 
-pub(super) fn of(broker: &Broker, image: &MetadataImage) -> Vec<Problem> {
-    let node = broker.options.node_id;
+kinds! {
+    TIER_UNAVAILABLE: "tier_unavailable", Warn,
+        "Check the object store and the settings of the node for it.", "chronik tier status";
+    TIER_BEHIND: "tier_behind", Warn,
+        "Check the object store, and whether a transaction hangs.", "chronik tier status";
+    TIER_DAMAGED: "tier_damaged", Bad,
+        "Put the object back, or give up its records.", "chronik tier status";
+    TIER_FOREIGN_CATALOG: "tier_foreign_catalog", Bad,
+        "Stop the other cluster with this ID, and claim the store.", "chronik tier status";
+    RESTORE_INCOMPLETE: "restore_incomplete", Warn,
+        "Wait: the restore continues by itself.", "chronik tier status";
+}
+
+pub(super) fn of(tier: &Tier) -> Vec<Problem> {
+    let (node, image) = (tier.core.options.node_id, &tier.core.image());
     let mut by_kind: BTreeMap<CauseKind, (Cause, Vec<&str>)> = BTreeMap::new();
-    for (tp, cause) in report::causes(broker, image) {
+    for (tp, cause) in report::causes(tier, image) {
         let topic = tp.and_then(|tp| image.topic(tp.topic_id)).map(|topic| &*topic.name);
         by_kind.entry(cause.kind).or_insert((cause, Vec::new())).1.extend(topic);
     }

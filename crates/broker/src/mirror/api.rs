@@ -10,13 +10,25 @@ use chronik_metadata::{MetadataImage, Mirror, Topic};
 use chronik_protocol::messages::{
     AlterMirrorRequest, AlterMirrorResponse, DescribeMirrorsRequest, DescribeMirrorsResponse,
 };
+use chronik_security::acl;
 use chronik_types::ErrorCode;
+use futures_util::future::join_all;
 
+use crate::controller::client::split_by_weight;
 use crate::controller::code_of;
+use crate::feature::{Caller, ClusterRight};
 use crate::mirror::definition::{self, next_version};
 use crate::mirror::report::{self, wire_causes};
-use crate::mirror::{self, promotion, split_by_weight};
-use crate::request::context::RequestContext;
+use crate::mirror::{self, Mirrors, promotion};
+
+pub(crate) const ALTER: ClusterRight = ClusterRight {
+    operation: acl::Operation::Alter,
+    denial: "Changes of mirrors require the right Alter on the cluster.",
+};
+pub(crate) const DESCRIBE: ClusterRight = ClusterRight {
+    operation: acl::Operation::Describe,
+    denial: "The list of mirrors requires the right Describe on the cluster.",
+};
 
 /// The time limit of each request to the controller.
 const TIMEOUT_MS: i32 = 15_000;
@@ -25,46 +37,38 @@ type Outcome = Result<AlterMirrorResponse<'static>, ApiError>;
 
 /// Handles DescribeMirrors.
 pub(crate) async fn describe(
-    ctx: &RequestContext,
-    request: DescribeMirrorsRequest<'_>,
-) -> DescribeMirrorsResponse<'static> {
-    let image = ctx.broker.committed.borrow().image.clone();
+    mirrors: &Mirrors,
+    _: &dyn Caller,
+    request: &DescribeMirrorsRequest<'_>,
+) -> Result<DescribeMirrorsResponse<'static>, ApiError> {
+    let image = mirrors.core.image();
     let is_requested =
         |mirror: &&Mirror| request.name.as_ref().is_none_or(|name| *name == mirror.definition.name);
     let calls: Vec<_> = image
         .mirrors()
         .filter(is_requested)
-        .map(|mirror| report::describe(&ctx.broker, &image, mirror))
+        .map(|mirror| report::describe(mirrors, &image, mirror))
         .collect();
-    DescribeMirrorsResponse {
-        mirrors: futures_util::future::join_all(calls).await,
-        ..Default::default()
-    }
+    Ok(DescribeMirrorsResponse { mirrors: join_all(calls).await, ..Default::default() })
 }
 
 /// Handles AlterMirror.
 pub(crate) async fn alter(
-    ctx: &RequestContext,
-    request: AlterMirrorRequest<'_>,
-) -> AlterMirrorResponse<'static> {
-    execute(ctx, &request).await.unwrap_or_else(|ApiError { code, message }| AlterMirrorResponse {
-        error_code: code.code(),
-        error_message: message.map(Into::into),
-        ..Default::default()
-    })
-}
-
-async fn execute(ctx: &RequestContext, request: &AlterMirrorRequest<'_>) -> Outcome {
-    let image = ctx.broker.committed.borrow().image.clone();
+    mirrors: &Mirrors,
+    caller: &dyn Caller,
+    request: &AlterMirrorRequest<'_>,
+) -> Outcome {
+    let image = mirrors.core.image();
     check_mirrors_level(&image)?;
     let mirror = match (image.mirror(&request.name), request.action) {
         (None, AlterMirrorRequest::CREATE) => {
             // Also with `validate_only`, after which `--replace` deletes topics.
             check_mirror_name(&request.name)?;
-            let (env, name) = (&ctx.broker.env, request.name.to_string());
+            let (env, name) = (&mirrors.core.env, request.name.to_string());
             let (id, created_ms) = (env.rng.uuid().into(), env.clock.wall().0);
             return define(
-                ctx,
+                mirrors,
+                caller,
                 request,
                 record::Mirror { name, id, created_ms, copies_acls: true, ..Default::default() },
             )
@@ -83,10 +87,10 @@ async fn execute(ctx: &RequestContext, request: &AlterMirrorRequest<'_>) -> Outc
         }
         (Some(mirror), _) => mirror,
     };
-    let command = Command { ctx, request, mirror, image: &image };
+    let command = Command { mirrors, caller, request, mirror, image: &image };
     let next = next_version(&mirror.definition);
     match request.action {
-        AlterMirrorRequest::ALTER => return define(ctx, request, next).await,
+        AlterMirrorRequest::ALTER => return define(mirrors, caller, request, next).await,
         AlterMirrorRequest::PROMOTE => return command.promote().await,
         AlterMirrorRequest::FAILOVER => {
             return command.stop(&command.topics(MirrorState::Stopping)?, true).await;
@@ -110,26 +114,28 @@ async fn execute(ctx: &RequestContext, request: &AlterMirrorRequest<'_>) -> Outc
 }
 
 async fn define(
-    ctx: &RequestContext,
+    mirrors: &Mirrors,
+    caller: &dyn Caller,
     request: &AlterMirrorRequest<'_>,
     mut new: record::Mirror,
 ) -> Outcome {
-    definition::apply(&ctx.broker, &mut new, request).await?;
+    definition::apply(&mirrors.core, &mut new, request).await?;
     let mut response = AlterMirrorResponse::default();
     let has_secret = request
         .source
         .as_ref()
         .is_some_and(|source| !source.password.is_empty() || !source.keys.is_empty());
-    if has_secret && !definition::encrypts(&ctx.broker) {
+    if has_secret && !definition::encrypts(&mirrors.core) {
         let warning = "The metadata log has the login of the source without encryption, because cluster.secret is not set.";
         response.warnings.push(warning.into());
     }
-    send(ctx, request, &new, MirrorChange::Define(Box::new(new.clone()))).await?;
+    send(mirrors, caller, request, &new, MirrorChange::Define(Box::new(new.clone()))).await?;
     Ok(response)
 }
 
 async fn send(
-    ctx: &RequestContext,
+    mirrors: &Mirrors,
+    caller: &dyn Caller,
     request: &AlterMirrorRequest<'_>,
     mirror: &record::Mirror,
     change: MirrorChange,
@@ -137,7 +143,7 @@ async fn send(
     if request.validate_only {
         return Ok(());
     }
-    match ctx.send_change(mirror::request(mirror, change), ctx.broker.deadline(TIMEOUT_MS)).await {
+    match caller.change(mirror::request(mirror, change), mirrors.core.deadline(TIMEOUT_MS)).await {
         Ok(Response::AlterMirror(result)) => result.map(drop),
         other => Err(ApiError::new(
             code_of(&other),
@@ -148,7 +154,8 @@ async fn send(
 
 /// A request for an existing mirror.
 struct Command<'c> {
-    ctx: &'c RequestContext,
+    mirrors: &'c Mirrors,
+    caller: &'c dyn Caller,
     request: &'c AlterMirrorRequest<'c>,
     mirror: &'c Mirror,
     image: &'c MetadataImage,
@@ -156,7 +163,7 @@ struct Command<'c> {
 
 impl Command<'_> {
     async fn send(&self, change: MirrorChange) -> Result<(), ApiError> {
-        send(self.ctx, self.request, &self.mirror.definition, change).await
+        send(self.mirrors, self.caller, self.request, &self.mirror.definition, change).await
     }
 
     async fn define(&self, new: record::Mirror) -> Result<(), ApiError> {
@@ -197,7 +204,7 @@ impl Command<'_> {
             return Ok(AlterMirrorResponse::default());
         }
         let findings = promotion::prove(
-            &self.ctx.broker,
+            self.mirrors,
             self.mirror,
             &topics,
             is_whole,
@@ -272,7 +279,7 @@ impl Command<'_> {
                 ..next_version(&self.mirror.definition)
             })
             .await?;
-            let image = self.ctx.broker.committed.borrow().image.clone();
+            let image = self.mirrors.core.image();
             let topics =
                 image.mirrored_topics(&self.request.name).map(|(topic, _)| Arc::clone(topic));
             let topics: Vec<_> = topics.filter(|topic| topic.written_by().is_some()).collect();

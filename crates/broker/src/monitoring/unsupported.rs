@@ -11,7 +11,7 @@ use chronik_protocol::header::RequestPrefix;
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
 
-use crate::Broker;
+use crate::monitoring::Monitoring;
 
 /// The time for which a refusal is reported.
 const MEMORY: Duration = Duration::from_secs(600);
@@ -35,8 +35,8 @@ impl UnsupportedRequests {
 }
 
 /// Records the refusal of the request in `frame`.
-pub(super) fn refuse(
-    broker: &Broker,
+pub fn refuse(
+    monitoring: &Monitoring,
     connection: &Connection,
     (key, prefix): (ApiKey, RequestPrefix),
     frame: &[u8],
@@ -46,14 +46,14 @@ pub(super) fn refuse(
     let client: String = id.escape_debug().take(NAME_CHARS_MAX).collect();
     let (host, api, version) = (connection.peer.ip(), key.name(), prefix.api_version);
     let (min, max) = (key.api().min, key.api().max);
-    let requests = &broker.monitoring.unsupported_requests;
-    if requests.log.allows(&*broker.env.clock) {
+    let requests = &monitoring.unsupported_requests;
+    if requests.log.allows(&*monitoring.core.env.clock) {
         tracing::warn!(%client, %host, api, version, min, max, "unsupported version of a request; closing the connection");
     }
     let text = format!(
         "Client \"{client}\" at {host} sent {api} in version {version}; supported are {min} to {max}."
     );
-    requests.last.lock().insert(prefix.api_key, (broker.env.clock.monotonic(), text));
+    requests.last.lock().insert(prefix.api_key, (monitoring.core.now(), text));
 }
 
 /// The client ID has the same place and form in all versions.

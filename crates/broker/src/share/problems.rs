@@ -3,24 +3,33 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::kinds::{DEAD_LETTERS_FAILING, SHARE_SESSIONS_FULL};
-use super::{Problem, by_count};
-use crate::Broker;
+use crate::kinds;
+use crate::problem::{Problem, by_count};
+use crate::share::Queues;
+
+kinds! {
+    DEAD_LETTERS_FAILING: "dead_letters_failing", Notice,
+        "Create the dead-letter topic, let it accept dead letters, or restore its replicas \
+         (docs/queues.md#dead-letters). `chronik why group GROUP` checks it.";
+    SHARE_SESSIONS_FULL: "share_sessions_full", Warn,
+        "Stop members that are not needed, or increase group.share.max.share.sessions and restart the node.",
+        "chronik group list --type share";
+}
 
 /// A refused member tries again more often.
 const REFUSAL_AGE_MAX: Duration = Duration::from_secs(60);
 /// Limit of the characters of a group ID in a sentence.
 const NAME_CHARS_MAX: usize = 100;
 
-pub(super) fn of(broker: &Broker) -> impl Iterator<Item = Problem> + use<> {
-    [dead_letters(broker), sessions(broker)].into_iter().flatten()
+pub(super) fn of(queues: &Queues) -> Vec<Problem> {
+    [dead_letters(queues), sessions(queues)].into_iter().flatten().collect()
 }
 
 /// One problem for all groups, so that the size of a report has a limit.
-fn dead_letters(broker: &Broker) -> Option<Problem> {
-    let mut failing = broker.share_leader.reports(None);
+fn dead_letters(queues: &Queues) -> Option<Problem> {
+    let mut failing = queues.reports(None);
     failing.retain(|report| report.dead_letter_error.is_some());
-    let (first, node) = (failing.first()?, broker.options.node_id);
+    let (first, node) = (failing.first()?, queues.core.options.node_id);
     // Clients choose the name, and terminals show the sentence.
     let group: String = first.group.escape_debug().take(NAME_CHARS_MAX).collect();
     let others = match failing.iter().map(|report| &report.group).collect::<BTreeSet<_>>().len() - 1
@@ -34,14 +43,14 @@ fn dead_letters(broker: &Broker) -> Option<Problem> {
     let reason = reason.replace(char::is_control, " ");
     let text =
         format!("Node {node} cannot write the dead letters of group {group}: {reason}.{others}");
-    let image = broker.committed.borrow().image.clone();
+    let image = queues.core.image();
     let topics = failing.iter().filter_map(|report| Some(&*image.topic(report.tp.topic_id)?.name));
     Some(Problem::new(&DEAD_LETTERS_FAILING, text).subject(node).topics(topics))
 }
 
-fn sessions(broker: &Broker) -> Option<Problem> {
-    let (node, sessions) = (broker.options.node_id, broker.share_leader.session_report());
-    let age = broker.env.clock.monotonic().since(sessions.last_refusal?);
+fn sessions(queues: &Queues) -> Option<Problem> {
+    let (node, sessions) = (queues.core.options.node_id, queues.session_report());
+    let age = queues.core.now().since(sessions.last_refusal?);
     let (limit, noun) = (sessions.limit, by_count(sessions.limit, "session", "sessions"));
     let text =
         format!("Node {node} refuses members of share groups at its limit of {limit} {noun}.");

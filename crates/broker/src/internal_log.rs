@@ -18,7 +18,7 @@ use chronik_types::internal_topics::is_internal_log;
 use chronik_types::{ErrorCode, Timestamp};
 use serde::Serialize;
 
-use crate::Broker;
+use crate::Core;
 use crate::control::{self, kind};
 use crate::controller::auto_create;
 use crate::partition::Partition;
@@ -48,63 +48,55 @@ fn valid(batch: bytes::BytesMut) -> Result<ValidBatch, ErrorCode> {
 ///
 /// # Errors
 /// If the batch was not appended, or the leader on another node did not respond.
-pub(crate) async fn append(
-    broker: &Arc<Broker>,
-    topic: &str,
-    batch: ValidBatch,
-) -> Result<(), ErrorCode> {
-    let image = || broker.committed.borrow().image.clone();
+pub(crate) async fn append(core: &Core, topic: &str, batch: ValidBatch) -> Result<(), ErrorCode> {
+    let image = || core.image();
     if image().topic_named(topic).is_none() {
-        auto_create::create_internal_topic(broker, topic).await;
+        auto_create::create_internal_topic(core, topic).await;
     }
     let image = image();
     let state = image.topic_named(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    if let Some(partition) = led_partition(broker, topic, state.partitions.len()) {
-        return append_to(broker, &partition, batch).await;
+    if let Some(partition) = led_partition(core, topic, state.partitions.len()) {
+        return append_to(core, &partition, batch).await;
     }
     let leader = state.partitions.get(0).map(|partition| partition.leader);
-    let leader = leader.filter(|leader| *leader != broker.options.node_id);
+    let leader = leader.filter(|leader| *leader != core.options.node_id);
     let leader = leader.ok_or(ErrorCode::LeaderNotAvailable)?;
     let (request, payload) = ((kind::APPEND, &topic.to_owned()), Some(batch.batch.freeze()));
-    let deadline = broker.env.clock.monotonic().after(TIMEOUT);
-    let response = broker.call(leader, request, payload, deadline);
+    let deadline = core.after(TIMEOUT);
+    let response = core.call(leader, request, payload, deadline);
     let response = response.await.map_err(|_| ErrorCode::NetworkException)?;
     control::decode_response(kind::APPENDED, &response)
         .unwrap_or(Err(ErrorCode::UnknownServerError))
 }
 
 /// Handles the batch of another node; `None` if the message is malformed.
-pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Option<Message> {
+pub(crate) async fn handle(core: &Core, message: &Message) -> Option<Message> {
     let topic: String = control::decode_request(kind::APPEND, message).ok()?;
     let [batch] = message.payload.as_slice() else { return None };
     let batch = valid(batch.as_ref().into()).ok()?;
     if !is_internal_log(&topic) {
         return None;
     }
-    let appended = match led_partition(broker, &topic, 1) {
-        Some(partition) => append_to(broker, &partition, batch).await,
+    let appended = match led_partition(core, &topic, 1) {
+        Some(partition) => append_to(core, &partition, batch).await,
         None => Err(ErrorCode::NotLeaderOrFollower),
     };
     Some(control::encode(kind::APPENDED, &appended, message.version))
 }
 
 /// One of the first `count` partitions that this node leads.
-fn led_partition(broker: &Broker, topic: &str, count: usize) -> Option<Arc<Partition>> {
-    if !broker.is_registered(&broker.committed.borrow().image) {
+fn led_partition(core: &Core, topic: &str, count: usize) -> Option<Arc<Partition>> {
+    if !core.is_registered(&core.committed.borrow().image) {
         // On a new disk, the batch would be the first one of a log that differs from all others.
         return None;
     }
     let count = i32::try_from(count).unwrap_or(i32::MAX);
-    (0..count).find_map(|index| broker.partitions.by_name(topic, index).ok())
+    (0..count).find_map(|index| core.partitions.by_name(topic, index).ok())
 }
 
-async fn append_to(
-    broker: &Broker,
-    partition: &Partition,
-    batch: ValidBatch,
-) -> Result<(), ErrorCode> {
-    let deadline = broker.env.clock.monotonic().after(TIMEOUT);
-    let permit = broker.admit_client(batch.batch.len(), deadline).await;
+async fn append_to(core: &Core, partition: &Partition, batch: ValidBatch) -> Result<(), ErrorCode> {
+    let deadline = core.after(TIMEOUT);
+    let permit = core.admit_client(batch.batch.len(), deadline).await;
     let mut permit = permit.map_err(|_| ErrorCode::RequestTimedOut)?;
     let appended = partition.append(&mut permit, batch, AppendOrigin::Client);
     appended.map(|_| ()).map_err(|error| error.code)

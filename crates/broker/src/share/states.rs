@@ -2,8 +2,8 @@
 
 use chronik_peer::Message;
 
-use crate::Broker;
 use crate::control::{self, kind};
+use crate::share::Queues;
 
 /// The records of a share group in one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -27,16 +27,16 @@ pub struct QueueReport {
 }
 
 /// Handles [`kind::DESCRIBE_QUEUES`]; `None` if the message is malformed.
-pub(crate) fn handle(broker: &Broker, message: &Message) -> Option<Message> {
+pub(crate) fn handle(queues: &Queues, message: &Message) -> Option<Message> {
     let group: String = control::decode_request(kind::DESCRIBE_QUEUES, message).ok()?;
-    Some(control::encode(kind::QUEUES, &describe(broker, &group), message.version))
+    Some(control::encode(kind::QUEUES, &describe(queues, &group), message.version))
 }
 
 /// The loaded share partitions of a group.
-pub(crate) fn describe(broker: &Broker, group: &str) -> Vec<QueueReport> {
-    let image = broker.committed.borrow().image.clone();
-    let reports = broker.share_leader.reports(Some(group)).into_iter().filter_map(|report| {
-        let (records, partition) = (report.records, broker.partitions.by_id(report.tp).ok()?);
+pub(crate) fn describe(queues: &Queues, group: &str) -> Vec<QueueReport> {
+    let image = queues.core.image();
+    let reports = queues.reports(Some(group)).into_iter().filter_map(|report| {
+        let (records, partition) = (report.records, queues.core.partitions.by_id(report.tp).ok()?);
         let taken =
             i64::try_from(records.completed + records.in_flight + records.archiving).ok()?;
         let waiting = partition.log.high_watermark().since(records.start).saturating_sub(taken);

@@ -1,0 +1,59 @@
+//! The APIs that features add to those of Kafka. Each requires a right on the cluster.
+
+use chronik_controller::{ApiError, Request, Response};
+use chronik_protocol::messages::{
+    AlterMirrorRequest, AlterMirrorResponse, AlterTierRequest, AlterTierResponse,
+    DescribeMirrorsRequest, DescribeMirrorsResponse, DescribeTierRequest, DescribeTierResponse,
+};
+use chronik_types::{ErrorCode, Monotonic};
+use futures_util::future::BoxFuture;
+
+use crate::authorization::{Authorize, unrestricted};
+use crate::controller::client::ControllerError;
+use crate::feature::Caller;
+use crate::request::context::RequestContext;
+use crate::{mirror, tier};
+
+macro_rules! feature_apis {
+    ($($handler:ident: $request:ident, $response:ident => $feature:ident, $serve:path, $right:path;)+) => {$(
+        unrestricted! { $response<'_> }
+
+        impl<'a> Authorize<'a> for $request<'a> {
+            type Denied = ();
+
+            fn authorize(&mut self, ctx: &RequestContext) -> Result<(), $response<'static>> {
+                if ctx.allows_cluster($right.operation) {
+                    return Ok(());
+                }
+                let error_code = ErrorCode::ClusterAuthorizationFailed.code();
+                Err($response { error_code, error_message: Some($right.denial.into()), ..Default::default() })
+            }
+        }
+
+        pub(crate) async fn $handler(ctx: &RequestContext, request: $request<'_>) -> $response<'static> {
+            let served = $serve(&ctx.broker.features.$feature, ctx, &request).await;
+            served.unwrap_or_else(|ApiError { code, message }| $response {
+                error_code: code.code(),
+                error_message: message.map(Into::into),
+                ..Default::default()
+            })
+        }
+    )+};
+}
+
+feature_apis! {
+    alter_mirror: AlterMirrorRequest, AlterMirrorResponse => mirrors, mirror::api::alter, mirror::api::ALTER;
+    describe_mirrors: DescribeMirrorsRequest, DescribeMirrorsResponse => mirrors, mirror::api::describe, mirror::api::DESCRIBE;
+    alter_tier: AlterTierRequest, AlterTierResponse => tier, tier::api::alter, tier::api::ALTER;
+    describe_tier: DescribeTierRequest, DescribeTierResponse => tier, tier::api::describe, tier::api::DESCRIBE;
+}
+
+impl Caller for RequestContext {
+    fn change(
+        &self,
+        request: Request,
+        deadline: Monotonic,
+    ) -> BoxFuture<'_, Result<Response, ControllerError>> {
+        Box::pin(self.send_change(request, deadline))
+    }
+}
