@@ -159,6 +159,15 @@ groups:
           description: >-
             When the journal is full, the node rejects all records. Follow the section "A full journal" of docs/cluster.md.
 
+      - alert: ChronikTaskFailing
+        expr: max by (job) (chronik_problems{kind="task_failing"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a background task keeps failing"
+          description: >-
+            `chronik cluster health` names the node, the work and the error.
+
       - alert: ChronikCleanupFailing
         expr: max by (job) (chronik_problems{kind="cleanup_failing"}) > 0
         for: 5m

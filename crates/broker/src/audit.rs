@@ -22,6 +22,7 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::sync::Notify;
 
+use crate::tasks::Backoff;
 use crate::{Core, internal_log};
 
 /// The time in which equal events are counted.
@@ -149,6 +150,7 @@ impl Core {
 pub(crate) async fn run(core: Arc<Core>) {
     let log = &core.audit_log;
     let mut period = tokio::time::interval(PERIOD);
+    let mut retry = core.retry("write the audit log", Backoff::new(LINGER, LINGER));
     loop {
         tokio::select! {
             _ = period.tick() => log.state.lock().end_period(core.env.clock.wall()),
@@ -158,8 +160,7 @@ pub(crate) async fn run(core: Arc<Core>) {
         if lines.is_empty() {
             continue;
         }
-        if let Err(error) = write(&core, &lines).await {
-            tracing::debug!(%error, "audit records not written; trying again");
+        if retry.record(write(&core, &lines).await).is_some() {
             let mut state = log.state.lock();
             let added = std::mem::replace(&mut state.lines, lines);
             added.into_iter().for_each(|(at, event, count)| state.push(at, event, count));

@@ -147,18 +147,32 @@ fn start(mirrors: &Arc<Mirrors>, definition: &Arc<record::Mirror>) -> JoinSet<()
     let mut tasks = JoinSet::new();
     tasks.spawn(records::run(Arc::clone(&ctx)));
     tasks.spawn(cutover::fix_final_offsets(Arc::clone(&ctx)));
-    tasks.spawn(cutover::adopt_schemas(Arc::clone(&ctx)));
+    tasks.spawn(on_manager(&ctx, Task::Adoption, cutover::adopt_schemas));
     tasks.spawn(groups::settle(Arc::clone(&ctx)));
-    tasks.spawn(definition::follow_secrets(Arc::clone(&ctx)));
+    tasks.spawn(on_manager(&ctx, Task::Secrets, definition::follow_secrets));
     if !definition.is_paused {
         tasks.spawn(groups::copy(Arc::clone(&ctx)));
-        tasks.spawn(topics::run(Arc::clone(&ctx)));
-        tasks.spawn(cutover::watch_source(Arc::clone(&ctx)));
+        tasks.spawn(on_manager(&ctx, Task::Topics, topics::run));
+        tasks.spawn(on_manager(&ctx, Task::Watch, cutover::watch_source));
         if definition.copies_acls && !definition.has_ended {
-            tasks.spawn(rights::run(ctx));
+            tasks.spawn(on_manager(&ctx, Task::Rights, rights::run));
         }
     }
     tasks
+}
+
+/// A task that concerns the whole mirror. The broker that runs it reports its causes.
+fn on_manager<F: Future<Output = ()>>(
+    ctx: &Arc<Context>,
+    task: Task,
+    run: fn(Arc<Context>) -> F,
+) -> impl Future<Output = ()> + use<F> {
+    let ctx = Arc::clone(ctx);
+    async move {
+        ctx.core
+            .once_per_cluster(|| run(Arc::clone(&ctx)), || ctx.state.set_causes(task, Vec::new()))
+            .await
+    }
 }
 
 /// The request to the controller for a change of this mirror.
@@ -188,19 +202,6 @@ impl Context {
             Ok(image) => image,
             Err(_) => std::future::pending().await,
         }
-    }
-
-    /// Whether this broker has the tasks that concern the whole mirror.
-    fn is_manager(&self, image: &MetadataImage) -> bool {
-        self.core.is_manager(image)
-    }
-
-    /// Waits until this broker is the manager. Meanwhile, another one reports the causes of the task.
-    async fn as_manager(&self, task: Task) -> MetadataImage {
-        if !self.is_manager(&self.image()) {
-            self.state.set_causes(task, Vec::new());
-        }
-        self.image_with(|image| self.is_manager(image)).await
     }
 
     /// Sends a change to the controller.

@@ -28,6 +28,7 @@ use futures_util::future::join_all;
 
 use crate::coordinator::{Coordinators, internal_client};
 use crate::share_state;
+use crate::tasks::Backoff;
 
 pub(crate) use locks::GroupLocks;
 
@@ -38,9 +39,9 @@ const OPERATIONS_AT_ONCE: usize = 5_000;
 
 /// Completes the initializations and deletions of a group, in the background, while this broker is its coordinator.
 pub(crate) fn resume(runtime: &Arc<Coordinators>, group: Arc<str>) {
-    let weak = Arc::downgrade(runtime);
-    tokio::spawn(async move {
-        while let Some(runtime) = weak.upgrade() {
+    let (core, runtime) = (&runtime.core, Arc::clone(runtime));
+    core.spawn(async move { let mut retry = runtime.core.retry("initialize or delete share partitions", Backoff::new(RETRY_DELAY, RETRY_DELAY));
+loop {
             let locked = runtime.share_group_locks.lock(&group).await;
             let Err(code) = settle(&runtime, &group, ShareChange::None).await else { return };
             drop(locked);
@@ -53,8 +54,7 @@ pub(crate) fn resume(runtime: &Arc<Coordinators>, group: Arc<str>) {
             if runtime.core.client_log.allows(&*runtime.core.env.clock) {
                 tracing::warn!(?group, %code, "share partitions not initialized or deleted, retrying");
             }
-            drop(runtime);
-            tokio::time::sleep(RETRY_DELAY).await;
+            retry.failed(code).await;
         }
     });
 }

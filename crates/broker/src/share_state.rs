@@ -29,14 +29,14 @@ use chronik_types::{BrokerId, ErrorCode};
 use crate::controller::auto_create;
 use crate::coordinator::Coordinators;
 use crate::partition::Partition;
+use crate::tasks::Backoff;
 
 pub(crate) use sender::StateSender;
 
 /// The longest wait for an operation; Kafka's `share.coordinator.write.timeout.ms`.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The waits before the first and the later retries, unless the metadata image changes earlier.
-const BACKOFF_MIN: Duration = Duration::from_millis(10);
-const BACKOFF_MAX: Duration = Duration::from_millis(500);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(500));
 
 /// Reads the state of a share partition for the leader of `partition`, and fences older leaders. Offsets that the log has
 /// rewritten lose their state.
@@ -110,7 +110,7 @@ async fn execute(
 ) -> Result<Outcome, ErrorCode> {
     let request = StateRequest { key, operation };
     let attempts = async {
-        let (mut committed, mut backoff) = (runtime.core.committed.clone(), BACKOFF_MIN);
+        let (mut committed, mut backoff) = (runtime.core.committed.clone(), BACKOFF);
         loop {
             committed.mark_unchanged();
             match attempt(runtime, &request).await {
@@ -124,11 +124,10 @@ async fn execute(
                     if committed.borrow().image.partition(request.key.tp).is_some() => {}
                 outcome => return outcome,
             }
-            if let Ok(Err(_)) = tokio::time::timeout(backoff, committed.changed()).await {
+            if let Ok(Err(_)) = tokio::time::timeout(backoff.step(), committed.changed()).await {
                 // This node stops.
                 return Err(ErrorCode::CoordinatorNotAvailable);
             }
-            backoff = BACKOFF_MAX.min(backoff * 2);
         }
     };
     let outcome = tokio::time::timeout(TIMEOUT, attempts).await;

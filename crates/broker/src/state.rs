@@ -34,6 +34,7 @@ use crate::partition::topic_settings::SettingsSource;
 use crate::reader::LogReader;
 use crate::replication::Replication;
 use crate::replication::quota::ReplicationQuotas;
+use crate::tasks::Failures;
 
 /// The core of a node. All components are set at construction.
 pub(crate) struct Core {
@@ -54,6 +55,7 @@ pub(crate) struct Core {
     pub disk_watch: DiskWatch,
     pub detours: Detours,
     pub features: FeatureList,
+    pub failures: Failures,
     pub metrics: CoreMetrics,
     pub events: Arc<dyn EventSink>,
     pub audit_log: AuditLog,
@@ -98,6 +100,7 @@ impl Core {
             outdated_image: OutdatedImage::default(),
             disk_watch: DiskWatch::default(),
             detours: Detours::default(),
+            failures: Failures::default(),
             audit_log: AuditLog::default(),
             client_log: LogLimit::default(),
             features,

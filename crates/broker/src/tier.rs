@@ -33,7 +33,6 @@ pub(crate) mod tests;
 mod upload;
 pub(crate) mod verify;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,7 +43,7 @@ use chronik_env::store::ObjectStore;
 use chronik_metadata::record::TierKind;
 use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
 use chronik_tier::{Cause, Sizes};
-use chronik_types::TopicPartition;
+use chronik_types::{Monotonic, TopicPartition};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use prometheus_client::encoding::DescriptorEncoder;
@@ -62,6 +61,7 @@ use crate::coordinator::Coordinators;
 use crate::feature::Feature;
 use crate::partition::mode::{PartitionMode, TopicMode, WriteMode};
 use crate::problem::{Kind, Problem};
+use crate::tasks::led_partitions::{self, LedPartitions};
 use crate::tier::partition::StoredRecords;
 
 /// The memory for uploads, in objects.
@@ -132,7 +132,9 @@ pub(crate) struct Tier {
     pub commits: Commits,
     upload_memory: Arc<Semaphore>,
     /// The partitions with a tier or a backup that this broker leads, and that have a log.
-    led: Mutex<BTreeMap<TopicPartition, Arc<LeaderTier>>>,
+    led: LedPartitions<LeaderTier>,
+    /// The last search for such partitions that are not open.
+    scanned_at: Mutex<Option<Monotonic>>,
     listing: Mutex<Listing>,
     restore_failure: Mutex<Option<Cause>>,
 }
@@ -149,7 +151,8 @@ impl Tier {
             objects,
             commits: Commits::default(),
             upload_memory: Arc::new(Semaphore::new(UPLOADS_MAX * sizes.object_bytes)),
-            led: Mutex::default(),
+            led: LedPartitions::default(),
+            scanned_at: Mutex::default(),
             listing: Mutex::default(),
             restore_failure: Mutex::default(),
             coordinators: Arc::clone(coordinators),
@@ -169,10 +172,10 @@ async fn run(tier: Arc<Tier>) {
         chronik_controller::check_tier_level(&now.image).is_ok() && (has_store || is_used)
     });
     if tier.core.options.cluster.roles.broker && is_needed.await.is_ok() {
-        let (leader, commits) = (leader::run(&tier), commits::run(&tier));
+        let leader = led_partitions::run(&tier.core, Arc::clone(&tier), (tick(&tier), tick(&tier)));
         futures_util::future::join5(
             leader,
-            commits,
+            commits::run(&tier),
             catalogs::run(&tier),
             collector::run(&tier),
             restore::run(&tier),

@@ -16,6 +16,7 @@ use chronik_types::Monotonic;
 use parking_lot::RwLock;
 
 use crate::mutations;
+use crate::tasks::Backoff;
 
 /// The minimum time between two requests that clients cause.
 const REFRESH_INTERVAL_MIN: Duration = Duration::from_secs(10);
@@ -65,10 +66,10 @@ impl ProviderKeys {
     /// Requests the keys at the configured intervals.
     pub async fn keep_current(&self) {
         loop {
-            let mut backoff = self.provider.retry_backoff;
+            let mut backoff =
+                Backoff::new(self.provider.retry_backoff, self.provider.retry_backoff_max);
             while !self.refresh().await {
-                tokio::time::sleep(backoff).await;
-                backoff = (backoff * 2).min(self.provider.retry_backoff_max);
+                tokio::time::sleep(backoff.step()).await;
             }
             tokio::time::sleep(self.provider.refresh_interval).await;
         }

@@ -23,6 +23,7 @@ use crate::coordinator::{Coordinators, ExecuteActions, load};
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
 use crate::partition::offset_waiters::AckCondition;
+use crate::tasks::Backoff;
 use crate::transaction::messages::TransactionMarker;
 use crate::{metrics, mutations};
 
@@ -173,12 +174,15 @@ impl<S: ExecuteActions> ShardDriver<S> {
     /// transactions must time out even if no client sends a request.
     pub async fn load(self: Arc<Self>, runtime: Arc<Coordinators>) {
         let partition = self.partition.tp.partition;
+        let mut retry = runtime
+            .core
+            .retry("load a coordinator", Backoff::new(load::RETRY_DELAY, load::RETRY_DELAY));
         while let Err(error) = load::replay_log(&runtime, &self).await {
             if self.has_ended() {
                 return;
             }
             tracing::error!(topic = S::TOPIC, partition, %error, "coordinator shard not loaded");
-            tokio::time::sleep(load::RETRY_DELAY).await;
+            retry.failed(format!("{}-{partition}: {error}", S::TOPIC)).await;
             let mut state = self.state.lock().await;
             if state.shard.phase() != Phase::Loading {
                 return;

@@ -155,7 +155,6 @@ pub(super) async fn adopt_schemas(ctx: Arc<Context>) {
             topic.mirror.as_ref().is_some_and(|mirror| mirror.record.mirror == ctx.name())
                 && topic.written_by().is_none()
                 && !topic.configs.contains_key(SCHEMA_REGISTRY_MANAGED)
-                && ctx.is_manager(image)
         })
     };
     loop {
@@ -176,9 +175,8 @@ pub(super) async fn adopt_schemas(ctx: Arc<Context>) {
 /// Reports records that the source receives after the cutover. Only the source itself can refuse them.
 pub(super) async fn watch_source(ctx: Arc<Context>) {
     loop {
-        let image = ctx.as_manager(Task::Watch).await;
         // A source that is shut down is the usual end of a migration, and ends no alarm.
-        if let Ok(causes) = later_writes(&ctx, &image).await {
+        if let Ok(causes) = later_writes(&ctx, &ctx.image()).await {
             ctx.state.set_causes(Task::Watch, causes);
         }
         tokio::time::sleep(INTERVAL).await;

@@ -17,6 +17,7 @@ use futures_util::future::join_all;
 use super::Context;
 use super::source::connection_options;
 use crate::Core;
+use crate::tasks::Backoff;
 
 /// Limit of the addresses, certificates and keys. The authorities of an operating system have about 150 KB.
 const SOURCE_BYTES_MAX: usize = 400 << 10;
@@ -70,11 +71,12 @@ pub(super) async fn follow_secrets(ctx: Arc<Context>) {
         return;
     };
     let new = record::Mirror { sealed_source, ..next_version(&ctx.definition) };
+    let mut retry =
+        ctx.core.retry("encrypt the login of a mirror again", Backoff::new(RETRY, RETRY));
     loop {
-        ctx.image_with(|image| ctx.is_manager(image)).await;
         // After a success, the tasks of the next version replace this one.
-        let _ = ctx.send(MirrorChange::Define(Box::new(new.clone()))).await;
-        tokio::time::sleep(RETRY).await;
+        let sent = ctx.send(MirrorChange::Define(Box::new(new.clone()))).await;
+        retry.wait(sent.map(drop).map_err(|cause| cause.text), RETRY).await;
     }
 }
 

@@ -77,6 +77,7 @@ impl Assigned {
 pub(super) struct Shared {
     pub needs_metadata: Notify,
     pub has_report: Notify,
+    pub has_other_copies: Notify,
     /// The time from which the maximum rate allows the next fetch.
     next_fetch: Mutex<Monotonic>,
 }

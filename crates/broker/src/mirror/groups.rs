@@ -57,7 +57,7 @@ async fn image_with_topics(
             let _ = committed.changed().await;
         } else if image.topic_named(CONSUMER_OFFSETS).is_some() {
             return (image, found);
-        } else if ctx.is_manager(&image) {
+        } else if ctx.core.is_manager(&image) {
             create_internal_topic(&ctx.core, CONSUMER_OFFSETS).await;
             if ctx.image().topic_named(CONSUMER_OFFSETS).is_none() {
                 let text = "This cluster cannot create __consumer_offsets; the log output of its nodes has the reason.";

@@ -19,6 +19,10 @@ use super::led_copy::{LedCopy, local_error};
 use super::source::{cause, original};
 use super::state::Task;
 use super::{Context, is_copying};
+use crate::error::RequestError;
+use crate::partition::Partition;
+use crate::tasks::Backoff;
+use crate::tasks::led_partitions::{self, LedPartitions, PartitionTask};
 
 /// The connections to one broker of the source. Its send buffer (`socket.send.buffer.bytes`, 100 KB by default) limits
 /// the bytes of a connection for each round trip.
@@ -46,13 +50,16 @@ pub(super) async fn run(ctx: Arc<Context>) {
         }
     };
     let report = async {
+        let mut retry =
+            ctx.core.retry("store the state of a mirror", Backoff::new(PAUSE, INTERVAL));
         loop {
             let _ = tokio::time::timeout(INTERVAL, shared.has_report.notified()).await;
-            report(&ctx).await;
-            tokio::time::sleep(PAUSE).await;
+            retry.wait(report(&ctx).await.map_err(|cause| cause.text), PAUSE).await;
         }
     };
-    futures_util::future::join3(follow, distribute(&ctx, &shared, receiver), report).await;
+    let copies = Arc::new(Copies { ctx: Arc::clone(&ctx), shared: Arc::clone(&shared) });
+    let open = led_partitions::run(&ctx.core, copies, (PAUSE, INTERVAL));
+    tokio::join!(open, follow, distribute(&ctx, &shared, receiver), report);
 }
 
 /// Keeps the metadata of the source current.
@@ -85,16 +92,11 @@ async fn distribute(
     shared: &Arc<Shared>,
     mut metadata: watch::Receiver<SourceMetadata>,
 ) {
-    let (mut fetchers, mut committed) = (Fetchers::new(), ctx.core.committed.clone());
-    let mut sampled = Monotonic::default();
+    let (mut fetchers, mut sampled) = (Fetchers::new(), Monotonic::default());
     loop {
-        let image = committed.borrow_and_update().image.clone();
-        if open_partitions(ctx, &image).await {
-            shared.needs_metadata.notify_one();
-        }
         let source = metadata.borrow_and_update().clone();
         if let Some(source) = source {
-            assign(ctx, shared, &image, &source, &mut fetchers);
+            assign(ctx, shared, &ctx.image(), &source, &mut fetchers);
         }
         let now = ctx.core.now();
         if now.since(sampled) >= INTERVAL / 2 {
@@ -105,55 +107,62 @@ async fn distribute(
         tokio::time::sleep(PAUSE).await;
         tokio::select! {
             biased;
-            Ok(()) = committed.changed() => {}
+            () = shared.has_other_copies.notified() => {}
             Ok(()) = metadata.changed() => {}
             () = tokio::time::sleep(INTERVAL) => {}
         }
     }
 }
 
-/// Makes the copies of this broker those of the image. Returns whether one is new.
-async fn open_partitions(ctx: &Arc<Context>, image: &MetadataImage) -> bool {
-    let (ctx, image) = (Arc::clone(ctx), image.clone());
-    chronik_env::blocking(move || {
-        let (core, state) = (&ctx.core, &ctx.state);
-        let mut old = state.copies.lock().clone();
-        let (mut copies, mut has_new, mut causes) = (BTreeMap::new(), false, Vec::new());
-        let topics = image.mirrored_topics(ctx.name()).filter(|_| core.is_registered(&image));
-        for (topic, mirror) in topics.filter(|(_, mirror)| is_copying(mirror.record.state())) {
-            let led = topic.partitions.iter().filter(|(_, one)| one.leader == core.options.node_id);
-            for tp in led.map(|(partition, _)| TopicPartition { topic_id: topic.id, partition }) {
-                if let Some(copy) = old.remove(&tp).filter(|copy| !copy.partition.has_ended()) {
-                    copies.insert(tp, copy);
-                    continue;
-                }
-                match core.partitions.by_id(tp) {
-                    Ok(partition) => {
-                        copies.insert(tp, Arc::new(LedCopy::new(core, partition, mirror)));
-                        has_new = true;
-                    }
-                    // Without a message, the partition has not processed the image yet.
-                    Err(error) => causes.extend(
-                        error
-                            .message
-                            .map(|text| local_error(text).of_partition(&topic.name, tp.partition)),
-                    ),
-                }
-            }
+/// The copying partitions that this broker leads. The fetchers do their work.
+struct Copies {
+    ctx: Arc<Context>,
+    shared: Arc<Shared>,
+}
+
+impl PartitionTask for Copies {
+    type State = LedCopy;
+
+    fn led(&self) -> &LedPartitions<LedCopy> {
+        &self.ctx.state.copies
+    }
+
+    fn select(&self, image: &MetadataImage) -> Vec<TopicPartition> {
+        self.ctx.state.remember_source_ends(image);
+        let topics =
+            image.mirrored_topics(self.ctx.name()).filter(|(_, it)| is_copying(it.record.state()));
+        topics
+            .flat_map(|(topic, _)| {
+                topic
+                    .partitions
+                    .iter()
+                    .map(|(partition, _)| TopicPartition { topic_id: topic.id, partition })
+            })
+            .collect()
+    }
+
+    fn begin(&self, image: &MetadataImage, partition: Arc<Partition>) -> Option<LedCopy> {
+        let mirror = image.topic(partition.tp.topic_id)?.mirror.as_ref()?;
+        Some(LedCopy::new(&self.ctx.core, partition, mirror))
+    }
+
+    async fn run(self: Arc<Self>, _: Arc<LedCopy>) {
+        self.shared.needs_metadata.notify_one();
+    }
+
+    fn updated(&self, unopened: Vec<(TopicPartition, RequestError)>, has_changed: bool) {
+        let image = self.ctx.image();
+        let cause = |(tp, error): (TopicPartition, RequestError)| {
+            Some(
+                local_error(error.message?)
+                    .of_partition(&image.topic(tp.topic_id)?.name, tp.partition),
+            )
+        };
+        self.ctx.state.set_causes(Task::Logs, unopened.into_iter().filter_map(cause).collect());
+        if has_changed {
+            self.shared.has_other_copies.notify_one();
         }
-        let ends = old.iter().filter_map(|(tp, copy)| Some((*tp, copy.state.lock().source_end()?)));
-        let ends: Vec<_> = ends.collect();
-        let mut last_ends = state.last_source_ends.lock();
-        last_ends.extend(ends);
-        last_ends.retain(|tp, _| {
-            image.topic(tp.topic_id).is_some_and(|topic| topic.written_by().is_some())
-        });
-        drop(last_ends);
-        *state.copies.lock() = copies;
-        state.set_causes(Task::Logs, causes);
-        has_new
-    })
-    .await
+    }
 }
 
 /// Passes each partition to a fetcher of its leader in the source.
@@ -216,7 +225,7 @@ fn assign(
 }
 
 /// Sends what the image does not have yet. After a failure, the next round repeats it.
-async fn report(ctx: &Context) {
+async fn report(ctx: &Context) -> Result<(), Cause> {
     let (image, clock) = (ctx.image(), &ctx.core.env.clock);
     let mut reports = Vec::new();
     for copy in ctx.state.copies() {
@@ -255,5 +264,5 @@ async fn report(ctx: &Context) {
             }
         }
     }
-    let _ = ctx.send_all(&reports, MirrorChange::Report).await;
+    ctx.send_all(&reports, MirrorChange::Report).await.map(drop)
 }

@@ -25,7 +25,6 @@ const BYTES_PER_WEIGHT: usize = 128;
 
 pub(super) async fn run(ctx: Arc<Context>) {
     loop {
-        ctx.as_manager(Task::Rights).await;
         let causes = match ctx.source.client().await {
             Ok(client) => [copy_acls(&ctx, client).await, copy_quotas(&ctx, client).await]
                 .map(causes)

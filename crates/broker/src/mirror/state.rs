@@ -2,15 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use chronik_metadata::record;
+use chronik_metadata::{MetadataImage, record};
 use chronik_mirror::{CatchUp, Cause, CauseKind};
 use chronik_types::{Monotonic, Offset, TopicPartition, Uuid};
 use parking_lot::Mutex;
 
 use super::led_copy::LedCopy;
+use crate::tasks::led_partitions::LedPartitions;
 
 /// A task that reports causes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,6 +26,7 @@ pub(super) enum Task {
     Settlement,
     Adoption,
     Watch,
+    Secrets,
 }
 
 /// See the module.
@@ -31,9 +34,9 @@ pub(crate) struct RunningMirror {
     pub name: String,
     pub(super) id: Uuid,
     /// The copying partitions that this broker leads.
-    pub(super) copies: Mutex<BTreeMap<TopicPartition, Arc<LedCopy>>>,
+    pub(super) copies: LedPartitions<LedCopy>,
     /// The last known high watermarks of the source, for partitions that this broker no longer copies.
-    pub(super) last_source_ends: Mutex<BTreeMap<TopicPartition, Offset>>,
+    last_source_ends: Mutex<BTreeMap<TopicPartition, Offset>>,
     pub(super) copied_bytes: AtomicU64,
     pub(super) catch_up: Mutex<CatchUp>,
     causes: Mutex<BTreeMap<Task, Vec<Cause>>>,
@@ -54,7 +57,7 @@ impl RunningMirror {
         Self {
             name: definition.name.clone(),
             id: definition.id.into(),
-            copies: Mutex::default(),
+            copies: LedPartitions::default(),
             last_source_ends: Mutex::default(),
             copied_bytes: AtomicU64::new(0),
             catch_up: Mutex::default(),
@@ -63,12 +66,25 @@ impl RunningMirror {
     }
 
     pub(super) fn copies(&self) -> Vec<Arc<LedCopy>> {
-        self.copies.lock().values().cloned().collect()
+        self.copies.all()
+    }
+
+    /// Keeps the high watermarks of the source beyond the end of the copies.
+    pub(super) fn remember_source_ends(&self, image: &MetadataImage) {
+        let ends = self
+            .copies()
+            .into_iter()
+            .filter_map(|copy| Some((copy.tp(), copy.state.lock().source_end()?)));
+        let mut last_ends = self.last_source_ends.lock();
+        last_ends.extend(ends);
+        last_ends.retain(|tp, _| {
+            image.topic(tp.topic_id).is_some_and(|topic| topic.written_by().is_some())
+        });
     }
 
     /// The last known high watermark of a partition in the source.
     pub(super) fn source_end(&self, tp: TopicPartition) -> Option<Offset> {
-        let copy = self.copies.lock().get(&tp).cloned();
+        let copy = self.copies.get(tp);
         let known = copy.and_then(|copy| copy.state.lock().source_end());
         known.or_else(|| self.last_source_ends.lock().get(&tp).copied())
     }

@@ -30,7 +30,6 @@ const REPLICATION_FACTOR: &str = "default.replication.factor";
 pub(super) async fn run(ctx: Arc<Context>) {
     let count = |image: &MetadataImage| image.mirror(ctx.name()).map_or(0, Mirror::topic_count);
     loop {
-        ctx.as_manager(Task::Topics).await;
         let causes = copy(&ctx).await.unwrap_or_else(|cause| vec![cause]);
         ctx.state.set_causes(Task::Topics, causes);
         // A deleted topic is copied again at once.

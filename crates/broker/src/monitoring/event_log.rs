@@ -41,6 +41,7 @@ use crate::monitoring::Monitoring;
 use crate::monitoring::event_log::authors::Authors;
 use crate::monitoring::event_log::disk::DiskWatch;
 use crate::monitoring::event_log::summary::{Summarizer, Summary};
+use crate::tasks::Backoff;
 
 /// The time in which new events are collected before they are written together. Changes in this time are summed.
 const LINGER: Duration = Duration::from_millis(500);
@@ -172,6 +173,7 @@ pub(crate) async fn run(monitoring: Arc<Monitoring>) {
     let mut disk = DiskWatch::new(&monitoring);
     let mut disk_check = tokio::time::interval(disk::CHECK_INTERVAL);
     disk_check.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut retry = monitoring.core.retry("write the event log", Backoff::new(LINGER, LINGER));
     loop {
         tokio::select! {
             () = monitoring.event_log.added.notified() => {}
@@ -180,12 +182,12 @@ pub(crate) async fn run(monitoring: Arc<Monitoring>) {
         }
         tokio::time::sleep(LINGER).await;
         cluster.check(&monitoring).await;
-        if let Err(error) = write(&monitoring).await {
-            tracing::debug!(%error, "events not written; trying again");
-            // Otherwise the topic needs more brokers. It is created after the next change or check.
-            if has_topic(&monitoring) {
-                monitoring.event_log.added.notify_one();
-            }
+        // Without the topic, it needs more brokers. It is created after the next change or check.
+        let written = write(&monitoring)
+            .await
+            .or_else(|error| if has_topic(&monitoring) { Err(error) } else { Ok(()) });
+        if retry.record(written).is_some() {
+            monitoring.event_log.added.notify_one();
         }
     }
 }

@@ -12,9 +12,9 @@ use crate::event::{Event, Severity};
 use crate::repair::copy::SegmentCopy;
 use crate::repair::{DamagedSegment, Obstacle, Repairs, describe_offsets, handover};
 use crate::replication::Replication;
+use crate::tasks::Backoff;
 
-const FIRST_RETRY_DELAY: Duration = Duration::from_millis(100);
-const RETRY_DELAY_MAX: Duration = Duration::from_secs(5);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 /// Damaged segments are read again after this many attempts, because their damage can change.
 const ATTEMPTS_PER_CHECK: u32 = 120;
 /// The pause after a check without damage, in case that reads continue to fail.
@@ -46,7 +46,7 @@ impl Task<'_> {
     async fn run(&mut self) {
         let (repairs, tp) = (self.repairs, self.tp);
         let Some(wake) = repairs.with_log(tp, |log| Arc::clone(&log.wake)) else { return };
-        let mut delay = FIRST_RETRY_DELAY;
+        let mut backoff = BACKOFF;
         for attempt in (1..=ATTEMPTS_PER_CHECK).cycle() {
             let skip = repairs.with_log(tp, |log| log.skip.take()).flatten();
             let failure = match self.open().await {
@@ -63,13 +63,12 @@ impl Task<'_> {
             if !self.found && failure.is_none() {
                 tokio::time::sleep(PAUSE_IF_INTACT).await;
             }
-            if self.end_attempt(failure, skip, delay < RETRY_DELAY_MAX) {
+            if self.end_attempt(failure, skip, !backoff.is_longest()) {
                 return;
             }
             repairs.progress.save(self.repairs).await;
             // A request of an operator or a new suspect ends the wait.
-            let _timed_out = tokio::time::timeout(delay, wake.notified()).await;
-            delay = (delay * 2).min(RETRY_DELAY_MAX);
+            let _timed_out = tokio::time::timeout(backoff.step(), wake.notified()).await;
         }
     }
 

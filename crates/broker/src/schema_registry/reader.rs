@@ -13,13 +13,13 @@ use chronik_types::{ErrorCode, Offset, TopicId};
 
 use super::messages::{LogPrefix, OTHER_RECORDS, SchemaBatches, Source};
 use crate::schema_registry::Registry;
+use crate::tasks::Backoff;
 
 /// The maximum size of one read.
 const READ_BYTES: u32 = 1 << 20;
 /// The maximum decompressed size of a batch: the highest value of `memory.decompressed.batch.max.bytes`.
 const DECOMPRESSED_BYTES_MAX: usize = i32::MAX as usize;
-/// The wait after a failed read doubles from the first to the second time.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(500));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(500));
 
 /// An image with its place in the log.
 pub(crate) struct Replayed {
@@ -76,20 +76,19 @@ async fn follow(registry: &Registry, source: Option<Source>) {
     let Some(source) = source.filter(|source| source.leader.is_some()) else {
         return std::future::pending().await;
     };
-    let mut backoff = BACKOFF.0;
+    let mut backoff = BACKOFF;
     loop {
         match read(registry, source, &registry.replayed()).await {
             Ok(next) => {
                 registry.replayed.send_replace(Arc::new(next));
-                (*registry.failure.lock(), backoff) = (None, BACKOFF.0);
+                (*registry.failure.lock(), backoff) = (None, BACKOFF);
             }
             Err(error) => {
                 tracing::debug!(%error, "failed to read the topic of the schema registry");
                 let since = registry.failure().map(|(since, _)| since);
                 let since = since.unwrap_or_else(|| registry.core.now());
                 *registry.failure.lock() = Some((since, error));
-                tokio::time::sleep(backoff).await;
-                backoff = (2 * backoff).min(BACKOFF.1);
+                tokio::time::sleep(backoff.step()).await;
             }
         }
     }

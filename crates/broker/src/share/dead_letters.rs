@@ -28,6 +28,7 @@ use crate::mutations;
 use crate::reader::remote;
 use crate::share::driver::ShareDriver;
 use crate::share::{Queues, ShareSettings, group_config};
+use crate::tasks::Backoff;
 
 /// The topic key that permits dead letters.
 const ENABLE_KEY: &str = "errors.deadletterqueue.group.enable";
@@ -36,8 +37,7 @@ const LETTERS_MAX: usize = 2_000;
 /// The size of one read of the original records.
 const READ_BYTES: usize = 1 << 20;
 /// The waits between attempts.
-const BACKOFF_MIN: Duration = Duration::from_millis(50);
-const BACKOFF_MAX: Duration = Duration::from_secs(2);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
 /// The time for which a refused letter is reported although later ones are written.
 const REFUSAL_MEMORY: Duration = Duration::from_secs(600);
 
@@ -60,7 +60,7 @@ pub(super) struct LetterFailure {
 
 /// Writes the dead letters of a share partition. Never ends.
 pub(super) async fn run(queues: &Arc<Queues>, driver: &ShareDriver) {
-    let (mut backoff, mut limit) = (BACKOFF_MIN, LETTERS_MAX);
+    let (mut backoff, mut limit) = (BACKOFF, LETTERS_MAX);
     loop {
         let letters = driver.read(|share| Letter::each(share.dead_letters()).take(limit).collect());
         let mut letters: Vec<Letter> = letters.unwrap_or_default();
@@ -97,15 +97,14 @@ pub(super) async fn run(queues: &Arc<Queues>, driver: &ShareDriver) {
             }
             Err(LetterError::Temporary(reason)) => {
                 // A change of the leader takes less time.
-                if backoff == BACKOFF_MAX {
+                if backoff.is_longest() {
                     report(queues, driver, Severity::Warn, ("wait", reason), Duration::ZERO);
                 }
-                tokio::time::sleep(backoff).await;
-                backoff = (backoff * 2).min(BACKOFF_MAX);
+                tokio::time::sleep(backoff.step()).await;
                 continue;
             }
         }
-        backoff = BACKOFF_MIN;
+        backoff.reset();
         queues.count(&counts);
         archive(queues, driver, &letters);
     }

@@ -15,11 +15,12 @@ use crate::reader::timestamp;
 use crate::share::driver::ShareDriver;
 use crate::share::{Queues, ShareSettings, dead_letters, group_config};
 use crate::share_state;
+use crate::tasks::Backoff;
 
 /// The time without a fetch after which a share partition is idle.
 const IDLE_AFTER: Duration = Duration::from_secs(60);
 /// The wait after a load or a write that has failed.
-const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_millis(50));
 
 /// Runs until the driver ends.
 pub(super) async fn run(queues: Arc<Queues>, driver: Arc<ShareDriver>) {
@@ -63,25 +64,31 @@ async fn timer(queues: &Queues, driver: &ShareDriver) {
 
 /// Loads the state and writes its changes, until an error that a retry cannot correct.
 async fn store(queues: &Arc<Queues>, driver: &ShareDriver) -> ErrorCode {
+    let mut retry = queues.core.retry("use the state of a share group", BACKOFF);
     let epoch = loop {
         match Box::pin(load(queues, driver)).await {
             Ok(epoch) => break epoch,
-            Err(ErrorCode::CoordinatorNotAvailable | ErrorCode::OffsetNotAvailable) => {}
+            Err(error @ (ErrorCode::CoordinatorNotAvailable | ErrorCode::OffsetNotAvailable)) => {
+                retry.failed(error).await
+            }
             Err(error) => return error,
         }
-        tokio::time::sleep(RETRY_BACKOFF).await;
     };
     loop {
         let Some((change, write)) = driver.begin_write() else {
+            retry.succeeded();
             driver.write_due.notified().await;
             continue;
         };
         let (group, partition) = (&driver.key.group, &driver.partition);
         match share_state::write(&queues.coordinators, group, partition, epoch, change).await {
-            Ok(()) => driver.end_write(queues, write, Ok(())),
+            Ok(()) => {
+                driver.end_write(queues, write, Ok(()));
+                retry.succeeded();
+            }
             Err(error @ ErrorCode::CoordinatorNotAvailable) => {
                 driver.end_write(queues, write, Err(error));
-                tokio::time::sleep(RETRY_BACKOFF).await;
+                retry.failed(error).await;
             }
             Err(error) => return error,
         }

@@ -16,6 +16,7 @@ use chronik_tier::{Cause, CauseKind, names};
 use chronik_types::{ErrorCode, Monotonic, Uuid};
 
 use super::store::Operation;
+use crate::tasks::Backoff;
 use crate::tier::Tier;
 
 /// The time for the image of this broker to learn of a listed catalog, and for a committed one to appear in the store.
@@ -121,8 +122,9 @@ pub(super) async fn refresh(tier: &Tier) -> Result<(), Cause> {
 
 pub(super) async fn run(tier: &Arc<Tier>) {
     let (interval, tick) = (tier.options.catalog_interval, super::tick(tier));
-    let (mut listed_at, mut failures, mut unstored, mut is_outdated) =
-        (None::<Monotonic>, 0, None, false);
+    let (mut listed_at, mut unstored, mut is_outdated) = (None::<Monotonic>, None, false);
+    let mut retry =
+        tier.core.retry("keep the catalog current", Backoff::new(tick, tick * RETRY_TICKS_MAX));
     while tier.options.store.is_some() {
         let (image, now) = (tier.core.image(), tier.core.now());
         let age = newest(tier, &image).map(|newest| {
@@ -136,24 +138,32 @@ pub(super) async fn run(tier: &Arc<Tier>) {
         // A catalog that another broker has committed is in the store soon.
         let is_behind =
             image.catalogs().next_back().is_some_and(|last| Some(*last) != newest(tier, &image));
+        let mut result = Ok(());
         if writes || !is_sound || is_behind || listed_at.is_none_or(|at| now.since(at) >= interval)
         {
             listed_at = Some(now);
-            let mut result = refresh(tier).await;
+            result = refresh(tier).await;
             if writes && result.is_ok() && may_write(tier) {
                 result = write(tier, &mut unstored).await;
                 is_outdated &= result.is_err();
             }
-            let image = tier.core.image();
-            let is_current = image.catalogs().next_back().copied() == newest(tier, &image);
-            let is_sound = result.is_ok()
-                && is_current
-                && is_owner(tier, &image)
-                && tier.store.failure().is_none();
-            failures = if is_sound { 0 } else { (failures + 1).min(RETRY_TICKS_MAX) };
+            result = result.and_then(|()| check(tier));
         }
-        tokio::time::sleep(tick * failures.max(1)).await;
+        retry.wait(result.map_err(|cause| cause.text), tick).await;
     }
+}
+
+/// Whether the store works, and its newest catalog is that of the image.
+fn check(tier: &Tier) -> Result<(), Cause> {
+    let image = tier.core.image();
+    let is_current =
+        image.catalogs().next_back().copied() == newest(tier, &image) && is_owner(tier, &image);
+    let behind = || CauseKind::NoCatalog.because("The store lacks the newest catalog.");
+    tier.store
+        .failure()
+        .or_else(|| obstacle(tier, &image))
+        .or_else(|| (!is_current).then(behind))
+        .map_or(Ok(()), Err)
 }
 
 /// A store without a catalog of this cluster is another one than before, unless the cluster has no objects.

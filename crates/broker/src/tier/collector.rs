@@ -4,7 +4,6 @@
 //! for the next run.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use chronik_controller::TierChange;
 use chronik_metadata::MetadataImage;
@@ -18,24 +17,40 @@ use futures_util::future::try_join_all;
 use super::catalogs;
 use super::store::Operation;
 use crate::mutations;
+use crate::tasks::Backoff;
 use crate::tier::Tier;
 
 const DELETIONS_AT_ONCE: usize = 16;
 
-pub(super) async fn run(tier: &Arc<Tier>) {
-    let options = &tier.options;
-    loop {
-        tokio::time::sleep(options.catalog_interval.max(super::tick(tier))).await;
-        let image = tier.core.image();
-        let listed = tier.listing.lock().catalogs.clone();
-        let base = due_base(&image, &listed, tier.core.env.clock.wall().0, options.delete_delay);
-        if let Some(base) = base.filter(|_| tier.core.is_manager(&image))
-            && let Err(cause) = collect(tier, base).await
-        {
-            tracing::warn!("old objects are not deleted: {}", cause.text);
+pub(super) async fn run(tier: &Tier) {
+    let interval = tier.options.catalog_interval.max(super::tick(tier));
+    let collect_regularly = || async {
+        let mut retry = tier.core.retry("delete old objects", Backoff::new(interval, interval));
+        tokio::time::sleep(interval).await;
+        loop {
+            let (listed, now) = (tier.listing.lock().catalogs.clone(), tier.core.env.clock.wall());
+            let result =
+                match due_base(&tier.core.image(), &listed, now.0, tier.options.delete_delay) {
+                    Some(base) => collect(tier, base).await.map_err(|cause| cause.text),
+                    None => Ok(()),
+                };
+            retry
+                .wait(
+                    result.inspect_err(|reason| {
+                        tracing::warn!("old objects are not deleted: {reason}")
+                    }),
+                    interval,
+                )
+                .await;
         }
-        tier.objects.check_damaged().await;
-    }
+    };
+    let check_damaged = async {
+        loop {
+            tokio::time::sleep(interval).await;
+            tier.objects.check_damaged().await;
+        }
+    };
+    tokio::join!(tier.core.once_per_cluster(collect_regularly, || ()), check_damaged);
 }
 
 async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {

@@ -9,6 +9,7 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::controller::client::ITEMS_PER_REQUEST;
 use crate::partition::Partition;
+use crate::tasks::Backoff;
 use crate::tier::Tier;
 
 struct Waiting {
@@ -57,7 +58,8 @@ impl Commits {
 }
 
 pub(super) async fn run(tier: &Arc<Tier>) {
-    let commits = &tier.commits;
+    let (commits, tick) = (&tier.commits, super::tick(tier));
+    let mut retry = tier.core.retry("commit pointers to objects", Backoff::new(tick, tick));
     loop {
         commits.added.notified().await;
         let mut all = std::mem::take(&mut *commits.waiting.lock());
@@ -75,10 +77,11 @@ pub(super) async fn run(tier: &Arc<Tier>) {
                 }));
                 is_wanted
             });
-            if !updates.is_empty()
-                && let Err(error) = super::send(tier, TierChange::Pointers(updates)).await
-            {
-                tracing::debug!(%error, "pointers not committed; trying again");
+            let sent = match updates.is_empty() {
+                true => Ok(()),
+                false => super::send(tier, TierChange::Pointers(updates)).await,
+            };
+            if retry.record(sent).is_some() {
                 commits.waiting.lock().extend(part.into_iter().chain(std::mem::take(&mut all)));
                 commits.added.notify_one();
                 break;
@@ -88,6 +91,6 @@ pub(super) async fn run(tier: &Arc<Tier>) {
                 let _ = decided.send(());
             }
         }
-        tokio::time::sleep(super::tick(tier)).await;
+        tokio::time::sleep(tick).await;
     }
 }

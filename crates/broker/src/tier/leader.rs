@@ -1,11 +1,11 @@
-//! The partitions that this broker leads: finds their work once in a tick, and applies retention.
+//! The partitions that this broker leads: each finds its work once in a tick, and applies retention.
 //!
 //! **Invariants**
 //! - A partition has one round at a time, which starts from the committed pointer. A failed round leaves no state.
 //! - The log start offset is committed before a record below it is deleted.
 //! - Local retention stays below a tier end that was committed `remote.log.local.delete.delay.ms` ago.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,12 +16,15 @@ use chronik_metadata::record::{RestoreState, TierKind, TierPointer};
 use chronik_tier::{Cause, Objects, Retention, Trimmed, with_start};
 use chronik_types::{Monotonic, Offset, TopicPartition};
 use parking_lot::Mutex;
-use tokio::task::JoinSet;
 
 use super::store::Operation;
 use super::{catalogs, load, upload};
+use crate::error::RequestError;
 use crate::mutations;
 use crate::partition::Partition;
+use crate::partition::topic_settings::TopicSettings;
+use crate::tasks::Backoff;
+use crate::tasks::led_partitions::{LedPartitions, PartitionTask};
 use crate::tier::Tier;
 use crate::tier::partition::{TierSettings, pointer_for, pointer_of};
 
@@ -29,15 +32,13 @@ use crate::tier::partition::{TierSettings, pointer_for, pointer_of};
 const RETRY_TICKS: u32 = 5;
 
 /// A partition in one role term.
-pub(super) struct LeaderTier {
+pub struct LeaderTier {
     pub partition: Arc<Partition>,
-    pub state: Mutex<LeaderTierState>,
+    pub(super) state: Mutex<LeaderTierState>,
 }
 
 #[derive(Default)]
 pub(super) struct LeaderTierState {
-    is_busy: bool,
-    retry_at: Monotonic,
     retention_at: Monotonic,
     /// The time since which records above the tier end exist.
     pub waiting_since: Option<Monotonic>,
@@ -73,97 +74,81 @@ enum Round {
     },
 }
 
-pub(super) async fn run(tier: &Arc<Tier>) {
-    let (mut rounds, mut opened_at) = (JoinSet::new(), None::<Monotonic>);
-    loop {
-        let (image, now) = (tier.core.image(), tier.core.now());
-        let options = tier.core.options.controller();
+impl PartitionTask for Tier {
+    type State = LeaderTier;
+
+    fn led(&self) -> &LedPartitions<LeaderTier> {
+        &self.led
+    }
+
+    /// Finds the partitions that no request has used since the start only as often as retention runs.
+    fn select(&self, image: &MetadataImage) -> Vec<TopicPartition> {
+        let (core, now, mut scanned_at) = (&self.core, self.core.now(), self.scanned_at.lock());
+        let has_objects =
+            |tp| image.pointer(tp).is_some_and(|pointer| pointer.kind() != TierKind::Off);
+        let uploads = |topic: &str, settings: Arc<TopicSettings>| {
+            TierSettings::new(image, topic, &settings).kind != TierKind::Off
+        };
+        let mut open = core.partitions.all_open();
+        open.retain(|one| {
+            has_objects(one.tp)
+                || (uploads(&one.topic, one.settings()) && one.log.end() > Offset::ZERO)
+        });
+        let mut selected: Vec<_> = open.iter().map(|partition| partition.tp).collect();
+        if scanned_at.is_none_or(|at| now.since(at) >= core.options.retention_check)
+            || image.running_restore().is_some()
+        {
+            *scanned_at = Some(now);
+            for (topic, partition, _) in
+                image.partitions().filter(|(.., it)| it.leader == core.options.node_id)
+            {
+                let tp = TopicPartition { topic_id: topic.id, partition };
+                let has_records = || {
+                    core.storage.is_written(tp)
+                        && uploads(&topic.name, core.partitions.settings_of(image, topic))
+                };
+                selected.extend((has_objects(tp) || has_records()).then_some(tp));
+            }
+        }
+        selected
+    }
+
+    fn begin(&self, _: &MetadataImage, partition: Arc<Partition>) -> Option<LeaderTier> {
+        Some(LeaderTier { partition, state: Mutex::default() })
+    }
+
+    async fn run(self: Arc<Self>, led: Arc<LeaderTier>) {
+        let tick = super::tick(&self);
+        let mut retry = self.core.retry(
+            "maintain the objects of a partition",
+            Backoff::new(tick * RETRY_TICKS, tick * RETRY_TICKS),
+        );
+        while !led.partition.has_ended() {
+            let result = match next_round(&self, &led) {
+                Some(round) => Box::pin(run_round(&self, &led, round)).await,
+                None => Ok(()),
+            };
+            retry.wait(result, tick).await;
+        }
+    }
+
+    /// The repair reports a log that cannot be opened.
+    fn updated(&self, _: Vec<(TopicPartition, RequestError)>, _: bool) {
+        let (image, options) = (self.core.image(), self.core.options.controller());
         for (operation, key) in [
             (Operation::Put, "remote.log.manager.copy.max.bytes.per.second"),
             (Operation::Get, "remote.log.manager.fetch.max.bytes.per.second"),
         ] {
             let rate = options.dynamic_number(&image, key);
-            tier.store.set_rate(operation, rate.filter(|rate| *rate < i64::MAX));
+            self.store.set_rate(operation, rate.filter(|rate| *rate < i64::MAX));
         }
-        tier.cache.drop_idle();
-        if tier.core.is_registered(&image) {
-            if opened_at.is_none_or(|at| now.since(at) >= tier.core.options.retention_check)
-                || image.running_restore().is_some()
-            {
-                open_partitions(tier, &image).await;
-                opened_at = Some(now);
-            }
-            let is_owner = catalogs::is_owner(tier, &image);
-            for led in update_led(tier) {
-                if let Some(round) = next_round(tier, &image, &led, is_owner) {
-                    rounds.spawn(run_round(Arc::clone(tier), led, round));
-                }
-            }
-        }
-        tokio::time::sleep(super::tick(tier)).await;
-        while rounds.try_join_next().is_some() {}
+        self.cache.drop_idle();
     }
 }
 
-/// Opens the partitions that no request has used since the start.
-async fn open_partitions(tier: &Arc<Tier>, image: &MetadataImage) {
-    let (tier, image) = (Arc::clone(tier), image.clone());
-    chronik_env::blocking(move || {
-        for (topic, partition, _) in
-            image.partitions().filter(|(_, _, state)| state.leader == tier.core.options.node_id)
-        {
-            let tp = TopicPartition { topic_id: topic.id, partition };
-            let has_objects =
-                image.pointer(tp).is_some_and(|pointer| pointer.kind() != TierKind::Off);
-            let uploads = || {
-                TierSettings::new(
-                    &image,
-                    &topic.name,
-                    &tier.core.partitions.settings_of(&image, topic),
-                )
-                .kind
-                    != TierKind::Off
-            };
-            if has_objects || (tier.core.storage.is_written(tp) && uploads()) {
-                // The repair reports a log that cannot be opened.
-                let _ = tier.core.partitions.by_id(tp);
-            }
-        }
-    })
-    .await;
-}
-
-fn update_led(tier: &Tier) -> Vec<Arc<LeaderTier>> {
-    let mut open = tier.core.partitions.all_open();
-    open.retain(|partition| {
-        let has_records = || {
-            TierSettings::of(tier, partition).kind != TierKind::Off
-                && partition.log.end() > Offset::ZERO
-        };
-        partition.is_leader()
-            && (pointer_of(partition).is_some_and(|pointer| pointer.kind() != TierKind::Off)
-                || has_records())
-    });
-    let mut led = tier.led.lock();
-    let mut old = std::mem::take(&mut *led);
-    let keep = |partition: Arc<Partition>| {
-        let known =
-            old.remove(&partition.tp).filter(|known| Arc::ptr_eq(&known.partition, &partition));
-        (
-            partition.tp,
-            known.unwrap_or_else(|| Arc::new(LeaderTier { partition, state: Mutex::default() })),
-        )
-    };
-    *led = open.into_iter().map(keep).collect::<BTreeMap<_, _>>();
-    led.values().cloned().collect()
-}
-
-fn next_round(
-    tier: &Tier,
-    image: &MetadataImage,
-    led: &LeaderTier,
-    is_owner: bool,
-) -> Option<Round> {
+fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
+    let image = tier.core.image();
+    let is_owner = catalogs::is_owner(tier, &image);
     let (partition, now) = (&led.partition, tier.core.now());
     let (pointer, settings, mut state) =
         (pointer_of(partition), TierSettings::of(tier, partition), led.state.lock());
@@ -177,54 +162,41 @@ fn next_round(
     let is_waiting =
         settings.uploads && partition.log.high_watermark() > end.max(partition.log.start());
     state.waiting_since = state.waiting_since.or(Some(now)).filter(|_| is_waiting);
-    if state.is_busy || now < state.retry_at || partition.has_ended() {
-        return None;
-    }
-    let round =
-        if let Some(restore) = image.running_restore() {
-            Round::Load(pointer.filter(|pointer| {
+
+    Some(if let Some(restore) = image.running_restore() {
+        Round::Load(
+            pointer.filter(|pointer| {
                 pointer.is_restoring && restore.state() == RestoreState::Loading
-            })?)
-        } else {
-            let has_new_start = partition.has_older_records()
-                && partition.wanted_start().max(partition.log_start())
-                    > partition.log_start().min(partition.log.start());
-            let is_due = now >= state.retention_at || has_new_start;
-            let uploads = is_owner && upload::is_due(tier, partition);
-            if is_due {
-                state.retention_at = now.after(tier.core.options.retention_check);
-            }
-            let limit = if is_owner && settings.uploads { old_end } else { Offset::ZERO };
-            (is_due || uploads)
-                .then_some(Round::Maintain { retention: is_due.then_some(limit), uploads })?
-        };
-    state.is_busy = true;
-    Some(round)
+            })?,
+        )
+    } else {
+        let has_new_start = partition.has_older_records()
+            && partition.wanted_start().max(partition.log_start())
+                > partition.log_start().min(partition.log.start());
+        let is_due = now >= state.retention_at || has_new_start;
+        let uploads = is_owner && upload::is_due(tier, partition);
+        if is_due {
+            state.retention_at = now.after(tier.core.options.retention_check);
+        }
+        let limit = if is_owner && settings.uploads { old_end } else { Offset::ZERO };
+        (is_due || uploads)
+            .then_some(Round::Maintain { retention: is_due.then_some(limit), uploads })?
+    })
 }
 
-async fn run_round(tier: Arc<Tier>, led: Arc<LeaderTier>, round: Round) {
-    let (tp, mut has_failed) = (led.partition.tp, false);
-    let mut note = |result: Result<(), String>| {
-        has_failed |= result
-            .inspect_err(|reason| tracing::debug!(%tp, reason, "round of a tier failed"))
-            .is_err();
+async fn run_round(tier: &Arc<Tier>, led: &LeaderTier, round: Round) -> Result<(), String> {
+    let (retention, uploads) = match round {
+        Round::Load(pointer) => return load::run(tier, led, &pointer).await,
+        Round::Maintain { retention, uploads } => (retention, uploads),
     };
-    match round {
-        Round::Load(pointer) => note(load::run(&tier, &led, &pointer).await),
-        Round::Maintain { retention, uploads } => {
-            if let Some(limit) = retention {
-                note(retain(&tier, &led.partition, limit).await);
-            }
-            if uploads {
-                note(upload::run(&tier, &led).await);
-            }
-        }
+    let retained = match retention {
+        Some(limit) => retain(tier, &led.partition, limit).await,
+        None => Ok(()),
+    };
+    if retained.is_err() {
+        led.state.lock().retention_at = Monotonic::default();
     }
-    let mut state = led.state.lock();
-    state.is_busy = false;
-    if has_failed {
-        state.retry_at = tier.core.after(super::tick(&tier) * RETRY_TICKS);
-    }
+    retained.and(if uploads { upload::run(tier, led).await } else { Ok(()) })
 }
 
 /// Commits a pointer as the generation after its own.

@@ -29,7 +29,7 @@ pub(crate) struct Sizes {
 }
 
 fn all_led(tier: &Tier) -> Vec<Arc<LeaderTier>> {
-    tier.led.lock().values().filter(|led| !led.partition.has_ended()).cloned().collect()
+    tier.led.all().into_iter().filter(|led| !led.partition.has_ended()).collect()
 }
 
 pub(crate) fn sizes(tier: &Tier, partition: &Partition) -> Sizes {
@@ -37,7 +37,7 @@ pub(crate) fn sizes(tier: &Tier, partition: &Partition) -> Sizes {
     let pointer = pointer_for(partition, settings.kind);
     let pending_bytes =
         if settings.uploads { log.bytes_between(Offset(pointer.end), log.end()) } else { 0 };
-    let led = tier.led.lock().get(&partition.tp).cloned();
+    let led = tier.led.get(partition.tp);
     let since = led.and_then(|led| led.state.lock().waiting_since).filter(|_| pending_bytes > 0);
     let pending_time = since.map(|since| tier.core.now().since(since)).unwrap_or_default();
     Sizes { remote_bytes: pointer.bytes, pending_bytes, pending_time }

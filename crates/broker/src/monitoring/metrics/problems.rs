@@ -9,11 +9,12 @@ use prometheus_client::metrics::gauge::ConstGauge;
 
 use crate::monitoring::Monitoring;
 use crate::monitoring::problems::kinds;
+use crate::tasks;
 
 pub(super) fn encode(monitoring: &Monitoring, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
     let problems = monitoring.problems.last();
     let of_features = monitoring.core.features.iter().flat_map(|feature| feature.problem_kinds());
-    let all = kinds::KINDS.iter().chain(of_features);
+    let all = kinds::KINDS.iter().chain(tasks::KINDS).chain(of_features);
     let mut counts: BTreeMap<_, i64> =
         all.map(|kind| ((kind.name, kind.severity.name()), 0)).collect();
     for problem in &problems {

@@ -16,6 +16,7 @@ use super::report::{NodeReport, Start};
 use super::*;
 use crate::monitoring::metrics::image::MinIsr;
 use crate::problem::{Kind, Problem, Severity};
+use crate::tasks;
 use crate::testing::Cluster;
 
 const NOW: Timestamp = Timestamp(1_000_000);
@@ -223,9 +224,9 @@ fn a_report_matches_its_golden_file() {
 async fn each_kind_has_an_alert_and_a_remedy_in_the_manual() {
     let manual = include_str!("../../../../../docs/operations.md");
     let alerts = include_str!("../../../../../packaging/prometheus/alerts.yml");
-    let cluster = crate::testing::Cluster::start(1, std::time::Duration::from_secs(30)).await;
+    let cluster = Cluster::start(1, Duration::from_secs(30)).await;
     let of_features = cluster.broker(1).core.features.iter().flat_map(|one| one.problem_kinds());
-    for Kind { name, severity, .. } in kinds::KINDS.iter().chain(of_features) {
+    for Kind { name, severity, .. } in kinds::KINDS.iter().chain(tasks::KINDS).chain(of_features) {
         assert!(manual.contains(&format!("| `{name}` | {} |", severity.name())), "{name}");
         assert!(alerts.contains(name), "{name}");
     }

@@ -30,6 +30,7 @@ use crate::replication::follower::catch_up_pace::CatchUpPace;
 use crate::replication::follower::follower_partition::FollowerPartition;
 use crate::replication::follower::leader_stream::{LeaderStream, Received};
 use crate::replication::follower::link_inbox::{LinkInbox, take_front};
+use crate::tasks::Backoff;
 
 /// The maximum number of bytes in flight on the live stream.
 const LIVE_WINDOW: u64 = 8 << 20;
@@ -113,7 +114,7 @@ impl Link {
     /// Runs the link for as long as the broker runs.
     pub async fn run(mut self) {
         let (shortest, longest) = RECONNECT_BACKOFF;
-        let mut backoff = shortest;
+        let mut backoff = Backoff::new(shortest, longest);
         loop {
             self.apply_image().await;
             if self.partitions.is_empty() {
@@ -131,9 +132,10 @@ impl Link {
                 }
                 end => tracing::info!(%leader, reason = %end, "disconnected from a leader"),
             }
-            let lasted = self.core.now().since(started);
-            backoff = if lasted > longest { shortest } else { (backoff * 2).min(longest) };
-            tokio::time::sleep(backoff).await;
+            if self.core.now().since(started) > longest {
+                backoff.reset();
+            }
+            tokio::time::sleep(backoff.step()).await;
         }
     }
 
