@@ -42,7 +42,7 @@ use chronik_controller::{AlterTier, ApiError, Request, Response, TierChange, is_
 use chronik_env::store::ObjectStore;
 use chronik_metadata::record::TierKind;
 use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
-use chronik_tier::{Cause, Sizes};
+use chronik_tier::{Cause, Listing, Sizes};
 use chronik_types::{Monotonic, TopicPartition};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -50,7 +50,6 @@ use prometheus_client::encoding::DescriptorEncoder;
 use tokio::sync::Semaphore;
 
 use self::cache::Cache;
-use self::catalogs::Listing;
 use self::commits::Commits;
 use self::leader::LeaderTier;
 use self::objects::RemoteObjects;

@@ -6,13 +6,14 @@
 //! - No record is skipped without a [`Cause`], and no decision removes a record that the source still has.
 //!
 //! **Not here:** the definition and the states (`chronik-metadata`, `chronik-controller`); requests to the source and
-//! appends (`chronik-broker`); committed offsets (`chronik-coordinator`).
+//! appends (`chronik-features`); committed offsets (`chronik-coordinator`).
 
 mod batches;
 mod cause;
 mod lag;
 mod mutations;
 mod partition;
+mod promotion;
 mod selection;
 mod settings;
 #[cfg(test)]
@@ -22,6 +23,7 @@ pub use batches::{Appends, Limits};
 pub use cause::{Cause, CauseKind};
 pub use lag::CatchUp;
 pub use partition::{Action, Fetched, LocalLog, PartitionCopy, Step};
+pub use promotion::{PartitionEnds, prevents_promotion};
 pub use selection::{InvalidPattern, Selection, is_broker_topic, is_same_topic};
 pub use settings::{
     COPIED_KEYS, SourceSetting, is_valid_setting, is_write_fence, settings_to_copy,

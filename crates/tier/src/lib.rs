@@ -11,7 +11,7 @@
 //! - No byte of the store is used before a checksum has confirmed it.
 //!
 //! **Not here:** the records (`chronik-metadata`), their fencing (`chronik-controller`), requests to the store
-//! (`chronik-broker`). `docs/formats/tier.md` describes the formats.
+//! (`chronik-features`). `docs/formats/tier.md` describes the formats.
 
 mod backoff;
 pub mod catalog;
@@ -20,14 +20,18 @@ mod index;
 mod mutations;
 pub mod names;
 mod object;
+mod ownership;
 mod pointer;
 mod retention;
 #[cfg(test)]
 mod tests;
+mod upload;
 
 pub use backoff::Backoff;
 pub use cause::{Cause, CauseKind};
 pub use index::{Objects, earlier_after};
 pub use object::{Aborted, Block, Damage, ObjectBuilder, Sizes, Trailer};
+pub use ownership::Listing;
 pub use pointer::{LocalLog, continues, has_gap, must_copy_again, with_object, with_start};
 pub use retention::{Retention, Trimmed};
+pub use upload::{Pending, SeenEnds, Upload};

@@ -169,6 +169,62 @@ fn a_catalog_of_a_clone_is_foreign_until_a_claim_or_the_next_base() {
 }
 
 #[test]
+fn an_upload_is_due_when_records_fill_an_object_or_have_waited() {
+    let ((pointer, local), sizes) =
+        (tier_and_log(), Sizes { object_bytes: 100, block_bytes: 10, list_len: 3 });
+    let takes_all = |records: i64, bytes, waited_ms| {
+        let (pending, now) = (
+            Pending { end: Offset(pointer.end + records), bytes },
+            Timestamp(pointer.uploaded_ms + waited_ms),
+        );
+        Upload::due(&pointer, &local, pending, (now, Duration::from_secs(1)), sizes)
+            .map(|it| it.takes_all)
+    };
+    assert_eq!([takes_all(0, 0, 1_000), takes_all(1, 99, 999)], [None, None]);
+    assert_eq!([takes_all(1, 100, 999), takes_all(1, 1, 1_000)], [Some(false), Some(true)]);
+}
+
+#[test]
+fn local_records_go_only_below_an_old_end_in_a_store_that_is_written() {
+    let mut ends = SeenEnds::default();
+    let mut limit = |(seconds, end, is_written)| {
+        ends.local_limit(
+            Monotonic(Duration::from_secs(seconds)),
+            Offset(end),
+            Duration::from_secs(8),
+            is_written,
+        )
+        .0
+    };
+    let seen = [
+        (0, 10, true),
+        (7, 20, true),
+        (8, 20, true),
+        (15, 20, false),
+        (15, 20, true),
+        (16, 5, true),
+    ];
+    assert_eq!(seen.map(&mut limit), [0, 0, 10, 0, 20, 5]);
+}
+
+#[test]
+fn a_broker_owns_the_store_while_it_lists_and_has_read_an_own_catalog_and_knows_no_other() {
+    let (own, now, mut listing) = (catalog(1, 1), Monotonic::default(), Listing::default());
+    let image = image([Change::TierCatalog(own)]);
+    assert_eq!(
+        (listing.update(&image, vec![own], now), listing.is_owner(&image)),
+        (Some(own), false)
+    );
+    listing.has_read = true;
+    let mut owns = |listed| {
+        listing.update(&image, listed, now);
+        (listing.is_owner(&image), listing.may_write(&image))
+    };
+    assert_eq!([owns(vec![own]), owns(vec![])], [(true, true), (false, true)]);
+    assert_eq!([owns(vec![own, catalog(2, 9)]), owns(vec![own])], [(false, false); 2]);
+}
+
+#[test]
 fn throttled_requests_share_one_growing_pause() {
     let (mut backoff, at) = (Backoff::default(), |ms| Monotonic(Duration::from_millis(ms)));
     [0, 1, 2, 100].into_iter().for_each(|ms| backoff.on_throttled(at(ms)));

@@ -10,7 +10,7 @@ use chronik_client::{
     Client, Connection, Error, Isolation, PartitionName, Position, Rejection, Results, Topics,
 };
 use chronik_metadata::{MetadataImage, Mirror, Topic};
-use chronik_mirror::{Cause, CauseKind, is_write_fence};
+use chronik_mirror::{Cause, CauseKind, PartitionEnds, is_write_fence, prevents_promotion};
 use chronik_protocol::batch::batches;
 use chronik_protocol::codec::Records;
 use chronik_protocol::messages::{FetchPartition, FetchRequest, FetchTopic};
@@ -108,15 +108,12 @@ impl Proof<'_> {
         let names: BTreeSet<&str> = self.topics.iter().map(|topic| &*topic.name).collect();
         let reports =
             Reports::collect(self.mirrors, &image, &self.mirror.definition.name, compares).await;
-        let concerns = |cause: &&Cause| match cause.kind {
-            CauseKind::Skipped | CauseKind::SourceWritten | CauseKind::Conflict => false,
-            // The requests below show whether the source responds now.
-            CauseKind::SourceUnreachable => false,
-            _ => {
-                cause.topic.is_empty()
-                    || names.contains(&*cause.topic)
-                    || (self.is_whole && image.topic_named(&cause.topic).is_none())
-            }
+        let concerns = |cause: &&Cause| {
+            prevents_promotion(
+                cause,
+                &names,
+                self.is_whole && image.topic_named(&cause.topic).is_none(),
+            )
         };
         obstacles.extend(reports.causes.iter().filter(concerns).cloned());
         let partitions = self.partitions(&image, obstacles).await?;
@@ -128,21 +125,12 @@ impl Proof<'_> {
         let ends = self.ends(&partitions, Isolation::ReadUncommitted, obstacles).await?;
         for (name, end) in &ends {
             let status = partitions.get(name).and_then(|tp| reports.partitions.get(tp));
-            let obstacle = match (status, stable.get(name)) {
-                (None, _) => CauseKind::NotCopied
-                    .because("The local leader has not begun to copy the partition."),
-                (Some(local), _) if local.high_watermark < *end => CauseKind::Lag.because(format!(
-                    "The copy ends at offset {}, and the source at {end}.",
-                    local.high_watermark
-                )),
-                (Some(local), _) if local.log_end > *end => CauseKind::DifferentRecords.because(
-                    format!("The copy ends at offset {}, but the source at {end}.", local.log_end),
-                ),
-                (_, Some(stable)) if stable < end => CauseKind::OpenTransaction
-                    .because(format!("A transaction is open from offset {stable} on.")),
-                _ => continue,
-            };
-            obstacles.insert(obstacle.of_partition(&name.topic, name.partition));
+            let copy = status.map(|local| (local.high_watermark, local.log_end));
+            let ends =
+                PartitionEnds { copy, source_stable: stable.get(name).copied(), source: *end };
+            obstacles.extend(
+                ends.obstacle().map(|cause| cause.of_partition(&name.topic, name.partition)),
+            );
         }
         Ok(ends)
     }

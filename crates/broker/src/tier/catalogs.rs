@@ -1,7 +1,4 @@
 //! Catalogs: each broker lists them to know that its cluster owns its ID in the store, and one broker writes them.
-//!
-//! **Invariant:** a broker uploads and deletes only while its last listing has a catalog of its image, which it could
-//! read, and none of another cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,16 +20,6 @@ use crate::tier::Tier;
 const GRACE: Duration = Duration::from_secs(5);
 /// The maximum interval of listings while something is wrong, in ticks.
 const RETRY_TICKS_MAX: u32 = 10;
-
-/// The catalogs under the ID of this cluster.
-#[derive(Default)]
-pub(super) struct Listing {
-    /// Those of other clusters remain, because a listing can omit objects.
-    pub catalogs: Vec<TierCatalog>,
-    has_read: bool,
-    /// The time of the first of the latest listings that had no own catalog.
-    without_own_since: Option<Monotonic>,
-}
 
 /// The catalogs of a cluster, in order.
 pub(crate) async fn list(tier: &Tier, cluster: Uuid) -> Result<Vec<TierCatalog>, Cause> {
@@ -63,15 +50,12 @@ pub(super) async fn read(
 
 /// The newest catalog of this cluster that the store is known to have.
 pub(crate) fn newest(tier: &Tier, image: &MetadataImage) -> Option<TierCatalog> {
-    tier.listing.lock().catalogs.iter().rfind(|catalog| is_own(image, catalog)).copied()
+    tier.listing.lock().newest(image)
 }
 
 /// Whether this broker may upload and delete.
 pub(super) fn is_owner(tier: &Tier, image: &MetadataImage) -> bool {
-    let listing = tier.listing.lock();
-    listing.has_read
-        && listing.without_own_since.is_none()
-        && foreign(image, &listing.catalogs).is_none()
+    tier.listing.lock().is_owner(image)
 }
 
 /// The reason why it may not, unless that is a failed request.
@@ -93,7 +77,7 @@ pub(super) fn obstacle(tier: &Tier, image: &MetadataImage) -> Option<Cause> {
 
 pub(super) async fn refresh(tier: &Tier) -> Result<(), Cause> {
     let (store, mut committed) = (&tier.store, tier.core.committed.clone());
-    let mut listed = list(tier, tier.core.cluster_id).await?;
+    let listed = list(tier, tier.core.cluster_id).await?;
     let _ = tokio::time::timeout(
         GRACE,
         committed.wait_for(|now| foreign(&now.image, &listed).is_none()),
@@ -101,17 +85,8 @@ pub(super) async fn refresh(tier: &Tier) -> Result<(), Cause> {
     .await
     .map(drop);
     let image = committed.borrow().image.clone();
-    let own = listed.iter().rfind(|catalog| is_own(&image, catalog)).copied();
-    let must_read = {
-        let mut listing = tier.listing.lock();
-        listed.extend(foreign(&image, &listing.catalogs));
-        listed.sort_unstable();
-        listed.dedup();
-        listing.catalogs = listed;
-        let since = listing.without_own_since.unwrap_or(tier.core.now());
-        listing.without_own_since = own.is_none().then_some(since);
-        !listing.has_read || store.failure().is_some()
-    };
+    let own = tier.listing.lock().update(&image, listed, tier.core.now());
+    let must_read = !tier.listing.lock().has_read || store.failure().is_some();
     if let Some(own) = own.filter(|_| must_read) {
         let read = store.get(&names::catalog(tier.core.cluster_id, &own), Some(0..8)).await;
         read.map_err(|error| store.cause(Operation::Get, &error))?;
@@ -143,7 +118,7 @@ pub(super) async fn run(tier: &Arc<Tier>) {
         {
             listed_at = Some(now);
             result = refresh(tier).await;
-            if writes && result.is_ok() && may_write(tier) {
+            if writes && result.is_ok() && tier.listing.lock().may_write(&tier.core.image()) {
                 result = write(tier, &mut unstored).await;
                 is_outdated &= result.is_err();
             }
@@ -164,14 +139,6 @@ fn check(tier: &Tier) -> Result<(), Cause> {
         .or_else(|| obstacle(tier, &image))
         .or_else(|| (!is_current).then(behind))
         .map_or(Ok(()), Err)
-}
-
-/// A store without a catalog of this cluster is another one than before, unless the cluster has no objects.
-fn may_write(tier: &Tier) -> bool {
-    let (image, listing) = (tier.core.image(), tier.listing.lock());
-    foreign(&image, &listing.catalogs).is_none()
-        && (listing.without_own_since.is_none()
-            || image.pointers().all(|pointer| pointer.newest.is_none()))
 }
 
 /// Commits and stores a catalog. One that is `unstored` is stored instead, so that the image does not grow meanwhile.

@@ -3,17 +3,14 @@
 //! **Invariants**
 //! - A partition has one round at a time, which starts from the committed pointer. A failed round leaves no state.
 //! - The log start offset is committed before a record below it is deleted.
-//! - Local retention stays below a tier end that was committed `remote.log.local.delete.delay.ms` ago.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::Duration;
 
 use chronik_controller::PointerChange;
 use chronik_log::LogConfig;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{RestoreState, TierKind, TierPointer};
-use chronik_tier::{Cause, Objects, Retention, Trimmed, with_start};
+use chronik_tier::{Cause, Objects, Retention, SeenEnds, Trimmed, with_start};
 use chronik_types::{Monotonic, Offset, TopicPartition};
 use parking_lot::Mutex;
 
@@ -44,24 +41,7 @@ pub(super) struct LeaderTierState {
     pub waiting_since: Option<Monotonic>,
     /// The last gap, or the reason why a backup is not loaded, with its time.
     pub cause: Option<(Cause, Monotonic)>,
-    /// Tier ends with the time at which they were seen. Only the first one can be older than the delay.
-    ends: VecDeque<(Monotonic, Offset)>,
-}
-
-impl LeaderTierState {
-    /// Returns the tier end of `delay` ago.
-    fn observe_end(&mut self, now: Monotonic, end: Offset, delay: Duration) -> Offset {
-        if self.ends.back().is_none_or(|(at, last)| *last != end && now.since(*at) >= delay / 8) {
-            self.ends.push_back((now, end));
-        }
-        let is_old = |entry: Option<&(Monotonic, Offset)>| {
-            entry.filter(|(at, _)| now.since(*at) >= delay).map(|(_, end)| *end)
-        };
-        while is_old(self.ends.get(1)).is_some() {
-            self.ends.pop_front();
-        }
-        is_old(self.ends.front()).map_or(Offset::ZERO, |old| old.min(end))
-    }
+    ends: SeenEnds,
 }
 
 /// The work of one round.
@@ -158,7 +138,12 @@ fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
             .filter(|pointer| pointer.kind() == settings.kind)
             .map_or(0, |pointer| pointer.end),
     );
-    let old_end = state.observe_end(now, end, tier.options.local_delete_delay);
+    let limit = state.ends.local_limit(
+        now,
+        end,
+        tier.options.local_delete_delay,
+        is_owner && settings.uploads,
+    );
     let is_waiting =
         settings.uploads && partition.log.high_watermark() > end.max(partition.log.start());
     state.waiting_since = state.waiting_since.or(Some(now)).filter(|_| is_waiting);
@@ -178,7 +163,7 @@ fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
         if is_due {
             state.retention_at = now.after(tier.core.options.retention_check);
         }
-        let limit = if is_owner && settings.uploads { old_end } else { Offset::ZERO };
+
         (is_due || uploads)
             .then_some(Round::Maintain { retention: is_due.then_some(limit), uploads })?
     })

@@ -1,15 +1,13 @@
 //! Uploads: the decided and durable records after the tier end become objects, and then one pointer adds them.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use chronik_log::{ReadLimit, Visibility};
 use chronik_metadata::record::{TierKind, TierObject, TierPointer};
 use chronik_protocol::batch::placeholder;
 use chronik_tier::{
-    Aborted, CauseKind, ObjectBuilder, Trailer, earlier_after, has_gap, must_copy_again, names,
-    with_object, with_start,
+    Aborted, CauseKind, ObjectBuilder, Pending, Trailer, Upload, earlier_after, names, with_object,
 };
 use chronik_types::{LeaderEpoch, Offset};
 use tokio::task::JoinSet;
@@ -25,17 +23,7 @@ use crate::tier::partition::{TierSettings, local_log, pointer_for, pointer_of};
 /// Limit of the objects that one pointer adds to a tier. A backup is consistent only as a whole, and has none.
 const OBJECTS_PER_POINTER: usize = 16;
 
-/// An upload that is due.
-struct Plan {
-    /// The pointer that the new objects extend.
-    base: TierPointer,
-    /// The end of the records that can be uploaded.
-    end: Offset,
-    /// Whether the last object can be a small one.
-    takes_all: bool,
-}
-
-fn plan(tier: &Tier, partition: &Partition, stable: Offset) -> Option<Plan> {
+fn plan(tier: &Tier, partition: &Partition, stable: Offset) -> Option<Upload> {
     let TierSettings { kind, uploads, .. } = TierSettings::of(tier, partition);
     if !uploads || !partition.is_high_watermark_current() {
         return None;
@@ -43,21 +31,9 @@ fn plan(tier: &Tier, partition: &Partition, stable: Offset) -> Option<Plan> {
     let (old, log) = (pointer_for(partition, kind), &partition.log);
     let end = if mutations::upload_above_last_stable() { log.high_watermark() } else { stable }
         .min(log.durable_end());
-    let local = local_log(log, &old);
-    let is_backup = kind == TierKind::Backup;
-    let base = match is_backup {
-        true if must_copy_again(&old, &local, tier.sizes) => {
-            TierPointer::empty(partition.tp, kind, old.generation, local.start)
-        }
-        true => with_start(&old, local.start),
-        false => old.clone(),
-    };
-    let waited = Duration::from_millis(tier.core.env.clock.wall().0.abs_diff(old.uploaded_ms));
-    let has_waited =
-        waited >= tier.options.upload_interval && (end.0 > base.end || base.newest != old.newest);
-    let is_full = log.bytes_between(Offset(old.end), end) >= tier.sizes.object_bytes as u64;
-    let takes_all = has_waited || is_backup || has_gap(&base, &local);
-    (has_waited || is_full || has_gap(&base, &local)).then_some(Plan { base, end, takes_all })
+    let pending = Pending { end, bytes: log.bytes_between(Offset(old.end), end) };
+    let time = (tier.core.env.clock.wall(), tier.options.upload_interval);
+    Upload::due(&old, &local_log(log, &old), pending, time, tier.sizes)
 }
 
 /// Whether an upload can be due. The last stable offset is not read from disk for this.
@@ -74,7 +50,8 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String
         .readable_end(&tier.core, log)
         .await
         .map_err(|code| code.to_string())?;
-    let Some(Plan { base: mut pointer, end, mut takes_all }) = plan(tier, partition, stable) else {
+    let Some(Upload { base: mut pointer, end, mut takes_all }) = plan(tier, partition, stable)
+    else {
         return Ok(());
     };
     let (tp, is_backup) = (partition.tp, pointer.kind() == TierKind::Backup);

@@ -1,0 +1,62 @@
+//! Whether a cluster owns its ID in the store, according to the listings of one broker.
+//!
+//! **Invariant:** a broker uploads and deletes only while its last listing has a catalog of its image, which it could
+//! read, and none of another cluster.
+
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::TierCatalog;
+use chronik_types::Monotonic;
+
+use crate::catalog::{foreign, is_own};
+
+/// The catalogs under the ID of this cluster.
+#[derive(Debug, Default)]
+pub struct Listing {
+    /// In order. Those of other clusters remain, because a listing can omit objects.
+    pub catalogs: Vec<TierCatalog>,
+    /// Whether this broker could read a catalog of its cluster.
+    pub has_read: bool,
+    /// The time of the first of the latest listings that had no own catalog.
+    pub without_own_since: Option<Monotonic>,
+}
+
+impl Listing {
+    /// Applies a new listing. Returns its newest own catalog.
+    pub fn update(
+        &mut self,
+        image: &MetadataImage,
+        mut listed: Vec<TierCatalog>,
+        now: Monotonic,
+    ) -> Option<TierCatalog> {
+        listed.extend(foreign(image, &self.catalogs));
+        listed.sort_unstable();
+        listed.dedup();
+        self.catalogs = listed;
+        let own = self.newest(image);
+        self.without_own_since = own.is_none().then(|| self.without_own_since.unwrap_or(now));
+        own
+    }
+
+    /// The newest catalog of this cluster that the store is known to have.
+    #[must_use]
+    pub fn newest(&self, image: &MetadataImage) -> Option<TierCatalog> {
+        self.catalogs.iter().rfind(|catalog| is_own(image, catalog)).copied()
+    }
+
+    /// Whether this broker may upload and delete.
+    #[must_use]
+    pub fn is_owner(&self, image: &MetadataImage) -> bool {
+        self.has_read
+            && self.without_own_since.is_none()
+            && foreign(image, &self.catalogs).is_none()
+    }
+
+    /// Whether it may write a catalog. A store without one of this cluster is another one than before, unless the cluster
+    /// has no objects.
+    #[must_use]
+    pub fn may_write(&self, image: &MetadataImage) -> bool {
+        foreign(image, &self.catalogs).is_none()
+            && (self.without_own_since.is_none()
+                || image.pointers().all(|pointer| pointer.newest.is_none()))
+    }
+}
