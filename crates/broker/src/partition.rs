@@ -13,7 +13,7 @@
 //! - No record is appended after the end of a term: [`Partition::end`] waits for appends in progress,
 //!   refuses later ones and wakes all waiters.
 //! - The log stores the log start offset, the durable end offset and the high watermark.
-//! - Lock order: the table of partitions, `ended`, `state`, then the log, sessions and queues.
+//! - Lock order: the lock of a partition in the table, the table, `ended`, `state`, then the log, sessions and queues.
 //!
 //! **Not here:** advancing the high watermark (`high_watermark`), finding the role in the committed image
 //! (`role`), storage (`chronik-log`), replication decisions (`chronik-replication`).
@@ -21,6 +21,7 @@
 mod high_watermark;
 pub(crate) mod journal_reclaim;
 pub(crate) mod latch;
+mod locks;
 pub(crate) mod log_events;
 pub(crate) mod mode;
 pub(crate) mod offset_waiters;

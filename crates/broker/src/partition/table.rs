@@ -6,6 +6,7 @@
 //! - There is at most one open [`Partition`] per [`TopicPartition`]; an idle partition has none.
 //! - A role change reads the newest committed image under the lock of the table, so an older image
 //!   never reverts a role.
+//! - Nothing waits for the disk or for appends under the lock of the table, only under that of one partition.
 //!
 //! **Not here:** the metadata image (`chronik-metadata`), the log (`chronik-log`).
 
@@ -13,7 +14,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use chronik_journal::WriteClass;
-use chronik_log::{LogError, LogListener, Storage};
+use chronik_log::{Log, LogError, LogListener, Storage};
 use chronik_metadata::{MetadataImage, Topic};
 use chronik_raft::CommittedImage;
 use chronik_types::internal_topics::is_internal_log;
@@ -22,6 +23,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 use crate::error::RequestError;
+use crate::partition::locks::PartitionLocks;
 use crate::partition::log_events::LogEvents;
 use crate::partition::mode::{PartitionMode, WriteMode};
 use crate::partition::role::Role;
@@ -37,8 +39,8 @@ pub(crate) struct Partitions {
     settings: SettingsSource,
     leader_runtime: Arc<LeaderRuntime>,
     open: RwLock<OpenPartitions>,
-    /// Locked while a log is read from disk and opened, so that `open` is locked only briefly.
-    opening: Mutex<()>,
+    /// A partition is locked while its log is opened, and while its role term changes.
+    locks: PartitionLocks,
     /// Partitions that were opened, and that no image of [`Partitions::take_removed`] has contained yet. A new one is
     /// added while `open` is write-locked.
     unseen: Mutex<Vec<TopicPartition>>,
@@ -54,7 +56,7 @@ impl Partitions {
         settings: SettingsSource,
         leader_runtime: Arc<LeaderRuntime>,
     ) -> Self {
-        let (open, opening) = (RwLock::default(), Mutex::default());
+        let (open, locks) = Default::default();
         Self {
             node_id,
             storage,
@@ -62,7 +64,7 @@ impl Partitions {
             settings,
             leader_runtime,
             open,
-            opening,
+            locks,
             unseen: Mutex::default(),
         }
     }
@@ -128,7 +130,7 @@ impl Partitions {
     }
 
     fn open(&self, tp: TopicPartition, unknown: ErrorCode) -> Result<Arc<Partition>, RequestError> {
-        let _opening = self.opening.lock();
+        let _opening = self.locks.lock(tp);
         if let Some(partition) = self.opened(tp) {
             return Ok(partition);
         }
@@ -146,58 +148,77 @@ impl Partitions {
         let listener = Arc::clone(&events) as Arc<dyn LogListener>;
         let opened =
             self.storage.open_log(tp, &topic.name, Arc::clone(&settings.log), class, listener);
-        let mut open = self.open.write();
-        let Some((state, role)) = self.state(tp) else {
-            drop(open);
-            // The replica was removed while its log was opened. The removal may have found no log, so the
-            // log is deleted here, even if it could not be opened.
-            return match self.storage.delete_log(tp) {
-                Ok(()) | Err(LogError::NotFound(_)) => Err(unknown.into()),
-                Err(error) => Err(error.into()),
-            };
+        let first_term = |log: &Arc<Log>, role| {
+            self.unseen.lock().push(tp);
+            let (name, log, events) =
+                (Arc::clone(&topic.name), Arc::clone(log), Arc::clone(&events));
+            let partition = Partition::new(tp, name, log, events, Arc::clone(&settings), role);
+            // `reconfigure` may have run before the partition was in the table.
+            let image = self.committed.borrow().image.clone();
+            if let Some(topic) = image.topic(tp.topic_id) {
+                partition.set_settings(self.settings.of(&image, topic));
+            }
+            partition
         };
-        let log = opened?;
-        self.unseen.lock().push(tp);
-        let name = Arc::clone(&topic.name);
-        let partition = Partition::new(tp, name, log, events, settings, role);
-        // `reconfigure` may have run before the partition was in the table.
-        let image = self.committed.borrow().image.clone();
-        if let Some(topic) = image.topic(tp.topic_id) {
-            partition.set_settings(self.settings.of(&image, topic));
+        match opened {
+            Ok(log) => {
+                if let Some(partition) = self.start_term(tp, None, |role| first_term(&log, role))? {
+                    return Ok(partition);
+                }
+            }
+            Err(error) if self.state(tp).is_some() => return Err(error.into()),
+            Err(_) => {}
         }
-        self.start_term(&mut open, partition, &state)
+        // The replica was removed while its log was opened. The removal may have found no log, so the
+        // log is deleted here, even if it could not be opened.
+        match self.storage.delete_log(tp) {
+            Ok(()) | Err(LogError::NotFound(_)) => Err(unknown.into()),
+            Err(error) => Err(error.into()),
+        }
     }
 
-    /// Starts a role term, which replaces the previous one in the table. After an error, the next request opens the
-    /// partition again.
+    /// Starts a role term in place of `previous`; `None` if the replica was removed. The caller has locked the
+    /// partition. After an error, the next request opens it again.
     fn start_term(
         &self,
-        open: &mut OpenPartitions,
-        partition: Partition,
-        state: &CommittedState,
-    ) -> Result<Arc<Partition>, RequestError> {
-        if let Err(error) =
-            partition.conflict_with(&state.mode).map_or(Ok(()), |end| partition.continue_at(end))
-        {
-            open.remove(&partition.tp);
-            return Err(RequestError::with_message(
-                ErrorCode::KafkaStorageError,
-                error.to_string(),
-            ));
-        }
-        let partition = Arc::new(partition);
-        partition.apply(state, &self.leader_runtime);
-        open.insert(partition.tp, Arc::clone(&partition));
-        if partition.is_leader() {
-            // Followers may have subscribed while there was no log.
-            let idle = self.leader_runtime.take_idle(partition.tp, state.state.leader_epoch);
-            for (session, request) in idle {
-                partition.update_leader(|leader| {
-                    leader.on_subscribe(&session, &request, &partition.log)
-                });
+        tp: TopicPartition,
+        previous: Option<&Arc<Partition>>,
+        create: impl Fn(Role) -> Partition,
+    ) -> Result<Option<Arc<Partition>>, RequestError> {
+        let mut continued_at = None;
+        loop {
+            let mut open = self.open.write();
+            let is_unchanged = open.get(&tp).map(Arc::as_ptr) == previous.map(Arc::as_ptr);
+            let Some((state, role)) = self.state(tp).filter(|_| is_unchanged) else {
+                open.remove(&tp);
+                return Ok(None);
+            };
+            let partition = Arc::new(create(role));
+            if let Some(end) =
+                partition.conflict_with(&state.mode).filter(|end| Some(*end) != continued_at)
+            {
+                drop(open);
+                partition.continue_at(end).map_err(|error| {
+                    self.open.write().remove(&tp);
+                    RequestError::with_message(ErrorCode::KafkaStorageError, error.to_string())
+                })?;
+                continued_at = Some(end);
+                continue;
             }
+            partition.apply(&state, &self.leader_runtime);
+            open.insert(tp, Arc::clone(&partition));
+            if partition.is_leader() {
+                // Followers may have subscribed while there was no log.
+                for (session, request) in
+                    self.leader_runtime.take_idle(tp, state.state.leader_epoch)
+                {
+                    partition.update_leader(|leader| {
+                        leader.on_subscribe(&session, &request, &partition.log)
+                    });
+                }
+            }
+            return Ok(Some(partition));
         }
-        Ok(partition)
     }
 
     /// The committed image. Each role term that has not started yet starts with it or with a later one.
@@ -280,33 +301,25 @@ impl Partitions {
     /// Applies the newest committed image to an open partition. Returns `false` if this broker has no
     /// replica of it in the image.
     pub fn apply_image(&self, tp: TopicPartition) -> bool {
-        // `end` waits for appends in progress. It is called before the table is locked, so that requests
-        // to other partitions do not wait.
-        if let Some(partition) = self.opened(tp) {
-            let role = self.state(tp).map(|(_, role)| role);
-            if !role.is_some_and(|role| partition.covers(role)) {
-                partition.end();
-            }
-        }
-        let mut open = self.open.write();
-        let Some((state, role)) = self.state(tp) else {
-            if let Some(partition) = open.remove(&tp) {
-                partition.end();
-            }
-            return false;
+        // A partition that is being opened reads the image afterwards.
+        let locked = self.opened(tp).map(|_| self.locks.lock(tp));
+        let Some(current) = locked.as_ref().and_then(|_| self.opened(tp)) else {
+            return self.state(tp).is_some();
         };
-        let Some(current) = open.get(&tp).cloned() else { return true };
-        // A sole replica can have been opened with an image that lacked some of its older records.
-        if current.covers(role)
-            && !current.has_ended()
-            && current.conflict_with(&state.mode).is_none()
-        {
-            current.apply(&state, &self.leader_runtime);
-        } else {
-            current.end();
-            let _ = self.start_term(&mut open, current.next_term(role), &state);
+        if !current.has_ended() {
+            let _table = self.open.write();
+            // A sole replica can have been opened with an image that lacked some of its older records.
+            if let Some((state, role)) = self.state(tp)
+                && current.covers(role)
+                && current.conflict_with(&state.mode).is_none()
+            {
+                current.apply(&state, &self.leader_runtime);
+                return true;
+            }
         }
-        true
+        current.end();
+        let next = self.start_term(tp, Some(&current), |role| current.next_term(role));
+        matches!(next, Ok(Some(_))) || self.state(tp).is_some()
     }
 
     /// The partition in the committed image, and this broker's role in it.
