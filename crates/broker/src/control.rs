@@ -1,4 +1,4 @@
-//! Control messages between nodes: their encoding in each protocol version, and calls with them.
+//! Control messages between nodes: their encoding in each protocol version, and the calls in `detour`.
 //!
 //! **Invariants**
 //! - A request with an unknown field or variant is rejected, never handled in part. A sender
@@ -16,13 +16,11 @@ mod schema;
 mod tests;
 pub(crate) mod version_1;
 
-use bytes::Bytes;
-use chronik_peer::{CallError, Channel, Message, Peers};
-pub(crate) use chronik_protocol::node_messages::control as kind;
-use chronik_types::{BrokerId, Monotonic};
+use chronik_peer::Message;
 
 use self::protobuf::Protobuf;
 use self::version_1::Positional;
+pub(crate) use chronik_protocol::node_messages::control as kind;
 
 /// The head of a message is not a valid encoding of the expected type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -36,23 +34,6 @@ impl<T: Protobuf + Positional> Content for T {}
 
 /// The head is a protobuf message with the content in this field.
 const CONTENT_TAG: u32 = 1;
-
-/// Sends a request to `node`, and waits for the response.
-///
-/// # Errors
-/// See [`CallError`].
-pub(crate) async fn call(
-    peers: &Peers,
-    node: BrokerId,
-    (kind, content): (u16, &impl Content),
-    payload: Option<Bytes>,
-    deadline: Monotonic,
-) -> Result<Message, CallError> {
-    let request = |version| {
-        encode(kind, content, version).with_payload(payload.clone().into_iter().collect())
-    };
-    peers.call_with(node, Channel::Control, request, deadline).await
-}
 
 /// The message of this kind with `content`, in a protocol version.
 pub(crate) fn encode(kind: u16, content: &impl Content, version: u32) -> Message {

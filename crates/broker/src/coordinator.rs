@@ -46,7 +46,7 @@ use parking_lot::Mutex;
 use crate::Core;
 use crate::control::{self, kind};
 use crate::event::{Event, Severity};
-use crate::share_groups::locks::GroupLocks;
+use crate::share_groups::GroupLocks;
 use crate::share_state::sender::StateSender;
 use crate::transaction::markers;
 

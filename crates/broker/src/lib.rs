@@ -32,6 +32,7 @@ mod fetch_sessions;
 #[doc(hidden)]
 pub mod fuzzing;
 mod internal_log;
+mod leader_append;
 mod librdkafka;
 mod metrics;
 mod mirror;

@@ -189,7 +189,7 @@ impl Feature for Queues {
         Box::pin(async {
             match message.kind {
                 kind::DESCRIBE_QUEUES => states::handle(self, message),
-                _ => dead_letters::append::handle(&self.core, message).await,
+                _ => dead_letters::APPEND.handle(&self.core, message).await,
             }
         })
     }

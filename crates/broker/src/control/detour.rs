@@ -1,5 +1,5 @@
-//! Detours: calls between two active brokers whose link has failed pass through the active controller. It reaches both,
-//! because it would fence them otherwise. So transactions, queues and the schema registry continue.
+//! Calls to other nodes, and their detours: calls between two active brokers whose link has failed pass through
+//! the active controller. It reaches both, because it would fence them otherwise.
 //!
 //! **Invariants**
 //! - A call is sent once. Its failure begins the detour, which the next attempt of the caller then takes.
@@ -48,40 +48,65 @@ pub(crate) struct Detour {
 }
 
 impl Core {
-    /// As [`control::call`], for a request to another broker that can take a detour.
-    ///
-    /// # Errors
-    /// See [`CallError`].
+    /// Sends a request to another node, and waits for the response. `request` gets the protocol version.
+    pub async fn call_with(
+        &self,
+        to: BrokerId,
+        request: impl Fn(u32) -> Message + Send + Sync,
+        deadline: Monotonic,
+    ) -> Result<Message, CallError> {
+        self.controller.peers().call_with(to, Channel::Control, request, deadline).await
+    }
+
+    /// The same for a content in the encoding of that version. It takes a detour if necessary and possible.
     pub async fn call(
         &self,
         to: BrokerId,
-        request: (u16, &impl Content),
+        (kind, content): (u16, &(impl Content + Sync)),
         payload: Option<Bytes>,
         deadline: Monotonic,
     ) -> Result<Message, CallError> {
-        debug_assert!(KINDS.contains(&request.0), "the controller refuses this kind");
-        let peers = self.controller.peers();
+        let encode = |version| {
+            control::encode(kind, content, version).with_payload(Vec::from_iter(payload.clone()))
+        };
+        let way = || self.way_to(to).filter(|_| KINDS.contains(&kind));
         let has_detour = self.detours.0.lock().contains(&to);
-        let Some(controller) = has_detour.then(|| self.way_to(to)).flatten() else {
-            let result = control::call(peers, to, request, payload, deadline).await;
-            if matches!(result, Err(CallError::NotSent(_))) && self.way_to(to).is_some() {
+        let Some(controller) = has_detour.then(way).flatten() else {
+            let result = self.call_with(to, encode, deadline).await;
+            if matches!(result, Err(CallError::NotSent(_))) && way().is_some() {
                 self.begin_detour(to);
             }
             return result;
         };
-        let timeout = deadline.since(self.env.clock.monotonic());
-        let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
-        let encode = |version| {
-            let (kind, content) = request;
-            let head = control::encode(kind, content, version).head.to_vec();
-            control::encode(kind::DETOUR, &Detour { to, kind, head, timeout_ms }, version)
-                .with_payload(payload.clone().into_iter().collect())
+        let timeout_ms = u64::try_from(deadline.since(self.now()).as_millis()).unwrap_or(u64::MAX);
+        let wrap = |version| {
+            let Message { head, payload, .. } = encode(version);
+            let detour = Detour { to, kind, head: head.to_vec(), timeout_ms };
+            control::encode(kind::DETOUR, &detour, version).with_payload(payload)
         };
-        let reply = peers.call_with(controller, Channel::Control, encode, deadline).await?;
+        let reply = self.call_with(controller, wrap, deadline).await?;
         match control::decode_response(kind::DETOUR_FAILED, &reply) {
             Ok(reason) => Err(CallError::Unknown(reason)),
             Err(_) => Ok(reply),
         }
+    }
+
+    /// The same without payloads. Returns the content of a response of the kind `response`.
+    pub async fn ask<T: Content>(
+        &self,
+        to: BrokerId,
+        request: (u16, &(impl Content + Sync)),
+        response: u16,
+        deadline: Monotonic,
+    ) -> Result<T, CallError> {
+        let reply = self.call(to, request, None, deadline).await;
+        let content = reply.and_then(|reply| {
+            control::decode_response(response, &reply)
+                .map_err(|error| CallError::Unknown(error.to_string()))
+        });
+        content.inspect_err(
+            |error| tracing::debug!(node = %to, kind = request.0, %error, "a call has failed"),
+        )
     }
 
     /// The active controller, if it is a third node and reaches `to`.

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 use chronik_controller::{BrokerHeartbeat, Request, Response};
 use chronik_peer::VERSIONS;
-use chronik_types::{BrokerEpoch, ErrorCode, Offset};
+use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, Offset};
 use prost::Message as _;
 use samples::Samples;
 

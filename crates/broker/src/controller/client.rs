@@ -14,7 +14,7 @@ use std::time::Duration;
 use chronik_controller::{AllocateProducerIds, Request, Response, UpdateFeatures};
 use chronik_env::Env;
 use chronik_metadata::MetadataImage;
-use chronik_peer::{CallError, Message, Peers};
+use chronik_peer::{CallError, Channel, Message, Peers};
 use chronik_raft::{Leadership, MetadataNode};
 use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, Monotonic, Offset};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -284,8 +284,11 @@ impl Inner {
     ) -> ForwardOutcome {
         let timeout = deadline.since(self.env.clock.monotonic());
         let (content, payload) = forwarding::forward(request, timeout);
-        match control::call(&self.peers, leader, (kind::FORWARD, &content), payload, deadline).await
-        {
+        let encode = |version| {
+            control::encode(kind::FORWARD, &content, version)
+                .with_payload(Vec::from_iter(payload.clone()))
+        };
+        match self.peers.call_with(leader, Channel::Control, encode, deadline).await {
             Ok(reply) => forwarding::decode_outcome(&reply),
             Err(CallError::Unknown(reason)) => {
                 tracing::debug!(leader = leader.0, reason, "no response from the controller");

@@ -7,7 +7,7 @@ use std::time::Duration;
 use chronik_metadata::record::{MirrorState, WireUuid};
 use chronik_metadata::{MetadataImage, Mirror, Topic, TopicMirror};
 use chronik_mirror::{Cause, CauseKind};
-use chronik_peer::{Channel, Message};
+use chronik_peer::Message;
 use chronik_protocol::messages::{
     DescribedMirror, DescribedMirrorPartition, DescribedMirrorTopic, MirrorCause,
 };
@@ -153,14 +153,8 @@ async fn report_of(
     }
     let deadline =
         mirrors.core.after(if request.with_last_batches { READ_TIMEOUT } else { TIMEOUT });
-    let message = Message::new(kind::DESCRIBE_MIRROR, request.encode_to_vec());
-    let response = mirrors
-        .core
-        .controller
-        .peers()
-        .call(node, Channel::Control, message, deadline)
-        .await
-        .ok()?;
+    let message = |_| Message::new(kind::DESCRIBE_MIRROR, request.encode_to_vec());
+    let response = mirrors.core.call_with(node, message, deadline).await.ok()?;
     MirrorReport::decode(response.body()).ok().filter(|_| response.kind == kind::MIRROR)
 }
 

@@ -22,7 +22,7 @@ use chronik_types::{BrokerId, Offset, Timestamp, TopicPartition};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 
-use crate::control::{self, kind};
+use crate::control::kind;
 use crate::monitoring::Monitoring;
 use crate::monitoring::lag::unread::{ReadPosition, Unread};
 
@@ -162,9 +162,7 @@ async fn call(
         return Some(unread::describe(&monitoring.core, request).await);
     }
     let deadline = monitoring.core.after(TIMEOUT);
-    let request = (kind::DESCRIBE_UNREAD, request);
-    let response = monitoring.core.call(leader, request, None, deadline).await;
-    control::decode_response(kind::UNREAD, &response.ok()?).ok()
+    monitoring.core.ask(leader, (kind::DESCRIBE_UNREAD, request), kind::UNREAD, deadline).await.ok()
 }
 
 /// The high watermarks of the partitions whose leaders respond.

@@ -8,11 +8,11 @@ use std::time::Duration;
 use chronik_types::BrokerId;
 use futures_util::future::join_all;
 
+use crate::control::Content;
 use crate::control::kind::{
     CLIENTS, DESCRIBE_CLIENTS, DESCRIBE_LATENCY, DESCRIBE_QUEUES, DESCRIBE_TRAFFIC, LATENCY,
     QUEUES, TRAFFIC,
 };
-use crate::control::{self, Content};
 use crate::monitoring::metrics::clients::ClientReport;
 use crate::monitoring::metrics::recent_requests::Latency;
 use crate::share::states::{self, QueueReport};
@@ -85,8 +85,7 @@ async fn request_others<T: Content>(
         if is_fenced {
             return Err(node.0);
         }
-        let reply = control::call(broker.controller.peers(), node, request, None, deadline).await;
-        reply.ok().and_then(|reply| control::decode_response(response, &reply).ok()).ok_or(node.0)
+        broker.ask(node, request, response, deadline).await.map_err(|_| node.0)
     });
     let (mut responses, mut missing) = (Vec::new(), Vec::new());
     for result in join_all(calls).await {

@@ -102,9 +102,8 @@ pub(super) async fn run(core: Arc<Core>) {
 }
 
 async fn compare(core: &Core, node: BrokerId, timeout: Duration) -> Option<()> {
-    let (peers, deadline) = (core.controller.peers(), core.after(timeout));
-    let reply = control::call(peers, node, (kind::DESCRIBE_FENCING, &()), None, deadline).await;
-    let newer: Option<NewerImage> = control::decode_response(kind::FENCING, &reply.ok()?).ok()?;
+    let newer = core.ask(node, (kind::DESCRIBE_FENCING, &()), kind::FENCING, core.after(timeout));
+    let newer: Option<NewerImage> = newer.await.ok()?;
     let NewerImage { end, serves_clients } = newer?;
     let mut committed = core.committed.clone();
     let applied = committed.wait_for(|committed| committed.end() >= end);

@@ -59,9 +59,8 @@ pub(super) async fn relay(ctx: &RequestContext, frame: Bytes) -> Option<ServiceR
         address: connection.peer.to_string(),
         user: connection.principal().map(|principal| principal.name().to_owned()),
     };
-    let (peers, deadline) = (broker.controller.peers(), ctx.received.after(TIMEOUT));
-    let reply =
-        control::call(peers, source, (kind::CLIENT_REQUEST, &request), Some(frame), deadline);
+    let deadline = ctx.received.after(TIMEOUT);
+    let reply = broker.call(source, (kind::CLIENT_REQUEST, &request), Some(frame), deadline);
     let reply = reply.await.ok().filter(|reply| reply.kind == kind::CLIENT_RESPONSE)?;
     (!reply.body().is_empty()).then(|| ServiceResponse::Ready(reply.payload.into()))
 }

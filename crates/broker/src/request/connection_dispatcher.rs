@@ -32,7 +32,7 @@ use chronik_types::BrokerId;
 use tokio::sync::watch;
 
 use crate::audit::Kind;
-use crate::control::{self, detour, kind};
+use crate::control::{detour, kind};
 use crate::controller::unclean_recovery;
 use crate::feature::Feature;
 use crate::node::options::Options;
@@ -163,7 +163,7 @@ pub(crate) async fn respond_to_node(
         kind::DESCRIBE_FENCING => Some(outdated_image::describe(broker, from, request.version)),
         kind::CLIENT_REQUEST => client_relay::handle(broker, request).await,
         kind::DETOUR => detour::handle(broker, request).await,
-        kind::APPEND => internal_log::handle(&broker.core, request).await,
+        kind::APPEND => internal_log::APPEND.handle(broker, request).await,
         _ => match broker.coordinators.handle(request).await {
             None => broker.monitoring.handle(request).await,
             response => response,

@@ -2,27 +2,28 @@
 
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use chronik_log::{AbortedTransaction, AppendOrigin, Log, ReadLimit, Visibility};
 use chronik_protocol::batch::{BatchHeader, batches};
-use chronik_protocol::validate::{BatchRules, validate_batch};
 use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 
 use super::messages::{LogPrefix, OTHER_RECORDS, ReadSchemas, SchemaBatches, WAIT_MAX};
-use crate::error::{RequestError, read_error_code};
-use crate::mutations;
+use crate::control::kind;
+use crate::error::read_error_code;
+use crate::leader_append::{LeaderAppend, Target};
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
 use crate::reader::isolation::IsolationLevel::ReadCommitted;
 use crate::schema_registry::Registry;
+use crate::{Core, mutations};
 
-fn led_partition(registry: &Registry, topic_id: TopicId) -> Result<Arc<Partition>, ErrorCode> {
-    if !registry.core.is_registered(&registry.core.committed.borrow().image) {
+fn led_partition(core: &Core, topic_id: TopicId) -> Result<Arc<Partition>, ErrorCode> {
+    if !core.is_registered(&core.committed.borrow().image) {
         // On a new disk, the log would be empty.
         return Err(ErrorCode::NotLeaderOrFollower);
     }
-    let partition = registry.core.partitions.by_id(TopicPartition { topic_id, partition: 0 });
+    let partition = core.partitions.by_id(TopicPartition { topic_id, partition: 0 });
     let partition = partition.map_err(|error| error.code)?;
     if *partition.topic == *SCHEMAS { Ok(partition) } else { Err(ErrorCode::UnknownTopicId) }
 }
@@ -39,7 +40,7 @@ pub(super) async fn read(
     request: ReadSchemas,
 ) -> Result<(SchemaBatches, Bytes), ErrorCode> {
     let ReadSchemas { after, max_bytes, waits, .. } = request;
-    let partition = led_partition(registry, after.topic_id)?;
+    let partition = led_partition(&registry.core, after.topic_id)?;
     let (log, leader_epoch) = (&partition.log, partition.leader_epoch());
     if request.leader_epoch > leader_epoch {
         return Err(ErrorCode::UnknownLeaderEpoch);
@@ -121,32 +122,18 @@ fn is_aborted(header: &BatchHeader, aborted: &[AbortedTransaction]) -> bool {
         && !mutations::apply_aborted_schemas()
 }
 
-/// Appends a batch directly after a prefix, as with `acks=all`.
-pub(super) async fn append(
-    registry: &Registry,
-    after: LogPrefix,
-    batch: &[u8],
-) -> Result<(), ErrorCode> {
-    let partition = led_partition(registry, after.topic_id)?;
-    let settings = partition.settings();
-    if !settings.config.schema_registry_managed {
+/// Appends a batch directly after a prefix.
+pub(super) const APPEND: LeaderAppend<LogPrefix> =
+    LeaderAppend { kind: kind::APPEND_SCHEMAS, timeout: WAIT_MAX, is_acknowledged: true, target };
+
+fn target(core: &Core, after: &LogPrefix) -> Target {
+    let partition = led_partition(core, after.topic_id)?;
+    if !partition.settings().config.schema_registry_managed {
         return Err(ErrorCode::PolicyViolation);
     }
-    if partition.is_under_min_isr() {
-        return Err(ErrorCode::NotEnoughReplicas);
-    }
-    // The time of the records is that of another node, whose clock can differ.
-    let rules = settings.rules(registry.core.env.clock.wall(), i16::MAX);
-    let rules = BatchRules { before_max_ms: i64::MAX, after_max_ms: i64::MAX, ..rules };
-    let valid = validate_batch(BytesMut::from(batch), &rules).map_err(|invalid| invalid.error)?;
-    let deadline = registry.core.after(WAIT_MAX);
-    let permit = registry.core.admit_client(valid.batch.len(), deadline).await;
-    let mut permit = permit.map_err(|error| RequestError::from(error).code)?;
     let origin = match mutations::append_schemas_without_condition() {
         true => AppendOrigin::Client,
         false => AppendOrigin::Conditional { end: after.end, last_epoch: after.last_epoch },
     };
-    let appended = partition.append(&mut permit, valid, origin).map_err(|error| error.code)?;
-    drop(permit);
-    registry.core.until_replicated(&partition, appended.last_offset.next(), deadline).await
+    Ok((partition, origin))
 }

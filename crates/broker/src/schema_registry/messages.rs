@@ -11,7 +11,7 @@ use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicId};
 
 use super::leader;
-use crate::control::{self, Content, kind};
+use crate::control::{self, kind};
 use crate::schema_registry::Registry;
 
 /// The error for a position at which the log does not end (append), or that it does not contain (read).
@@ -105,37 +105,13 @@ impl Source {
         if self.leader == Some(registry.core.options.node_id) {
             return leader::read(registry, request).await;
         }
-        let response = self.call(registry, (kind::READ_SCHEMAS, &request), None).await?;
+        let (core, leader) = (&registry.core, self.leader.ok_or(ErrorCode::LeaderNotAvailable)?);
+        let response =
+            core.call(leader, (kind::READ_SCHEMAS, &request), None, core.after(TIMEOUT)).await;
+        let response = response.map_err(|_| ErrorCode::NetworkException)?;
         let state = control::decode_response(kind::SCHEMAS, &response)
             .unwrap_or(Err(ErrorCode::UnsupportedVersion));
         Ok((state?, response.payload.concat().into()))
-    }
-
-    /// Appends a batch if the log ends with a prefix, and waits for its replication.
-    pub async fn append(
-        self,
-        registry: &Registry,
-        after: LogPrefix,
-        batch: Bytes,
-    ) -> Result<(), ErrorCode> {
-        if self.leader == Some(registry.core.options.node_id) {
-            return leader::append(registry, after, &batch).await;
-        }
-        let response = self.call(registry, (kind::APPEND_SCHEMAS, &after), Some(batch)).await?;
-        control::decode_response(kind::APPENDED, &response)
-            .unwrap_or(Err(ErrorCode::UnsupportedVersion))
-    }
-
-    async fn call(
-        self,
-        registry: &Registry,
-        request: (u16, &impl Content),
-        payload: Option<Bytes>,
-    ) -> Result<Message, ErrorCode> {
-        let leader = self.leader.ok_or(ErrorCode::LeaderNotAvailable)?;
-        let deadline = registry.core.after(TIMEOUT);
-        let response = registry.core.call(leader, request, payload, deadline);
-        response.await.map_err(|_| ErrorCode::NetworkException)
     }
 }
 
@@ -149,11 +125,9 @@ pub(crate) async fn handle(registry: &Registry, message: &Message) -> Option<Mes
         };
         return Some(control::encode(kind::SCHEMAS, &state, message.version).with_payload(payload));
     }
-    let after = control::decode_request(kind::APPEND_SCHEMAS, message).ok()?;
-    let [batch] = message.payload.as_slice() else { return None };
-    let appended = leader::append(registry, after, batch).await;
-    if appended == Err(OTHER_RECORDS) {
+    let response = leader::APPEND.handle(&registry.core, message).await?;
+    if control::decode_response(kind::APPENDED, &response) == Ok(Err::<(), _>(OTHER_RECORDS)) {
         registry.is_contended.store(true, Ordering::Relaxed);
     }
-    Some(control::encode(kind::APPENDED, &appended, message.version))
+    Some(response)
 }

@@ -16,6 +16,7 @@ use chronik_types::{ErrorCode, Monotonic, TopicId};
 use tokio::sync::OwnedMutexGuard;
 
 use super::catch_up;
+use super::leader::APPEND;
 use super::messages::{LogPrefix, OTHER_RECORDS, Source};
 use super::reader::Replayed;
 use super::requests::{Client, describe};
@@ -137,7 +138,7 @@ async fn append(registry: &Registry, after: LogPrefix, records: &[Record]) -> Re
     loop {
         let source = Source::current(registry).filter(|source| source.topic_id == after.topic_id);
         let Some(source) = source else { return Ok(false) };
-        match source.append(registry, after, batch.clone()).await {
+        match APPEND.send(&registry.core, source.leader, &after, batch.clone()).await {
             Ok(()) => return Ok(true),
             Err(OTHER_RECORDS) if is_unknown => match source.read(registry, after, 1, true).await {
                 Ok((state, found)) if state.read.end > after.end => {

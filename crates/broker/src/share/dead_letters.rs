@@ -9,26 +9,27 @@
 //!   can be in the topic twice.
 //! - Letters go only to topics that an operator has marked for them.
 
-pub(crate) mod append;
 mod letters;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_config_keys::{DeadLetterConfig, TopicConfig};
-use chronik_log::{ReadError, ReadLimit, Visibility};
+use chronik_log::{AppendOrigin, ReadError, ReadLimit, Visibility};
 use chronik_share::Counts;
-use chronik_types::{ErrorCode, Monotonic, Offset, TopicPartition};
+use chronik_types::{ErrorCode, Monotonic, Offset, TopicId, TopicPartition};
 use letters::{Letter, LetterSource};
 
+use crate::control::kind;
 use crate::controller::auto_create;
 use crate::error::read_error_code;
 use crate::event::{Event, Severity};
-use crate::mutations;
+use crate::leader_append::{LeaderAppend, Target};
 use crate::reader::remote;
 use crate::share::driver::ShareDriver;
 use crate::share::{Queues, ShareSettings, group_config};
 use crate::tasks::Backoff;
+use crate::{Core, mutations};
 
 /// The topic key that permits dead letters.
 const ENABLE_KEY: &str = "errors.deadletterqueue.group.enable";
@@ -40,6 +41,26 @@ const READ_BYTES: usize = 1 << 20;
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
 /// The time for which a refused letter is reported although later ones are written.
 const REFUSAL_MEMORY: Duration = Duration::from_secs(600);
+
+/// The content of the message is the partition.
+pub(super) const APPEND: LeaderAppend<(TopicId, i32)> = LeaderAppend {
+    kind: kind::APPEND_DEAD_LETTERS,
+    timeout: Duration::from_secs(5),
+    is_acknowledged: true,
+    target: led_partition,
+};
+
+fn led_partition(core: &Core, &(topic_id, partition): &(TopicId, i32)) -> Target {
+    let partition = core
+        .partitions
+        .by_id(TopicPartition { topic_id, partition })
+        .map_err(|error| error.code)?;
+    let settings = partition.settings();
+    match settings.internal || settings.config.schema_registry_managed {
+        true => Err(ErrorCode::InvalidTopicException),
+        false => Ok((partition, AppendOrigin::Client)),
+    }
+}
 
 /// The reason why letters were not written.
 enum LetterError {
@@ -173,7 +194,12 @@ async fn write(
     let built = built.await;
     letters.truncate(built.letters.max(1));
     let appended = match built.batch {
-        Some(batch) => append::send(&queues.core, target, batch).await,
+        Some(batch) => {
+            let leader = queues.core.image().partition(target).map(|state| state.leader);
+            APPEND
+                .send(&queues.core, leader, &(target.topic_id, target.partition), batch.freeze())
+                .await
+        }
         None => Err(ErrorCode::MessageTooLarge),
     };
     let name = format!("{}-{}", config.topic, target.partition);

@@ -12,7 +12,7 @@ use chronik_types::{BrokerId, ErrorCode};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::control::{self, kind};
+use crate::control::kind;
 use crate::coordinator::Coordinators;
 
 /// The messages that a broker gets at a time. With only one, each write would also wait for the sync of the previous.
@@ -99,25 +99,19 @@ async fn deliver(runtime: Arc<Coordinators>, node: BrokerId) {
     while let Some((requests, senders)) = runtime.share_state_sender.take(node) {
         let responses = match node == runtime.core.options.node_id {
             true => runtime.share_state.execute(&runtime, &requests).await,
-            false => call(&runtime, node, requests).await.unwrap_or_default(),
+            false => {
+                let (request, deadline) =
+                    ((kind::SHARE_STATE, &requests), runtime.core.after(super::TIMEOUT));
+                runtime
+                    .core
+                    .ask(node, request, kind::SHARE_STATE_RESULTS, deadline)
+                    .await
+                    .unwrap_or_default()
+            }
         };
         for (sender, response) in senders.into_iter().zip(responses) {
             // Fails if the operation has timed out.
             let _ = sender.send(response);
         }
     }
-}
-
-async fn call(
-    runtime: &Coordinators,
-    node: BrokerId,
-    requests: Vec<StateRequest>,
-) -> Option<Vec<Response>> {
-    let deadline = runtime.core.after(super::TIMEOUT);
-    let request = (kind::SHARE_STATE, &requests);
-    let response = runtime.core.call(node, request, None, deadline).await;
-    let response = response.inspect_err(
-        |error| tracing::debug!(broker = %node, %error, "no response to share state operations"),
-    );
-    control::decode_response(kind::SHARE_STATE_RESULTS, &response.ok()?).ok()
 }

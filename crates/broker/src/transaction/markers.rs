@@ -106,9 +106,9 @@ pub(crate) async fn send(
     let timeout = deadline.since(runtime.core.now()) / 2;
     let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
     let request = (kind::WRITE_MARKERS, &WriteMarkers { markers, timeout_ms });
-    let response = runtime.core.call(node, request, None, deadline).await?;
-    match control::decode_response::<WrittenMarkers>(kind::WRITTEN_MARKERS, &response) {
-        Ok(written) if written.results.len() == count => Ok(written.results),
+    match runtime.core.ask::<WrittenMarkers>(node, request, kind::WRITTEN_MARKERS, deadline).await?
+    {
+        written if written.results.len() == count => Ok(written.results),
         _ => Err(CallError::Unknown("the response is malformed".to_owned())),
     }
 }

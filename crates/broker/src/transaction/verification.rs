@@ -13,7 +13,7 @@ use chronik_log::{TransactionStart, VerificationGuard};
 use chronik_types::internal_topics::TRANSACTION_STATE;
 use chronik_types::{BrokerId, ErrorCode, Monotonic};
 
-use crate::control::{self, kind};
+use crate::control::kind;
 use crate::coordinator::Coordinators;
 use crate::partition::Partition;
 use crate::transaction::messages::{AddPartitions, AddedPartitions};
@@ -105,12 +105,11 @@ async fn ask(
         return tokio::time::timeout(left, answer).await.unwrap_or(Err(unavailable));
     }
     let question = (kind::ADD_PARTITIONS, &request);
-    let answer = runtime.core.call(coordinator, question, None, deadline).await;
-    let answer = answer.map_err(|error| {
-        tracing::debug!(coordinator = coordinator.0, %error, "no answer from the transaction coordinator");
-        unavailable
-    })?;
-    control::decode_response(kind::ADDED_PARTITIONS, &answer).unwrap_or(Err(unavailable))
+    runtime
+        .core
+        .ask(coordinator, question, kind::ADDED_PARTITIONS, deadline)
+        .await
+        .unwrap_or(Err(unavailable))
 }
 
 /// The leader of the partition of `__transaction_state` for a transactional ID.

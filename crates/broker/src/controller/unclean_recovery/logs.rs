@@ -40,7 +40,7 @@ pub(super) async fn request(
         tokio::time::timeout(timeout, read(core, partitions)).await.ok()?
     } else {
         let request = (kind::DESCRIBE_LOG_EXTENTS, &partitions);
-        let reply = control::call(core.controller.peers(), node, request, None, deadline).await;
+        let reply = core.call(node, request, None, deadline).await;
         control::decode_response(kind::LOG_EXTENTS, &reply.ok()?).ok()?
     };
     response.ok()

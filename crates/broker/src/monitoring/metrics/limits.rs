@@ -3,7 +3,6 @@
 use std::fmt;
 use std::sync::Arc;
 
-use chronik_coordinator::Shard as _;
 use chronik_env::DecompressionBudget;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};

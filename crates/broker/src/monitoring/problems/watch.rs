@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_peer::{Channel, Message};
+use chronik_peer::Message;
 use chronik_types::{BrokerId, Monotonic, Offset};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
@@ -152,13 +152,7 @@ async fn request_report(monitoring: &Monitoring, node: BrokerId, timeout: Durati
         _ => control::encode(kind::DESCRIBE_TRAFFIC, &(), version),
     };
     let deadline = monitoring.core.after(timeout);
-    match monitoring
-        .core
-        .controller
-        .peers()
-        .call_with(node, Channel::Control, request, deadline)
-        .await
-    {
+    match monitoring.core.call_with(node, request, deadline).await {
         Ok(reply) if reply.kind == kind::HEALTH => {
             NodeReport::decode(reply.head).map_or(Response::Silent, Response::Report)
         }

@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use chronik_controller::{
-    AlterPartition, AlterPartitionData, AlterPartitionResult, PartitionState, Request, Response,
+    AlterPartition, AlterPartitionData, AlterPartitionResult, ApiError, PartitionState, Request,
+    Response,
 };
 use chronik_metadata::MetadataImage;
 use chronik_replication::{IsrProposal, IsrView, ProposalOutcome};
@@ -21,7 +22,7 @@ use crate::Core;
 use crate::controller::ControllerError;
 use crate::replication::leader::leader_partition::LeaderPartition;
 
-pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Sends the queued proposals, one request at a time.
 pub(crate) async fn run(core: &Core) {
@@ -44,7 +45,21 @@ async fn send(core: &Core, mut proposals: Vec<(TopicPartition, IsrProposal)>) {
     if proposals.is_empty() {
         return;
     }
-    let epoch = image.broker(me).map(|broker| broker.epoch);
+    let partitions = proposals.iter().map(|(tp, proposal)| data(*tp, proposal)).collect();
+    match request(core, partitions).await {
+        Ok(results) => deliver(core, &proposals, results),
+        Err(outcome) => {
+            proposals.iter().for_each(|(tp, proposal)| respond(core, *tp, proposal, outcome))
+        }
+    }
+}
+
+/// Sends one request. An error is the outcome of all its proposals.
+pub(super) async fn request(
+    core: &Core,
+    partitions: Vec<AlterPartitionData>,
+) -> Result<Vec<AlterPartitionResult>, ProposalOutcome<'static>> {
+    let (me, image) = (core.options.node_id, core.image());
     let others = image.brokers().map(|other| other.id).filter(|other| *other != me);
     let is_unconnected = |other: &BrokerId| {
         core.has_recovery_level() && core.replication.leader.session(*other).is_none()
@@ -52,22 +67,20 @@ async fn send(core: &Core, mut proposals: Vec<(TopicPartition, IsrProposal)>) {
     let request = AlterPartition {
         unconnected: others.filter(is_unconnected).collect(),
         broker_id: me,
-        broker_epoch: epoch.unwrap_or(BrokerEpoch::NONE),
-        partitions: proposals.iter().map(|(tp, proposal)| data(*tp, proposal)).collect(),
+        broker_epoch: image.broker(me).map_or(BrokerEpoch::NONE, |own| own.epoch),
+        partitions,
     };
-    let deadline = core.after(TIMEOUT);
-    match core.controller.send(Request::AlterPartition(request), deadline).await {
-        Ok(Response::AlterPartition(Ok(results))) => deliver(core, &proposals, results),
-        Ok(Response::AlterPartition(Err(error))) => {
-            tracing::info!(%error, "AlterPartition request refused by the controller");
-            respond_all(core, &proposals, ProposalOutcome::Refused(error.code));
-        }
-        Err(ControllerError::Rejected(error)) => {
-            tracing::info!(%error, "AlterPartition request refused");
-            respond_all(core, &proposals, ProposalOutcome::Refused(ErrorCode::UnknownServerError));
-        }
-        Ok(_) | Err(_) => respond_all(core, &proposals, ProposalOutcome::Unknown),
-    }
+    let refusal =
+        match core.controller.send(Request::AlterPartition(request), core.after(TIMEOUT)).await {
+            Ok(Response::AlterPartition(Ok(results))) => return Ok(results),
+            Ok(Response::AlterPartition(Err(error))) => error,
+            Err(ControllerError::Rejected(reason)) => {
+                ApiError::new(ErrorCode::UnknownServerError, reason)
+            }
+            Ok(_) | Err(_) => return Err(ProposalOutcome::Unknown),
+        };
+    tracing::info!(error = %refusal, "AlterPartition request refused");
+    Err(ProposalOutcome::Refused(refusal.code))
 }
 
 /// Removes the replicas on inactive brokers, and new ones on full disks, from a proposal, because the controller
@@ -162,16 +175,6 @@ fn size_change(
     let after = state.isr.len();
     tracing::debug!(%tp, isr = ?state.isr, state.partition_epoch, "in-sync set changed");
     (before.saturating_sub(after) as u64, after.saturating_sub(before) as u64)
-}
-
-fn respond_all(
-    core: &Core,
-    proposals: &[(TopicPartition, IsrProposal)],
-    outcome: ProposalOutcome<'_>,
-) {
-    for (tp, proposal) in proposals {
-        respond(core, *tp, proposal, outcome);
-    }
 }
 
 fn respond(core: &Core, tp: TopicPartition, proposal: &IsrProposal, outcome: ProposalOutcome<'_>) {

@@ -6,14 +6,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{AlterPartition, AlterPartitionData, Request, Response};
+use chronik_controller::AlterPartitionData;
 use chronik_metadata::MetadataImage;
 use chronik_raft::CommittedImage;
 use chronik_types::{BrokerEpoch, TopicPartition};
 use tokio::task::coop::consume_budget;
 
 use crate::Core;
-use crate::replication::leader::alter_partition::TIMEOUT;
+use crate::replication::leader::alter_partition::request;
 use crate::replication::leader::follower_session::FollowerSession;
 use crate::replication::leader::isr_changes::PARTITIONS_MAX;
 
@@ -85,17 +85,7 @@ fn propose(
 async fn send(core: &Core, partitions: Vec<AlterPartitionData>) {
     let additions = &core.replication.leader.idle_additions;
     let sent: Vec<_> = partitions.iter().map(Sent::of).collect();
-    let request = AlterPartition {
-        unconnected: Vec::new(),
-        broker_id: core.options.node_id,
-        broker_epoch: core.controller.broker_epoch().borrow().unwrap_or(BrokerEpoch::NONE),
-        partitions,
-    };
-    let deadline = core.after(TIMEOUT);
-    let results = match core.controller.send(Request::AlterPartition(request), deadline).await {
-        Ok(Response::AlterPartition(Ok(results))) => results,
-        _ => Vec::new(),
-    };
+    let results = request(core, partitions).await.unwrap_or_default();
     let expanded = results.iter().filter(|one| one.result.is_ok()).count();
     tracing::debug!(partitions = sent.len(), expanded, "in-sync sets of idle partitions changed");
     core.metrics.cluster.isr_changed(0, expanded as u64);
