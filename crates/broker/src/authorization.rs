@@ -28,13 +28,13 @@ mod transactions;
 
 use std::sync::LazyLock;
 
+use chronik_core::audit::Kind;
 use chronik_protocol::codec::Request;
 use chronik_security::Principal;
 use chronik_security::acl::{Action, CLUSTER, Operation, ResourceType};
 use chronik_types::{ErrorCode, TopicId};
 use parking_lot::Mutex;
 
-use crate::audit::Kind;
 use crate::mutations;
 use crate::request::context::RequestContext;
 

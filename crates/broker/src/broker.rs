@@ -3,26 +3,27 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use chronik_coordinator_runtime::Coordinators;
+use chronik_core::Core;
+use chronik_core::node::options::Options;
+use chronik_core::state::CoreParts;
 use chronik_env::{Clock, Env};
+use chronik_features::Features;
+use chronik_monitoring::Monitoring;
+use chronik_monitoring::event_log::EventLog;
 use chronik_security::quota::Quota;
 use chronik_types::{BrokerId, Uuid};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
+use crate::TierOptions;
 use crate::authentication::scram_sessions::ScramSessions;
 use crate::authentication::token_keys::ProviderKeys;
-use crate::coordinator::Coordinators;
-use crate::features::Features;
 use crate::fetch_sessions::FetchSessions;
 use crate::librdkafka::LostBrokers;
-use crate::monitoring::Monitoring;
-use crate::monitoring::event_log::EventLog;
-use crate::node::options::Options;
 use crate::producer_ids::ProducerIds;
 use crate::request::context::RequestContext;
 use crate::request::quotas::ClientQuotas;
-use crate::state::CoreParts;
-use crate::{Core, TierOptions};
 
 /// The number of subscription patterns that are matched at the same time.
 const PATTERN_THREADS_MAX: usize = 4;

@@ -1,10 +1,9 @@
 //! Entry points for fuzzing the private decoders of this crate.
 
+use chronik_coordinator_runtime::transaction::messages::{AddPartitions, WriteMarkers};
+use chronik_core::control::decode_request;
+use chronik_core::controller::forwarding;
 use chronik_peer::Message;
-
-use crate::control::decode_request;
-use crate::controller::forwarding;
-use crate::transaction::messages::{AddPartitions, WriteMarkers};
 
 /// Decodes a forwarded controller request or its response.
 pub fn forwarded(message: &Message) {

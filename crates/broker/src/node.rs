@@ -9,42 +9,32 @@
 
 pub(crate) mod background;
 pub(crate) mod broker_lifecycle;
-mod compaction;
-mod dir_moves;
 mod directory_list;
-pub(crate) mod disk_watch;
 mod dynamic_config;
 pub(crate) mod feature_levels;
-pub(crate) mod flush_watch;
 pub(crate) mod identity;
 pub(crate) mod incarnations;
 mod journal_starts;
-pub(crate) mod lost_quorum;
 pub(crate) mod measurements;
 pub(crate) mod meta_properties;
 pub(crate) mod metadata_log;
-pub(crate) mod options;
-pub(crate) mod outdated_image;
 pub(crate) mod primary_directory;
-pub(crate) mod quorum_handover;
-pub(crate) mod releases;
-mod retention;
 pub(crate) mod start;
 pub(crate) mod stopped;
-pub(crate) mod versioned_text;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_features::registry::SchemaRegistry;
+use chronik_monitoring::{event_log, metrics};
 use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::monitoring::{event_log, metrics};
+use crate::Broker;
 use crate::node::broker_lifecycle::Lifecycle;
-use crate::{Broker, SchemaRegistry};
 
 /// Time limit for the transfer of leaderships before a shutdown. Acknowledged data is on disk in any case.
 const RETIREMENT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -26,6 +26,16 @@ use chronik_controller::{
     RegisterBroker, ReplicaAssignment, Request, Response, TopicReference,
 };
 use chronik_coordinator::group::GroupSettings;
+use chronik_coordinator_runtime::transaction::messages::{AddPartitions, AddedPartitions};
+use chronik_core::controller::forwarding::{AuthorizedRequest, ForwardOutcome};
+use chronik_core::controller::handled_by;
+use chronik_core::metrics::CoreMetrics;
+use chronik_core::node::options::Options;
+use chronik_core::partition::Partition;
+use chronik_core::partition::journal_reclaim::open_blocking_logs;
+use chronik_core::partition::latch::Latch;
+use chronik_core::partition::offset_waiters::AckCondition;
+use chronik_core::state::CoreParts;
 use chronik_env::{Clock, CrashKind, Env, RealClock, Rng, SimDisk};
 use chronik_log::{AppendOrigin, Log, LogRead, ReadLimit, Storage};
 use chronik_metadata::{Listener, MetadataImage, Partition as PartitionState, StorageHealth};
@@ -47,19 +57,9 @@ use tokio::task::JoinHandle;
 
 use crate::TierOptions;
 use crate::broker::Broker;
-use crate::controller::forwarding::{AuthorizedRequest, ForwardOutcome};
-use crate::controller::handled_by;
-use crate::metrics::CoreMetrics;
 use crate::node::background;
-use crate::node::options::Options;
-use crate::partition::Partition;
-use crate::partition::journal_reclaim::open_blocking_logs;
-use crate::partition::latch::Latch;
-use crate::partition::offset_waiters::AckCondition;
 use crate::request::router::route;
-use crate::state::CoreParts;
 use crate::testing::node_listener::{TestPeerService, listen};
-use crate::transaction::messages::{AddPartitions, AddedPartitions};
 
 pub(crate) use waits::{eventually, eventually_or};
 

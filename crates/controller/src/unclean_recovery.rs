@@ -9,7 +9,7 @@
 //!   topic or an operator allows the loss of records.
 //! - A claim gives way only to a log that continues that of the claimant, so that election is clean.
 //!
-//! **Not here:** the requests for the logs (`chronik-broker`), the election (`handlers::elect_leaders`).
+//! **Not here:** the requests for the logs (`chronik-core`), the election (`handlers::elect_leaders`).
 
 use chronik_metadata::{MetadataImage, Partition, StorageHealth};
 use chronik_types::{BrokerId, DirectoryId, LeaderEpoch, Offset, TopicPartition};

@@ -11,7 +11,7 @@
 //! - The records of one call are appended as one batch, or not at all. Then the call is reverted (`undo`).
 //!
 //! **Not here:** authorization, FindCoordinator, splitting a request over shards, the log (all in
-//! `chronik-broker`).
+//! `chronik-coordinator-runtime`).
 
 mod effects;
 pub mod group;

@@ -18,7 +18,7 @@
 //!
 //! Each request has a file with its handler.
 //!
-//! **Not here:** sending markers (`chronik-broker`); transactional offsets ([`group`](crate::group)).
+//! **Not here:** sending markers (`chronik-coordinator-runtime`); transactional offsets ([`group`](crate::group)).
 
 mod add_partitions;
 mod admin;

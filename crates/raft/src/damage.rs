@@ -6,7 +6,7 @@
 //!
 //! **Invariant:** a repair needs no other node, and removes only entries that a snapshot contains.
 //!
-//! **Not here:** damage that a start finds (`stored_state`); the schedule of checks (`chronik-broker`).
+//! **Not here:** damage that a start finds (`stored_state`); the schedule of checks (`chronik-features`).
 
 use std::io;
 use std::sync::Arc;

@@ -6,7 +6,7 @@
 //! the committed metadata image.
 //!
 //! **Not here:** which metadata records to propose (`chronik-controller`); running the controller
-//! and sending its responses (`chronik-broker`).
+//! and sending its responses (`chronik-core`).
 
 mod abstention;
 mod addresses;

@@ -7,7 +7,7 @@
 //!   fails. So without an eligible voter no transfer is started.
 //! - If the target stops before it takes over, another one is chosen.
 //!
-//! **Not here:** the choice of eligible voters (`chronik-broker`); detection of stopped voters
+//! **Not here:** the choice of eligible voters (`chronik-core`); detection of stopped voters
 //! (`departed_voters`).
 
 use std::time::Duration;

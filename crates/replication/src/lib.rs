@@ -22,7 +22,7 @@
 //! - While a subscription is accepted, the follower's log is a prefix of the leader's.
 //!
 //! **Not here:** reading and appending records, streams, waiting requests (the replication driver in
-//! `chronik-broker`); elections and validation of in-sync sets (`chronik-controller`); framing of messages
+//! `chronik-core`); elections and validation of in-sync sets (`chronik-controller`); framing of messages
 //! (`chronik-peer`).
 
 mod append_times;

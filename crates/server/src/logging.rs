@@ -58,8 +58,24 @@ fn filter(level: &str) -> Result<EnvFilter, InvalidLevel> {
         true => ",openraft=warn",
         false => ",openraft=error",
     };
-    let text = format!("{level}{raft_filter}");
+    let parts: String = level.split(',').flat_map(parts_of_broker).collect();
+    let text = format!("{level}{parts}{raft_filter}");
     EnvFilter::builder().parse(text).map_err(|_| InvalidLevel { level: level.to_owned() })
+}
+
+/// The target `chronik_broker` stands for all crates of the broker, so these get its directive too.
+fn parts_of_broker(directive: &str) -> Vec<String> {
+    let Some(rest) = directive.trim().strip_prefix("chronik_broker") else { return Vec::new() };
+    let of_features =
+        rest.replace("::schema_registry", "::registry").replace("::share", "::queues");
+    let of_monitoring = rest.strip_prefix("::monitoring").unwrap_or(rest);
+    let crates = [
+        ("core", rest),
+        ("coordinator_runtime", rest),
+        ("features", &of_features),
+        ("monitoring", of_monitoring),
+    ];
+    crates.map(|(name, rest)| format!(",chronik_{name}{rest}")).into()
 }
 
 #[cfg(test)]
@@ -72,6 +88,9 @@ mod tests {
         assert!(shown("info").contains("openraft=error"));
         assert!(shown("debug").contains("openraft=warn"));
         assert_eq!(shown("error"), "error");
+        assert!(
+            shown("chronik_broker::replication=debug").contains("chronik_core::replication=debug")
+        );
         assert!(!shown("info,openraft=debug").contains("warn"));
     }
 

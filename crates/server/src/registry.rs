@@ -1,7 +1,7 @@
 //! HTTP listener of the schema registry.
 //!
 //! ```text
-//!  request ─► Host and Origin ─► login ─► body ─► route (`chronik-registry`) ─► rights and decision (`chronik-broker`)
+//!  request ─► Host and Origin ─► login ─► body ─► route (`chronik-registry`) ─► rights and decision (`chronik-features`)
 //! ```
 //!
 //! **Invariants**

@@ -15,7 +15,7 @@
 //!   nor acknowledged.
 //! - The start offset passes only records whose completion is written.
 //!
-//! **Not here:** reading records, timers, waiting requests and dead-letter topics (the driver in `chronik-broker`);
+//! **Not here:** reading records, timers, waiting requests and dead-letter topics (the driver in `chronik-features`);
 //! members, assignments and the stored state (`chronik-coordinator`).
 
 mod config;

@@ -1,7 +1,7 @@
 //! Mutations: bugs that a test or simulation enables, to show that it detects them.
 //!
 //! A crate lists its mutations with [`define_mutations!`](crate::define_mutations) in a module
-//! `mutations`. In production builds each mutation is the constant `false`.
+//! `mutations`. Without debug assertions each mutation is the constant `false`, and no program enables one.
 
 use std::cell::Cell;
 
@@ -40,9 +40,9 @@ macro_rules! define_mutations {
         $($(#[$doc])*
         #[inline]
         pub(crate) fn $name() -> bool {
-            #[cfg(any(test, chronik_sim))]
+            #[cfg(any(test, debug_assertions))]
             return $crate::mutations::is_enabled(stringify!($name));
-            #[cfg(not(any(test, chronik_sim)))]
+            #[cfg(not(any(test, debug_assertions)))]
             return false;
         })+
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use chronik_controller::{ApiError, CreateAcls, DeleteAcls, Request, Response};
+use chronik_core::controller::code_of;
 use chronik_protocol::messages::{
     AclCreation, AclCreationResult, AclDescription, CreateAclsRequest, CreateAclsResponse,
     DeleteAclsFilter, DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest,
@@ -14,7 +15,6 @@ use chronik_security::acl::{
 };
 use chronik_types::ErrorCode;
 
-use crate::controller::code_of;
 use crate::request::context::RequestContext;
 
 /// Time limit, because the requests have no timeout field: the default `request.timeout.ms` of Kafka's clients.

@@ -1,6 +1,9 @@
 //! The APIs that features add to those of Kafka. Each requires a right on the cluster.
 
 use chronik_controller::{ApiError, Request, Response};
+use chronik_core::controller::client::ControllerError;
+use chronik_core::feature::Caller;
+use chronik_features::{mirror, tier};
 use chronik_protocol::messages::{
     AlterMirrorRequest, AlterMirrorResponse, AlterTierRequest, AlterTierResponse,
     DescribeMirrorsRequest, DescribeMirrorsResponse, DescribeTierRequest, DescribeTierResponse,
@@ -9,10 +12,7 @@ use chronik_types::{ErrorCode, Monotonic};
 use futures_util::future::BoxFuture;
 
 use crate::authorization::{Authorize, unrestricted};
-use crate::controller::client::ControllerError;
-use crate::feature::Caller;
 use crate::request::context::RequestContext;
-use crate::{mirror, tier};
 
 macro_rules! feature_apis {
     ($($handler:ident: $request:ident, $response:ident => $feature:ident, $serve:path, $right:path;)+) => {$(

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use chronik_controller::{AlterClientQuotas, ApiError, QuotaChanges, Request, Response};
+use chronik_core::controller::code_of;
 use chronik_protocol::messages::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, AlterQuotaResult,
     DescribeClientQuotasRequest, DescribeClientQuotasResponse, DescribedQuotaEntity,
@@ -14,7 +15,6 @@ use chronik_protocol::messages::{
 use chronik_security::quota::{EntityPart, QuotaEntity};
 use chronik_types::ErrorCode;
 
-use crate::controller::code_of;
 use crate::request::context::RequestContext;
 
 /// Time limit, because the requests have no timeout field: the default `request.timeout.ms` of Kafka's clients.

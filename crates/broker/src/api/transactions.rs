@@ -9,9 +9,9 @@ pub(crate) mod txn_offset_commit;
 use std::fmt::Debug;
 
 use chronik_coordinator::transaction::Rejection;
+use chronik_coordinator_runtime::coordinator::PendingResponse;
 use chronik_types::ErrorCode;
 
-use crate::coordinator::PendingResponse;
 use crate::request::context::RequestContext;
 
 /// A request to the transaction coordinator, or the reason why it was not sent.

@@ -11,6 +11,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use chronik_config::Sasl;
+use chronik_core::Core;
+use chronik_core::audit::Kind;
 use chronik_metadata::ScramUser;
 use chronik_net::client_network;
 use chronik_security::Principal;
@@ -22,8 +24,7 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::token_keys::ProviderKeys;
-use crate::audit::Kind;
-use crate::{Broker, Core, Node};
+use crate::{Broker, Node};
 
 /// The number of queues over which the addresses of clients are spread.
 const QUEUES: usize = 64;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_config::{IdentityProvider, Store};
+use chronik_core::tasks::Backoff;
 use chronik_env::{Env, blocking, http};
 use chronik_security::key_store::{STORE_BYTES_MAX, StoreContents, parse_store};
 use chronik_security::sasl::{TokenKeys, TokenVerifier};
@@ -16,7 +17,6 @@ use chronik_types::Monotonic;
 use parking_lot::RwLock;
 
 use crate::mutations;
-use crate::tasks::Backoff;
 
 /// The minimum time between two requests that clients cause.
 const REFRESH_INTERVAL_MIN: Duration = Duration::from_secs(10);

@@ -1,5 +1,6 @@
 //! Rights for the cluster, and for requests without a resource.
 
+use chronik_core::controller::quorum_relay::QuorumResponse;
 use chronik_protocol::messages::*;
 use chronik_security::acl::{CLUSTER, Operation, ResourceType};
 use chronik_types::ErrorCode;
@@ -192,4 +193,11 @@ pub(super) fn restrict_cluster_operations(ctx: &RequestContext, operations: &mut
     } else {
         0
     };
+}
+
+/// The leader has all information of its response, and the sender was authorized by this node.
+impl<M: Restricted<Denied = ()>> Restricted for QuorumResponse<M> {
+    type Denied = ();
+
+    fn restrict(&mut self, (): ()) {}
 }

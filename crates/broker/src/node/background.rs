@@ -7,6 +7,17 @@ use std::sync::Arc;
 
 use chronik_config::ConnectionLimits;
 use chronik_config_keys::ConfigMap;
+use chronik_coordinator_runtime::coordinator::ShareCoordinator;
+use chronik_core::audit;
+use chronik_core::controller::unclean_recovery;
+use chronik_core::node::compaction::compact;
+use chronik_core::node::dir_moves::move_logs;
+use chronik_core::node::flush_watch::watch_flush;
+use chronik_core::node::{disk_watch, lost_quorum, outdated_image, quorum_handover, retention};
+use chronik_core::partition::orphaned_logs::OrphanedLogs;
+use chronik_core::replication::Replication;
+use chronik_core::replication::follower::LeaderLinks;
+use chronik_core::tasks::until;
 use chronik_log::{LogError, Storage};
 use chronik_metadata::{MetadataDelta, MetadataImage, TopicDelta};
 use chronik_raft::CommittedImage;
@@ -14,18 +25,8 @@ use chronik_types::{BrokerId, TopicId, TopicPartition};
 use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 
-use crate::controller::unclean_recovery;
-use crate::coordinator::ShareCoordinator;
+use crate::Broker;
 use crate::node::broker_lifecycle::Lifecycle;
-use crate::node::compaction::compact;
-use crate::node::dir_moves::move_logs;
-use crate::node::flush_watch::watch_flush;
-use crate::node::{disk_watch, lost_quorum, outdated_image, quorum_handover, retention};
-use crate::partition::orphaned_logs::OrphanedLogs;
-use crate::replication::Replication;
-use crate::replication::follower::LeaderLinks;
-use crate::tasks::until;
-use crate::{Broker, audit};
 
 /// Starts all tasks of a registered node.
 pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {

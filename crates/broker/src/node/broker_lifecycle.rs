@@ -27,6 +27,8 @@ use chronik_controller::{
     ApiError, BrokerHeartbeat, BrokerHeartbeatReply, OPERATIONS_LEVEL, RECORD_VERSION,
     RECOVERY_LEVEL, RegisterBroker, Request, Response, supported_features,
 };
+use chronik_core::controller::{ControllerError, ControllerHandle};
+use chronik_core::node::options::Options;
 use chronik_env::Env;
 use chronik_log::{RecoveryReport, Storage};
 use chronik_metadata::{InternalEndpoint, Listener, StorageHealth};
@@ -35,10 +37,8 @@ use chronik_types::{BrokerEpoch, ErrorCode, Monotonic, Offset};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::controller::{ControllerError, ControllerHandle};
 use crate::node::identity::Identity;
 use crate::node::incarnations::Incarnations;
-use crate::node::options::Options;
 
 /// Interval between log lines during a long wait.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -176,7 +176,7 @@ impl Lifecycle {
     fn registration(&self) -> RegisterBroker {
         let options = &self.options;
         let incarnations = self.incarnations.lock();
-        let listener = |endpoint: &crate::node::options::Endpoint| Listener {
+        let listener = |endpoint: &chronik_core::node::options::Endpoint| Listener {
             name: endpoint.listener.clone(),
             host: endpoint.host.clone(),
             port: endpoint.port,

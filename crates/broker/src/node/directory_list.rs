@@ -6,10 +6,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use chronik_core::node::versioned_text;
 use chronik_env::Env;
 use chronik_types::DirectoryId;
-
-use crate::node::versioned_text;
 
 const FILE: &str = "directories";
 

@@ -14,14 +14,13 @@ use chronik_controller::{
     ADDRESS_RANGES_LEVEL, CLUSTER_RANGE_LEVEL, FEATURES, JOURNAL_2_LEVEL, MIRRORS_LEVEL,
     OPERATIONS_LEVEL, PACKED_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, SCHEMAS_LEVEL, TIER_LEVEL,
 };
+use chronik_core::node::versioned_text;
 use chronik_env::Env;
 use chronik_metadata::{GroupFeature, MetadataImage};
 use chronik_peer::Peers;
 use chronik_raft::CommittedImage;
 use chronik_types::NewerFormat;
 use tokio::sync::watch;
-
-use crate::node::versioned_text;
 
 pub(super) const FILE: &str = "features";
 

@@ -11,10 +11,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use chronik_core::node::versioned_text;
 use chronik_env::Env;
 use chronik_types::Uuid;
-
-use crate::node::versioned_text;
 
 pub(super) const FILE: &str = "incarnations";
 const KEY: &str = "incarnation";

@@ -7,10 +7,10 @@
 
 use std::path::{Path, PathBuf};
 
+use chronik_core::node::versioned_text;
 use chronik_env::Disk;
 
 use crate::node::identity::IdentityError;
-use crate::node::versioned_text;
 
 const FILE: &str = "journal-starts";
 const KEY: &str = "starts";

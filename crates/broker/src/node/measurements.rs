@@ -5,17 +5,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_types::BrokerId;
-use futures_util::future::join_all;
-
-use crate::control::Content;
-use crate::control::kind::{
+use chronik_core::control::Content;
+use chronik_core::control::kind::{
     CLIENTS, DESCRIBE_CLIENTS, DESCRIBE_LATENCY, DESCRIBE_QUEUES, DESCRIBE_TRAFFIC, LATENCY,
     QUEUES, TRAFFIC,
 };
-use crate::monitoring::metrics::clients::ClientReport;
-use crate::monitoring::metrics::recent_requests::Latency;
-use crate::share::states::{self, QueueReport};
+use chronik_features::queues::states::{self, QueueReport};
+use chronik_monitoring::metrics::clients::ClientReport;
+use chronik_monitoring::metrics::recent_requests::Latency;
+use chronik_types::BrokerId;
+use futures_util::future::join_all;
+
 use crate::{Broker, Node, TrafficReport};
 
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -15,6 +15,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use chronik_config::{NodeAuthentication, Voter};
+use chronik_core::metrics::CoreMetrics;
+use chronik_core::node::options::{Endpoint, Options};
+use chronik_core::node::{lost_quorum, releases};
+use chronik_core::partition::journal_reclaim::open_blocking_logs;
+use chronik_core::state::CoreParts;
+use chronik_core::{controller, tasks};
 use chronik_env::Env;
 use chronik_log::{RecoveryReport, Storage};
 use chronik_net::Service;
@@ -28,18 +34,14 @@ use chronik_types::{BrokerId, Uuid};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use crate::TierOptions;
 use crate::broker::Broker;
-use crate::metrics::CoreMetrics;
 use crate::node::broker_lifecycle::{Lifecycle, RegistrationError};
 use crate::node::feature_levels::FeatureFile;
 use crate::node::identity::{self, DataDirectories, Identity, IdentityError};
 use crate::node::incarnations::Incarnations;
-use crate::node::options::{Endpoint, Options};
-use crate::node::{Node, background, journal_starts, lost_quorum, releases};
-use crate::partition::journal_reclaim::open_blocking_logs;
+use crate::node::{Node, background, journal_starts};
 use crate::request::connection_dispatcher::ConnectionDispatcher;
-use crate::state::CoreParts;
-use crate::{TierOptions, controller, tasks};
 
 /// The reason why a node failed to start.
 #[derive(Debug, thiserror::Error)]
@@ -192,7 +194,8 @@ impl Starting {
         if !self.features.has_left_version_1() {
             let voters = self.options.cluster.quorum.voters.iter();
             let others = voters.filter(|voter| voter.id != self.options.node_id).collect();
-            releases::check_voters(&self.env, &self.peers, others).await?;
+            let checked = releases::check_voters(&self.env, &self.peers, others).await;
+            checked.map_err(|(node, reason)| StartError::IncompatibleVoter { node, reason })?;
         }
         let decision = self.decide().await?;
         let identity = self.data_directories.write_cluster_id(&self.env, decision.cluster_id)?;

@@ -3,9 +3,9 @@
 use chronik_controller::{
     AlterMirror, AlterTier, MirrorChange, Request, TierChange, TopicReference,
 };
+use chronik_core::audit::Kind;
 use chronik_security::acl::Acl;
 
-use crate::audit::Kind;
 use crate::request::context::RequestContext;
 
 impl RequestContext {

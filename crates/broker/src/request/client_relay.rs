@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use chronik_core::control::{self, kind};
 use chronik_net::{Connection, ListenerInfo, RequestFrame, ServiceResponse};
 use chronik_peer::Message;
 use chronik_protocol::api::ApiKey;
@@ -16,7 +17,6 @@ use chronik_protocol::header::RequestPrefix;
 use chronik_security::Principal;
 
 use crate::Broker;
-use crate::control::{self, kind};
 use crate::request::context::RequestContext;
 use crate::request::router;
 
@@ -99,3 +99,9 @@ pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Option<Me
     let payload = response.into_iter().flatten().collect();
     Some(control::encode(kind::CLIENT_RESPONSE, &(), message.version).with_payload(payload))
 }
+
+chronik_core::messages! {
+    struct ClientRequest { 1 = listener, 2 = address, 3 = user }
+}
+
+chronik_core::later_versions!(ClientRequest);

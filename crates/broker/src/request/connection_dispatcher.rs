@@ -18,6 +18,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_config::NodeAuthentication;
+use chronik_core::audit::Kind;
+use chronik_core::control::{detour, kind};
+use chronik_core::controller::unclean_recovery;
+use chronik_core::feature::Feature;
+use chronik_core::node::options::Options;
+use chronik_core::node::{lost_quorum, outdated_image};
+use chronik_core::{internal_log, replication};
 use chronik_net::{
     Connection, NodeConnection, NodeHandshake, RequestFrame, Service, ServiceResponse, Stream,
 };
@@ -31,15 +38,9 @@ use chronik_security::quota::Quota;
 use chronik_types::BrokerId;
 use tokio::sync::watch;
 
-use crate::audit::Kind;
-use crate::control::{detour, kind};
-use crate::controller::unclean_recovery;
-use crate::feature::Feature;
-use crate::node::options::Options;
-use crate::node::{lost_quorum, outdated_image};
+use crate::Broker;
 use crate::request::processing_time::measured;
 use crate::request::{client_relay, router};
-use crate::{Broker, internal_log, replication};
 
 /// The stage of the node start.
 enum StartStage {

@@ -4,15 +4,16 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use chronik_controller::{Request, Response};
+use chronik_core::audit;
+use chronik_core::controller::forwarding::AuthorizedRequest;
+use chronik_core::controller::{ControllerError, RETRY_BACKOFF};
 use chronik_net::Connection;
 use chronik_protocol::api::ApiKey;
 use chronik_types::Monotonic;
 
+use crate::Broker;
 use crate::authorization::LastDenial;
-use crate::controller::forwarding::AuthorizedRequest;
-use crate::controller::{ControllerError, RETRY_BACKOFF};
 use crate::request::phase_timer::PhaseTimer;
-use crate::{Broker, audit};
 
 /// The context of one request. A clone allocates nothing, so that a deferred response can keep one.
 #[derive(Clone)]

@@ -9,14 +9,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use chronik_env::Clock;
+use chronik_monitoring::metrics::phases::{Phase, PhaseMetrics, PhaseTimes};
+use chronik_monitoring::metrics::recent_requests::MeasuredRequest;
 use chronik_net::RequestFrame;
 use chronik_protocol::api::ApiKey;
 use chronik_protocol::codec::Chunks;
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
 
-use crate::monitoring::metrics::phases::{Phase, PhaseMetrics, PhaseTimes};
-use crate::monitoring::metrics::recent_requests::MeasuredRequest;
 use crate::request::context::RequestContext;
 
 /// Longer client IDs are shortened to this number of characters.

@@ -6,16 +6,17 @@
 //! **Not here:** the quota for changes of topics, which the controller measures (`chronik-controller`); the search
 //! for limits and the measurement of rates (`chronik-security`).
 
-use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
+use std::sync::atomic::AtomicU8;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use chronik_controller::{MutatingClient, Request, Response};
+use chronik_core::controller::ControllerError;
 use chronik_protocol::codec::Encode;
 use chronik_security::quota::{BucketKey, Buckets, Quota, QuotaIndex, Rate, Windows};
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
 
-use crate::controller::ControllerError;
 use crate::mutations;
 use crate::request::context::RequestContext;
 use crate::request::processing_time;

@@ -7,6 +7,7 @@
 
 use std::sync::{Arc, OnceLock};
 
+use chronik_monitoring::unsupported;
 use chronik_net::{Connection, RequestFrame, ServiceResponse};
 use chronik_protocol::api::ApiKey;
 use chronik_protocol::header::{RequestPrefix, parse_request_header};
@@ -15,7 +16,6 @@ use chronik_types::Monotonic;
 
 use crate::api::authentication::{login_frames, sasl_authenticate};
 use crate::authorization::LastDenial;
-use crate::monitoring::unsupported;
 use crate::request::client_relay;
 use crate::request::context::RequestContext;
 use crate::request::handler::{HandlerOutput, accept, authorize, close, respond};

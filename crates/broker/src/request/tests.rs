@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use chronik_monitoring::metrics::ApiLabel;
 use chronik_protocol::api::ApiKey;
 use chronik_protocol::batch::BatchBuilder;
 use chronik_protocol::codec::Records;
@@ -16,7 +17,6 @@ use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
 
 use crate::Broker;
-use crate::monitoring::metrics::ApiLabel;
 use crate::testing::{Cluster, append_to, batch, eventually, send, send_frame};
 
 async fn cluster() -> Cluster {

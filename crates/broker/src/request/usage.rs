@@ -1,9 +1,9 @@
 //! Counts the requests of each connection for the usage of its client.
 
+use chronik_monitoring::metrics::clients::{ClientName, ConnectionUsage, TEXT_MAX, Usage};
 use chronik_protocol::api::ApiKey;
 use chronik_types::Monotonic;
 
-use crate::monitoring::metrics::clients::{ClientName, ConnectionUsage, TEXT_MAX, Usage};
 use crate::request::context::RequestContext;
 
 impl RequestContext {

@@ -3,6 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use chronik_coordinator_runtime::transaction::messages::AddPartitions;
+use chronik_core::control::kind::{ADD_PARTITIONS, ADDED_PARTITIONS};
+use chronik_core::control::{decode_request, encode};
+use chronik_core::replication;
 use chronik_peer::{
     Address, BoxFuture, Channel, HandshakeRejection, Hello, Identity, Message, PeerService,
     PeerStream, Peers,
@@ -13,11 +17,7 @@ use tokio::task::JoinHandle;
 
 use super::TestCoordinator;
 use crate::broker::Broker;
-use crate::control::kind::{ADD_PARTITIONS, ADDED_PARTITIONS};
-use crate::control::{decode_request, encode};
-use crate::replication;
 use crate::request::connection_dispatcher::respond_to_node;
-use crate::transaction::messages::AddPartitions;
 
 /// Serves other nodes until `close`. The task ends when all connections are closed.
 pub(super) async fn listen(

@@ -8,10 +8,9 @@ use std::time::Duration;
 use chronik_config::{Cluster as ClusterOptions, NodeAuthentication, Quorum, Roles};
 use chronik_coordinator::group::GroupCoordinatorConfig;
 use chronik_coordinator::transaction::TransactionCoordinatorConfig;
+use chronik_core::node::options::Options;
 use chronik_net::Limits;
 use chronik_types::BrokerId;
-
-use crate::node::options::Options;
 
 pub(super) fn of_node(id: i32, replica_lag_time_max: Duration, cached_bytes_max: usize) -> Options {
     Options {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use chronik_core::audit::Kind;
 use chronik_metadata::{MetadataImage, ScramUser};
 use chronik_net::{CloseReason, Connection, ServiceResponse};
 use chronik_protocol::codec::Chunks;
@@ -19,7 +20,6 @@ use chronik_security::sasl::{
 use chronik_types::{ErrorCode, Monotonic};
 
 use crate::Broker;
-use crate::audit::Kind;
 use crate::authentication::token_keys::ProviderKeys;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use chronik_controller::{AlterScramCredentials, Request, Response, ScramChange};
+use chronik_core::controller::code_of;
 use chronik_protocol::messages::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse,
     AlterUserScramCredentialsResult, DescribeUserScramCredentialsRequest,
@@ -13,7 +14,6 @@ use chronik_protocol::messages::{
 use chronik_security::sasl::{ScramCredential, ScramMechanism};
 use chronik_types::ErrorCode;
 
-use crate::controller::code_of;
 use crate::request::context::RequestContext;
 
 /// Time limit, because the request has no timeout field: the default `request.timeout.ms` of Kafka's clients.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use chronik_controller::{OPERATIONS_LEVEL, RECORD_VERSION};
+use chronik_core::audit::Kind;
 use chronik_log::DirMoveError;
 use chronik_protocol::messages::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest,
@@ -11,7 +12,6 @@ use chronik_protocol::messages::{
 };
 use chronik_types::{ErrorCode, TopicPartition};
 
-use crate::audit::Kind;
 use crate::request::context::RequestContext;
 
 /// Handles AlterReplicaLogDirs. The response does not wait for the moves; DescribeLogDirs shows them.

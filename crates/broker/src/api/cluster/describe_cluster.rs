@@ -2,6 +2,9 @@
 
 use std::borrow::Cow;
 
+use chronik_core::node::releases::{self, NodeRelease};
+use chronik_core::problem::Problem;
+use chronik_monitoring::problems;
 use chronik_peer::FeatureLevels;
 use chronik_protocol::messages::{
     DescribeClusterBroker, DescribeClusterFeature, DescribeClusterNodeVersion,
@@ -11,9 +14,6 @@ use chronik_types::ErrorCode;
 
 use crate::Broker;
 use crate::api::topics::metadata::{CLUSTER_OPERATIONS, controller};
-use crate::monitoring::problems;
-use crate::node::releases::{self, NodeRelease};
-use crate::problem::Problem;
 use crate::request::context::RequestContext;
 
 /// Endpoint types.

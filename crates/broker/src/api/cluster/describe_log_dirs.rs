@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use chronik_features::repair;
 use chronik_metadata::Topic;
 use chronik_protocol::messages::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse,
@@ -10,8 +11,8 @@ use chronik_protocol::messages::{
 };
 use chronik_types::{ErrorCode, TopicPartition};
 
+use crate::Broker;
 use crate::request::context::RequestContext;
-use crate::{Broker, repair};
 
 /// The requested partitions, by topic.
 type Named = BTreeMap<String, BTreeSet<i32>>;

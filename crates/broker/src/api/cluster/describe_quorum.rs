@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
+use chronik_core::controller::quorum_relay::QuorumResponse;
 use chronik_protocol::messages::{
     DescribeQuorumReplicaState, DescribeQuorumRequest, DescribeQuorumResponse,
     DescribeQuorumResponsePartitionData, DescribeQuorumResponseTopicData, Listener, Node,
@@ -13,7 +14,6 @@ use chronik_types::internal_topics::KAFKA_METADATA_TOPIC;
 use chronik_types::{BrokerId, ErrorCode, Uuid};
 
 use crate::Broker;
-use crate::controller::quorum_relay::QuorumResponse;
 use crate::request::context::RequestContext;
 
 /// The first version with directory IDs and endpoints.

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use chronik_core::audit::Kind;
+use chronik_core::controller::quorum_relay::QuorumResponse;
 use chronik_protocol::messages::{
     AddRaftVoterRequest, AddRaftVoterResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse,
 };
@@ -10,8 +12,6 @@ use chronik_raft::{Member, MembershipError};
 use chronik_types::{BrokerId, DirectoryId, ErrorCode, Uuid};
 
 use crate::Broker;
-use crate::audit::Kind;
-use crate::controller::quorum_relay::QuorumResponse;
 use crate::request::context::RequestContext;
 
 /// Time limit of RemoveRaftVoter, which has no timeout field: the default `request.timeout.ms` of Kafka's

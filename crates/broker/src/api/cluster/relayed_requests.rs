@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use chronik_core::controller::quorum_relay::{RelayedRequest, encode, encode_response};
 use chronik_peer::Message;
 use chronik_protocol::api::ApiKey;
 use chronik_protocol::codec::{Decode, Reader};
 
 use crate::Broker;
 use crate::api::cluster::{describe_quorum, raft_voters};
-use crate::controller::quorum_relay::{RelayedRequest, encode, encode_response};
 
 /// Handles a relayed request if this node still leads the quorum.
 pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Message {

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use chronik_controller::{Request, Response};
+use chronik_core::controller::code_of;
 use chronik_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use chronik_types::{BrokerId, ErrorCode};
 
-use crate::controller::code_of;
 use crate::request::context::RequestContext;
 
 /// Time limit: the default `request.timeout.ms` of Kafka's clients, because the request has no timeout field.

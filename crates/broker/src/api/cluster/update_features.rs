@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use chronik_controller::{FeatureUpdate, Request, Response, UpdateFeatures};
+use chronik_core::controller::code_of;
 use chronik_protocol::messages::{
     FeatureUpdateKey, UpdatableFeatureResult, UpdateFeaturesRequest, UpdateFeaturesResponse,
 };
 use chronik_types::ErrorCode;
 
-use crate::controller::code_of;
 use crate::request::context::RequestContext;
 
 /// The last version with a result for each feature.

@@ -7,6 +7,7 @@ use chronik_controller::{
     AlterConfigs, AlterConfigsResult, ConfigChange, IncrementalAlterConfigs, Request, ResourceName,
     Response, is_managed, is_managed_by,
 };
+use chronik_core::controller::code_of;
 use chronik_protocol::messages::{
     AlterConfigsRequest, AlterConfigsResourceResponse, AlterConfigsResponse,
     IncrementalAlterConfigsRequest, IncrementalAlterConfigsResourceResponse,
@@ -16,7 +17,6 @@ use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{BrokerId, ErrorCode};
 
 use crate::Broker;
-use crate::controller::code_of;
 use crate::request::context::RequestContext;
 
 /// Time limit: the default `request.timeout.ms` of Kafka's clients, because the requests have no timeout

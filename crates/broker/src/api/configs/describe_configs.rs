@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use chronik_config_keys as keys;
 use chronik_config_keys::{ConfigMap, ConfigSource, Effective, Layers};
+use chronik_core::error::RequestError;
 use chronik_metadata::{ConfigResource, MetadataImage};
 use chronik_protocol::messages::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
@@ -13,7 +14,6 @@ use chronik_types::{BrokerId, ErrorCode};
 
 use crate::Broker;
 use crate::api::topics::topic_view::TopicView;
-use crate::error::RequestError;
 use crate::request::context::RequestContext;
 
 /// Kafka's resource types.

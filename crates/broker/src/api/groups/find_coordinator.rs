@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 
 use chronik_coordinator::share_state::SharePartitionKey;
+use chronik_coordinator_runtime::coordinator::ShareCoordinator;
+use chronik_core::controller::auto_create;
 use chronik_protocol::messages::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 use chronik_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use chronik_types::{BrokerId, ErrorCode, TopicId, TopicPartition};
 
-use crate::controller::auto_create;
-use crate::coordinator::ShareCoordinator;
 use crate::request::context::RequestContext;
 
 /// Kafka's key types.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use chronik_coordinator::group::GroupShard;
 use chronik_coordinator::{ClientInfo, Request};
+use chronik_coordinator_runtime::share_groups;
 use chronik_protocol::messages::{
     DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest, DescribeGroupsResponse,
     ListGroupsRequest, ListGroupsResponse, ListedGroup, OffsetDeleteRequest, OffsetDeleteResponse,
@@ -15,7 +16,6 @@ use chronik_types::ErrorCode;
 
 use crate::Broker;
 use crate::request::context::RequestContext;
-use crate::share_groups;
 
 /// All operations on a group as Kafka's bit field: read, delete, describe, describe configs, alter
 /// configs. Without an authorizer every client can perform them.

@@ -7,13 +7,13 @@ use std::future::Future;
 
 use chronik_coordinator::group::JoinGroup;
 use chronik_coordinator::{Request, Response};
+use chronik_coordinator_runtime::coordinator::PendingResponse;
 use chronik_protocol::messages::{
     HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest,
     LeaveGroupResponse, SyncGroupRequest, SyncGroupResponse,
 };
 use chronik_types::ErrorCode;
 
-use crate::coordinator::PendingResponse;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 

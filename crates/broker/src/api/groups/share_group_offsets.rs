@@ -4,14 +4,14 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use chronik_coordinator_runtime::share_groups;
 use chronik_metadata::MetadataImage;
+use chronik_monitoring::lag;
 use chronik_protocol::messages::*;
 use chronik_types::{ErrorCode, Offset, TopicId, TopicPartition};
 
 use super::share_group::enabled_image;
-use crate::monitoring::lag;
 use crate::request::context::RequestContext;
-use crate::share_groups;
 
 /// The first version of DescribeShareGroupOffsets with the lag.
 const LAG_FROM: i16 = 1;

@@ -1,6 +1,7 @@
 //! DescribeProducers: the active producers of a partition.
 
 use chronik_controller::validate_topic_name;
+use chronik_core::error::{RequestError, read_error_code};
 use chronik_log::ProducerSummary;
 use chronik_protocol::messages::{
     DescribeProducersRequest, DescribeProducersResponse, PartitionResponse, ProducerState,
@@ -9,7 +10,6 @@ use chronik_protocol::messages::{
 use chronik_types::ErrorCode;
 
 use crate::Broker;
-use crate::error::{RequestError, read_error_code};
 use crate::request::context::RequestContext;
 
 /// Handles DescribeProducers.

@@ -3,11 +3,11 @@
 use std::future::Future;
 
 use chronik_coordinator::transaction::{InitProducerId, ProducerIdentity, Rejection};
+use chronik_coordinator_runtime::coordinator::PendingResponse;
 use chronik_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 use chronik_types::{ErrorCode, ProducerEpoch, ProducerId};
 
 use crate::api::transactions::{client_code, completed};
-use crate::coordinator::PendingResponse;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 

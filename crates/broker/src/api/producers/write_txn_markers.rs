@@ -5,6 +5,8 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use chronik_coordinator_runtime::transaction::markers;
+use chronik_coordinator_runtime::transaction::messages::TransactionMarker;
 use chronik_protocol::messages::{
     WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult,
     WritableTxnMarkerTopicResult, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
@@ -14,8 +16,6 @@ use chronik_types::{
 };
 
 use crate::request::context::RequestContext;
-use crate::transaction::markers;
-use crate::transaction::messages::TransactionMarker;
 
 /// The maximum wait for the replication of the markers; Kafka's `request.timeout.ms`.
 const TIMEOUT: Duration = Duration::from_secs(30);

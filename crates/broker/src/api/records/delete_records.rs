@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use chronik_core::partition::Partition;
 use chronik_protocol::messages::{
     DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse,
     DeleteRecordsTopicResult,
@@ -12,7 +13,6 @@ use chronik_types::{ErrorCode, Monotonic, Offset};
 use futures_util::future::join_all;
 
 use crate::Broker;
-use crate::partition::Partition;
 use crate::request::context::RequestContext;
 
 /// Handles DeleteRecords.

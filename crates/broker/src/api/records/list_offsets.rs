@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
+use chronik_core::reader::isolation::IsolationLevel;
+use chronik_core::reader::timestamp;
 use chronik_log::TimestampAndOffset;
 use chronik_protocol::messages::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
@@ -12,8 +14,6 @@ use chronik_types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesOrdered;
 
-use crate::reader::isolation::IsolationLevel;
-use crate::reader::timestamp;
 use crate::request::context::RequestContext;
 
 /// Special timestamps, some with the first version that supports them.

@@ -1,10 +1,10 @@
 //! Preferred read replica (KIP-392): a replica in the rack of the consumer.
 
+use chronik_core::partition::Partition;
+use chronik_core::replication::leader::leader_partition::LeaderPartition;
 use chronik_types::{BrokerId, Offset};
 
 use crate::Broker;
-use crate::partition::Partition;
-use crate::replication::leader::leader_partition::LeaderPartition;
 
 /// The in-sync follower in `rack` with the highest durable offset, if it has the record at `from` and
 /// this leader is in another rack. `None` unless `replica.selector.class` is `RackAwareReplicaSelector`.

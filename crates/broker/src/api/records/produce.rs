@@ -22,7 +22,14 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use chronik_controller::GIVE_BACK;
+use chronik_core::audit::Kind;
+use chronik_core::error::RequestError;
+use chronik_core::metrics;
+use chronik_core::partition::Partition;
+use chronik_core::partition::latch::Latch;
+use chronik_core::partition::offset_waiters::AckCondition;
 use chronik_log::{AppendOrigin, AppendPermit};
+use chronik_monitoring::metrics::phases::Phase;
 use chronik_net::RequestFrame;
 use chronik_protocol::codec::Records;
 use chronik_protocol::messages::{ProduceRequest, ProduceResponse};
@@ -32,16 +39,10 @@ use chronik_security::quota::Quota;
 use chronik_types::{Acks, ErrorCode, Monotonic, TopicId, TopicPartition};
 use response::{Appended, PartitionOutcome, RejectedAppend, RequestedTopic, response};
 
-use crate::audit::Kind;
-use crate::error::RequestError;
-use crate::monitoring::metrics::phases::Phase;
-use crate::partition::Partition;
-use crate::partition::latch::Latch;
-use crate::partition::offset_waiters::AckCondition;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 use crate::request::quotas::millis;
-use crate::{Broker, metrics, mutations};
+use crate::{Broker, mutations};
 
 /// The client ID that can write to internal topics, as in Kafka.
 const ADMIN_CLIENT: &str = "__admin_client";

@@ -4,7 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use chronik_core::error::RequestError;
+use chronik_features::queues::ShareSettings;
+use chronik_features::queues::driver::PendingWrite;
 use chronik_metadata::GroupFeature;
+use chronik_monitoring::metrics::phases::Phase;
 use chronik_protocol::messages::{
     AcknowledgementBatch, ShareAcknowledgePartitionData, ShareAcknowledgeRequest,
     ShareAcknowledgeResponse, ShareAcknowledgeTopicResponse, ShareLeaderIdAndEpoch,
@@ -18,13 +22,9 @@ use chronik_types::{ErrorCode, Offset, TopicId, TopicPartition};
 
 use crate::api::groups::is_enabled;
 use crate::api::records::leader_hint::{LeaderHints, TopicRef};
-use crate::error::RequestError;
-use crate::monitoring::metrics::phases::Phase;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 use crate::request::quotas::millis;
-use crate::share::ShareSettings;
-use crate::share::driver::PendingWrite;
 
 /// The length limit of a member ID in UTF-16 units, as in Kafka.
 const MEMBER_ID_MAX: usize = 36;

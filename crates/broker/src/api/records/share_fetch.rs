@@ -9,20 +9,20 @@ mod response;
 use std::ops::Range;
 use std::sync::Arc;
 
+use chronik_core::partition::latch::Latch;
+use chronik_features::queues::ShareSettings;
+use chronik_features::queues::acquire::{AcquiredBatches, FetchBudget};
+use chronik_features::queues::driver::{Readiness, ShareDriver};
 use chronik_log::{LogRead, ReadLimit};
+use chronik_monitoring::metrics::phases::Phase;
 use chronik_protocol::messages::{ShareFetchRequest, ShareFetchResponse};
 use chronik_security::acl::Operation;
 use chronik_share::{AcquireLimits, FINAL_EPOCH, SessionHandle, SessionPartition, SessionUpdate};
 use chronik_types::{ErrorCode, Monotonic, Offset, TopicId, TopicPartition};
 
 use super::share_acknowledge::{self, AppliedAcknowledgements, Requested, check_partition};
-use crate::monitoring::metrics::phases::Phase;
-use crate::partition::latch::Latch;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
-use crate::share::ShareSettings;
-use crate::share::acquire::{AcquiredBatches, FetchBudget};
-use crate::share::driver::{Readiness, ShareDriver};
 
 /// The values of `ShareAcquireMode` (KIP-1206).
 const BATCH_OPTIMIZED: i8 = 0;

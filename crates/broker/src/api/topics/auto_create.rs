@@ -2,13 +2,13 @@
 
 use chronik_config_keys::SCHEMA_REGISTRY_MANAGED;
 use chronik_controller::{CreateTopics, Request};
+use chronik_core::controller::auto_create::{
+    AUTO_CREATE_TIMEOUT, internal_topic, log_failures, with_defaults,
+};
 use chronik_types::internal_topics::{
     AUDIT, CONSUMER_OFFSETS, HISTORY, SCHEMAS, SHARE_GROUP_STATE, TRANSACTION_STATE,
 };
 
-use crate::controller::auto_create::{
-    AUTO_CREATE_TIMEOUT, internal_topic, log_failures, with_defaults,
-};
 use crate::request::context::RequestContext;
 
 /// Creates topics that a client requested by name, with the defaults of the broker. Errors are only logged,

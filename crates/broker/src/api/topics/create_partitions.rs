@@ -1,12 +1,12 @@
 //! CreatePartitions: adds partitions to existing topics.
 
 use chronik_controller::{CreatePartitions, CreatePartitionsTopic, Request, Response};
+use chronik_core::controller::code_of;
 use chronik_protocol::messages::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopicResult,
 };
 use chronik_types::{BrokerId, ErrorCode};
 
-use crate::controller::code_of;
 use crate::request::context::RequestContext;
 
 /// The first version with an error for an exceeded mutation quota.

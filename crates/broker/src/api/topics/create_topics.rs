@@ -3,13 +3,13 @@
 use chronik_controller::{
     CreatableTopic, CreateTopicResult, CreateTopics, ReplicaAssignment, Request, Response,
 };
+use chronik_core::controller::code_of;
 use chronik_protocol::messages::{
     self, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
 };
 use chronik_types::{BrokerId, ErrorCode, TopicId};
 
 use crate::Broker;
-use crate::controller::code_of;
 use crate::request::context::RequestContext;
 
 /// The first version with an error for an exceeded mutation quota.

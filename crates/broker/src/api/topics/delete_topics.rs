@@ -1,10 +1,10 @@
 //! DeleteTopics: deletes topics by name, or by ID from version 6 on.
 
 use chronik_controller::{DeleteTopics, Request, Response, TopicReference};
+use chronik_core::controller::code_of;
 use chronik_protocol::messages::{DeletableTopicResult, DeleteTopicsRequest, DeleteTopicsResponse};
 use chronik_types::{ErrorCode, TopicId};
 
-use crate::controller::code_of;
 use crate::request::context::RequestContext;
 
 /// The first version that identifies topics by name or ID.

@@ -1,13 +1,13 @@
 //! ElectLeaders: elects preferred leaders, or unclean leaders, which can lose records.
 
 use chronik_controller::{ElectLeaderResult, ElectLeaders, ElectionType, Request, Response};
+use chronik_core::controller::{code_of, unclean_recovery};
 use chronik_protocol::messages::{
     ElectLeadersPartitionResult, ElectLeadersRequest, ElectLeadersResponse,
     ElectLeadersTopicPartitions, ReplicaElectionResult,
 };
 use chronik_types::ErrorCode;
 
-use crate::controller::{code_of, unclean_recovery};
 use crate::request::context::RequestContext;
 
 /// The first version with a top-level error code.

@@ -4,6 +4,7 @@
 use chronik_controller::{
     AlterPartitionReassignments, ReassignPartition, ReassignResult, Request, Response,
 };
+use chronik_core::controller::code_of;
 use chronik_metadata::{Partition, Topic};
 use chronik_protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
@@ -13,7 +14,6 @@ use chronik_protocol::messages::{
 };
 use chronik_types::{BrokerId, ErrorCode};
 
-use crate::controller::code_of;
 use crate::request::context::RequestContext;
 
 /// Handles AlterPartitionReassignments.

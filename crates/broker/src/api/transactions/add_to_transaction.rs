@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use chronik_controller::is_internal;
 use chronik_coordinator::transaction::{AddPartitions, ProducerIdentity};
+use chronik_core::audit::Kind;
+use chronik_core::controller::auto_create;
 use chronik_protocol::messages::{
     AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, AddPartitionsToTxnPartitionResult,
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnResult,
@@ -15,8 +17,6 @@ use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{ErrorCode, PartitionId, ProducerEpoch, ProducerId, TransactionProtocol};
 
 use crate::api::transactions::{Submitted, client_code, completed};
-use crate::audit::Kind;
-use crate::controller::auto_create;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 

@@ -6,6 +6,8 @@ use std::time::Duration;
 use chronik_coordinator::Request as _;
 use chronik_coordinator::group::TransactionalOffsetCommit;
 use chronik_coordinator::transaction::ProducerIdentity;
+use chronik_coordinator_runtime::coordinator::GroupCoordinator;
+use chronik_coordinator_runtime::transaction::verification;
 use chronik_log::TransactionStart;
 use chronik_protocol::messages::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
@@ -16,10 +18,8 @@ use chronik_types::{ErrorCode, ProducerEpoch, ProducerId, TransactionProtocol};
 
 use crate::api::groups::offset_commit::{remove_unknown_partitions, set_codes};
 use crate::api::groups::topic_name;
-use crate::coordinator::GroupCoordinator;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
-use crate::transaction::verification;
 
 /// From this version on, topics have IDs instead of names.
 const TOPIC_IDS_FROM: i16 = 6;

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use chronik_controller::{FeatureUpdate, Request, UpdateFeatures};
+use chronik_core::audit::Kind;
 use chronik_protocol::messages::*;
 use chronik_types::ErrorCode;
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
 
 use super::{ask, cluster};
-use crate::audit::Kind;
 use crate::authorization::{GROUP_DENIED, TOPIC_DENIED};
 use crate::testing::Cluster;
 

@@ -2,11 +2,11 @@
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
+use chronik_core::controller::forwarding::ForwardOutcome;
+use chronik_core::controller::handled_by;
 use chronik_types::{Offset, Uuid};
 
 use super::*;
-use crate::controller::forwarding::ForwardOutcome;
-use crate::controller::handled_by;
 use crate::testing::Cluster;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

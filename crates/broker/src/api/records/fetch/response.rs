@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
+use chronik_core::reader::isolation::IsolationLevel;
 use chronik_protocol::codec::Records;
 use chronik_protocol::messages::{
     AbortedTransaction, FetchEpochEndOffset, FetchLeaderIdAndEpoch, FetchNodeEndpoint,
@@ -15,7 +16,6 @@ use crate::NodeEndpoint;
 use crate::api::records::fetch::{BY_TOPIC_ID, FetchParams, FetchedPartition};
 use crate::api::records::leader_hint::{LeaderHints, TopicRef};
 use crate::fetch_sessions::{PartitionResult, SessionKind, TopicKey};
-use crate::reader::isolation::IsolationLevel;
 use crate::request::context::RequestContext;
 use crate::request::quotas::millis;
 

@@ -3,6 +3,9 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use chronik_core::error::RequestError;
+use chronik_core::partition::Partition;
+use chronik_core::partition::offset_waiters::AckCondition;
 use chronik_protocol::messages::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, ProduceLeaderIdAndEpoch,
     ProduceNodeEndpoint, ProduceResponse, TopicProduceResponse,
@@ -11,9 +14,6 @@ use chronik_types::{ErrorCode, Offset, TopicId, Uuid};
 
 use crate::NodeEndpoint;
 use crate::api::records::leader_hint::{LeaderHints, TopicRef};
-use crate::error::RequestError;
-use crate::partition::Partition;
-use crate::partition::offset_waiters::AckCondition;
 use crate::request::context::RequestContext;
 
 /// The first version with current leaders in errors (KIP-951).

@@ -11,6 +11,10 @@
 use std::time::Duration;
 
 use bytes::BytesMut;
+use chronik_core::error::RequestError;
+use chronik_core::partition::Partition;
+use chronik_features::registry::catch_up;
+use chronik_features::registry::validation::{Doubt, RecordCheck, SchemaRules};
 use chronik_protocol::batch::BatchHeader;
 use chronik_protocol::compression::CompressionType;
 use chronik_protocol::validate::{
@@ -20,11 +24,7 @@ use chronik_types::ErrorCode;
 
 use super::response::RejectedAppend;
 use crate::Broker;
-use crate::error::RequestError;
-use crate::partition::Partition;
 use crate::request::context::RequestContext;
-use crate::schema_registry::catch_up;
-use crate::schema_registry::validation::{Doubt, RecordCheck, SchemaRules};
 
 /// The size of a batch for which a change of the thread costs more than its compression or decompression.
 const SMALL_BYTES: usize = 16 << 10;

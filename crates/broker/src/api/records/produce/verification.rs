@@ -3,14 +3,14 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
+use chronik_coordinator_runtime::transaction::verification;
+use chronik_core::error::RequestError;
 use chronik_log::TransactionStart;
 use chronik_protocol::batch::BatchHeader;
 use chronik_types::{ErrorCode, TransactionProtocol};
 
 use crate::api::records::produce::PartitionBatch;
-use crate::error::RequestError;
 use crate::request::context::RequestContext;
-use crate::transaction::verification;
 
 /// The first version whose partitions the leader adds to the transaction (KIP-890).
 const ADDS_PARTITIONS: i16 = 12;

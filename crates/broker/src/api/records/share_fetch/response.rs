@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use chronik_core::error::RequestError;
 use chronik_protocol::codec::Records;
 use chronik_protocol::messages::{
     AcquiredRecords, ShareFetchPartitionData, ShareFetchResponse, ShareFetchableTopicResponse,
@@ -13,7 +14,6 @@ use chronik_types::TopicPartition;
 use super::{FetchedPartition, ShareFetch};
 use crate::api::records::leader_hint::LeaderHints;
 use crate::api::records::share_acknowledge::{current_leader, node_endpoints};
-use crate::error::RequestError;
 use crate::request::context::RequestContext;
 use crate::request::quotas::millis;
 

@@ -1,0 +1,192 @@
+//! Tests of compaction in a running cluster.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_env::{Clock, RealClock};
+use chronik_log::Log;
+use chronik_protocol::batch::{BatchBuilder, BatchHeader, batches};
+use chronik_protocol::codec::Records;
+use chronik_protocol::header::decode_response;
+use chronik_protocol::messages::{
+    FetchPartition, FetchRequest, FetchTopic, OffsetCommitRequest, OffsetCommitRequestPartition,
+    OffsetCommitRequestTopic, OffsetFetchRequest, OffsetFetchRequestGroup,
+    OffsetFetchRequestTopics,
+};
+use chronik_protocol::validate::ValidBatch;
+use chronik_types::internal_topics::CONSUMER_OFFSETS;
+use chronik_types::{Offset, TopicPartition};
+
+use crate::testing::{Cluster, append_to, content, eventually, replicated, send};
+
+const LONG_LAG: Duration = Duration::from_secs(300);
+/// Each flush closes a segment, which is compacted immediately.
+const CONFIGS: [(&str, &str); 4] = [
+    ("cleanup.policy", "compact"),
+    ("min.cleanable.dirty.ratio", "0"),
+    ("delete.retention.ms", "0"),
+    ("segment.ms", "1"),
+];
+
+/// Appends a record to partition 0 on broker 1, and waits until it is replicated.
+async fn write(cluster: &Cluster, tp: TopicPartition, key: &str, value: Option<&str>) -> Offset {
+    let mut builder = BatchBuilder::new();
+    let now = RealClock::new().wall();
+    builder.append(now, Some(key.as_bytes()), value.map(str::as_bytes), &[]).unwrap();
+    let batch = builder.build().unwrap();
+    let header = BatchHeader::of(&batch).unwrap();
+    let batch = ValidBatch { batch, header, max_timestamp: now, offset_of_max_timestamp_delta: 0 };
+    let broker = cluster.broker(1);
+    let partition = broker.partitions.by_id(tp).unwrap();
+    let end = append_to(broker, &partition, batch).unwrap();
+    replicated(broker, tp, end).await;
+    end
+}
+
+async fn flush(cluster: &Cluster, id: i32) {
+    let storage = cluster.broker(id).storage.clone();
+    chronik_env::blocking(move || storage.flush_all()).await.unwrap();
+}
+
+/// Writes to other keys until `done` returns true for the log of broker 1.
+async fn write_until(cluster: &Cluster, tp: TopicPartition, done: impl Fn(&Arc<Log>) -> bool) {
+    let clock = RealClock::new();
+    let begun = clock.monotonic();
+    loop {
+        write(cluster, tp, "other", Some("value")).await;
+        flush(cluster, 1).await;
+        let log = cluster.broker(1).storage.log(tp).unwrap();
+        if done(&log) {
+            return;
+        }
+        assert!(clock.monotonic().since(begun) < Duration::from_secs(20), "{:?}", log.position());
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
+/// The offsets of the records in `data`.
+fn offsets(data: &[u8]) -> Vec<i64> {
+    let mut offsets = Vec::new();
+    for batch in batches(data) {
+        let (header, _) = batch.unwrap();
+        if header.record_count > 0 {
+            offsets.push(header.base_offset.0);
+        }
+    }
+    offsets
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn follower_without_a_removed_tombstone_deletes_its_value() {
+    let mut cluster = Cluster::start(3, LONG_LAG).await;
+    let topic_id = cluster.create_topic_with("t", 1, &[1, 2, 3], &CONFIGS);
+    let tp = TopicPartition { topic_id, partition: 0 };
+    write(&cluster, tp, "deleted", Some("value")).await;
+    cluster.power_cut(3).await;
+    cluster.fence(3);
+    let end = write(&cluster, tp, "deleted", None).await;
+    // The offsets are recorded as purged before the segments are replaced.
+    let is_purged = |log: &Arc<Log>| offsets(&content(log)).iter().all(|offset| *offset > 1);
+    write_until(&cluster, tp, |log| log.position().purged.end >= end && is_purged(log)).await;
+    cluster.start_node(3).await;
+    let end = write(&cluster, tp, "last", Some("value")).await;
+    let log = || cluster.broker(3).storage.log(tp);
+    eventually("broker 3 has the last record", || log().is_some_and(|log| log.end() == end)).await;
+    assert!(offsets(&content(&log().unwrap())).iter().all(|offset| *offset > 1));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn fetch_skips_batches_without_records() {
+    let cluster = Cluster::start(1, LONG_LAG).await;
+    let topic_id = cluster.create_topic_with("t", 1, &[1], &CONFIGS);
+    let tp = TopicPartition { topic_id, partition: 0 };
+    write_until(&cluster, tp, |log| log.position().compacted_end > Offset(2)).await;
+    let partition = FetchPartition {
+        partition: 0,
+        fetch_offset: 0,
+        partition_max_bytes: 1,
+        ..Default::default()
+    };
+    let topic =
+        FetchTopic { topic_id: topic_id.0, partitions: vec![partition], ..Default::default() };
+    let request = FetchRequest { topics: vec![topic], ..Default::default() };
+    let frame = send(cluster.broker(1), 13, &request).await.expect("a response");
+    let (_, response) = decode_response::<FetchRequest<'_>>(&frame, 13).unwrap();
+    let records = &response.responses[0].partitions[0].records;
+    let Records::Borrowed(records) = records else { panic!("{records:?}") };
+    let offsets = offsets(records);
+    assert!(offsets.len() == 1 && offsets[0] > 0, "{offsets:?}");
+    cluster.stop().await;
+}
+
+/// Commits `offset` for 100 partitions, with metadata that makes the log large. Returns whether the
+/// coordinator was available.
+async fn commit(cluster: &Cluster, group: &str, offset: i64) -> bool {
+    let metadata = "m".repeat(4_000);
+    let partition = |partition_index| OffsetCommitRequestPartition {
+        partition_index,
+        committed_offset: offset,
+        committed_metadata: Some(metadata.as_str().into()),
+        ..Default::default()
+    };
+    let partitions = (0..100).map(partition).collect();
+    let topics =
+        vec![OffsetCommitRequestTopic { name: "t".into(), partitions, ..Default::default() }];
+    let request = OffsetCommitRequest { group_id: group.into(), topics, ..Default::default() };
+    let frame = send(cluster.broker(1), 8, &request).await.expect("a response");
+    let (_, response) = decode_response::<OffsetCommitRequest<'_>>(&frame, 8).unwrap();
+    response.topics[0].partitions.iter().all(|partition| partition.error_code == 0)
+}
+
+/// Repeats a request until its result is true.
+async fn retry(request: impl AsyncFn() -> bool) {
+    let repeat = async {
+        while !request().await {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(20), repeat).await.expect("timed out");
+}
+
+async fn committed(cluster: &Cluster, group: &str) -> Vec<i64> {
+    let partition_indexes = (0..100).collect();
+    let topics = vec![OffsetFetchRequestTopics {
+        name: "t".into(),
+        partition_indexes,
+        ..Default::default()
+    }];
+    let group = OffsetFetchRequestGroup {
+        group_id: group.into(),
+        topics: Some(topics),
+        ..Default::default()
+    };
+    let request = OffsetFetchRequest { groups: vec![group], ..Default::default() };
+    let frame = send(cluster.broker(1), 8, &request).await.expect("a response");
+    let (_, response) = decode_response::<OffsetFetchRequest<'_>>(&frame, 8).unwrap();
+    let topics = response.groups[0].topics.iter();
+    topics.flat_map(|topic| topic.partitions.iter().map(|p| p.committed_offset)).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn compacted_coordinator_log_has_the_last_committed_offsets() {
+    let mut cluster = Cluster::start(1, LONG_LAG).await;
+    cluster.create_topic("t", 100, &[1]);
+    let configs = [("cleanup.policy", "compact")];
+    let topic_id = cluster.create_topic_with(CONSUMER_OFFSETS, 1, &[1], &configs);
+    let tp = TopicPartition { topic_id, partition: 0 };
+    // Its offsets are at the start of the log.
+    retry(async || commit(&cluster, "idle", 1).await).await;
+    for offset in 1..=20 {
+        retry(async || commit(&cluster, "active", offset).await).await;
+    }
+    let log = cluster.broker(1).storage.log(tp).unwrap();
+    assert!(log.end() >= Offset(2_100), "more than 8 MB of records");
+    // The log may contain 4 MiB more than twice its live records.
+    eventually("the log is compacted", || log.size_bytes() < 6 << 20).await;
+    cluster.power_cut(1).await;
+    cluster.start_node(1).await;
+    retry(async || committed(&cluster, "active").await == [20; 100]).await;
+    assert_eq!(committed(&cluster, "idle").await, [1; 100]);
+    cluster.stop().await;
+}

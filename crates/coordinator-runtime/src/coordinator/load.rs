@@ -1,0 +1,136 @@
+//! Shard loading: replays the log of the partition.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use chronik_coordinator::{Phase, ReplayError, Shard};
+use chronik_log::{ReadLimit, Visibility};
+use chronik_protocol::batch::{
+    self, BatchError, BatchRecords, EndTransactionMarker, TransactionResult,
+};
+
+use crate::Coordinators;
+use crate::coordinator::ExecuteActions;
+use crate::coordinator::shard_driver::ShardDriver;
+
+/// The maximum wait of a request for the load. After it, the response is COORDINATOR_LOAD_IN_PROGRESS.
+const LOAD_WAIT_TIMEOUT: Duration = Duration::from_millis(200);
+/// The wait after a failed load.
+pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// The maximum size of one read.
+const READ_BYTES: usize = 1 << 20;
+/// The maximum decompressed size of a batch: the highest value of `memory.decompressed.batch.max.bytes`, so that a shard
+/// loads after a change of that key.
+const DECOMPRESSED_BYTES_MAX: usize = i32::MAX as usize;
+
+impl<S: ExecuteActions> ShardDriver<S> {
+    /// Waits until the shard is loaded, but not longer than [`LOAD_WAIT_TIMEOUT`]. Returns whether it is.
+    pub async fn wait_for_load(&self, runtime: &Coordinators) -> bool {
+        let mut is_loaded = self.is_loaded.subscribe();
+        if *is_loaded.borrow_and_update() {
+            return true;
+        }
+        let deadline = runtime.core.after(LOAD_WAIT_TIMEOUT);
+        let loaded = async {
+            // Cannot fail, because `self` has the sender.
+            let _ = is_loaded.wait_for(|is_loaded| *is_loaded).await;
+        };
+        runtime.core.until(deadline, loaded).await;
+        *self.is_loaded.borrow()
+    }
+}
+
+/// Replays the log. The shard is locked only while it applies records, so that it can reject requests in
+/// between.
+pub(super) async fn replay_log<S: ExecuteActions>(
+    runtime: &Coordinators,
+    driver: &ShardDriver<S>,
+) -> Result<(), String> {
+    let log = &driver.partition.log;
+    // Otherwise a value could be read before compaction removes its tombstone.
+    let _hold = log.hold_purges();
+    let (mut at, end) = (log.start(), log.end());
+    driver.state.lock().await.appended_end = end;
+    while at < end {
+        let limit = ReadLimit { max_bytes: READ_BYTES, end, at_least_one: true };
+        let (fetched, _) = runtime
+            .core
+            .reader
+            .read(log, Visibility::Appended, at, limit)
+            .await
+            .map_err(|e| e.to_string())?;
+        if fetched.next_offset <= at {
+            return Err(format!("no records at offset {at}, before the end {end}"));
+        }
+        for chunk in &fetched.chunks {
+            for item in batch::batches(chunk) {
+                let (header, bytes) = item.map_err(|e| e.to_string())?;
+                let records = match header.is_compressed() {
+                    true => decompress(runtime, chunk.slice_ref(bytes)).await,
+                    false => batch::records(bytes, 0),
+                };
+                let records = records.map_err(|e| e.to_string())?;
+                let mut state = driver.state.lock().await;
+                if state.shard.phase() != Phase::Loading {
+                    return Err("another broker leads the partition".to_owned());
+                }
+                match header.attributes.is_control() {
+                    true => replay_marker(&mut state.shard, &records)?,
+                    false => replay_records(&mut state.shard, &records)?,
+                }
+            }
+        }
+        at = fetched.next_offset;
+    }
+    let ended = driver.state.lock().await.shard.end_replay();
+    ended.map_err(|(offset, error)| format!("offset {offset}: {error}"))
+}
+
+async fn decompress(
+    runtime: &Coordinators,
+    bytes: Bytes,
+) -> Result<BatchRecords<'static>, BatchError> {
+    let length = bytes.len();
+    let work = move |limit| batch::records(&bytes, limit).map(BatchRecords::into_owned);
+    let is_over_limit =
+        |result: &Result<_, _>| result.as_ref().is_err_and(BatchError::is_over_limit);
+    runtime
+        .core
+        .options
+        .decompression
+        .run(length, DECOMPRESSED_BYTES_MAX, work, is_over_limit)
+        .await
+}
+
+fn replay_records<S: Shard>(shard: &mut S, records: &BatchRecords<'_>) -> Result<(), String> {
+    let header = records.header();
+    let producer = header.attributes.is_transactional().then_some(header.producer_id);
+    for record in records.iter() {
+        let record = record.map_err(|e| e.to_string())?;
+        let key = record.key.ok_or("record without a key")?;
+        let value = record.value.map(Bytes::copy_from_slice);
+        match shard.replay(record.offset, producer, key, value.as_ref()) {
+            Ok(()) => {}
+            // The record was written by a later version.
+            Err(error @ ReplayError::UnknownType { .. }) => {
+                let offset = record.offset;
+                tracing::info!(topic = S::TOPIC, %offset, %error, "coordinator record skipped");
+            }
+            Err(error) => return Err(format!("offset {}: {error}", record.offset)),
+        }
+    }
+    Ok(())
+}
+
+fn replay_marker<S: Shard>(shard: &mut S, records: &BatchRecords<'_>) -> Result<(), String> {
+    let header = records.header();
+    for record in records.iter() {
+        let record = record.map_err(|e| e.to_string())?;
+        let parts = record.key.zip(record.value);
+        let marker = parts.and_then(|(key, value)| EndTransactionMarker::parse(key, value));
+        if let Some(marker) = marker {
+            shard.end_transaction(header.producer_id, marker.result == TransactionResult::Commit);
+        }
+    }
+    Ok(())
+}

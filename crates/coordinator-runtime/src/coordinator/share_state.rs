@@ -1,0 +1,92 @@
+//! Share coordinator: executes the operations on share partitions, and advances the log start offsets of
+//! `__share_group_state`.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_coordinator::share_state::{
+    Outcome, RequiredOffset, ShareStateShard, StateRequest, StateRequests,
+};
+use chronik_core::control::{self, kind};
+use chronik_peer::Message;
+use chronik_types::{ErrorCode, PartitionId};
+use futures_util::future::join_all;
+
+use crate::Coordinators;
+use crate::coordinator::{Coordinator, ExecuteActions, ShardTerm, internal_client};
+
+/// The time between two advances of the log start offsets.
+const PRUNE_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The coordinator of the state of share partitions.
+pub type ShareCoordinator = Coordinator<ShareStateShard>;
+
+impl ExecuteActions for ShareStateShard {
+    fn execute(_: &Arc<Coordinators>, _: ShardTerm, _: Vec<Infallible>) {}
+}
+
+impl ShareCoordinator {
+    /// Handles [`kind::SHARE_STATE`]; `None` if the message is malformed.
+    pub async fn handle(&self, runtime: &Arc<Coordinators>, message: &Message) -> Option<Message> {
+        let requests: Vec<_> = control::decode_request(kind::SHARE_STATE, message).ok()?;
+        let outcomes = self.execute(runtime, &requests).await;
+        Some(control::encode(kind::SHARE_STATE_RESULTS, &outcomes, message.version))
+    }
+
+    /// Executes operations in their shards. Returns the outcomes in the same order.
+    pub async fn execute(
+        &self,
+        runtime: &Arc<Coordinators>,
+        requests: &[StateRequest],
+    ) -> Vec<Result<Outcome, ErrorCode>> {
+        let mut outcomes = vec![Err(ErrorCode::CoordinatorNotAvailable); requests.len()];
+        let Some(count) = Self::partition_count(runtime) else { return outcomes };
+        let mut by_shard: BTreeMap<PartitionId, (Vec<usize>, Vec<&StateRequest>)> = BTreeMap::new();
+        for (position, request) in requests.iter().enumerate() {
+            let (positions, requests) =
+                by_shard.entry(request.key.state_partition(count)).or_default();
+            positions.push(position);
+            requests.push(request);
+        }
+        let calls = by_shard.into_iter().map(|(partition, (positions, requests))| async move {
+            let requests = StateRequests(requests);
+            let pending = self.submit_to(runtime, internal_client(), partition, &requests).await;
+            Some(positions.into_iter().zip(pending.ok()?.response().await.ok()?.0))
+        });
+        for (position, outcome) in join_all(calls).await.into_iter().flatten().flatten() {
+            if let Some(slot) = outcomes.get_mut(position) {
+                *slot = outcome;
+            }
+        }
+        outcomes
+    }
+
+    /// Calls [`ShareCoordinator::prune`] regularly.
+    pub async fn prune_regularly(runtime: Arc<Coordinators>) {
+        loop {
+            tokio::time::sleep(PRUNE_INTERVAL).await;
+            runtime.share_state.prune(&runtime).await;
+        }
+    }
+
+    /// Deletes the records that no load needs.
+    pub async fn prune(&self, runtime: &Arc<Coordinators>) {
+        for shard in self.loaded_shards() {
+            let partition = &shard.partition;
+            let index = partition.tp.partition;
+            let Ok(pending) =
+                self.submit_to(runtime, internal_client(), index, &RequiredOffset).await
+            else {
+                continue;
+            };
+            if let Ok(Some(start)) = pending.response().await
+                && !partition.has_ended()
+            {
+                // A failure is logged, and the next round deletes these records.
+                let _ = partition.delete_before(start);
+            }
+        }
+    }
+}

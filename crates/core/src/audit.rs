@@ -1,0 +1,189 @@
+//! Audit log: logins, denied requests and administrative changes, as JSON records in the topic `__chronik_audit`.
+//!
+//! ```text
+//!  add ─► events of this minute ─┬─► first occurrence ──► lines ─► topic
+//!                                └─► repetitions, at the end of the minute ─┘
+//! ```
+//!
+//! **Invariants**
+//! - Clients never wait for the audit log.
+//! - The number of events in a minute is limited for each kind, so that denials cannot displace changes. Further
+//!   ones are only counted.
+//! - Writing the log causes no events.
+
+use std::collections::{BTreeMap, HashMap};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_types::internal_topics::AUDIT;
+use chronik_types::{ErrorCode, Timestamp};
+use parking_lot::Mutex;
+use serde::Serialize;
+use tokio::sync::Notify;
+
+use crate::tasks::Backoff;
+use crate::{Core, internal_log};
+
+/// The time in which equal events are counted.
+const PERIOD: Duration = Duration::from_secs(60);
+/// The time in which new events are collected before they are written together.
+const LINGER: Duration = Duration::from_millis(500);
+/// The maximum number of different events of one kind in a period.
+const EVENTS_MAX: usize = 500;
+/// The maximum number of lines that wait for a partition.
+const LINES_MAX: usize = 5_000;
+/// The maximum length of texts that clients choose.
+const TEXT_MAX: usize = 256;
+
+/// The kind of an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Kind {
+    /// A client has logged in.
+    Login,
+    /// A login has failed.
+    FailedLogin,
+    /// A client has no right to perform an action.
+    Denied,
+    /// A client has requested an administrative change.
+    Change,
+    /// Events that exceed the limits.
+    Dropped,
+}
+
+/// An event. Equal ones are counted.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
+struct Event {
+    event: Kind,
+    principal: String,
+    address: Option<IpAddr>,
+    action: String,
+}
+
+/// The value of a record.
+#[derive(Debug, Serialize)]
+struct Line {
+    time_ms: i64,
+    node: i32,
+    #[serde(flatten)]
+    event: Event,
+    count: u64,
+}
+
+/// The events that are not written yet.
+#[derive(Default)]
+pub struct AuditLog {
+    state: Mutex<State>,
+    added: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    /// The repetitions of each event in this period.
+    repeated: HashMap<Event, u64>,
+    /// The number of different events in this period.
+    kinds: BTreeMap<Kind, usize>,
+    lines: Vec<(Timestamp, Event, u64)>,
+    dropped: u64,
+}
+
+impl State {
+    fn push(&mut self, at: Timestamp, event: Event, count: u64) {
+        match self.lines.len() < LINES_MAX {
+            true => self.lines.push((at, event, count)),
+            false => self.dropped += count,
+        }
+    }
+
+    fn add(&mut self, at: Timestamp, event: Event) {
+        if let Some(repeated) = self.repeated.get_mut(&event) {
+            *repeated += 1;
+            return;
+        }
+        let different = self.kinds.entry(event.event).or_default();
+        if *different >= EVENTS_MAX {
+            self.dropped += 1;
+            return;
+        }
+        *different += 1;
+        self.repeated.insert(event.clone(), 0);
+        self.push(at, event, 1);
+    }
+
+    /// Adds the repetitions of this period to the lines.
+    fn end_period(&mut self, at: Timestamp) {
+        for (event, count) in std::mem::take(&mut self.repeated) {
+            if count > 0 {
+                self.push(at, event, count);
+            }
+        }
+        self.kinds.clear();
+        let count = std::mem::take(&mut self.dropped);
+        if count > 0 {
+            let (principal, action) = (String::new(), String::new());
+            let event = Event { event: Kind::Dropped, principal, address: None, action };
+            self.lines.push((at, event, count));
+        }
+    }
+}
+
+impl Core {
+    /// Adds an event, if the audit log is enabled.
+    pub fn audit(&self, kind: Kind, principal: &str, address: IpAddr, action: &str) {
+        if !self.options.audit {
+            return;
+        }
+        let text = |text: &str| text.chars().take(TEXT_MAX).collect();
+        let event = Event {
+            event: kind,
+            principal: text(principal),
+            address: Some(address.to_canonical()),
+            action: text(action),
+        };
+        self.audit_log.state.lock().add(self.env.clock.wall(), event);
+        self.audit_log.added.notify_one();
+    }
+}
+
+/// Writes the events until the node stops.
+pub async fn run(core: Arc<Core>) {
+    let log = &core.audit_log;
+    let mut period = tokio::time::interval(PERIOD);
+    let mut retry = core.retry("write the audit log", Backoff::new(LINGER, LINGER));
+    loop {
+        tokio::select! {
+            _ = period.tick() => log.state.lock().end_period(core.env.clock.wall()),
+            () = log.added.notified() => tokio::time::sleep(LINGER).await,
+        }
+        let lines = std::mem::take(&mut log.state.lock().lines);
+        if lines.is_empty() {
+            continue;
+        }
+        if retry.record(write(&core, &lines).await).is_some() {
+            let mut state = log.state.lock();
+            let added = std::mem::replace(&mut state.lines, lines);
+            added.into_iter().for_each(|(at, event, count)| state.push(at, event, count));
+        }
+    }
+}
+
+async fn write(core: &Arc<Core>, lines: &[(Timestamp, Event, u64)]) -> Result<(), ErrorCode> {
+    let node = core.options.node_id.0;
+    let lines = lines.iter().map(|(at, event, count)| {
+        (*at, None, Line { time_ms: at.0, node, event: event.clone(), count: *count })
+    });
+    internal_log::append(core, AUDIT, internal_log::batch(lines)?).await
+}
+
+#[cfg(test)]
+mod tests;
+
+impl AuditLog {
+    /// The actions of the events of one kind in this period.
+    pub fn actions(&self, kind: Kind) -> Vec<String> {
+        let state = self.state.lock();
+        let events = state.repeated.keys().filter(|event| event.event == kind);
+        events.map(|event| event.action.clone()).collect()
+    }
+}

@@ -1,0 +1,76 @@
+//! Automatic topic creation: the topics of the cluster itself, and those that it needs for clients.
+
+use std::time::Duration;
+
+use chronik_controller::{CreatableTopic, CreateTopics, Request, Response};
+use chronik_types::internal_topics::{
+    AUDIT, HISTORY, SCHEMAS, SHARE_GROUP_STATE, TRANSACTION_STATE,
+};
+use chronik_types::{ErrorCode, TopicId};
+
+use crate::Core;
+use crate::controller::ControllerError;
+
+/// Timeout for automatic topic creation.
+pub const AUTO_CREATE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Creates a topic of this cluster, such as `__consumer_offsets`.
+pub async fn create_internal_topic(core: &Core, name: &str) {
+    create(core, internal_topic(core, name)).await;
+}
+
+/// Creates a topic that this broker needs for a client, with the defaults of the broker and one setting.
+pub async fn create_topic(core: &Core, name: &str, (key, value): (&str, &str)) {
+    let configs = vec![(key.to_owned(), Some(value.to_owned()))];
+    create(core, CreatableTopic { configs, ..with_defaults(core, name.to_owned()) }).await;
+}
+
+pub fn with_defaults(core: &Core, name: String) -> CreatableTopic {
+    let topic_id = TopicId(core.env.rng.uuid());
+    CreatableTopic {
+        name,
+        topic_id,
+        num_partitions: -1,
+        replication_factor: -1,
+        ..Default::default()
+    }
+}
+
+async fn create(core: &Core, topic: CreatableTopic) {
+    let change = CreateTopics { topics: vec![topic], validate_only: false, client: None };
+    let deadline = core.after(AUTO_CREATE_TIMEOUT);
+    log_failures(core.controller.send(Request::CreateTopics(change), deadline).await);
+}
+
+pub fn internal_topic(core: &Core, name: &str) -> CreatableTopic {
+    let image = core.image();
+    let topic_id = TopicId(core.env.rng.uuid());
+    let options = core.options.controller();
+    match name {
+        TRANSACTION_STATE => chronik_controller::transaction_state(&options, &image, topic_id),
+        SHARE_GROUP_STATE => chronik_controller::share_group_state(&options, &image, topic_id),
+        AUDIT => chronik_controller::audit_log(&options, &image, topic_id),
+        HISTORY => chronik_controller::event_log(&options, &image, topic_id),
+        SCHEMAS => chronik_controller::schemas(&options, &image, topic_id),
+        _ => chronik_controller::consumer_offsets(&options, &image, topic_id),
+    }
+}
+
+pub fn log_failures(response: Result<Response, ControllerError>) {
+    match response {
+        Ok(Response::CreateTopics(Ok(results))) => {
+            for result in results {
+                if let Err(error) = result.result
+                    && error.code != ErrorCode::TopicAlreadyExists
+                {
+                    tracing::warn!(topic = result.name, %error, "failed to create a topic automatically");
+                }
+            }
+        }
+        Ok(Response::CreateTopics(Err(error))) => {
+            tracing::warn!(%error, "failed to create topics automatically");
+        }
+        Ok(_) | Err(ControllerError::RightsChanged) => {}
+        Err(error) => tracing::warn!(%error, "failed to create topics automatically"),
+    }
+}

@@ -1,0 +1,251 @@
+//! Unclean recovery: the leader of the metadata quorum compares the logs of partitions without a complete replica, and
+//! has the best one elected.
+//!
+//! **Not here:** which partitions need it, and which log is the best (`unclean_recovery` in `chronik-controller`).
+
+pub mod logs;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_controller::unclean_recovery::{LogExtent, Required};
+use chronik_controller::{
+    BestReplica, ElectLeaders, ElectionType, Request, Response, unclean_recovery as rules,
+};
+use chronik_metadata::MetadataImage;
+use chronik_types::{BrokerId, Monotonic, TopicId, TopicPartition};
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+
+use self::logs::LeaderlessPartitions;
+use crate::Core;
+
+/// The pause between two rounds.
+const ROUND_INTERVAL: Duration = Duration::from_millis(250);
+/// The time limit for the logs of a request, which can have to be opened, and for an election.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// The maximum number of partitions in a request.
+const PARTITIONS_MAX: usize = 1_000;
+/// The wait for further replicas if not all are required. Nodes that are started together do not become active at the
+/// same time.
+const GRACE_TIME: Duration = Duration::from_secs(2);
+
+/// See the module.
+#[derive(Default)]
+pub struct UncleanRecovery {
+    waiting: Mutex<Waiting>,
+}
+
+/// The partitions that have got no leader in the last round, because logs were missing.
+#[derive(Clone, Debug, Default)]
+pub struct Waiting {
+    pub partitions: usize,
+    pub topics: BTreeSet<TopicId>,
+    /// The nodes of the missing logs.
+    pub nodes: BTreeSet<BrokerId>,
+}
+
+impl UncleanRecovery {
+    /// Nothing, unless this node leads the metadata quorum.
+    pub fn waiting(&self) -> Waiting {
+        self.waiting.lock().clone()
+    }
+}
+
+/// The logs of one partition.
+struct Comparison {
+    logs: Vec<(BrokerId, LogExtent)>,
+    /// The replicas that could be better.
+    missing: Vec<BrokerId>,
+    best: Option<BestReplica>,
+}
+
+/// Runs for as long as the quorum on this node.
+pub async fn run(core: Arc<Core>) {
+    let metadata = &core.metadata;
+    loop {
+        let leadership = metadata.leadership();
+        let now = tokio::select! {
+            biased;
+            now = metadata.leadership_changed(leadership) => now,
+            () = recover_all(&core), if metadata.leads(leadership) => return,
+        };
+        *core.unclean_recovery.waiting.lock() = Waiting::default();
+        if now == leadership {
+            return;
+        }
+    }
+}
+
+async fn recover_all(core: &Arc<Core>) {
+    let mut committed = core.committed.clone();
+    // For each partition that needs only some replicas: the time at which the first one responded.
+    let mut responding = BTreeMap::new();
+    loop {
+        let image = committed.borrow_and_update().image.clone();
+        let (options, scanned) = (core.options.controller(), image.clone());
+        let pending = chronik_env::blocking(move || rules::pending(&options, &scanned)).await;
+        responding = round(core, &image, &pending, &responding).await;
+        tokio::time::sleep(ROUND_INTERVAL).await;
+        if pending.is_empty() && committed.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Elects the leaders that can be elected now. Returns the new value of `responding`.
+async fn round(
+    core: &Arc<Core>,
+    image: &MetadataImage,
+    pending: &[(TopicPartition, Required)],
+    responding: &BTreeMap<TopicPartition, Monotonic>,
+) -> BTreeMap<TopicPartition, Monotonic> {
+    let (mut waiting, mut still_responding) = (Waiting::default(), BTreeMap::new());
+    for pending in pending.chunks(PARTITIONS_MAX) {
+        let partitions: Vec<_> = pending.iter().map(|(tp, _)| *tp).collect();
+        let comparisons = compare(core, image, &partitions).await;
+        let (now, mut decided) = (core.now(), Vec::new());
+        for (&(tp, required), comparison) in pending.iter().zip(comparisons) {
+            if required == Required::Responding && comparison.best.is_some() {
+                still_responding.insert(tp, responding.get(&tp).copied().unwrap_or(now));
+            }
+            let has_waited =
+                still_responding.get(&tp).is_some_and(|at| now.since(*at) >= GRACE_TIME);
+            if comparison.missing.is_empty() || has_waited {
+                decided.push(comparison);
+            } else if required == Required::All {
+                waiting.partitions += 1;
+                waiting.topics.insert(tp.topic_id);
+                waiting.nodes.extend(comparison.missing);
+            }
+        }
+        elect(core, image, &decided).await;
+    }
+    *core.unclean_recovery.waiting.lock() = waiting;
+    still_responding
+}
+
+async fn elect(core: &Core, image: &MetadataImage, decided: &[Comparison]) {
+    let named = decided.iter().filter_map(|comparison| {
+        let best = comparison.best?;
+        Some((image.topic(best.tp.topic_id)?.name.to_string(), best, comparison))
+    });
+    let named: Vec<_> = named.collect();
+    if named.is_empty() {
+        return;
+    }
+    let partitions = named.iter().map(|(topic, best, _)| (topic.clone(), vec![best.tp.partition]));
+    let request = Request::ElectLeaders(ElectLeaders {
+        election: ElectionType::Unclean,
+        partitions: Some(partitions.collect()),
+        best: named.iter().map(|(_, best, _)| *best).collect(),
+    });
+    // The next round repeats an election that has failed.
+    match core.controller.send(request, core.after(TIMEOUT)).await {
+        Ok(Response::ElectLeaders(results)) => {
+            let elected = named.iter().zip(results).filter(|(_, one)| one.result.is_ok());
+            for ((topic, best, Comparison { logs, missing, .. }), _) in elected {
+                let (partition, leader) = (best.tp.partition, best.broker_id);
+                let has_claim = image.partition(best.tp).is_some_and(|state| {
+                    state.isr.contains(&leader) || state.elr().contains(&leader)
+                });
+                if !best.is_complete {
+                    tracing::warn!(
+                        topic, partition, %leader, ?logs, ?missing,
+                        "no replica was known to be complete; elected the one with the best log"
+                    );
+                } else if !has_claim {
+                    tracing::warn!(
+                        topic, partition, %leader, ?logs, ?missing,
+                        "elected a replica with more records than the last in-sync one has after its crash"
+                    );
+                }
+            }
+        }
+        other => {
+            tracing::warn!(response = ?other, "failed to elect the replicas with the best logs")
+        }
+    }
+}
+
+/// For an unclean election by an operator: the best replicas that respond, of the named partitions or of all.
+pub async fn best_replicas(
+    core: &Arc<Core>,
+    named: Option<&[(String, Vec<i32>)]>,
+) -> Vec<BestReplica> {
+    let image = core.image();
+    if !rules::is_enabled(&image) {
+        return Vec::new();
+    }
+    let mut partitions: Vec<TopicPartition> = match named {
+        Some(named) => {
+            let of_topic = |(name, numbers): &(String, Vec<i32>)| {
+                let topic_id = image.topic_named(name)?.id;
+                Some(
+                    numbers
+                        .clone()
+                        .into_iter()
+                        .map(move |partition| TopicPartition { topic_id, partition }),
+                )
+            };
+            named.iter().filter_map(of_topic).flatten().collect()
+        }
+        None => {
+            let all = image.partitions();
+            all.map(|(topic, partition, _)| TopicPartition { topic_id: topic.id, partition })
+                .collect()
+        }
+    };
+    partitions.retain(|tp| image.partition(*tp).is_some_and(|state| !state.has_leader()));
+    let mut best = Vec::new();
+    for partitions in partitions.chunks(PARTITIONS_MAX) {
+        let comparisons = compare(core, &image, partitions).await;
+        best.extend(comparisons.into_iter().filter_map(|comparison| comparison.best));
+    }
+    best
+}
+
+/// Requests the logs of these partitions from their active replicas. Returns a comparison for each.
+async fn compare(
+    core: &Arc<Core>,
+    image: &MetadataImage,
+    partitions: &[TopicPartition],
+) -> Vec<Comparison> {
+    let mut requests: BTreeMap<BrokerId, LeaderlessPartitions> = BTreeMap::new();
+    for (tp, state) in partitions.iter().filter_map(|tp| Some((*tp, image.partition(*tp)?))) {
+        for replica in state.replicas.iter().filter(|replica| image.is_active(**replica)) {
+            requests.entry(*replica).or_default().push((tp, state.leader_epoch));
+        }
+    }
+    let deadline = core.after(TIMEOUT);
+    let calls =
+        requests.iter().map(|(node, asked)| logs::request(core, *node, asked.clone(), deadline));
+    let responses = join_all(calls).await;
+    let mut reported = BTreeMap::new();
+    for ((node, asked), response) in requests.iter().zip(responses) {
+        let epoch = image.broker(*node).map(|registration| registration.epoch);
+        let logs = response.filter(|it| Some(it.broker_epoch) == epoch).map(|it| it.logs);
+        for ((tp, _), log) in asked.iter().zip(logs.unwrap_or_default()) {
+            reported.extend(log.map(|log| ((*tp, *node), log)));
+        }
+    }
+    partitions.iter().map(|tp| comparison(image, *tp, &reported)).collect()
+}
+
+fn comparison(
+    image: &MetadataImage,
+    tp: TopicPartition,
+    reported: &BTreeMap<(TopicPartition, BrokerId), LogExtent>,
+) -> Comparison {
+    let (mut logs, mut missing) = (Vec::new(), Vec::new());
+    let state = image.partition(tp);
+    for replica in state.into_iter().flat_map(|state| rules::possible_holders(image, state)) {
+        match reported.get(&(tp, replica)) {
+            Some(log) => logs.push((replica, log.clone())),
+            None => missing.push(replica),
+        }
+    }
+    let best = rules::choose(image, tp, &logs);
+    Comparison { logs, missing, best }
+}

@@ -1,0 +1,102 @@
+//! Features: the parts of a broker that the core knows only by this interface.
+
+use std::fmt;
+use std::sync::{Arc, OnceLock, Weak};
+
+use chronik_config_keys::TopicConfig;
+use chronik_controller::{Request, Response};
+use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
+use chronik_peer::Message;
+use chronik_types::{Monotonic, Offset, TopicPartition};
+use futures_util::future::BoxFuture;
+use prometheus_client::encoding::DescriptorEncoder;
+
+use crate::controller::client::ControllerError;
+use crate::partition::mode::{PartitionMode, TopicMode};
+use crate::problem::{Kind, Problem};
+
+/// What a feature adds to a node. The core and monitoring ask all features in the order of their list.
+pub trait Feature: Send + Sync {
+    /// Runs its tasks, from the registration of the node until it stops.
+    fn run(self: Arc<Self>) -> BoxFuture<'static, ()>;
+
+    /// The kinds of messages from other nodes that it handles.
+    fn message_kinds(&self) -> &'static [u16] {
+        &[]
+    }
+
+    /// Handles such a message; `None` if it is malformed.
+    fn handle<'a>(&'a self, _: &'a Message) -> BoxFuture<'a, Option<Message>> {
+        Box::pin(async { None })
+    }
+
+    /// Changes how the logs of a topic are cleaned. The result depends only on the arguments.
+    fn set_topic_mode(&self, _: &MetadataImage, _: &Topic, _: &TopicConfig, _: &mut TopicMode) {}
+
+    /// Changes who writes a partition, and where its older records are. The result depends only on the arguments.
+    fn set_partition_mode(
+        &self,
+        _: &MetadataImage,
+        _: &Topic,
+        _: TopicPartition,
+        _: &mut PartitionMode,
+    ) {
+    }
+
+    /// Follows a change from the first image to the second, which the core has applied. A feature whose modes change
+    /// passes the partitions to `Partitions::apply_image`, and the topics to `Partitions::reconfigure`.
+    fn image_changed(&self, _: &MetadataImage, _: &MetadataImage, _: &MetadataDelta) {}
+
+    /// Whether the damaged segment with this base offset has records that cannot be restored.
+    fn has_lost(&self, _: TopicPartition, _: Offset) -> bool {
+        false
+    }
+
+    /// All kinds of its problems.
+    fn problem_kinds(&self) -> &'static [Kind];
+
+    /// The problems on this node that are known without I/O and without a visit of partitions. Called for each report.
+    fn known_problems(&self) -> Vec<Problem> {
+        Vec::new()
+    }
+
+    /// The other problems. Called every few seconds, on a thread that can block.
+    fn measured_problems(&self) -> Vec<Problem> {
+        Vec::new()
+    }
+
+    /// Writes its metrics for a scrape.
+    fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result;
+}
+
+/// The features of a node. The references are weak, because each feature has the core. Clones share the list.
+#[derive(Clone, Default)]
+pub struct FeatureList(Arc<OnceLock<Vec<Weak<dyn Feature>>>>);
+
+impl FeatureList {
+    /// Sets the list. Called once, before a partition is opened.
+    pub fn set(&self, features: &[Arc<dyn Feature>]) {
+        self.0.get_or_init(|| features.iter().map(Arc::downgrade).collect());
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = Arc<dyn Feature>> {
+        self.0.get().into_iter().flatten().filter_map(Weak::upgrade)
+    }
+}
+
+/// The right on the cluster that an API of a feature requires.
+pub struct ClusterRight {
+    pub operation: chronik_security::acl::Operation,
+    /// The message for a client without it.
+    pub denial: &'static str,
+}
+
+/// The authorized client of such an API.
+pub trait Caller: Sync {
+    /// Sends a change to the active controller in the name of the client, unless its rights have changed.
+    fn change(
+        &self,
+        request: Request,
+        deadline: Monotonic,
+    ) -> BoxFuture<'_, Result<Response, ControllerError>>;
+}

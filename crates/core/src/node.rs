@@ -1,0 +1,13 @@
+//! The options of a node, and the tasks that keep its disks and its place in the cluster in order.
+
+pub mod compaction;
+pub mod dir_moves;
+pub mod disk_watch;
+pub mod flush_watch;
+pub mod lost_quorum;
+pub mod options;
+pub mod outdated_image;
+pub mod quorum_handover;
+pub mod releases;
+pub mod retention;
+pub mod versioned_text;

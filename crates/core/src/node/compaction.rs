@@ -1,0 +1,179 @@
+//! Compaction task: runs the compactions of all logs, with lower priority than other work.
+//!
+//! **Invariants**
+//! - Each replica is compacted independently of the others.
+//! - At most `log.cleaner.threads` compactions run at a time, and together they read and write at most
+//!   `log.cleaner.io.max.bytes.per.second`.
+//!
+//! **Not here:** the selection of logs and the compaction itself (`chronik-log`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_config_keys::{ConfigMap, Layers, Value, broker_key};
+use chronik_log::{Compaction, CompactionError, CompactionOptions, CompactionStep};
+use chronik_metadata::ConfigResource;
+use tokio::task::JoinSet;
+
+use crate::Core;
+
+/// The wait for a journal record, which takes about one sync.
+const JOURNAL_WAIT: Duration = Duration::from_millis(2);
+/// While the disk has other work, a compaction pauses after each step for this multiple of its working time.
+const PAUSE_WHILE_BUSY: u32 = 3;
+/// Steps without a pause while the disk has no other work.
+const STEPS_WHILE_IDLE: u32 = 16;
+/// Limit for the size of a read or write. Larger ones are not faster.
+const IO_BYTES_MAX: usize = 16 << 20;
+
+/// The settings of the keys `log.cleaner.*`. They can be changed at runtime.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct CleanerSettings {
+    threads: usize,
+    backoff: Duration,
+    /// For each thread.
+    bytes_per_second: f64,
+    options: CompactionOptions,
+}
+
+impl CleanerSettings {
+    fn read(core: &Core) -> Self {
+        let image = core.image();
+        let options = &core.options;
+        let layers = Layers {
+            topic: &ConfigMap::new(),
+            dynamic_broker: &image.configs(&ConfigResource::Broker(options.node_id)),
+            dynamic_default: &image.configs(&ConfigResource::DefaultBroker),
+            static_broker: &options.static_configs,
+        };
+        let number = |name: &str| {
+            let key = broker_key(name)?;
+            match key.parse(&layers.broker_value(key).value?).ok()? {
+                Value::Double(number) => Some(number),
+                Value::Number(number) => Some(number as f64),
+                _ => None,
+            }
+        };
+        let number = |name| number(name).unwrap_or(0.0).max(0.0);
+        let threads = number("log.cleaner.threads") as usize;
+        let key_map_bytes = number("log.cleaner.dedupe.buffer.size") as usize;
+        // Each thread has a buffer for reads and one for writes.
+        let io_bytes = number("log.cleaner.io.buffer.size") as usize / threads.max(1) / 2;
+        Self {
+            threads,
+            backoff: Duration::from_millis(number("log.cleaner.backoff.ms") as u64),
+            bytes_per_second: number("log.cleaner.io.max.bytes.per.second") / threads.max(1) as f64,
+            options: CompactionOptions {
+                key_map_bytes: key_map_bytes.min(options.key_map_bytes_max) / threads.max(1),
+                load_factor: number("log.cleaner.io.buffer.load.factor"),
+                io_bytes: io_bytes.clamp(chronik_env::DIRECT_ALIGNMENT, IO_BYTES_MAX),
+                decompressed_batch_bytes_max: options.decompressed_batch_max_bytes,
+            },
+        }
+    }
+
+    /// The pause after a step that processed `bytes` in the time `worked`.
+    fn pause(&self, bytes: u64, worked: Duration, is_busy: bool) -> Duration {
+        let at_rate = Duration::try_from_secs_f64(bytes as f64 / self.bytes_per_second);
+        let for_rate = at_rate.unwrap_or(Duration::MAX).saturating_sub(worked);
+        if is_busy { for_rate.max(worked * PAUSE_WHILE_BUSY) } else { for_rate }
+    }
+}
+
+/// Compacts logs for as long as the broker runs.
+pub async fn compact(core: Arc<Core>) {
+    let mut running = JoinSet::new();
+    loop {
+        let settings = CleanerSettings::read(&core);
+        while running.len() < settings.threads {
+            let storage = core.storage.clone();
+            let start = move || storage.start_compaction(&settings.options);
+            let Some(compaction) = chronik_env::blocking(start).await else { break };
+            running.spawn(run(Arc::clone(&core), compaction));
+        }
+        tokio::select! {
+            Some(_) = running.join_next() => {}
+            () = tokio::time::sleep(settings.backoff) => {}
+        }
+    }
+}
+
+async fn run(core: Arc<Core>, mut compaction: Compaction) {
+    let tp = compaction.partition();
+    let clock = &core.env.clock;
+    let begun = clock.monotonic();
+    tracing::debug!(%tp, "compaction started");
+    let (mut syncs, mut is_busy) = (0, true);
+    loop {
+        let started = clock.monotonic();
+        let steps = if is_busy { 1 } else { STEPS_WHILE_IDLE };
+        let bytes_max = core.options.decompressed_batch_max_bytes;
+        let stepping = move || (work(&mut compaction, steps), compaction);
+        let (step, returned) =
+            core.options.decompression.run_in_background(bytes_max, stepping).await;
+        compaction = returned;
+        let settings = CleanerSettings::read(&core);
+        let pause = match step {
+            Ok(CompactionStep::Worked { bytes }) => {
+                let worked = clock.monotonic().since(started);
+                let syncs_before = std::mem::replace(&mut syncs, core.storage.journal_syncs());
+                is_busy = syncs != syncs_before || core.storage.is_flushing();
+                settings.pause(bytes, worked, is_busy)
+            }
+            Ok(CompactionStep::JournalPending) => JOURNAL_WAIT,
+            Ok(CompactionStep::Finished) => {
+                let duration = clock.monotonic().since(begun);
+                tracing::debug!(%tp, ?duration, "compaction complete");
+                return;
+            }
+            Err(error) => {
+                drop(compaction);
+                tracing::info!(%tp, %error, "compaction ended early");
+                return tokio::time::sleep(settings.backoff).await;
+            }
+        };
+        if pause > Duration::ZERO {
+            tokio::time::sleep(pause).await;
+        }
+    }
+}
+
+/// Executes up to `steps` steps.
+fn work(compaction: &mut Compaction, steps: u32) -> Result<CompactionStep, CompactionError> {
+    let mut total = 0;
+    for _ in 0..steps {
+        match compaction.step()? {
+            CompactionStep::Worked { bytes } => total += bytes,
+            // The next call returns the same again.
+            other if total == 0 => return Ok(other),
+            _ => break,
+        }
+    }
+    Ok(CompactionStep::Worked { bytes: total })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pause_limits_the_rate_and_gives_way_to_flushes() {
+        let options = CompactionOptions {
+            key_map_bytes: 0,
+            load_factor: 0.9,
+            io_bytes: 0,
+            decompressed_batch_bytes_max: 0,
+        };
+        let settings = |bytes_per_second| CleanerSettings {
+            threads: 1,
+            backoff: Duration::ZERO,
+            bytes_per_second,
+            options,
+        };
+        let ms = Duration::from_millis;
+        assert_eq!(settings(1_000.0).pause(500, ms(100), false), ms(400));
+        assert_eq!(settings(1_000.0).pause(500, ms(200), true), ms(600));
+        assert_eq!(settings(f64::MAX).pause(500, ms(200), false), ms(0));
+        assert_eq!(settings(0.0).pause(500, ms(200), false), Duration::MAX - ms(200));
+    }
+}

@@ -1,0 +1,81 @@
+//! Carries out the requested moves between data directories: one replica at a time, at a limited rate.
+//!
+//! **Not here:** the files of a move (`dir_move` in `chronik-log`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_log::{DirMove, DirMoveStep};
+use chronik_types::{PartitionId, TopicPartition};
+
+use crate::Core;
+use crate::event::Severity;
+
+/// Bytes between two syncs of the copy. Flushes wait while the last step runs.
+const STEP_BYTES: u64 = 4 << 20;
+/// Longest wait before the quota is checked again, because it can be changed.
+const QUOTA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Runs until the node stops. Requests from before the start continue.
+pub async fn move_logs(core: Arc<Core>) {
+    loop {
+        for (topic, partition) in core.storage.requested_dir_moves() {
+            let result = move_log(&core, &topic, partition).await;
+            if let Err(error) = &result {
+                tracing::error!(
+                    topic,
+                    partition,
+                    error,
+                    "replica not moved to another data directory"
+                );
+                let text =
+                    format!("Replica {topic}-{partition} stays in its data directory: {error}.");
+                core.add_node_event(Severity::Warn, text);
+            }
+            if result.is_err() || replica(&core, &topic, partition).is_none() {
+                let storage = core.storage.clone();
+                let cancel = move || storage.cancel_dir_move(&topic, partition);
+                if let Err(error) = chronik_env::blocking(cancel).await {
+                    tracing::warn!(%error, "failed to remove the copy of a replica");
+                }
+            }
+        }
+        core.storage.dir_move_requested().await;
+    }
+}
+
+/// The partition, if this broker has a replica of it.
+fn replica(core: &Core, topic: &str, partition: PartitionId) -> Option<TopicPartition> {
+    let committed = core.committed.borrow();
+    let topic = committed.image.topic_named(topic)?;
+    let is_replica = topic.partitions.get(partition)?.replicas.contains(&core.options.node_id);
+    is_replica.then_some(TopicPartition { topic_id: topic.id, partition })
+}
+
+async fn move_log(core: &Arc<Core>, topic: &str, partition: PartitionId) -> Result<(), String> {
+    let written = replica(core, topic, partition).filter(|tp| core.storage.is_written(*tp));
+    let Some(tp) = written else { return Ok(()) };
+    let opening = Arc::clone(core);
+    let opened = chronik_env::blocking(move || opening.partitions.replica_by_id(tp)).await;
+    let opened = opened.map_err(|error| format!("its log cannot be opened ({:?})", error.code))?;
+    let mut moving = DirMove::new(Arc::clone(&opened.log));
+    let quota = &core.replication_quotas.dir_moves;
+    loop {
+        let step;
+        (step, moving) = chronik_env::blocking(move || (moving.step(STEP_BYTES), moving)).await;
+        match step.map_err(|error| error.to_string())? {
+            DirMoveStep::Copied(bytes) => quota.record(bytes, core.now()),
+            DirMoveStep::Moved(dir) => {
+                tracing::info!(topic, partition, ?dir, "replica moved to another data directory");
+                return Ok(());
+            }
+            DirMoveStep::Ended => return Ok(()),
+        }
+        while quota.is_limited()
+            && let excess = quota.excess(core.now())
+            && !excess.is_zero()
+        {
+            tokio::time::sleep(excess.min(QUOTA_CHECK_INTERVAL)).await;
+        }
+    }
+}

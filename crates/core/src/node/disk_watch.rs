@@ -1,0 +1,209 @@
+//! Disk watch: whether the disks of this node complete writes.
+//!
+//! The journal shows that for its own disk. Other directories get a small write each second, because a failure of theirs
+//! would show only when the memory is full of records that cannot be flushed.
+//!
+//! **Invariants**
+//! - Time in which this process did not run does not count as a wait.
+//! - After a stall, the node stays out of in-sync sets for a time that doubles with each repetition.
+//! - A full disk is no stall.
+
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind, IoSlice};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_env::{Disk, OpenMode};
+use chronik_types::Monotonic;
+use futures_util::future::{join, join_all};
+use parking_lot::Mutex;
+
+use crate::Core;
+
+/// A disk is stalled if a write has waited, or writes have failed, for this long.
+pub(crate) const STALL_TIME: Duration = Duration::from_secs(5);
+/// The same for a needed flush, which takes seconds on a slow disk.
+const FLUSH_STALL_TIME: Duration = Duration::from_secs(30);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// A longer time between two checks means that this process was paused.
+const PAUSE: Duration = Duration::from_secs(2);
+/// The shortest and the longest time for which a node waits after a stall.
+const HOLD: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(320));
+/// A stall after this time without one is no repetition.
+const REPETITION_TIME: Duration = Duration::from_secs(600);
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+const PROBE_FILE: &str = ".write-check";
+
+/// See the module.
+#[derive(Default)]
+pub struct DiskWatch {
+    detector: Mutex<StallDetector>,
+    /// The directories whose last probe has not succeeded yet.
+    probes: Mutex<BTreeMap<PathBuf, PendingProbe>>,
+}
+
+struct PendingProbe {
+    since: Monotonic,
+    error: Option<String>,
+}
+
+/// The state of the disks at one time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DiskHealth {
+    /// The time for which the oldest write has waited.
+    pub waited: Duration,
+    /// Whether a stall has ended only recently.
+    pub was_stalled: bool,
+}
+
+impl DiskHealth {
+    pub fn is_stalled(self) -> bool {
+        self.waited >= STALL_TIME
+    }
+}
+
+impl DiskWatch {
+    /// The directory whose probe has not succeeded for longest, if that is a stall, and the last error there.
+    pub fn stalled_directory(&self, now: Monotonic) -> Option<(PathBuf, Option<String>)> {
+        let probes = self.probes.lock();
+        let (directory, probe) = probes.iter().min_by_key(|(_, probe)| probe.since)?;
+        (now.since(probe.since) >= STALL_TIME).then(|| (directory.clone(), probe.error.clone()))
+    }
+}
+
+impl Core {
+    /// The current state of the disks. Waits for no write.
+    pub fn disk_health(&self) -> DiskHealth {
+        let watch = &self.disk_watch;
+        let flush = self.storage.flush_stalled_for();
+        let is_flush_stalled = flush >= FLUSH_STALL_TIME && self.storage.full_disk().is_none();
+        let journal = self.storage.stats().journal.writing_since;
+        let probe = watch.probes.lock().values().map(|probe| probe.since).min();
+        let mut detector = watch.detector.lock();
+        let now = self.env.clock.monotonic();
+        let flush = is_flush_stalled.then(|| Monotonic(now.0.saturating_sub(flush)));
+        detector.observe(now, [journal, probe, flush].into_iter().flatten().min())
+    }
+}
+
+/// Probes the directories and logs stalls, until the node stops.
+pub async fn run(core: Arc<Core>) {
+    let options = &core.options;
+    let has_other_disks = options.log_dirs.len() > 1 || options.journal_dir.is_some();
+    let directories = options.log_dirs.iter().filter(|_| has_other_disks);
+    let probes = join_all(directories.map(|directory| probe_regularly(&core, directory)));
+    join(probes, log_changes(&core)).await;
+}
+
+async fn log_changes(core: &Core) {
+    let mut was_stalled = false;
+    loop {
+        let is_stalled = core.disk_health().is_stalled();
+        match (was_stalled, is_stalled) {
+            (false, true) => tracing::error!("a disk does not complete writes; handing over"),
+            (true, false) => tracing::info!("the disks complete writes again"),
+            _ => {}
+        }
+        was_stalled = is_stalled;
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
+}
+
+async fn probe_regularly(core: &Core, directory: &Path) {
+    let probes = &core.disk_watch.probes;
+    loop {
+        let pending = PendingProbe { since: core.now(), error: None };
+        probes.lock().entry(directory.to_owned()).or_insert(pending);
+        let (disk, file) = (Arc::clone(&core.env.disk), directory.join(PROBE_FILE));
+        match chronik_env::blocking(move || probe(&*disk, &file)).await {
+            Err(error)
+                if !matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) =>
+            {
+                let set = |probe: &mut PendingProbe| probe.error = Some(error.to_string());
+                probes.lock().entry(directory.to_owned()).and_modify(set);
+            }
+            _ => _ = probes.lock().remove(directory),
+        }
+        tokio::time::sleep(PROBE_INTERVAL).await;
+    }
+}
+
+/// The file has no content that a failed sync could lose.
+fn probe(disk: &dyn Disk, file: &Path) -> io::Result<()> {
+    let file = disk.open(file, OpenMode::CREATE)?;
+    file.write_all_at(&[IoSlice::new(b"\n")], 0)?;
+    file.sync_data()
+}
+
+/// Derives the state of the disks from regular observations. Pure.
+#[derive(Debug, Default)]
+struct StallDetector {
+    observed: Monotonic,
+    /// The end of the last pause of this process.
+    running_since: Monotonic,
+    is_stalled: bool,
+    /// The last time at which a disk was stalled, and the time to wait after it.
+    last_stall: Option<(Monotonic, Duration)>,
+}
+
+impl StallDetector {
+    /// `oldest` is the start of the oldest write that is not complete.
+    fn observe(&mut self, now: Monotonic, oldest: Option<Monotonic>) -> DiskHealth {
+        if now.since(self.observed) > PAUSE && !self.is_stalled {
+            self.running_since = now;
+        }
+        self.observed = now;
+        let waited = oldest.map_or(Duration::ZERO, |at| now.since(at.max(self.running_since)));
+        let is_stalled = waited >= STALL_TIME;
+        if is_stalled {
+            let (shortest, longest) = HOLD;
+            let hold = match self.last_stall {
+                Some((_, hold)) if self.is_stalled => hold,
+                Some((at, hold)) if now.since(at) < REPETITION_TIME => (hold * 2).min(longest),
+                _ => shortest,
+            };
+            self.last_stall = Some((now, hold));
+        }
+        self.is_stalled = is_stalled;
+        let is_held = self.last_stall.is_some_and(|(at, hold)| now.since(at) < hold);
+        DiskHealth { waited, was_stalled: is_held && !is_stalled }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ops::Range;
+
+    use super::*;
+
+    fn at(seconds: u64) -> Monotonic {
+        Monotonic(Duration::from_secs(seconds))
+    }
+
+    /// The seconds in which the disk is stalled, and those in which it was. `writes` wait in their ranges.
+    fn run(seconds: impl Iterator<Item = u64>, writes: &[Range<u64>]) -> (Vec<u64>, Vec<u64>) {
+        let (mut detector, mut stalled, mut held) = (StallDetector::default(), vec![], vec![]);
+        for second in seconds {
+            let write = writes.iter().find(|write| write.contains(&second));
+            let health = detector.observe(at(second), write.map(|write| at(write.start)));
+            stalled.extend(health.is_stalled().then_some(second));
+            held.extend(health.was_stalled.then_some(second));
+        }
+        (stalled, held)
+    }
+
+    #[test]
+    fn each_repeated_stall_doubles_the_wait_after_it() {
+        let (stalled, held) = run(0..800, &[0..5, 10..17, 30..36, 700..706]);
+        assert_eq!(stalled, [15, 16, 35, 705]);
+        assert_eq!(held, (17..21).chain(36..45).chain(706..710).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn a_pause_of_the_process_neither_begins_nor_ends_a_stall() {
+        let seconds = (0..3).chain(20..37).chain(50..52);
+        let (stalled, _) = run(seconds, &[1..22, 30..60]);
+        assert_eq!(stalled, [35, 36, 50, 51]);
+    }
+}

@@ -1,0 +1,136 @@
+//! Outdated image: a broker that was replaced as a leader, but does not receive or cannot apply that change.
+//!
+//! ```text
+//! heartbeats do not confirm the image ─► ask all nodes ─► one has a newer image, in which this broker is fenced or stalled
+//!                                                          └─► clients leave, until this image has the same end
+//! ```
+//!
+//! **Invariants**
+//! - Only a committed image of another node is evidence. Without a quorum nothing is committed, so leaders continue.
+//! - The roles of partitions do not change, because only the image can give them a new epoch.
+//!
+//! **Not here:** the requests of clients meanwhile (`request::client_relay`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_peer::Message;
+use chronik_types::{BrokerId, Monotonic, Offset};
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use crate::control::{self, kind};
+use crate::{Core, mutations};
+
+/// The time in which a node that is in contact with the controller applies a committed change.
+const APPLY_TIME: Duration = Duration::from_millis(100);
+
+/// See the module.
+#[derive(Default)]
+pub struct OutdatedImage {
+    /// The time of the last response to a heartbeat, and the end of the controller's image then.
+    last_heartbeat: Mutex<(Monotonic, Offset)>,
+    evidence: watch::Sender<Option<Evidence>>,
+}
+
+#[derive(Clone, Copy)]
+struct Evidence {
+    /// The highest end of a newer image.
+    end: Offset,
+    /// The last broker with a newer image that has responded.
+    source: Option<BrokerId>,
+}
+
+/// The image of a node in which the sender of a request can have lost its leaderships.
+#[derive(Clone, Copy, Debug)]
+pub struct NewerImage {
+    pub end: Offset,
+    /// Whether the node can respond to the clients of the sender.
+    pub serves_clients: bool,
+}
+
+impl OutdatedImage {
+    /// Records a response to a heartbeat, from a controller whose image ends at `end`.
+    pub fn heartbeat_answered(&self, now: Monotonic, end: Offset) {
+        *self.last_heartbeat.lock() = (now, end);
+    }
+
+    /// A broker with a newer image.
+    pub fn source(&self) -> Option<BrokerId> {
+        self.evidence.borrow().and_then(|evidence| evidence.source)
+    }
+
+    /// Completes when the image next becomes outdated.
+    pub async fn begins(&self) {
+        let mut evidence = self.evidence.subscribe();
+        // The sender is a field, so neither wait fails.
+        let _ = evidence.wait_for(Option::is_none).await;
+        let _ = evidence.wait_for(Option::is_some).await;
+    }
+}
+
+impl Core {
+    /// Whether this broker knows that its image shows leaderships that it can have lost.
+    pub fn is_outdated(&self) -> bool {
+        let evidence = *self.outdated_image.evidence.borrow();
+        evidence.is_some_and(|evidence| self.committed.borrow().end() < evidence.end)
+    }
+}
+
+/// Compares the image with those of the other nodes whenever it is in doubt, until the node stops.
+pub async fn run(core: Arc<Core>) {
+    let (state, interval) = (&core.outdated_image, core.options.cluster.heartbeat_interval);
+    loop {
+        let pause = tokio::time::sleep(interval / 2);
+        let (at, end) = *state.last_heartbeat.lock();
+        let age = core.now().since(at);
+        let is_behind = age > APPLY_TIME && core.committed.borrow().end() < end;
+        if (is_behind || age > 2 * interval || core.is_outdated())
+            && core.has_recovery_level()
+            && !mutations::lead_with_outdated_image()
+        {
+            let members = core.metadata.members().into_iter().map(|member| member.node_id);
+            let others = members.filter(|node| *node != core.options.node_id);
+            join_all(others.map(|node| compare(&core, node, interval))).await;
+        }
+        if !core.is_outdated() && state.evidence.send_if_modified(|it| it.take().is_some()) {
+            tracing::info!("the metadata image has caught up; serving clients again");
+        }
+        pause.await;
+    }
+}
+
+async fn compare(core: &Core, node: BrokerId, timeout: Duration) -> Option<()> {
+    let newer = core.ask(node, (kind::DESCRIBE_FENCING, &()), kind::FENCING, core.after(timeout));
+    let newer: Option<NewerImage> = newer.await.ok()?;
+    let NewerImage { end, serves_clients } = newer?;
+    let mut committed = core.committed.clone();
+    let applied = committed.wait_for(|committed| committed.end() >= end);
+    if tokio::time::timeout(APPLY_TIME, applied).await.is_ok() {
+        return None;
+    }
+    core.outdated_image.evidence.send_modify(|evidence| {
+        if evidence.is_none() {
+            tracing::warn!(
+                %node,
+                "another node has newer metadata, in which this broker is replaced; sending clients to other brokers"
+            );
+        }
+        let evidence = evidence.get_or_insert(Evidence { end, source: None });
+        evidence.end = evidence.end.max(end);
+        evidence.source = serves_clients.then_some(node).or(evidence.source);
+    });
+    Some(())
+}
+
+/// Handles [`kind::DESCRIBE_FENCING`].
+pub fn describe(core: &Core, from: BrokerId, version: u32) -> Message {
+    let is_current = !core.is_outdated();
+    let committed = core.committed.borrow();
+    let image = &committed.image;
+    let is_replaced = image.broker(from).is_none_or(|it| !it.is_active() || it.disk_stalled);
+    let serves_clients = is_current && image.is_active(core.options.node_id);
+    let newer = is_replaced.then(|| NewerImage { end: committed.end(), serves_clients });
+    control::encode(kind::FENCING, &newer, version)
+}

@@ -1,0 +1,42 @@
+//! Retention task: removes old records from all written logs, whether or not clients use them.
+//!
+//! Retention and compaction work on open logs, so the task opens the logs of earlier runs. Partitions that were never
+//! written have no log, and cost nothing here.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::MissedTickBehavior;
+
+use crate::Core;
+use crate::partition::orphaned_logs::OrphanedLogs;
+
+/// The longest wait for the first round. Until then, the disk belongs to clients and replicas that return after a start.
+const FIRST_ROUND_DELAY: Duration = Duration::from_secs(30);
+/// The logs that one blocking call opens. A stop of the node waits for it.
+const OPENED_AT_ONCE: usize = 64;
+
+/// Applies retention, and retries the removal of orphaned logs.
+pub async fn run(core: Arc<Core>, orphaned: Arc<OrphanedLogs>) {
+    let interval = core.options.retention_check;
+    let mut every = tokio::time::interval(interval);
+    every.reset_after(interval.min(FIRST_ROUND_DELAY));
+    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        every.tick().await;
+        open_unused_logs(&core).await;
+        let storage = core.storage.clone();
+        let report = chronik_env::blocking(move || storage.retention_round()).await;
+        tracing::debug!(?report, "retention applied");
+        orphaned.retry(&core).await;
+    }
+}
+
+async fn open_unused_logs(core: &Arc<Core>) {
+    for logs in core.storage.unopened_logs().chunks(OPENED_AT_ONCE) {
+        let (core, logs) = (Arc::clone(core), logs.to_vec());
+        // The storage reports a log that cannot be opened, as damage or as a failure of retention.
+        let open = move || logs.into_iter().for_each(|tp| _ = core.partitions.replica_by_id(tp));
+        chronik_env::blocking(open).await;
+    }
+}

@@ -1,0 +1,152 @@
+//! Modes of a partition, which features set: who writes it, and whether it has older records than its log.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use chronik_log::{AppendPermit, TruncateError};
+use chronik_types::{ErrorCode, LeaderEpoch, Offset, Purged};
+
+use super::Partition;
+use crate::error::{RequestError, append_error};
+use crate::mutations;
+use crate::reader::remote::OlderRecords;
+
+/// Who appends to a partition.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum WriteMode {
+    #[default]
+    Clients,
+    /// A feature appends the batches of another log, with their offsets and leader epochs.
+    Copy,
+    /// The log has the leader epoch of this cluster, but clients cannot write yet.
+    Frozen,
+}
+
+/// The mode of a partition in one metadata image.
+#[derive(Clone, Default)]
+pub struct PartitionMode {
+    pub writes: WriteMode,
+    /// The message for clients that cannot write.
+    pub refusal: String,
+    pub older: Option<Arc<dyn OlderRecords>>,
+}
+
+/// How the logs of a topic are cleaned.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TopicMode {
+    /// Records move out of the logs and stay readable. A feature replaces retention, and there is no compaction.
+    pub has_older_records: bool,
+    /// The log start offset follows that of a source, instead of retention.
+    pub is_copy: bool,
+}
+
+impl Partition {
+    pub fn write_mode(&self) -> WriteMode {
+        self.mode.read().writes
+    }
+
+    pub fn is_copying(&self) -> bool {
+        self.write_mode() == WriteMode::Copy
+    }
+
+    /// Rejects writes unless clients write the partition, with a code that producers retry.
+    pub fn check_writable(&self) -> Result<(), RequestError> {
+        match &*self.mode.read() {
+            PartitionMode { writes: WriteMode::Clients, .. } => Ok(()),
+            mode => {
+                Err(RequestError::with_message(ErrorCode::NotEnoughReplicas, mode.refusal.clone()))
+            }
+        }
+    }
+
+    /// The records outside the log.
+    pub fn older(&self) -> Option<Arc<dyn OlderRecords>> {
+        self.mode.read().older.clone()
+    }
+
+    /// The offsets that clients read there.
+    pub fn older_offsets(&self) -> Option<Range<Offset>> {
+        self.mode.read().older.as_ref()?.offsets()
+    }
+
+    /// Whether the older records have the log start offset, or will have it.
+    pub fn has_older_records(&self) -> bool {
+        self.settings.read().mode.has_older_records
+    }
+
+    /// The first offset that clients can read.
+    pub fn log_start(&self) -> Offset {
+        self.log_start_with(self.log.start())
+    }
+
+    /// The same, with a local start that the caller has read.
+    pub fn log_start_with(&self, local_start: Offset) -> Offset {
+        let older = self.older_offsets().filter(|_| !mutations::report_local_start());
+        older.map_or(local_start, |older| older.start)
+    }
+
+    /// The log start offset of the source of a copy, which the older records follow.
+    pub fn wanted_start(&self) -> Offset {
+        Offset(self.wanted_start.load(Ordering::Acquire))
+    }
+
+    /// The end of the older records, if this leader would append at offsets that they have.
+    pub(super) fn conflict_with(&self, mode: &PartitionMode) -> Option<Offset> {
+        let older = mode.older.as_ref().filter(|_| self.is_leader())?;
+        Some(older.offsets()?.end).filter(|_| !older.is_continued_by(&self.log))
+    }
+
+    /// Moves a log with such a conflict to that end, before its role term starts. Waits for a running flush.
+    pub(super) fn continue_at(&self, end: Offset) -> Result<(), TruncateError> {
+        if self.log.end() > Offset::ZERO {
+            tracing::warn!(tp = %self.tp, log_end = %self.log.end(), %end, "the log lacks records of its tier, and continues after them");
+        }
+        self.log.reset(end, LeaderEpoch::NONE, Purged::default())
+    }
+
+    /// The leader epoch that clients associate with an offset: while copying, that of its record or the last one.
+    pub fn epoch_for_clients(&self, offset: Offset) -> LeaderEpoch {
+        if !self.is_copying() {
+            return self.leader_epoch();
+        }
+        self.log.epoch_at(offset)
+    }
+
+    /// Appends batches of the source as the leader. Their epochs are below the leader epoch, so the log rejects them
+    /// when the cutover has begun this one.
+    ///
+    /// # Errors
+    /// When they do not continue the log, or the copy has ended; nothing is appended then.
+    pub fn append_copied(
+        &self,
+        permit: &mut AppendPermit,
+        batches: Bytes,
+    ) -> Result<Offset, RequestError> {
+        let ended = self.ended.read();
+        if *ended || !self.is_leader() || !self.is_copying() {
+            return Err(ErrorCode::NotLeaderOrFollower.into());
+        }
+        let appended = self.log.append_at(permit, batches).map_err(|error| append_error(&error))?;
+        let end = appended.last_offset.next();
+        if self.is_replicated() {
+            self.update_leader(|leader| leader.on_append(end));
+        }
+        Ok(end)
+    }
+
+    /// Advances the log start offset to that of the source, unless the copy or the term has ended.
+    pub fn follow_start(&self, start: Offset) {
+        let ended = self.ended.read();
+        if *ended || !self.is_leader() || !self.is_copying() {
+            return;
+        }
+        if self.has_older_records() {
+            self.wanted_start.fetch_max(start.0, Ordering::AcqRel);
+        } else {
+            // A failure is logged, and the next response repeats the offset.
+            let _ = self.delete_before(start);
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Log reader: the one path on which Fetch, features, replication and coordinators read from partition logs.
+//!
+//! ```text
+//! read ─┬─► tail (memory)
+//!       └─► segment ─► [clients: memory budget] ─► blocking pool
+//! below the local start ─► remote ─► older records of a feature
+//! ```
+
+pub mod isolation;
+mod memory;
+pub mod remote;
+pub mod timestamp;
+
+use std::sync::Arc;
+
+use chronik_log::{FetchedBatches, Log, LogRead, ReadError, ReadLimit, SegmentRead, Visibility};
+use chronik_types::Offset;
+use tokio::sync::Semaphore;
+
+use crate::reader::memory::FetchMemory;
+
+/// Maximum number of concurrent segment reads. More reads would only queue at the disk and hold buffers.
+const SEGMENT_READS_MAX: usize = 16;
+
+/// See the module.
+#[derive(Default)]
+pub struct LogReader {
+    segments: SegmentReads,
+    memory: FetchMemory,
+}
+
+/// The place from which records were read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    Memory,
+    Segment,
+}
+
+impl LogReader {
+    /// Reads records for this node or another one.
+    pub async fn read(
+        &self,
+        log: &Arc<Log>,
+        visibility: Visibility,
+        from: Offset,
+        limit: ReadLimit,
+    ) -> Result<(FetchedBatches, Source), ReadError> {
+        Ok(match log.read_visible(visibility, from, limit)? {
+            LogRead::Memory(fetched) => (fetched, Source::Memory),
+            LogRead::Segment(read) => (self.segments.read(read).await?, Source::Segment),
+        })
+    }
+
+    /// Reads records for a client. Without enough memory, the result is shorter than `limit`.
+    pub async fn read_for_client(
+        &self,
+        log: &Arc<Log>,
+        visibility: Visibility,
+        from: Offset,
+        limit: ReadLimit,
+    ) -> Result<(FetchedBatches, Source), ReadError> {
+        let run = async |read| self.segments.read(read).await;
+        Ok(match log.read_visible(visibility, from, limit)? {
+            LogRead::Memory(fetched) => (fetched, Source::Memory),
+            LogRead::Segment(read) => (self.memory.read(read, run).await?, Source::Segment),
+        })
+    }
+
+    /// Runs a function that reads the files of a log on the blocking pool.
+    pub async fn run<T: Send + 'static>(&self, read: impl FnOnce() -> T + Send + 'static) -> T {
+        self.segments.run(read).await
+    }
+}
+
+/// Runs reads on the blocking pool, at most [`SEGMENT_READS_MAX`] at a time.
+struct SegmentReads(Semaphore);
+
+impl Default for SegmentReads {
+    fn default() -> Self {
+        Self(Semaphore::new(SEGMENT_READS_MAX))
+    }
+}
+
+impl SegmentReads {
+    async fn read(&self, read: SegmentRead) -> Result<FetchedBatches, ReadError> {
+        self.run(move || read.run()).await
+    }
+
+    async fn run<T: Send + 'static>(&self, read: impl FnOnce() -> T + Send + 'static) -> T {
+        let _permit = self.0.acquire().await;
+        chronik_env::blocking(read).await
+    }
+}

@@ -1,0 +1,60 @@
+//! The features of a broker, one module each, and their list.
+//!
+//! **Invariants**
+//! - A feature has the core and the handles that [`Features::new`] gives it, never the whole broker.
+//! - Its tasks, APIs, rights, messages, problems and metrics are in its module. The core and monitoring know only
+//!   [`chronik_core::feature::Feature`].
+//!
+//! **Not here:** decisions and formats (`chronik-tier`, `chronik-mirror`, `chronik-share`, `chronik-registry`).
+
+#![allow(
+    missing_docs,
+    reason = "only the crates of the broker use these items, and most names say enough"
+)]
+
+pub mod mirror;
+mod mutations;
+pub mod queues;
+pub mod registry;
+pub mod repair;
+pub mod tier;
+
+use std::sync::Arc;
+
+use chronik_coordinator_runtime::Coordinators;
+use chronik_core::Core;
+
+use crate::mirror::Mirrors;
+use crate::queues::Queues;
+use crate::registry::Registry;
+use crate::repair::Repairs;
+use crate::tier::{Tier, TierOptions};
+
+/// The features of a node.
+pub struct Features {
+    pub repairs: Arc<Repairs>,
+    pub registry: Arc<Registry>,
+    pub queues: Arc<Queues>,
+    pub mirrors: Arc<Mirrors>,
+    pub tier: Arc<Tier>,
+}
+
+impl Features {
+    /// Creates all features, and registers them with the core.
+    pub fn new(core: &Arc<Core>, coordinators: &Arc<Coordinators>, tier: TierOptions) -> Self {
+        let repairs = Arc::new(Repairs::new(coordinators));
+        let registry = Arc::new(Registry::new(core));
+        let queues = Arc::new(Queues::new(coordinators));
+        let mirrors = Arc::new(Mirrors::new(coordinators, &registry));
+        let tier = Arc::new(Tier::new(coordinators, tier));
+        // The write mode of a restore replaces that of a mirror.
+        core.features.set(&[
+            Arc::clone(&repairs) as _,
+            Arc::clone(&registry) as _,
+            Arc::clone(&queues) as _,
+            Arc::clone(&mirrors) as _,
+            Arc::clone(&tier) as _,
+        ]);
+        Self { repairs, registry, queues, mirrors, tier }
+    }
+}

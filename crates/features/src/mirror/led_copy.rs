@@ -1,0 +1,125 @@
+//! Copy of a partition that this broker leads: the local side of its state machine.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_core::Core;
+use chronik_core::partition::Partition;
+use chronik_log::{Log, ReadLimit, Visibility};
+use chronik_metadata::TopicMirror;
+use chronik_mirror::{Cause, CauseKind, LocalLog, PartitionCopy};
+use chronik_protocol::batch::BatchHeader;
+use chronik_types::{LeaderEpoch, Monotonic, Offset, Timestamp, TopicPartition, Uuid};
+use parking_lot::Mutex;
+
+/// Limit of the consecutive placeholders that the search for the last batch skips.
+const PLACEHOLDERS_MAX: usize = 64;
+
+/// See the module. It ends with the role term of the partition.
+pub(crate) struct LedCopy {
+    pub partition: Arc<Partition>,
+    /// The ID of the topic in the source.
+    pub source_id: Uuid,
+    pub state: Mutex<PartitionCopy>,
+    /// An epoch of the source above which the controller must raise the local one.
+    pub raise_above: Mutex<Option<LeaderEpoch>>,
+}
+
+impl LedCopy {
+    pub fn new(core: &Core, partition: Arc<Partition>, mirror: &TopicMirror) -> Self {
+        let (clock, index) = (&core.env.clock, partition.tp.partition);
+        let caught_up_ms = mirror.partitions.get(&index).map_or(0, |known| known.caught_up_ms);
+        let behind =
+            clock.wall().millis_since(Timestamp(caught_up_ms.max(mirror.record.created_ms)));
+        let mut state = PartitionCopy::new(
+            clock.monotonic(),
+            Duration::from_millis(u64::try_from(behind).unwrap_or(0)),
+        );
+        if let Some(halt) = mirror.halt(index) {
+            let kind = CauseKind::from_name(&halt.kind).unwrap_or(CauseKind::Diverged);
+            state.stop(clock.monotonic(), kind.because(&halt.text));
+        }
+        let source_id = mirror.record.source_topic_id.into();
+        Self { partition, source_id, state: Mutex::new(state), raise_above: Mutex::default() }
+    }
+
+    pub fn tp(&self) -> TopicPartition {
+        self.partition.tp
+    }
+
+    pub fn local(&self) -> LocalLog {
+        let (log, settings) = (&self.partition.log, self.partition.settings());
+        let offsets = log.offsets();
+        let retention = u64::try_from(settings.log.delete_retention_ms).unwrap_or(0);
+        LocalLog {
+            start: self.partition.log_start_with(offsets.start),
+            end: offsets.end,
+            high_watermark: offsets.high_watermark,
+            last_stable: offsets.last_stable,
+            last_epoch: log.leader_epoch(),
+            leader_epoch: self.partition.leader_epoch(),
+            delete_retention: settings
+                .log
+                .cleanup_compact
+                .then(|| Duration::from_millis(retention)),
+        }
+    }
+
+    /// Updates the lag and the log start offset after the high watermark has advanced.
+    pub fn observe(&self, now: Monotonic) -> LocalLog {
+        let local = self.local();
+        let start = self.state.lock().observe(now, &local);
+        if let Some(start) = start {
+            self.partition.follow_start(start);
+        }
+        local
+    }
+
+    pub fn stop(&self, now: Monotonic, cause: Cause) {
+        self.state.lock().stop(now, cause);
+    }
+}
+
+/// The cause for an error of the local log.
+pub(super) fn local_error(error: impl std::fmt::Display) -> Cause {
+    CauseKind::LocalPartition.because(format!("The local log cannot be used: {error}."))
+}
+
+/// The last batch below `end` that is not a placeholder, if the log has one.
+pub(super) async fn last_batch(
+    core: &Core,
+    log: &Arc<Log>,
+    end: Offset,
+) -> Result<Option<BatchHeader>, Cause> {
+    let batch_at = async |offset: i64| {
+        let limit = ReadLimit { max_bytes: 1, end: log.end(), at_least_one: true };
+        let (fetched, _) = core
+            .reader
+            .read(log, Visibility::Appended, Offset(offset), limit)
+            .await
+            .map_err(local_error)?;
+        BatchHeader::parse(fetched.chunks.first().map_or(&[][..], |chunk| chunk))
+            .map_err(local_error)
+    };
+    let (start, mut end) = (log.start().0, end.0);
+    for _ in 0..PLACEHOLDERS_MAX {
+        if end <= start {
+            break;
+        }
+        let last = batch_at(end - 1).await?;
+        if !last.is_placeholder() {
+            return Ok(Some(last));
+        }
+        // A read returns a placeholder from the requested offset on, so its first offset needs a search.
+        let mut low = start;
+        end -= 1;
+        while low < end {
+            let middle = low.midpoint(end);
+            match batch_at(middle).await?.next_offset() == last.next_offset() {
+                true => end = middle,
+                false => low = middle + 1,
+            }
+        }
+    }
+    Ok(None)
+}

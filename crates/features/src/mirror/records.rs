@@ -1,0 +1,268 @@
+//! Copy of records: finds the partitions that this broker leads and their leaders in the source, distributes them to
+//! fetchers, and reports to the controller.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_client::{LeaderEpochs, Metadata, Topics};
+use chronik_controller::{MirrorChange, PartitionFact, PartitionReport};
+use chronik_core::error::RequestError;
+use chronik_core::partition::Partition;
+use chronik_core::tasks::Backoff;
+use chronik_core::tasks::led_partitions::{self, LedPartitions, PartitionTask};
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::Halt;
+use chronik_mirror::{Cause, CauseKind};
+use chronik_types::{HostPort, Monotonic, TopicPartition};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::fetcher::{Assigned, Fetcher, Shared};
+use super::led_copy::{LedCopy, local_error};
+use super::source::{cause, original};
+use super::state::Task;
+use super::{Context, is_copying};
+
+/// The connections to one broker of the source. Its send buffer (`socket.send.buffer.bytes`, 100 KB by default) limits
+/// the bytes of a connection for each round trip.
+const CONNECTIONS_MAX: usize = 8;
+/// The minimum time between two rounds.
+const PAUSE: Duration = Duration::from_millis(50);
+/// The maximum time between two rounds.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The minimum age of the metadata of the source at which an error renews it.
+const METADATA_AGE_MIN: Duration = Duration::from_millis(200);
+const METADATA_AGE_MAX: Duration = Duration::from_secs(5);
+/// The maximum interval of the reports from which the next leader knows for how long it has been behind.
+const CAUGHT_UP_INTERVAL: Duration = Duration::from_secs(600);
+
+/// The partitions of a running fetcher, and its task.
+type Fetchers = BTreeMap<(HostPort, usize), (watch::Sender<Arc<[Assigned]>>, JoinSet<()>)>;
+type SourceMetadata = Option<Arc<(Metadata, LeaderEpochs)>>;
+
+pub(super) async fn run(ctx: Arc<Context>) {
+    let shared = Arc::new(Shared::default());
+    let (metadata, receiver) = watch::channel(None);
+    let follow = async {
+        if !ctx.definition.is_paused {
+            follow_source(&ctx, &shared, metadata).await;
+        }
+    };
+    let report = async {
+        let mut retry =
+            ctx.core.retry("store the state of a mirror", Backoff::new(PAUSE, INTERVAL));
+        loop {
+            let _ = tokio::time::timeout(INTERVAL, shared.has_report.notified()).await;
+            retry.wait(report(&ctx).await.map_err(|cause| cause.text), PAUSE).await;
+        }
+    };
+    let copies = Arc::new(Copies { ctx: Arc::clone(&ctx), shared: Arc::clone(&shared) });
+    let open = led_partitions::run(&ctx.core, copies, (PAUSE, INTERVAL));
+    tokio::join!(open, follow, distribute(&ctx, &shared, receiver), report);
+}
+
+/// Keeps the metadata of the source current.
+async fn follow_source(ctx: &Context, shared: &Shared, metadata: watch::Sender<SourceMetadata>) {
+    loop {
+        let topics: BTreeSet<_> =
+            ctx.state.copies().iter().map(|copy| Arc::clone(&copy.partition.topic)).collect();
+        let names: Vec<&str> = topics.iter().map(|name| &**name).collect();
+        let request = async {
+            ctx.source
+                .client()
+                .await?
+                .metadata_with_epochs(Topics::Named(&names))
+                .await
+                .map_err(cause)
+        };
+        let found = if names.is_empty() { Ok(Default::default()) } else { request.await };
+        let pause = if found.is_ok() { METADATA_AGE_MIN } else { INTERVAL };
+        ctx.state.set_causes(Task::Records, Vec::from_iter(found.as_ref().err().cloned()));
+        if let Ok(found) = found {
+            metadata.send_replace(Some(Arc::new(found)));
+        }
+        tokio::time::sleep(pause).await;
+        let _ = tokio::time::timeout(METADATA_AGE_MAX, shared.needs_metadata.notified()).await;
+    }
+}
+
+async fn distribute(
+    ctx: &Arc<Context>,
+    shared: &Arc<Shared>,
+    mut metadata: watch::Receiver<SourceMetadata>,
+) {
+    let (mut fetchers, mut sampled) = (Fetchers::new(), Monotonic::default());
+    loop {
+        let source = metadata.borrow_and_update().clone();
+        if let Some(source) = source {
+            assign(ctx, shared, &ctx.image(), &source, &mut fetchers);
+        }
+        let now = ctx.core.now();
+        if now.since(sampled) >= INTERVAL / 2 {
+            let totals = ctx.state.totals(now);
+            ctx.state.catch_up.lock().sample(now, totals.lag_records, totals.copied_bytes);
+            sampled = now;
+        }
+        tokio::time::sleep(PAUSE).await;
+        tokio::select! {
+            biased;
+            () = shared.has_other_copies.notified() => {}
+            Ok(()) = metadata.changed() => {}
+            () = tokio::time::sleep(INTERVAL) => {}
+        }
+    }
+}
+
+/// The copying partitions that this broker leads. The fetchers do their work.
+struct Copies {
+    ctx: Arc<Context>,
+    shared: Arc<Shared>,
+}
+
+impl PartitionTask for Copies {
+    type State = LedCopy;
+
+    fn led(&self) -> &LedPartitions<LedCopy> {
+        &self.ctx.state.copies
+    }
+
+    fn select(&self, image: &MetadataImage) -> Vec<TopicPartition> {
+        self.ctx.state.remember_source_ends(image);
+        let topics =
+            image.mirrored_topics(self.ctx.name()).filter(|(_, it)| is_copying(it.record.state()));
+        topics
+            .flat_map(|(topic, _)| {
+                topic
+                    .partitions
+                    .iter()
+                    .map(|(partition, _)| TopicPartition { topic_id: topic.id, partition })
+            })
+            .collect()
+    }
+
+    fn begin(&self, image: &MetadataImage, partition: Arc<Partition>) -> Option<LedCopy> {
+        let mirror = image.topic(partition.tp.topic_id)?.mirror.as_ref()?;
+        Some(LedCopy::new(&self.ctx.core, partition, mirror))
+    }
+
+    async fn run(self: Arc<Self>, _: Arc<LedCopy>) {
+        self.shared.needs_metadata.notify_one();
+    }
+
+    fn updated(&self, unopened: Vec<(TopicPartition, RequestError)>, has_changed: bool) {
+        let image = self.ctx.image();
+        let cause = |(tp, error): (TopicPartition, RequestError)| {
+            Some(
+                local_error(error.message?)
+                    .of_partition(&image.topic(tp.topic_id)?.name, tp.partition),
+            )
+        };
+        self.ctx.state.set_causes(Task::Logs, unopened.into_iter().filter_map(cause).collect());
+        if has_changed {
+            self.shared.has_other_copies.notify_one();
+        }
+    }
+}
+
+/// Passes each partition to a fetcher of its leader in the source.
+fn assign(
+    ctx: &Arc<Context>,
+    shared: &Arc<Shared>,
+    image: &MetadataImage,
+    (metadata, epochs): &(Metadata, LeaderEpochs),
+    fetchers: &mut Fetchers,
+) {
+    let now = ctx.core.now();
+    let mut by_leader: BTreeMap<&HostPort, Vec<Assigned>> = BTreeMap::new();
+    for copy in ctx.state.copies() {
+        // The last request did not name a new topic.
+        let topic =
+            image.topic(copy.tp().topic_id).filter(|topic| metadata.topic(&topic.name).is_some());
+        let Some(topic) = topic else { continue };
+        let leader = original(metadata, topic).and_then(|found| {
+            let partition = usize::try_from(copy.tp().partition)
+                .ok()
+                .and_then(|index| found.partitions.get(index));
+            let leader = partition.and_then(|partition| metadata.broker(partition.leader?));
+            leader.ok_or_else(|| -> Cause {
+                CauseKind::SourcePartition.because("The partition has no leader in the source.")
+            })
+        });
+        match leader {
+            Ok(leader) => {
+                let epoch = epochs.of(&topic.name, copy.tp().partition);
+                copy.state.lock().follow(epoch);
+                by_leader.entry(&leader.address).or_default().push(Assigned { copy, epoch });
+            }
+            Err(cause) => {
+                if cause.kind.is_transient() {
+                    shared.needs_metadata.notify_one();
+                }
+                copy.stop(now, cause);
+            }
+        }
+    }
+    let mut old = std::mem::take(fetchers);
+    for (address, assigned) in by_leader {
+        for lane in 0..CONNECTIONS_MAX.min(assigned.len()) {
+            let own: Arc<[Assigned]> =
+                assigned.iter().skip(lane).step_by(CONNECTIONS_MAX).cloned().collect();
+            let key = (address.clone(), lane);
+            let (sender, task) = old.remove(&key).unwrap_or_else(|| {
+                let ((sender, receiver), mut task) =
+                    (watch::channel(Arc::clone(&own)), JoinSet::new());
+                task.spawn(
+                    Fetcher::new(Arc::clone(ctx), Arc::clone(shared), address.clone())
+                        .run(receiver),
+                );
+                (sender, task)
+            });
+            sender.send_replace(own);
+            fetchers.insert(key, (sender, task));
+        }
+    }
+}
+
+/// Sends what the image does not have yet. After a failure, the next round repeats it.
+async fn report(ctx: &Context) -> Result<(), Cause> {
+    let (image, clock) = (ctx.image(), &ctx.core.env.clock);
+    let mut reports = Vec::new();
+    for copy in ctx.state.copies() {
+        let (tp, local) = (copy.tp(), copy.observe(clock.monotonic()));
+        let Some(mirror) = image.topic(tp.topic_id).and_then(|topic| topic.mirror.as_ref()) else {
+            continue;
+        };
+        let mut add =
+            |fact| reports.push(PartitionReport { tp, leader_epoch: local.leader_epoch, fact });
+        if let Some(epoch) = copy.raise_above.lock().filter(|epoch| *epoch >= local.leader_epoch) {
+            add(PartitionFact::SourceEpoch(epoch));
+        }
+        let state = copy.state.lock();
+        if let Some(Cause { kind, text, .. }) = state.final_cause() {
+            if mirror.halt(tp.partition).is_none() {
+                tracing::error!(
+                    mirror = ctx.name(),
+                    topic = &*copy.partition.topic,
+                    partition = tp.partition,
+                    "{text}"
+                );
+                add(PartitionFact::Halted(Halt {
+                    kind: kind.name().to_owned(),
+                    text: text.clone(),
+                }));
+            }
+        } else if let Some(retention) = local.delete_retention {
+            let millis = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
+            let caught_up_ms =
+                clock.wall().0.saturating_sub(millis(state.behind_for(clock.monotonic())));
+            let known = mirror.partitions.get(&tp.partition).map_or(0, |known| known.caught_up_ms);
+            let interval = (retention / 4).clamp(INTERVAL, CAUGHT_UP_INTERVAL);
+            if caught_up_ms.saturating_sub(known.max(mirror.record.created_ms)) >= millis(interval)
+            {
+                add(PartitionFact::CaughtUp(caught_up_ms));
+            }
+        }
+    }
+    ctx.send_all(&reports, MirrorChange::Report).await.map(drop)
+}

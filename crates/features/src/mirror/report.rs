@@ -1,0 +1,326 @@
+//! Reports: the state of a mirror in the memory of each broker, and the description of the whole mirror.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_core::control::kind;
+use chronik_metadata::record::{MirrorState, WireUuid};
+use chronik_metadata::{MetadataImage, Mirror, Topic, TopicMirror};
+use chronik_mirror::{Cause, CauseKind};
+use chronik_peer::Message;
+use chronik_protocol::messages::{
+    DescribedMirror, DescribedMirrorPartition, DescribedMirrorTopic, MirrorCause,
+};
+use chronik_types::{BrokerId, TopicPartition};
+use futures_util::future::join_all;
+use prost::Message as _;
+
+use super::led_copy::last_batch;
+use crate::mirror::Mirrors;
+
+const TIMEOUT: Duration = Duration::from_secs(3);
+/// The same if the broker reads the last batch of each partition.
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
+/// Limit of the causes in a report and in a response.
+const CAUSES_MAX: usize = 1_000;
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+struct ReportRequest {
+    #[prost(string, tag = "1")]
+    mirror: String,
+    #[prost(bool, tag = "2")]
+    with_last_batches: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+struct MirrorReport {
+    #[prost(message, repeated, tag = "1")]
+    partitions: Vec<PartitionStatus>,
+    #[prost(message, repeated, tag = "2")]
+    causes: Vec<ReportedCause>,
+    #[prost(uint64, tag = "3")]
+    bytes_per_second: u64,
+    /// Absent while the lag does not decrease.
+    #[prost(sint64, optional, tag = "4")]
+    remaining_ms: Option<i64>,
+}
+
+/// A copying partition on its leader.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub(super) struct PartitionStatus {
+    #[prost(message, required, tag = "1")]
+    topic_id: WireUuid,
+    #[prost(int32, tag = "2")]
+    partition: i32,
+    #[prost(int32, tag = "3")]
+    leader_epoch: i32,
+    #[prost(sint64, tag = "4")]
+    pub start: i64,
+    #[prost(sint64, tag = "5")]
+    pub high_watermark: i64,
+    #[prost(sint64, tag = "6")]
+    pub log_end: i64,
+    #[prost(sint64, optional, tag = "7")]
+    source_end: Option<i64>,
+    #[prost(sint64, tag = "8")]
+    lag_ms: i64,
+    #[prost(message, optional, tag = "9")]
+    pub last_batch: Option<LastBatch>,
+}
+
+/// The last batch that is not a placeholder.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub(super) struct LastBatch {
+    #[prost(sint64, tag = "1")]
+    pub last_offset: i64,
+    #[prost(fixed32, tag = "2")]
+    pub crc: u32,
+}
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+struct ReportedCause {
+    #[prost(string, tag = "1")]
+    kind: String,
+    #[prost(string, tag = "2")]
+    topic: String,
+    #[prost(sint32, tag = "3")]
+    partition: i32,
+    #[prost(string, tag = "4")]
+    text: String,
+}
+
+fn millis(time: Duration) -> i64 {
+    i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
+}
+
+async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport {
+    let Some(state) = mirrors.get(&request.mirror) else { return MirrorReport::default() };
+    let now = mirrors.core.now();
+    let mut partitions = Vec::new();
+    for copy in state.copies().into_iter().filter(|copy| !copy.partition.has_ended()) {
+        let local = copy.observe(now);
+        let last = match request.with_last_batches {
+            true => last_batch(&mirrors.core, &copy.partition.log, local.end).await,
+            false => Ok(None),
+        };
+        // Without a status, the partition is not promoted.
+        let Ok(last) = last else { continue };
+        let (source_end, lag_time) = (state.source_end(copy.tp()), copy.state.lock().lag_time(now));
+        partitions.push(PartitionStatus {
+            topic_id: copy.tp().topic_id.into(),
+            partition: copy.tp().partition,
+            leader_epoch: local.leader_epoch.0,
+            start: local.start.0,
+            high_watermark: local.high_watermark.0,
+            log_end: local.end.0,
+            source_end: source_end.map(|end| end.0),
+            lag_ms: millis(lag_time),
+            last_batch: last
+                .map(|last| LastBatch { last_offset: last.last_offset().0, crc: last.crc }),
+        });
+    }
+    let causes = state.causes(now).into_iter().take(CAUSES_MAX).map(
+        |Cause { kind, topic, partition, text }| ReportedCause {
+            kind: kind.name().to_owned(),
+            topic,
+            partition,
+            text,
+        },
+    );
+    let (causes, lag) = (causes.collect(), state.totals(now).lag_records);
+    let is_known = partitions.iter().all(|status| status.source_end.is_some());
+    let catch_up = state.catch_up.lock();
+    let remaining_ms = catch_up.remaining(lag).filter(|_| is_known).map(millis);
+    MirrorReport { partitions, causes, bytes_per_second: catch_up.bytes_per_second(), remaining_ms }
+}
+
+/// Handles [`kind::DESCRIBE_MIRROR`]; `None` if the message is malformed.
+pub(crate) async fn handle(mirrors: &Mirrors, message: &Message) -> Option<Message> {
+    let report = own_report(mirrors, &ReportRequest::decode(message.head.clone()).ok()?).await;
+    let response =
+        Message::new(kind::MIRROR, Vec::new()).with_payload(vec![report.encode_to_vec().into()]);
+    Some(Message { version: message.version, ..response })
+}
+
+async fn report_of(
+    mirrors: &Mirrors,
+    node: BrokerId,
+    request: &ReportRequest,
+) -> Option<MirrorReport> {
+    if node == mirrors.core.options.node_id {
+        return Some(own_report(mirrors, request).await);
+    }
+    let deadline =
+        mirrors.core.after(if request.with_last_batches { READ_TIMEOUT } else { TIMEOUT });
+    let message = |_| Message::new(kind::DESCRIBE_MIRROR, request.encode_to_vec());
+    let response = mirrors.core.call_with(node, message, deadline).await.ok()?;
+    MirrorReport::decode(response.body()).ok().filter(|_| response.kind == kind::MIRROR)
+}
+
+/// The reports of all active brokers.
+pub(super) struct Reports {
+    pub partitions: BTreeMap<TopicPartition, PartitionStatus>,
+    pub causes: BTreeSet<Cause>,
+    bytes_per_second: u64,
+    remaining_ms: Option<i64>,
+}
+
+impl Reports {
+    pub async fn collect(
+        mirrors: &Mirrors,
+        image: &MetadataImage,
+        mirror: &str,
+        with_last_batches: bool,
+    ) -> Self {
+        let request = ReportRequest { mirror: mirror.to_owned(), with_last_batches };
+        let nodes: Vec<_> =
+            image.brokers().filter(|node| !node.fenced).map(|node| node.id).collect();
+        let calls: Vec<_> = nodes.iter().map(|node| report_of(mirrors, *node, &request)).collect();
+        let mut all = Self {
+            partitions: BTreeMap::new(),
+            causes: BTreeSet::new(),
+            bytes_per_second: 0,
+            remaining_ms: Some(0),
+        };
+        for (node, report) in nodes.iter().zip(join_all(calls).await) {
+            let Some(report) = report else {
+                all.causes.insert(
+                    CauseKind::LocalPartition.because(format!("Node {node} does not respond.")),
+                );
+                all.remaining_ms = None;
+                continue;
+            };
+            for status in report.partitions {
+                let tp = TopicPartition {
+                    topic_id: status.topic_id.into(),
+                    partition: status.partition,
+                };
+                // A former leader can have records that its successor lacks.
+                if image.partition(tp).is_some_and(|state| {
+                    state.leader == *node && state.leader_epoch.0 <= status.leader_epoch
+                }) {
+                    all.partitions.insert(tp, status);
+                }
+            }
+            all.causes.extend(report.causes.into_iter().map(
+                |ReportedCause { kind, topic, partition, text }| {
+                    CauseKind::from_name(&kind)
+                        .unwrap_or(CauseKind::LocalPartition)
+                        .because(text)
+                        .of_partition(&topic, partition)
+                },
+            ));
+            all.bytes_per_second = all.bytes_per_second.saturating_add(report.bytes_per_second);
+            all.remaining_ms =
+                all.remaining_ms.zip(report.remaining_ms).map(|(one, other)| one.max(other));
+        }
+        for (topic, _) in
+            image.mirrored_topics(mirror).filter(|(topic, _)| topic.written_by().is_some())
+        {
+            for (index, _) in topic.partitions.iter().filter(|(_, state)| !state.has_leader()) {
+                all.causes.insert(
+                    CauseKind::LocalPartition
+                        .because("The local partition has no leader.")
+                        .of_partition(&topic.name, index),
+                );
+            }
+        }
+        all
+    }
+}
+
+/// Causes in a response. The limit leaves some of each kind.
+pub(crate) fn wire_causes(causes: BTreeSet<Cause>) -> Vec<MirrorCause<'static>> {
+    let causes = Vec::from_iter(causes);
+    let kinds: Vec<_> = causes.chunk_by(|a, b| a.kind == b.kind).collect();
+    let share = CAUSES_MAX / kinds.len().max(1);
+    let wire = |cause: &Cause| MirrorCause {
+        kind: cause.kind.name().into(),
+        topic: cause.topic.clone().into(),
+        partition: cause.partition,
+        text: cause.text.clone().into(),
+        remedy: cause.kind.remedy().into(),
+    };
+    kinds.iter().flat_map(|kind| kind.iter().take(share)).map(wire).collect()
+}
+
+/// The description of a mirror, with the reports of all brokers.
+pub(crate) async fn describe(
+    mirrors: &Mirrors,
+    image: &MetadataImage,
+    mirror: &Mirror,
+) -> DescribedMirror<'static> {
+    let definition = &mirror.definition;
+    let reports = Reports::collect(mirrors, image, &definition.name, false).await;
+    let topics = image
+        .mirrored_topics(&definition.name)
+        .map(|(topic, of)| describe_topic(topic, of, &reports));
+    let mut topics: Vec<_> = topics.collect();
+    topics.sort_by(|a, b| a.name.cmp(&b.name));
+    let texts = |texts: &[String]| texts.iter().map(|text| text.clone().into()).collect();
+    let count = |count: usize| i32::try_from(count).unwrap_or(i32::MAX);
+    DescribedMirror {
+        name: definition.name.clone().into(),
+        bootstrap: texts(&definition.bootstrap),
+        source_cluster_id: definition.source_cluster_id.clone().into(),
+        uses_tls: definition.uses_tls,
+        mechanism: definition.mechanism.clone().into(),
+        include: texts(&definition.include),
+        exclude: texts(&definition.exclude),
+        max_bytes_per_second: definition.max_bytes_per_second,
+        copies_acls: definition.copies_acls,
+        is_paused: definition.is_paused,
+        has_ended: definition.has_ended,
+        created_ms: definition.created_ms,
+        bytes_per_second: i64::try_from(reports.bytes_per_second).unwrap_or(i64::MAX),
+        remaining_ms: reports.remaining_ms.unwrap_or(-1),
+        copied_acls: count(mirror.acls.len()),
+        copied_quotas: count(mirror.quotas.len()),
+        causes: wire_causes(reports.causes),
+        topics,
+    }
+}
+
+fn describe_topic(
+    topic: &Arc<Topic>,
+    mirror: &TopicMirror,
+    reports: &Reports,
+) -> DescribedMirrorTopic<'static> {
+    let partitions = topic.partitions.iter().filter_map(|(index, _)| {
+        let unknown = DescribedMirrorPartition { index, ..Default::default() };
+        let status =
+            reports.partitions.get(&TopicPartition { topic_id: topic.id, partition: index });
+        Some(match (mirror.final_offset(index), status) {
+            (Some(end), _) => DescribedMirrorPartition {
+                end: end.offset.saturating_sub(end.aborted.into()),
+                source_end: end.source_end,
+                final_offset: end.offset,
+                aborted_transactions: i32::try_from(end.aborted).unwrap_or(i32::MAX),
+                ..unknown
+            },
+            // It was added after the promotion.
+            (None, _) if topic.written_by().is_none() => return None,
+            (None, Some(status)) => DescribedMirrorPartition {
+                start: status.start,
+                end: status.high_watermark,
+                source_end: status.source_end.unwrap_or(-1),
+                lag_ms: status.lag_ms,
+                ..unknown
+            },
+            (None, None) => unknown,
+        })
+    });
+    let state = match mirror.record.state() {
+        MirrorState::Copying => "copying",
+        MirrorState::Stopping => "stopping",
+        MirrorState::Promoted => "promoted",
+    };
+    DescribedMirrorTopic {
+        name: topic.name.to_string().into(),
+        state: state.into(),
+        is_failover: mirror.record.is_failover,
+        lowered_offsets: i32::try_from(mirror.record.lowered_offsets).unwrap_or(i32::MAX),
+        partitions: partitions.collect(),
+    }
+}

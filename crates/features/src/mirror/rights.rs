@@ -1,0 +1,142 @@
+//! Copy of access control entries and quotas. Only a complete listing without errors removes any.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use chronik_client::{Client, Rejection};
+use chronik_controller::{CopiedQuota, MirrorChange, Refusals};
+use chronik_core::controller::client::split_by_weight;
+use chronik_mirror::{Cause, CauseKind, is_write_fence};
+use chronik_protocol::messages::{DescribeAclsRequest, DescribeClientQuotasRequest};
+use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use chronik_security::quota::{Quota, QuotaEntity};
+use chronik_types::ErrorCode;
+
+use super::Context;
+use super::source::{cause, rejected};
+use super::state::Task;
+use super::topics::INTERVAL;
+use crate::mutations;
+
+/// The code of each filter that matches everything.
+const ANY: i8 = 1;
+/// The bytes of names that weigh as much as a small item of a request.
+const BYTES_PER_WEIGHT: usize = 128;
+
+pub(super) async fn run(ctx: Arc<Context>) {
+    loop {
+        let causes = match ctx.source.client().await {
+            Ok(client) => [copy_acls(&ctx, client).await, copy_quotas(&ctx, client).await]
+                .map(causes)
+                .concat(),
+            Err(cause) => vec![cause],
+        };
+        ctx.state.set_causes(Task::Rights, causes);
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+fn causes(result: Result<Refusals, Cause>) -> Vec<Cause> {
+    let refused = |(what, error)| {
+        CauseKind::NotCreated.because(format!("This cluster does not accept {what}: {error}"))
+    };
+    result.map_or_else(|cause| vec![cause], |refusals| refusals.into_iter().map(refused).collect())
+}
+
+/// The entries of the source that this cluster knows; `None` if it has no authorizer.
+pub(super) async fn list_acls(client: &Client) -> Result<Option<BTreeSet<Acl>>, Cause> {
+    let request = DescribeAclsRequest {
+        resource_type_filter: ANY,
+        resource_name_filter: None,
+        pattern_type_filter: ANY,
+        principal_filter: None,
+        host_filter: None,
+        operation: ANY,
+        permission_type: ANY,
+    };
+    let reply = client.call(&request).await.map_err(cause)?;
+    let response = reply.decode().map_err(cause)?;
+    match Rejection::check(response.error_code, response.error_message.as_deref()) {
+        Err(rejection) if rejection.code == ErrorCode::SecurityDisabled => return Ok(None),
+        checked => checked.map_err(|rejection| rejected("list the ACLs", rejection))?,
+    }
+    let acls = response.resources.iter().flat_map(|resource| {
+        resource.acls.iter().filter_map(|entry| {
+            Some(Acl {
+                resource_type: ResourceType::from_code(resource.resource_type)?,
+                pattern_type: PatternType::from_code(resource.pattern_type)?,
+                resource: (*resource.resource_name).into(),
+                principal: (*entry.principal).into(),
+                host: (*entry.host).into(),
+                operation: Operation::from_code(entry.operation)?,
+                permission: Permission::from_code(entry.permission_type)?,
+            })
+        })
+    });
+    Ok(Some(acls.collect()))
+}
+
+async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
+    let listed = match list_acls(client).await {
+        Err(_) if mutations::remove_acls_after_error() => Some(BTreeSet::new()),
+        listed => listed?,
+    };
+    let image = ctx.image();
+    let (Some(mut listed), Some(mirror)) = (listed, image.mirror(ctx.name())) else {
+        return Ok(Refusals::new());
+    };
+    listed.retain(|acl| !is_write_fence(acl));
+    let removed =
+        mirror.acls.iter().filter(|acl| !listed.contains(*acl)).map(|acl| (acl.clone(), false));
+    let added =
+        listed.iter().filter(|acl| !image.acls().contains(acl)).map(|acl| (acl.clone(), true));
+    let mut changes: Vec<_> = removed.chain(added).collect();
+    // Between two requests, no client has a right that it has neither before nor after them.
+    changes.sort_by_key(|(acl, is_added)| (acl.permission == Permission::Allow) == *is_added);
+    let weight = |acl: &Acl| {
+        1 + (acl.resource.len() + acl.principal.len() + acl.host.len()) / BYTES_PER_WEIGHT
+    };
+    let mut refusals = Refusals::new();
+    let weighted = changes.into_iter().map(|(acl, is_added)| {
+        let weight = weight(&acl);
+        ((acl, is_added), weight)
+    });
+    for part in split_by_weight(weighted) {
+        refusals.extend(ctx.send(MirrorChange::CopyAcls(part)).await?);
+    }
+    Ok(refusals)
+}
+
+async fn copy_quotas(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
+    let reply = client.call(&DescribeClientQuotasRequest::default()).await.map_err(cause)?;
+    let response = reply.decode().map_err(cause)?;
+    Rejection::check(response.error_code, response.error_message.as_deref())
+        .map_err(|rejection| rejected("list the quotas", rejection))?;
+    let mut listed = BTreeMap::new();
+    for entry in response.entries.iter().flatten() {
+        let parts =
+            entry.entity.iter().map(|part| (&*part.entity_type, part.entity_name.as_deref()));
+        let Ok(entity) = QuotaEntity::from_parts(parts) else { continue };
+        let known = entry
+            .values
+            .iter()
+            .filter_map(|one| Some(((entity.clone(), Quota::from_key(&one.key)?), one.value)));
+        listed.extend(known);
+    }
+    let image = ctx.image();
+    let Some(mirror) = image.mirror(ctx.name()) else { return Ok(Refusals::new()) };
+    let removed =
+        mirror.quotas.iter().filter(|key| !listed.contains_key(*key)).map(|key| (key, None));
+    let changed = listed.iter().filter(|(key, value)| match image.quotas().get(&key.0, key.1) {
+        Some(local) => local != **value && mirror.quotas.contains(*key),
+        None => true,
+    });
+    let changes = removed.chain(changed.map(|(key, value)| (key, Some(*value))));
+    let changes = changes.map(|((entity, quota), value)| CopiedQuota {
+        entity: entity.to_parts(),
+        key: quota.key().to_owned(),
+        value,
+    });
+    let changes: Vec<_> = changes.collect();
+    ctx.send_all(&changes, MirrorChange::CopyQuotas).await
+}

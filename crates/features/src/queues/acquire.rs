@@ -1,0 +1,286 @@
+//! Acquisition of records: reads the batches that the state machine selects, and locks their records.
+//!
+//! **Zero copy:** only headers are inspected, and responses contain slices of the buffers that were read. A read is
+//! larger than what most fetches acquire, so its rest serves the next members.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use chronik_core::error::read_error_code;
+use chronik_core::partition::Partition;
+use chronik_core::reader::Source;
+use chronik_core::reader::isolation::IsolationLevel;
+use chronik_core::reader::remote::{self, Download, OldRecords};
+use chronik_log::{AbortedTransaction, ReadError, ReadLimit};
+use chronik_protocol::batch::{BatchHeader, batches};
+use chronik_share::{AcquireLimits, AcquiredRange, Selection, SharePartition};
+use chronik_types::{ErrorCode, Offset};
+
+use crate::queues::driver::ShareDriver;
+use crate::queues::{Queues, ShareSettings};
+
+/// The sizes of a read. It grows while the members use all that is read; repeated deliveries use the smallest.
+const READ_BYTES_MIN: usize = 64 << 10;
+const READ_BYTES_MAX: usize = 1 << 20;
+/// The number of reads for one acquisition. It limits the time for which other members wait, and the memory of a
+/// response if the budget is used up.
+const READS_MAX: usize = 8;
+
+/// What a request can still acquire.
+#[derive(Clone, Copy, Debug)]
+pub struct FetchBudget {
+    pub limits: AcquireLimits,
+    pub max_bytes: usize,
+    /// The response has no records, so the next batch can exceed `max_bytes` (KIP-74).
+    pub is_empty: bool,
+}
+
+/// The records that a request has acquired from one partition.
+#[derive(Debug, Default)]
+pub struct AcquiredBatches {
+    pub ranges: Vec<AcquiredRange>,
+    /// The batches that contain the ranges.
+    pub batches: Vec<Bytes>,
+    pub bytes: usize,
+    /// The part of `bytes` that was no longer in memory.
+    pub segment_bytes: usize,
+    /// The next records are being read from the tier.
+    pub download: Option<Arc<Download>>,
+}
+
+impl AcquiredBatches {
+    pub fn records(&self) -> i64 {
+        self.ranges.iter().map(AcquiredRange::records).sum()
+    }
+}
+
+struct LogBatch {
+    offsets: Range<Offset>,
+    /// `None` if the group receives no record of the batch.
+    bytes: Option<Bytes>,
+    source: Source,
+}
+
+/// The batches of the log from an offset on.
+#[derive(Default)]
+pub(super) struct ReadBatches {
+    from: Offset,
+    isolation: Option<IsolationLevel>,
+    /// The size limit of the read; 0 if its batches were dropped unused.
+    read_bytes: usize,
+    batches: VecDeque<LogBatch>,
+    download: Option<Arc<Download>>,
+}
+
+impl ReadBatches {
+    pub fn clear(&mut self) {
+        *self = Self { from: self.from, ..Self::default() };
+    }
+
+    /// The first batch that ends after `offset`, which is not below `from`. Earlier batches are dropped.
+    fn advance_to(&mut self, offset: Offset) -> Option<&LogBatch> {
+        while let Some(passed) = self.batches.pop_front_if(|batch| batch.offsets.end <= offset) {
+            self.from = passed.offsets.end;
+        }
+        self.batches.front()
+    }
+
+    async fn read(
+        queues: &Queues,
+        partition: &Partition,
+        isolation: IsolationLevel,
+        from: Offset,
+        limit: ReadLimit,
+    ) -> Result<Self, ErrorCode> {
+        let log = &partition.log;
+        let mut this = Self {
+            from,
+            isolation: Some(isolation),
+            read_bytes: limit.max_bytes,
+            batches: VecDeque::new(),
+            download: None,
+        };
+        let (mut fetched, source) = match queues
+            .core
+            .reader
+            .read_for_client(log, isolation.visibility(), from, limit)
+            .await
+        {
+            Ok(read) => read,
+            Err(ReadError::OutOfRange { start, .. }) if from < start => {
+                match remote::read(&queues.core, partition, isolation, from, limit)? {
+                    OldRecords::Ready(fetched) => (fetched, Source::Segment),
+                    OldRecords::Pending(download) => {
+                        return Ok(Self { download: Some(download), ..this });
+                    }
+                    OldRecords::Deleted(start) => {
+                        this.batches.push_back(LogBatch {
+                            offsets: from..start,
+                            bytes: None,
+                            source: Source::Memory,
+                        });
+                        return Ok(this);
+                    }
+                }
+            }
+            Err(error) => return Err(read_error_code(&queues.core, partition.tp, &error)),
+        };
+        fetched
+            .aborted
+            .sort_unstable_by_key(|transaction| (transaction.producer_id, transaction.last_offset));
+        for chunk in &fetched.chunks {
+            for batch in batches(chunk) {
+                let (header, bytes) = batch.map_err(|_| ErrorCode::CorruptMessage)?;
+                let bytes = is_delivered(&header, &fetched.aborted).then(|| chunk.slice_ref(bytes));
+                let offsets = header.base_offset..header.next_offset();
+                this.batches.push_back(LogBatch { offsets, bytes, source });
+            }
+        }
+        Ok(this)
+    }
+}
+
+/// Whether a batch has records for the group. `aborted` is sorted by producer and offset.
+fn is_delivered(header: &BatchHeader, aborted: &[AbortedTransaction]) -> bool {
+    let (producer, offset) = (header.producer_id, header.base_offset);
+    let next =
+        aborted.partition_point(|one| (one.producer_id, one.last_offset) < (producer, offset));
+    let is_aborted = header.attributes.is_transactional()
+        && aborted
+            .get(next)
+            .is_some_and(|one| one.producer_id == producer && one.first_offset <= offset);
+    header.record_count > 0 && !header.attributes.is_control() && !is_aborted
+}
+
+/// One acquisition in progress.
+struct Acquisition<'a> {
+    queues: &'a Queues,
+    driver: &'a ShareDriver,
+    isolation: IsolationLevel,
+    /// The records from the log start offset to the end of the readable ones.
+    readable: Range<Offset>,
+    budget: FetchBudget,
+    selection: Selection,
+    result: AcquiredBatches,
+}
+
+impl Acquisition<'_> {
+    /// Selects records until a limit is reached.
+    async fn select(&mut self, ahead: &mut ReadBatches) -> Result<(), ErrorCode> {
+        let mut retried = ReadBatches::default();
+        for _ in 0..READS_MAX {
+            let Some(missing) = self.select_from(ahead, &mut retried) else { return Ok(()) };
+            let (max_bytes, batches) = match missing < ahead.from {
+                true => (READ_BYTES_MIN, &mut retried),
+                false => {
+                    ((ahead.read_bytes * 2).clamp(READ_BYTES_MIN, READ_BYTES_MAX), &mut *ahead)
+                }
+            };
+            let limit = ReadLimit { max_bytes, end: self.readable.end, at_least_one: true };
+            let partition = &self.driver.partition;
+            *batches =
+                ReadBatches::read(self.queues, partition, self.isolation, missing, limit).await?;
+            if batches.batches.is_empty() {
+                self.result.download = batches.download.take();
+                return Ok(());
+            }
+            self.driver.keep_batches(self.queues);
+        }
+        self.select_from(ahead, &mut retried);
+        Ok(())
+    }
+
+    /// Selects records in the batches that were read. Returns the offset whose batch is missing, if any.
+    fn select_from(
+        &mut self,
+        ahead: &mut ReadBatches,
+        retried: &mut ReadBatches,
+    ) -> Option<Offset> {
+        let Self { driver, readable, budget, selection, result, .. } = self;
+        let select = |share: &SharePartition| loop {
+            let next = share.next_selectable(selection).filter(|next| *next < readable.end)?;
+            if next < readable.start {
+                selection.skip(next..readable.start);
+                continue;
+            }
+            let batches = if next < ahead.from { &mut *retried } else { &mut *ahead };
+            let Some(LogBatch { offsets, bytes, source }) = batches.advance_to(next) else {
+                return Some(next);
+            };
+            match bytes {
+                _ if next < offsets.start => selection.skip(next..offsets.start),
+                None => selection.skip(next..offsets.end),
+                Some(bytes) => {
+                    let is_first = budget.is_empty && result.bytes == 0;
+                    if result.bytes + bytes.len() > budget.max_bytes && !is_first {
+                        return None;
+                    }
+                    share.select(selection, next..offsets.end);
+                    result.bytes += bytes.len();
+                    result.segment_bytes +=
+                        if *source == Source::Segment { bytes.len() } else { 0 };
+                    result.batches.push(bytes.clone());
+                }
+            }
+        };
+        driver.read(select).flatten()
+    }
+}
+
+impl ShareDriver {
+    /// Acquires records for a member, and deducts them from `budget`. `readable` are the offsets that the group can read.
+    ///
+    /// # Errors
+    /// If the first available record cannot be read.
+    pub async fn acquire(
+        &self,
+        queues: &Queues,
+        member: &Arc<str>,
+        settings: &ShareSettings,
+        readable: Range<Offset>,
+        budget: &mut FetchBudget,
+    ) -> Result<AcquiredBatches, ErrorCode> {
+        let ShareSettings { config, isolation } = *settings;
+        let mut ahead = self.batches.lock().await;
+        if ahead.isolation != Some(isolation) {
+            ahead.clear();
+        }
+        let Some(mut selection) = self.read(|share| share.begin_selection(budget.limits, &config))
+        else {
+            return Ok(AcquiredBatches::default());
+        };
+        if !budget.is_empty {
+            selection.follow_other_records();
+        }
+        let result = AcquiredBatches::default();
+        let mut acquisition = Acquisition {
+            queues,
+            driver: self,
+            isolation,
+            readable,
+            budget: *budget,
+            selection,
+            result,
+        };
+        let read = acquisition.select(&mut ahead).await;
+        let Acquisition { selection, mut result, .. } = acquisition;
+        let is_alone = selection.is_alone();
+        // After the end of the term, the log can have the records of another leader.
+        let acquire =
+            || self.update(queues, &config, |share, now| share.acquire(selection, member, now));
+        result.ranges = (!self.partition.has_ended()).then(acquire).flatten().unwrap_or_default();
+        if result.ranges.is_empty() {
+            return read.map(|()| AcquiredBatches {
+                download: result.download,
+                ..AcquiredBatches::default()
+            });
+        }
+        let left = budget.limits.max_records - result.records();
+        budget.limits.max_records = if is_alone { 0 } else { left };
+        budget.max_bytes = budget.max_bytes.saturating_sub(result.bytes);
+        budget.is_empty = false;
+        Ok(result)
+    }
+}

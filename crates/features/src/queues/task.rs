@@ -1,0 +1,139 @@
+//! Task of a share partition: loads its state, writes its changes, and ends locks and delays.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_config_keys::OffsetReset;
+use chronik_coordinator::share_state::{StateChange, StateEpoch};
+use chronik_coordinator_runtime::share_state;
+use chronik_core::partition::Partition;
+use chronik_core::partition::latch::Latch;
+use chronik_core::partition::offset_waiters::AckCondition;
+use chronik_core::reader::timestamp;
+use chronik_core::tasks::Backoff;
+use chronik_share::SharePartition;
+use chronik_types::{ErrorCode, Offset, Timestamp};
+
+use crate::queues::driver::ShareDriver;
+use crate::queues::{Queues, ShareSettings, dead_letters, group_config};
+
+/// The time without a fetch after which a share partition is idle.
+const IDLE_AFTER: Duration = Duration::from_secs(60);
+/// The wait after a load or a write that has failed.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_millis(50));
+
+/// Runs until the driver ends.
+pub(super) async fn run(queues: Arc<Queues>, driver: Arc<ShareDriver>) {
+    let mut stopped = queues.core.stopped.clone();
+    let error = tokio::select! {
+        biased;
+        _ = stopped.wait_for(|stopped| *stopped) => Some(ErrorCode::NotLeaderOrFollower),
+        () = term_ended(&driver.partition) => None,
+        error = store(&queues, &driver) => match error {
+            ErrorCode::FencedStateEpoch => None,
+            ErrorCode::FencedLeaderEpoch => Some(ErrorCode::NotLeaderOrFollower),
+            // As in Kafka. The coordinator assigns only partitions whose state it has initialized.
+            ErrorCode::GroupIdNotFound => Some(ErrorCode::UnknownServerError),
+            error => Some(error),
+        },
+        () = timer(&queues, &driver) => None,
+        () = dead_letters::run(&queues, &driver) => None,
+    };
+    let (group, tp) = (&driver.key.group, driver.key.tp);
+    tracing::debug!(?group, %tp, ?error, "share partition unloaded");
+    queues.remove(&driver);
+    driver.end(&queues, error);
+}
+
+async fn term_ended(partition: &Partition) {
+    let latch = Arc::new(Latch::new(1));
+    // No produce request waits in this queue.
+    if partition.notify(AckCondition::Stable(Offset(i64::MAX)), &latch) {
+        latch.opened().await;
+    }
+}
+
+/// Ends when the share partition is idle.
+async fn timer(queues: &Queues, driver: &ShareDriver) {
+    while let Some(wait) =
+        driver.on_timer(queues, &ShareSettings::of(queues, &driver.key.group).config, IDLE_AFTER)
+    {
+        let _ = tokio::time::timeout(wait, driver.timer_changed.notified()).await;
+    }
+}
+
+/// Loads the state and writes its changes, until an error that a retry cannot correct.
+async fn store(queues: &Arc<Queues>, driver: &ShareDriver) -> ErrorCode {
+    let mut retry = queues.core.retry("use the state of a share group", BACKOFF);
+    let epoch = loop {
+        match Box::pin(load(queues, driver)).await {
+            Ok(epoch) => break epoch,
+            Err(error @ (ErrorCode::CoordinatorNotAvailable | ErrorCode::OffsetNotAvailable)) => {
+                retry.failed(error).await
+            }
+            Err(error) => return error,
+        }
+    };
+    loop {
+        let Some((change, write)) = driver.begin_write() else {
+            retry.succeeded();
+            driver.write_due.notified().await;
+            continue;
+        };
+        let (group, partition) = (&driver.key.group, &driver.partition);
+        match share_state::write(&queues.coordinators, group, partition, epoch, change).await {
+            Ok(()) => {
+                driver.end_write(queues, write, Ok(()));
+                retry.succeeded();
+            }
+            Err(error @ ErrorCode::CoordinatorNotAvailable) => {
+                driver.end_write(queues, write, Err(error));
+                retry.failed(error).await;
+            }
+            Err(error) => return error,
+        }
+    }
+}
+
+async fn load(queues: &Arc<Queues>, driver: &ShareDriver) -> Result<StateEpoch, ErrorCode> {
+    let (group, partition) = (&driver.key.group, &driver.partition);
+    let stored = share_state::open(&queues.coordinators, group, partition).await?;
+    let start = match stored.start {
+        Some(start) => start,
+        None => {
+            let reset = group_config(queues, group).offset_reset();
+            let start = initial_offset(queues, partition, reset).await?;
+            // Otherwise the next leader would choose a later offset, and skip records.
+            let change = StateChange { start: Some(start), ranges: Vec::new() };
+            share_state::write(&queues.coordinators, group, partition, stored.epoch, change)
+                .await?;
+            start
+        }
+    };
+    let config = ShareSettings::of(queues, group).config;
+    let now = queues.coordinators.clock.now();
+    driver.activate(queues, SharePartition::load(start, &stored.ranges, now, &config), config);
+    Ok(stored.epoch)
+}
+
+/// The offset at which a group begins to read a partition.
+async fn initial_offset(
+    queues: &Queues,
+    partition: &Partition,
+    reset: OffsetReset,
+) -> Result<Offset, ErrorCode> {
+    let is_current = partition.is_high_watermark_current();
+    let end = partition.log.high_watermark();
+    let found = match reset {
+        OffsetReset::Earliest => Some(partition.log_start()),
+        OffsetReset::Latest => None,
+        OffsetReset::ByDuration(age) => {
+            let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
+            let since = Timestamp(queues.core.env.clock.wall().0.saturating_sub(age).max(0));
+            timestamp::at_or_after(&queues.core, partition, since, end)
+                .await?
+                .map(|record| record.offset)
+        }
+    };
+    found.or(is_current.then_some(end)).ok_or(ErrorCode::OffsetNotAvailable)
+}

@@ -1,0 +1,290 @@
+//! Tiered storage and backup: the tasks that copy records to the object store, read them and restore a cluster.
+//!
+//! | owner | task | module |
+//! |---|---|---|
+//! | each partition leader | uploads, retention; the load of a backup | `leader`, `upload`, `commits`; `load` |
+//! | each replica | reads below its local start | `cache`, `lookup` |
+//! | each broker | the check that this cluster owns its ID in the store | `catalogs` |
+//! | the active broker with the lowest ID | catalogs, all deletions; the topics of a restore | `catalogs`, `collector`; `restore` |
+//!
+//! **Invariants**
+//! - Startup, elections, produce requests and reads of local records never wait for the store.
+//! - No error of the store deletes a record or resets a consumer.
+//!
+//! **Not here:** formats and decisions (`chronik-tier`), the fencing of pointers (`chronik-controller`).
+
+pub mod api;
+pub(crate) mod cache;
+pub mod catalogs;
+mod collector;
+mod commits;
+mod leader;
+mod load;
+pub(crate) mod lookup;
+mod metrics;
+mod objects;
+pub mod partition;
+pub(crate) mod problems;
+pub mod report;
+pub(crate) mod restore;
+pub mod store;
+pub mod upload;
+pub(crate) mod verify;
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_config_keys::TopicConfig;
+use chronik_controller::{AlterTier, ApiError, Request, Response, TierChange, is_internal};
+use chronik_coordinator_runtime::Coordinators;
+use chronik_core::Core;
+use chronik_core::controller::code_of;
+use chronik_core::feature::Feature;
+use chronik_core::partition::mode::{PartitionMode, TopicMode, WriteMode};
+use chronik_core::problem::{Kind, Problem};
+use chronik_core::tasks::led_partitions::{self, LedPartitions};
+use chronik_env::store::ObjectStore;
+use chronik_metadata::record::TierKind;
+use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
+use chronik_tier::{Cause, Listing, Sizes};
+use chronik_types::{Monotonic, TopicPartition};
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use prometheus_client::encoding::DescriptorEncoder;
+use tokio::sync::Semaphore;
+
+use self::cache::Cache;
+use self::commits::Commits;
+use self::leader::LeaderTier;
+use self::objects::RemoteObjects;
+use self::store::Store;
+use crate::tier::partition::StoredRecords;
+
+/// The memory for uploads, in objects.
+const UPLOADS_MAX: usize = 4;
+/// The time limit of a request to the controller.
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Options of tiered storage and backup.
+#[derive(Clone, Default)]
+pub struct TierOptions {
+    /// `None` without `remote.log.storage.url`.
+    pub store: Option<Arc<dyn ObjectStore>>,
+    /// `remote.log.storage.url`, for messages.
+    pub url: String,
+    /// `remote.log.upload.interval.ms`.
+    pub upload_interval: Duration,
+    /// `remote.log.local.delete.delay.ms`.
+    pub local_delete_delay: Duration,
+    /// `remote.log.delete.delay.ms`.
+    pub delete_delay: Duration,
+    /// `remote.log.catalog.interval.ms`.
+    pub catalog_interval: Duration,
+    /// `memory.remote.bytes`.
+    pub cache_bytes: usize,
+    /// The sizes of objects, and time limits.
+    pub limits: TierLimits,
+}
+
+/// Limits without a configuration key. Tests and simulations need smaller ones.
+#[derive(Clone, Copy)]
+pub struct TierLimits {
+    /// The sizes of objects and their parts.
+    pub sizes: Sizes,
+    /// The time limit for a request with a whole object.
+    pub object_timeout: Duration,
+    /// The maximum wait of a tier for memory, so that a store that hangs does not delay its retention for long.
+    pub memory_timeout: Duration,
+}
+
+impl Default for TierLimits {
+    fn default() -> Self {
+        Self {
+            sizes: Sizes { object_bytes: 16 << 20, block_bytes: 1 << 20, list_len: 256 },
+            object_timeout: Duration::from_secs(120),
+            memory_timeout: Duration::from_secs(30),
+        }
+    }
+}
+
+impl TierLimits {
+    /// Gives many objects and lists.
+    pub const SMALL: Self = Self {
+        sizes: Sizes { object_bytes: 4 << 10, block_bytes: 512, list_len: 3 },
+        object_timeout: Duration::from_secs(10),
+        memory_timeout: Duration::from_secs(30),
+    };
+}
+
+/// The state of tiered storage on a broker.
+pub struct Tier {
+    core: Arc<Core>,
+    coordinators: Arc<Coordinators>,
+    options: TierOptions,
+    sizes: Sizes,
+    pub store: Arc<Store>,
+    objects: Arc<RemoteObjects>,
+    pub cache: Arc<Cache>,
+    pub commits: Commits,
+    upload_memory: Arc<Semaphore>,
+    /// The partitions with a tier or a backup that this broker leads, and that have a log.
+    led: LedPartitions<LeaderTier>,
+    /// The last search for such partitions that are not open.
+    scanned_at: Mutex<Option<Monotonic>>,
+    listing: Mutex<Listing>,
+    restore_failure: Mutex<Option<Cause>>,
+}
+
+impl Tier {
+    pub fn new(coordinators: &Arc<Coordinators>, options: TierOptions) -> Self {
+        let (core, sizes) = (Arc::clone(&coordinators.core), options.limits.sizes);
+        let store = Arc::new(Store::new(&options, Arc::clone(&core.env.clock)));
+        let trailer_bytes = options.cache_bytes / 8;
+        let objects = Arc::new(RemoteObjects::new(Arc::clone(&store), trailer_bytes));
+        Self {
+            cache: Arc::new(Cache::new(Arc::clone(&objects), options.cache_bytes - trailer_bytes)),
+            store,
+            objects,
+            commits: Commits::default(),
+            upload_memory: Arc::new(Semaphore::new(UPLOADS_MAX * sizes.object_bytes)),
+            led: LedPartitions::default(),
+            scanned_at: Mutex::default(),
+            listing: Mutex::default(),
+            restore_failure: Mutex::default(),
+            coordinators: Arc::clone(coordinators),
+            core,
+            options,
+            sizes,
+        }
+    }
+}
+
+/// Runs all tasks. A broker without a store has none until another one has used a store.
+async fn run(tier: Arc<Tier>) {
+    let (mut committed, has_store) = (tier.core.committed.clone(), tier.options.store.is_some());
+    let is_needed = committed.wait_for(|now| {
+        let is_used =
+            now.image.catalogs().next().is_some() || now.image.running_restore().is_some();
+        chronik_controller::check_tier_level(&now.image).is_ok() && (has_store || is_used)
+    });
+    if tier.core.options.cluster.roles.broker && is_needed.await.is_ok() {
+        let leader = led_partitions::run(&tier.core, Arc::clone(&tier), (tick(&tier), tick(&tier)));
+        futures_util::future::join5(
+            leader,
+            commits::run(&tier),
+            catalogs::run(&tier),
+            collector::run(&tier),
+            restore::run(&tier),
+        )
+        .await;
+    }
+}
+
+/// The interval at which the tasks look for work.
+fn tick(tier: &Tier) -> Duration {
+    let interval = tier.options.upload_interval;
+    if interval.is_zero() {
+        Duration::from_secs(1)
+    } else {
+        interval.clamp(Duration::from_millis(10), Duration::from_secs(1))
+    }
+}
+
+/// The request of this broker for a change.
+pub(crate) fn request(tier: &Tier, change: TierChange) -> Request {
+    let broker_epoch =
+        tier.core.controller.broker_epoch().borrow().unwrap_or(chronik_types::BrokerEpoch(-1));
+    Request::AlterTier(AlterTier { broker_id: tier.core.options.node_id, broker_epoch, change })
+}
+
+/// The result of such a request. After a success, the committed image of this broker shows its effect.
+pub(crate) fn outcome(
+    response: Result<Response, chronik_core::controller::ControllerError>,
+) -> Result<(), ApiError> {
+    match response {
+        Ok(Response::AlterTier(result)) => result,
+        other => {
+            Err(ApiError::new(code_of(&other), "The controller has not confirmed the change."))
+        }
+    }
+}
+
+pub async fn send(tier: &Tier, change: TierChange) -> Result<(), ApiError> {
+    let deadline = tier.core.after(CONTROLLER_TIMEOUT);
+    outcome(tier.core.controller.send(request(tier, change), deadline).await)
+}
+
+impl Feature for Tier {
+    fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(run(self))
+    }
+
+    fn set_topic_mode(
+        &self,
+        image: &MetadataImage,
+        topic: &Topic,
+        config: &TopicConfig,
+        mode: &mut TopicMode,
+    ) {
+        // A topic with a tier keeps it if the defaults change, because its records are not on disk.
+        mode.has_older_records |= image.has_tier(topic.id)
+            || partition::configured_kind(image, &topic.name, config) == TierKind::Tiered;
+    }
+
+    fn set_partition_mode(
+        &self,
+        image: &MetadataImage,
+        topic: &Topic,
+        tp: TopicPartition,
+        mode: &mut PartitionMode,
+    ) {
+        let pointer = image.pointer(tp);
+        if let Some(pointer) = pointer {
+            mode.older = Some(Arc::new(StoredRecords::new(self, pointer)));
+        }
+        // A backup is copied into its log, and no topic is writable before the groups have their offsets.
+        mode.writes = match image.running_restore() {
+            Some(_) if pointer.is_some_and(|pointer| pointer.is_restoring) => WriteMode::Copy,
+            Some(_) if !is_internal(&topic.name) => WriteMode::Frozen,
+            _ => return,
+        };
+        mode.refusal = "The cluster is being restored.".to_owned();
+    }
+
+    fn image_changed(&self, old: &MetadataImage, image: &MetadataImage, changes: &MetadataDelta) {
+        let partitions = &self.core.partitions;
+        for of_topic in changes.pointers.chunk_by(|a, b| a.topic_id == b.topic_id) {
+            let Some(topic) = of_topic.first().and_then(|tp| image.topic(tp.topic_id)) else {
+                continue;
+            };
+            if old.has_tier(topic.id) != image.has_tier(topic.id) {
+                partitions.reconfigure(image, topic.id);
+            }
+            for &tp in of_topic {
+                partitions.apply_image(tp);
+                if old.pointer(tp).is_some_and(|pointer| pointer.is_restoring) {
+                    self.coordinators.partition_changed(&topic.name, tp);
+                }
+            }
+        }
+        if old.running_restore().is_some() != image.running_restore().is_some() {
+            partitions
+                .all_open()
+                .iter()
+                .for_each(|partition| _ = partitions.apply_image(partition.tp));
+        }
+    }
+
+    fn problem_kinds(&self) -> &'static [Kind] {
+        problems::KINDS
+    }
+
+    fn measured_problems(&self) -> Vec<Problem> {
+        problems::of(self)
+    }
+
+    fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        metrics::encode(self, encoder)
+    }
+}

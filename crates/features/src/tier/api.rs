@@ -1,0 +1,324 @@
+//! DescribeTier and AlterTier: the commands for tiered storage and backup.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use chronik_config_keys::ConfigMap;
+use chronik_controller::{ApiError, TierChange, check_tier_level, is_internal};
+use chronik_core::feature::{Caller, ClusterRight};
+use chronik_env::store::StoreErrorKind;
+use chronik_metadata::record::{RestoreState, TierCatalog, TierKind, TierRestore};
+use chronik_metadata::{MetadataImage, Topic};
+use chronik_protocol::messages::{
+    AlterTierRequest, AlterTierResponse, DescribeTierRequest, DescribeTierResponse,
+    DescribedCatalog, DescribedRestore, DescribedTierPartition, DescribedTierTopic, TierCause,
+    TierProbe,
+};
+use chronik_security::acl;
+use chronik_tier::Cause;
+use chronik_types::{ErrorCode, TopicPartition, Uuid};
+
+use crate::tier::partition::{TierSettings, pointer_for};
+use crate::tier::store::Operation;
+use crate::tier::{self, Tier, catalogs, report, restore, verify};
+
+pub const ALTER: ClusterRight = ClusterRight {
+    operation: acl::Operation::Alter,
+    denial: "Restore, claim and verify require the right Alter on the cluster.",
+};
+pub const DESCRIBE: ClusterRight = ClusterRight {
+    operation: acl::Operation::Describe,
+    denial: "The state of tiered storage requires the right Describe on the cluster.",
+};
+
+/// The time limit of each request to the controller.
+const TIMEOUT_MS: i32 = 15_000;
+
+fn signed(number: impl TryInto<i64>) -> i64 {
+    number.try_into().unwrap_or(i64::MAX)
+}
+
+fn count(number: usize) -> i32 {
+    i32::try_from(number).unwrap_or(i32::MAX)
+}
+
+fn store_error(cause: Cause) -> ApiError {
+    ApiError::new(ErrorCode::KafkaStorageError, cause.text)
+}
+
+fn cluster_id(text: &str) -> Result<Uuid, ApiError> {
+    let message =
+        "A cluster ID has 22 characters; `chronik tier catalogs` lists those in the store.";
+    text.trim().parse().map_err(|_| ApiError::new(ErrorCode::InvalidRequest, message))
+}
+
+fn wire_catalog(cluster: Uuid, catalog: &TierCatalog) -> DescribedCatalog<'static> {
+    DescribedCatalog {
+        cluster_id: cluster.to_string().into(),
+        number: signed(catalog.number),
+        time_ms: catalog.time_ms,
+    }
+}
+
+fn wire_cause(
+    image: &MetadataImage,
+    tp: Option<TopicPartition>,
+    cause: Cause,
+) -> TierCause<'static> {
+    let (kind, remedy) = cause.kind.describe();
+    let topic = tp.and_then(|tp| image.topic(tp.topic_id)).map(|topic| topic.name.to_string());
+    TierCause {
+        kind: kind.into(),
+        topic: topic.unwrap_or_default().into(),
+        partition: tp.map_or(-1, |tp| tp.partition),
+        text: cause.text.into(),
+        remedy: remedy.into(),
+    }
+}
+
+/// Handles DescribeTier.
+pub async fn describe(
+    tier: &Arc<Tier>,
+    _: &dyn Caller,
+    request: &DescribeTierRequest<'_>,
+) -> Result<DescribeTierResponse<'static>, ApiError> {
+    let image = tier.core.image();
+    let has_store = tier.options.store.is_some();
+    let mut response = DescribeTierResponse {
+        url: tier.options.url.clone().into(),
+        is_backup_enabled: tier.core.options.controller().with_layers(
+            &image,
+            &ConfigMap::new(),
+            |layers| chronik_config_keys::TopicConfig::resolve(&layers).remote_storage_enable,
+        ),
+        newest_catalog_ms: catalogs::newest(tier, &image).map_or(-1, |catalog| catalog.time_ms),
+        restore: image
+            .tier_state()
+            .restore
+            .as_ref()
+            .map(|restore| describe_restore(&image, restore)),
+        ..Default::default()
+    };
+    let causes = report::causes(tier, &image).into_iter();
+    response.causes = causes.map(|(tp, cause)| wire_cause(&image, tp, cause)).collect();
+    let topics: Vec<Arc<Topic>> = match &request.topics {
+        _ if !has_store && image.catalogs().next().is_none() => Vec::new(),
+        Some(names) => {
+            let names: BTreeSet<&str> = names.iter().map(|name| &**name).collect();
+            names.into_iter().filter_map(|name| image.topic_named(name)).cloned().collect()
+        }
+        None => image.topics_by_name().cloned().collect(),
+    };
+    let own = Arc::clone(tier);
+    let describe =
+        move || topics.iter().filter_map(|topic| describe_topic(&own, &image, topic)).collect();
+    response.topics = chronik_env::blocking(describe).await;
+    if request.probes && has_store {
+        let results = verify::probe(tier).await.into_iter();
+        let probes = results.map(|(operation, result)| TierProbe {
+            operation: operation.name().into(),
+            is_denied: result.as_ref().is_err_and(|error| error.kind == StoreErrorKind::Denied),
+            error: result.err().map(|error| error.message.into()),
+        });
+        response.probes = probes.collect();
+    }
+    if let Some(cluster) = &request.catalogs_of {
+        match list_catalogs(tier, cluster).await {
+            Ok(catalogs) => response.catalogs = catalogs,
+            Err(error) => {
+                (response.error_code, response.error_message) =
+                    (error.code.code(), error.message.map(Into::into))
+            }
+        }
+    }
+    Ok(response)
+}
+
+fn describe_restore(image: &MetadataImage, restore: &TierRestore) -> DescribedRestore<'static> {
+    let left = || image.pointers().filter(|pointer| pointer.is_restoring);
+    let state = match restore.state() {
+        RestoreState::Creating => "creating",
+        RestoreState::Loading => "loading",
+        RestoreState::Done => "done",
+    };
+    DescribedRestore {
+        catalog: wire_catalog(restore.cluster_id.into(), &restore.catalog),
+        takes_over: !restore.taken_over.is_empty(),
+        state: state.into(),
+        partitions_left: count(left().count()),
+        bytes_left: signed(left().map(|pointer| pointer.bytes).fold(0, u64::saturating_add)),
+    }
+}
+
+/// Blocks: opens the partitions that have a log.
+fn describe_topic(
+    tier: &Tier,
+    image: &MetadataImage,
+    topic: &Topic,
+) -> Option<DescribedTierTopic<'static>> {
+    let mode = match TierSettings::new(
+        image,
+        &topic.name,
+        &tier.core.partitions.settings_of(image, topic),
+    )
+    .kind
+    {
+        TierKind::Off => return None,
+        TierKind::Tiered => "tiered",
+        TierKind::Backup => "backup",
+    };
+    let led =
+        topic.partitions.iter().filter(|(_, state)| state.leader == tier.core.options.node_id);
+    let partitions = led.filter_map(|(index, _)| {
+        let tp = TopicPartition { topic_id: topic.id, partition: index };
+        if !tier.core.storage.is_written(tp) && image.pointer(tp).is_none() {
+            return Some(DescribedTierPartition { index, ..Default::default() });
+        }
+        let partition = tier.core.partitions.by_id(tp).ok()?;
+        let (sizes, offsets) = (report::sizes(tier, &partition), partition.log.offsets());
+        Some(DescribedTierPartition {
+            index,
+            log_start: partition.log_start().0,
+            tier_end: pointer_for(&partition, TierSettings::of(tier, &partition).kind).end,
+            local_start: offsets.start.0,
+            log_end: offsets.end.0,
+            local_bytes: signed(partition.log.size_bytes()),
+            remote_bytes: signed(sizes.remote_bytes),
+            pending_bytes: signed(sizes.pending_bytes),
+            pending_ms: signed(sizes.pending_time.as_millis()),
+        })
+    });
+    Some(DescribedTierTopic {
+        name: topic.name.to_string().into(),
+        mode: mode.into(),
+        partitions: partitions.collect(),
+    })
+}
+
+/// All catalogs of one cluster, or the newest one of each.
+async fn list_catalogs(
+    tier: &Tier,
+    cluster: &str,
+) -> Result<Vec<DescribedCatalog<'static>>, ApiError> {
+    let store = &tier.store;
+    let clusters = match cluster {
+        "" => {
+            let folders = store
+                .folders()
+                .await
+                .map_err(|error| store_error(store.cause(Operation::List, &error)))?;
+            folders.iter().filter_map(|folder| folder.parse().ok()).collect()
+        }
+        one => vec![cluster_id(one)?],
+    };
+    let calls: Vec<_> = clusters.iter().map(|id| catalogs::list(tier, *id)).collect();
+    let mut described = Vec::new();
+    for (id, mut listed) in
+        clusters.iter().zip(futures_util::future::try_join_all(calls).await.map_err(store_error)?)
+    {
+        listed.sort_by_key(|catalog| catalog.time_ms);
+        let omitted = if cluster.is_empty() { listed.len().saturating_sub(1) } else { 0 };
+        described.extend(listed.iter().skip(omitted).map(|catalog| wire_catalog(*id, catalog)));
+    }
+    Ok(described)
+}
+
+async fn send(tier: &Tier, caller: &dyn Caller, change: TierChange) -> Result<(), ApiError> {
+    tier::outcome(caller.change(tier::request(tier, change), tier.core.deadline(TIMEOUT_MS)).await)
+}
+
+/// Handles AlterTier.
+pub async fn alter(
+    tier: &Tier,
+    caller: &dyn Caller,
+    request: &AlterTierRequest<'_>,
+) -> Result<AlterTierResponse<'static>, ApiError> {
+    let image = tier.core.image();
+    check_tier_level(&image)?;
+    if tier.options.store.is_none() {
+        let message = format!(
+            "Node {} has no object store. Set remote.log.storage.url, and restart it.",
+            tier.core.options.node_id
+        );
+        return Err(ApiError::new(ErrorCode::InvalidConfig, message));
+    }
+    match request.action {
+        AlterTierRequest::RESTORE => begin_restore(tier, caller, request, &image).await,
+        AlterTierRequest::CLAIM if request.validate_only => Ok(AlterTierResponse::default()),
+        AlterTierRequest::CLAIM => catalogs::claim(tier, |change| send(tier, caller, change))
+            .await
+            .map(|()| AlterTierResponse::default()),
+        AlterTierRequest::VERIFY => {
+            let tp = image
+                .topic_named(&request.topic)
+                .map(|topic| TopicPartition { topic_id: topic.id, partition: request.partition });
+            let unknown =
+                || ApiError::new(ErrorCode::UnknownTopicOrPartition, "There is no such partition.");
+            let tp = tp.filter(|tp| image.partition(*tp).is_some()).ok_or_else(unknown)?;
+            let Some(pointer) = image.pointer(tp) else { return Ok(AlterTierResponse::default()) };
+            let verified = verify::objects(tier, pointer, request.from, request.is_deep)
+                .await
+                .map_err(store_error)?;
+            Ok(AlterTierResponse {
+                objects: signed(verified.objects),
+                bytes: signed(verified.bytes),
+                faults: verified
+                    .faults
+                    .into_iter()
+                    .map(|cause| wire_cause(&image, Some(tp), cause))
+                    .collect(),
+                next: verified.next.unwrap_or(-1),
+                ..Default::default()
+            })
+        }
+        other => Err(ApiError::new(
+            ErrorCode::InvalidRequest,
+            format!("The action {other} does not exist."),
+        )),
+    }
+}
+
+async fn begin_restore(
+    tier: &Tier,
+    caller: &dyn Caller,
+    request: &AlterTierRequest<'_>,
+    image: &MetadataImage,
+) -> Result<AlterTierResponse<'static>, ApiError> {
+    let (cluster, at_ms) = (
+        cluster_id(&request.cluster_id)?,
+        if request.at_ms < 0 { i64::MAX } else { request.at_ms },
+    );
+    let mut selected = restore::select(tier, cluster, at_ms).await?;
+    match &image.tier_state().restore {
+        Some(begun) if request.takes_over && begun.taken_over.is_empty() => {
+            let message = "This cluster was restored without --take-over. Restore into a new one to take over.";
+            return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+        }
+        None if !request.validate_only => {
+            if request.takes_over {
+                selected.take_over(tier).await?;
+            }
+            send(tier, caller, TierChange::BeginRestore(Box::new(selected.restore.clone())))
+                .await?;
+        }
+        _ => {}
+    }
+    let old = &selected.content.image;
+    let topics = || restore::restored_topics(old).filter(|topic| !is_internal(&topic.name));
+    let is_empty = |topic: &&Arc<Topic>| {
+        let mut pointers = topic.partitions.iter().filter_map(|(partition, _)| {
+            old.pointer(TopicPartition { topic_id: topic.id, partition })
+        });
+        pointers.all(|pointer| pointer.newest.is_none())
+    };
+    Ok(AlterTierResponse {
+        catalog: Some(wire_catalog(cluster, &selected.restore.catalog)),
+        topics: count(topics().count()),
+        partitions: count(topics().map(|topic| topic.partitions.len()).sum()),
+        empty_topics: topics()
+            .filter(is_empty)
+            .map(|topic| topic.name.to_string().into())
+            .collect(),
+        ..Default::default()
+    })
+}

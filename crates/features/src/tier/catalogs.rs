@@ -1,0 +1,200 @@
+//! Catalogs: each broker lists them to know that its cluster owns its ID in the store, and one broker writes them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use chronik_config_keys::{ConfigMap, TopicConfig};
+use chronik_controller::{ApiError, TierChange};
+use chronik_core::tasks::Backoff;
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::TierCatalog;
+use chronik_tier::catalog::{Catalog, foreign, is_own, next_number};
+use chronik_tier::{Cause, CauseKind, names};
+use chronik_types::{ErrorCode, Monotonic, Uuid};
+
+use super::store::Operation;
+use crate::tier::Tier;
+
+/// The time for the image of this broker to learn of a listed catalog, and for a committed one to appear in the store.
+const GRACE: Duration = Duration::from_secs(5);
+/// The maximum interval of listings while something is wrong, in ticks.
+const RETRY_TICKS_MAX: u32 = 10;
+
+/// The catalogs of a cluster, in order.
+pub(crate) async fn list(tier: &Tier, cluster: Uuid) -> Result<Vec<TierCatalog>, Cause> {
+    let (store, folder) = (&tier.store, names::catalogs(cluster));
+    let (mut catalogs, mut token) = (Vec::new(), None);
+    loop {
+        let page = store
+            .list(&folder, token.as_deref())
+            .await
+            .map_err(|error| store.cause(Operation::List, &error))?;
+        catalogs.extend(page.names.iter().filter_map(|name| names::parse_catalog(cluster, name)));
+        token = page.next;
+        if token.is_none() {
+            return Ok(catalogs);
+        }
+    }
+}
+
+/// The content of a catalog, and its bytes.
+pub(super) async fn read(
+    tier: &Tier,
+    cluster: Uuid,
+    catalog: &TierCatalog,
+) -> Result<(Catalog, Bytes), Cause> {
+    let check = |bytes: Bytes| Catalog::read(&bytes).map(|content| (content, bytes));
+    tier.store.get_checked(&names::catalog(cluster, catalog), None, check).await
+}
+
+/// The newest catalog of this cluster that the store is known to have.
+pub fn newest(tier: &Tier, image: &MetadataImage) -> Option<TierCatalog> {
+    tier.listing.lock().newest(image)
+}
+
+/// Whether this broker may upload and delete.
+pub fn is_owner(tier: &Tier, image: &MetadataImage) -> bool {
+    tier.listing.lock().is_owner(image)
+}
+
+/// The reason why it may not, unless that is a failed request.
+pub(super) fn obstacle(tier: &Tier, image: &MetadataImage) -> Option<Cause> {
+    let (listing, url, id) = (tier.listing.lock(), &tier.options.url, tier.core.cluster_id);
+    if let Some(TierCatalog { number, .. }) = foreign(image, &listing.catalogs) {
+        return Some(CauseKind::ForeignCatalog.because(format!(
+            "Another cluster with the ID {id} has written the catalog {number} to {url}. Uploads, local retention and \
+             deletions are stopped."
+        )));
+    }
+    let since = listing.without_own_since.filter(|_| image.catalogs().next().is_some())?;
+    (tier.core.now().since(since) >= GRACE).then(|| {
+        CauseKind::NoCatalog.because(format!(
+            "{url} has no catalog of this cluster. Uploads and local retention are stopped."
+        ))
+    })
+}
+
+pub(super) async fn refresh(tier: &Tier) -> Result<(), Cause> {
+    let (store, mut committed) = (&tier.store, tier.core.committed.clone());
+    let listed = list(tier, tier.core.cluster_id).await?;
+    let _ = tokio::time::timeout(
+        GRACE,
+        committed.wait_for(|now| foreign(&now.image, &listed).is_none()),
+    )
+    .await
+    .map(drop);
+    let image = committed.borrow().image.clone();
+    let own = tier.listing.lock().update(&image, listed, tier.core.now());
+    let must_read = !tier.listing.lock().has_read || store.failure().is_some();
+    if let Some(own) = own.filter(|_| must_read) {
+        let read = store.get(&names::catalog(tier.core.cluster_id, &own), Some(0..8)).await;
+        read.map_err(|error| store.cause(Operation::Get, &error))?;
+        tier.listing.lock().has_read = true;
+    }
+    Ok(())
+}
+
+pub(super) async fn run(tier: &Arc<Tier>) {
+    let (interval, tick) = (tier.options.catalog_interval, super::tick(tier));
+    let (mut listed_at, mut unstored, mut is_outdated) = (None::<Monotonic>, None, false);
+    let mut retry =
+        tier.core.retry("keep the catalog current", Backoff::new(tick, tick * RETRY_TICKS_MAX));
+    while tier.options.store.is_some() {
+        let (image, now) = (tier.core.image(), tier.core.now());
+        let age = newest(tier, &image).map(|newest| {
+            Duration::from_millis(tier.core.env.clock.wall().0.abs_diff(newest.time_ms))
+        });
+        is_outdated |= image.running_restore().is_some();
+        let writes = tier.core.is_manager(&image)
+            && image.running_restore().is_none()
+            && (is_outdated || age.is_none_or(|age| age >= interval));
+        let is_sound = is_owner(tier, &image) && tier.store.failure().is_none();
+        // A catalog that another broker has committed is in the store soon.
+        let is_behind =
+            image.catalogs().next_back().is_some_and(|last| Some(*last) != newest(tier, &image));
+        let mut result = Ok(());
+        if writes || !is_sound || is_behind || listed_at.is_none_or(|at| now.since(at) >= interval)
+        {
+            listed_at = Some(now);
+            result = refresh(tier).await;
+            if writes && result.is_ok() && tier.listing.lock().may_write(&tier.core.image()) {
+                result = write(tier, &mut unstored).await;
+                is_outdated &= result.is_err();
+            }
+            result = result.and_then(|()| check(tier));
+        }
+        retry.wait(result.map_err(|cause| cause.text), tick).await;
+    }
+}
+
+/// Whether the store works, and its newest catalog is that of the image.
+fn check(tier: &Tier) -> Result<(), Cause> {
+    let image = tier.core.image();
+    let is_current =
+        image.catalogs().next_back().copied() == newest(tier, &image) && is_owner(tier, &image);
+    let behind = || CauseKind::NoCatalog.because("The store lacks the newest catalog.");
+    tier.store
+        .failure()
+        .or_else(|| obstacle(tier, &image))
+        .or_else(|| (!is_current).then(behind))
+        .map_or(Ok(()), Err)
+}
+
+/// Commits and stores a catalog. One that is `unstored` is stored instead, so that the image does not grow meanwhile.
+async fn write(tier: &Tier, unstored: &mut Option<(TierCatalog, Vec<Bytes>)>) -> Result<(), Cause> {
+    let image = tier.core.image();
+    let (catalog, chunks) = match unstored
+        .take()
+        .filter(|(catalog, _)| image.catalogs().next_back() == Some(catalog))
+    {
+        Some(earlier) => earlier,
+        None => commit(tier, next_number(&image)).await?,
+    };
+    let store = &tier.store;
+    if let Err(error) =
+        store.put(&names::catalog(tier.core.cluster_id, &catalog), chunks.clone()).await
+    {
+        *unstored = Some((catalog, chunks));
+        return Err(store.cause(Operation::Put, &error));
+    }
+    refresh(tier).await
+}
+
+async fn commit(tier: &Tier, number: u64) -> Result<(TierCatalog, Vec<Bytes>), Cause> {
+    let catalog = TierCatalog {
+        number,
+        time_ms: tier.core.env.clock.wall().0,
+        random: tier.core.env.rng.u64(),
+    };
+    let sent = super::send(tier, TierChange::Catalog(catalog)).await;
+    let image = tier.core.image();
+    // The catalog of a running restore would lack topics.
+    if sent.is_err() || !is_own(&image, &catalog) || image.running_restore().is_some() {
+        return Err(CauseKind::StoreFailed.because("The controller has not confirmed the catalog."));
+    }
+    let defaults =
+        tier.core.options.controller().with_layers(&image, &ConfigMap::new(), |layers| {
+            TopicConfig::describe(layers)
+                .filter_map(|one| Some((one.key.name.to_owned(), one.value?)))
+                .collect()
+        });
+    Ok((catalog, chronik_env::background(move || Catalog { defaults, image }.write()).await))
+}
+
+/// Overrules the catalogs that the store has now, and writes one that stops their cluster. `send` commits a change.
+pub async fn claim<F>(tier: &Tier, send: impl FnOnce(TierChange) -> F) -> Result<(), ApiError>
+where
+    F: Future<Output = Result<(), ApiError>>,
+{
+    let failed = |cause: Cause| ApiError::new(ErrorCode::KafkaStorageError, cause.text);
+    let listed = list(tier, tier.core.cluster_id).await.map_err(failed)?;
+    let last =
+        listed.iter().chain(&tier.listing.lock().catalogs).map(|catalog| catalog.number).max();
+    send(TierChange::Claim(last.unwrap_or(0))).await?;
+    // The claim also lets the usual writer continue, which can take the same number first.
+    match write(tier, &mut None).await {
+        Ok(()) => Ok(()),
+        Err(_) => write(tier, &mut None).await.map_err(failed),
+    }
+}

@@ -1,0 +1,158 @@
+//! The collector: deletes the catalogs before the base, and the objects that the base proves to be garbage.
+//!
+//! **Invariant:** the result depends only on the base. A listing that is incomplete, or a read that fails, leaves objects
+//! for the next run.
+
+use std::collections::BTreeSet;
+
+use chronik_controller::TierChange;
+use chronik_core::tasks::Backoff;
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::TierCatalog;
+use chronik_tier::catalog::{due_base, is_decided, is_own};
+use chronik_tier::names::{self, ObjectName};
+use chronik_tier::{Cause, CauseKind, Objects};
+use chronik_types::{TopicPartition, Uuid};
+use futures_util::future::try_join_all;
+
+use super::catalogs;
+use super::store::Operation;
+use crate::mutations;
+use crate::tier::Tier;
+
+const DELETIONS_AT_ONCE: usize = 16;
+
+pub(super) async fn run(tier: &Tier) {
+    let interval = tier.options.catalog_interval.max(super::tick(tier));
+    let collect_regularly = || async {
+        let mut retry = tier.core.retry("delete old objects", Backoff::new(interval, interval));
+        tokio::time::sleep(interval).await;
+        loop {
+            let (listed, now) = (tier.listing.lock().catalogs.clone(), tier.core.env.clock.wall());
+            let result =
+                match due_base(&tier.core.image(), &listed, now.0, tier.options.delete_delay) {
+                    Some(base) => collect(tier, base).await.map_err(|cause| cause.text),
+                    None => Ok(()),
+                };
+            retry
+                .wait(
+                    result.inspect_err(|reason| {
+                        tracing::warn!("old objects are not deleted: {reason}")
+                    }),
+                    interval,
+                )
+                .await;
+        }
+    };
+    let check_damaged = async {
+        loop {
+            tokio::time::sleep(interval).await;
+            tier.objects.check_damaged().await;
+        }
+    };
+    tokio::join!(tier.core.once_per_cluster(collect_regularly, || ()), check_damaged);
+}
+
+async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {
+    let own = tier.core.cluster_id;
+    let (content, _) = catalogs::read(tier, own, &base).await?;
+    catalogs::refresh(tier).await?;
+    let listed = tier.listing.lock().catalogs.clone();
+    delete_catalogs(tier, own, &listed, base.number).await?;
+    delete_objects(tier, own, &content.image, |name| is_decided(&content.image, base.number, name))
+        .await?;
+    // No catalog is written during a restore, so this base has all its topics.
+    for taken in content.image.tier_state().restore.iter().flat_map(|restore| &restore.taken_over) {
+        let cluster = taken.cluster_id.into();
+        let listed = catalogs::list(tier, cluster).await?;
+        if listed.last().is_some_and(|last| last.number == taken.catalog) {
+            delete_catalogs(tier, cluster, &listed, taken.catalog).await?;
+            // No pointer of this cluster can add an object with another ID.
+            delete_objects(tier, cluster, &content.image, |_| true).await?;
+        }
+    }
+    if is_own(&tier.core.image(), &base) {
+        // After a failure, the next run repeats this one.
+        let _ = super::send(tier, TierChange::Forget(base.number)).await;
+    }
+    Ok(())
+}
+
+async fn delete_catalogs(
+    tier: &Tier,
+    cluster: Uuid,
+    listed: &[TierCatalog],
+    before: u64,
+) -> Result<(), Cause> {
+    let old = listed.iter().filter(|catalog| catalog.number < before);
+    delete(tier, &old.map(|catalog| names::catalog(cluster, catalog)).collect::<Vec<_>>()).await
+}
+
+async fn delete(tier: &Tier, names: &[String]) -> Result<(), Cause> {
+    let store = &tier.store;
+    for part in names.chunks(DELETIONS_AT_ONCE) {
+        let image = tier.core.image();
+        if !catalogs::is_owner(tier, &image) {
+            return Err(CauseKind::ForeignCatalog
+                .because("The catalogs in the store are not those of this cluster."));
+        }
+        let deletions: Vec<_> = part.iter().map(|name| store.delete(name)).collect();
+        try_join_all(deletions).await.map_err(|error| store.cause(Operation::Delete, &error))?;
+    }
+    Ok(())
+}
+
+async fn delete_objects(
+    tier: &Tier,
+    cluster: Uuid,
+    base: &MetadataImage,
+    is_decided: impl Fn(&ObjectName) -> bool,
+) -> Result<(), Cause> {
+    let (store, folder, mut token) = (&tier.store, names::data(cluster), None);
+    // The objects of a partition follow each other in the listing.
+    let mut current: Option<(TopicPartition, Option<BTreeSet<ObjectName>>)> = None;
+    loop {
+        let page = store
+            .list(&folder, token.as_deref())
+            .await
+            .map_err(|error| store.cause(Operation::List, &error))?;
+        let mut garbage = Vec::new();
+        for whole in page.names {
+            let Some(name) = ObjectName::parse(cluster, &whole).filter(|name| is_decided(name))
+            else {
+                continue;
+            };
+            if current.as_ref().is_none_or(|(tp, _)| *tp != name.tp) {
+                let found = reached(tier, base, name.tp).await.ok();
+                current = Some((
+                    name.tp,
+                    found.or(mutations::collect_after_read_error().then(BTreeSet::new)),
+                ));
+            }
+            if matches!(&current, Some((_, Some(reached))) if !reached.contains(&name)) {
+                garbage.push(whole);
+            }
+        }
+        delete(tier, &garbage).await?;
+        token = page.next;
+        if token.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+/// The objects of a partition in the base.
+async fn reached(
+    tier: &Tier,
+    base: &MetadataImage,
+    tp: TopicPartition,
+) -> Result<BTreeSet<ObjectName>, Cause> {
+    let mut names = BTreeSet::new();
+    if let Some(pointer) = base.pointer(tp) {
+        let mut objects = Objects::new(pointer, pointer.log_start);
+        while let Some(object) = tier.objects.next(tp, &mut objects, |_| true).await? {
+            names.insert(ObjectName::of(tp, &object));
+        }
+    }
+    Ok(names)
+}

@@ -1,0 +1,96 @@
+//! Commits of pointers. Those of all partitions are sent together, at most once in a tick.
+
+use std::sync::Arc;
+
+use chronik_controller::{PointerChange, PointerUpdate, TierChange};
+use chronik_core::controller::client::ITEMS_PER_REQUEST;
+use chronik_core::partition::Partition;
+use chronik_core::tasks::Backoff;
+use chronik_types::{ErrorCode, Offset};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, oneshot};
+
+use crate::tier::Tier;
+
+struct Waiting {
+    partition: Arc<Partition>,
+    change: PointerChange,
+    decided: oneshot::Sender<()>,
+}
+
+/// The changes that wait for the next request.
+#[derive(Default)]
+pub struct Commits {
+    waiting: Mutex<Vec<Waiting>>,
+    added: Notify,
+}
+
+impl Commits {
+    /// Repeats a change until the controller has decided on it. The partition then has the resulting pointer.
+    ///
+    /// # Errors
+    /// When the role term ends first.
+    pub(super) async fn commit(
+        &self,
+        partition: &Arc<Partition>,
+        change: PointerChange,
+    ) -> Result<(), ErrorCode> {
+        let (decided, decision) = oneshot::channel();
+        self.waiting.lock().push(Waiting { partition: Arc::clone(partition), change, decided });
+        self.added.notify_one();
+        decision.await.map_err(|_| ErrorCode::NotLeaderOrFollower)
+    }
+
+    /// Advances the log start offset of a tiered partition, and then its local start. Needs no store.
+    ///
+    /// # Errors
+    /// When the role term ends first, or the log refuses the offset.
+    pub async fn delete_before(
+        &self,
+        partition: &Arc<Partition>,
+        start: Offset,
+    ) -> Result<(), ErrorCode> {
+        while partition.has_older_records() && partition.log_start() < start {
+            self.commit(partition, PointerChange::Start(start)).await?;
+        }
+        partition.delete_before(start)
+    }
+}
+
+pub(super) async fn run(tier: &Arc<Tier>) {
+    let (commits, tick) = (&tier.commits, super::tick(tier));
+    let mut retry = tier.core.retry("commit pointers to objects", Backoff::new(tick, tick));
+    loop {
+        commits.added.notified().await;
+        let mut all = std::mem::take(&mut *commits.waiting.lock());
+        while !all.is_empty() {
+            let mut part = all.split_off(all.len().saturating_sub(ITEMS_PER_REQUEST));
+            let mut updates = Vec::new();
+            part.retain(|Waiting { partition, change, decided }| {
+                // Read first: until the term ends, the epoch is one in which this log was the leader's.
+                let leader_epoch = partition.leader_epoch();
+                let is_wanted = !partition.has_ended() && !decided.is_closed();
+                updates.extend(is_wanted.then(|| PointerUpdate {
+                    tp: partition.tp,
+                    leader_epoch,
+                    change: change.clone(),
+                }));
+                is_wanted
+            });
+            let sent = match updates.is_empty() {
+                true => Ok(()),
+                false => super::send(tier, TierChange::Pointers(updates)).await,
+            };
+            if retry.record(sent).is_some() {
+                commits.waiting.lock().extend(part.into_iter().chain(std::mem::take(&mut all)));
+                commits.added.notify_one();
+                break;
+            }
+            for Waiting { partition, decided, .. } in part {
+                tier.core.partitions.apply_image(partition.tp);
+                let _ = decided.send(());
+            }
+        }
+        tokio::time::sleep(tick).await;
+    }
+}

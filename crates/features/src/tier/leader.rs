@@ -1,0 +1,278 @@
+//! The partitions that this broker leads: each finds its work once in a tick, and applies retention.
+//!
+//! **Invariants**
+//! - A partition has one round at a time, which starts from the committed pointer. A failed round leaves no state.
+//! - The log start offset is committed before a record below it is deleted.
+
+use std::sync::Arc;
+
+use chronik_controller::PointerChange;
+use chronik_core::error::RequestError;
+use chronik_core::partition::Partition;
+use chronik_core::partition::topic_settings::TopicSettings;
+use chronik_core::tasks::Backoff;
+use chronik_core::tasks::led_partitions::{LedPartitions, PartitionTask};
+use chronik_log::LogConfig;
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::{RestoreState, TierKind, TierPointer};
+use chronik_tier::{Cause, Objects, Retention, SeenEnds, Trimmed, with_start};
+use chronik_types::{Monotonic, Offset, TopicPartition};
+use parking_lot::Mutex;
+
+use super::store::Operation;
+use super::{catalogs, load, upload};
+use crate::mutations;
+use crate::tier::Tier;
+use crate::tier::partition::{TierSettings, pointer_for, pointer_of};
+
+/// The pause after a failed round, in ticks.
+const RETRY_TICKS: u32 = 5;
+
+/// A partition in one role term.
+pub struct LeaderTier {
+    pub partition: Arc<Partition>,
+    pub(super) state: Mutex<LeaderTierState>,
+}
+
+#[derive(Default)]
+pub(super) struct LeaderTierState {
+    retention_at: Monotonic,
+    /// The time since which records above the tier end exist.
+    pub waiting_since: Option<Monotonic>,
+    /// The last gap, or the reason why a backup is not loaded, with its time.
+    pub cause: Option<(Cause, Monotonic)>,
+    ends: SeenEnds,
+}
+
+/// The work of one round.
+enum Round {
+    Load(Arc<TierPointer>),
+    /// Local retention can pass the offset.
+    Maintain {
+        retention: Option<Offset>,
+        uploads: bool,
+    },
+}
+
+impl PartitionTask for Tier {
+    type State = LeaderTier;
+
+    fn led(&self) -> &LedPartitions<LeaderTier> {
+        &self.led
+    }
+
+    /// Finds the partitions that no request has used since the start only as often as retention runs.
+    fn select(&self, image: &MetadataImage) -> Vec<TopicPartition> {
+        let (core, now, mut scanned_at) = (&self.core, self.core.now(), self.scanned_at.lock());
+        let has_objects =
+            |tp| image.pointer(tp).is_some_and(|pointer| pointer.kind() != TierKind::Off);
+        let uploads = |topic: &str, settings: Arc<TopicSettings>| {
+            TierSettings::new(image, topic, &settings).kind != TierKind::Off
+        };
+        let mut open = core.partitions.all_open();
+        open.retain(|one| {
+            has_objects(one.tp)
+                || (uploads(&one.topic, one.settings()) && one.log.end() > Offset::ZERO)
+        });
+        let mut selected: Vec<_> = open.iter().map(|partition| partition.tp).collect();
+        if scanned_at.is_none_or(|at| now.since(at) >= core.options.retention_check)
+            || image.running_restore().is_some()
+        {
+            *scanned_at = Some(now);
+            for (topic, partition, _) in
+                image.partitions().filter(|(.., it)| it.leader == core.options.node_id)
+            {
+                let tp = TopicPartition { topic_id: topic.id, partition };
+                let has_records = || {
+                    core.storage.is_written(tp)
+                        && uploads(&topic.name, core.partitions.settings_of(image, topic))
+                };
+                selected.extend((has_objects(tp) || has_records()).then_some(tp));
+            }
+        }
+        selected
+    }
+
+    fn begin(&self, _: &MetadataImage, partition: Arc<Partition>) -> Option<LeaderTier> {
+        Some(LeaderTier { partition, state: Mutex::default() })
+    }
+
+    async fn run(self: Arc<Self>, led: Arc<LeaderTier>) {
+        let tick = super::tick(&self);
+        let mut retry = self.core.retry(
+            "maintain the objects of a partition",
+            Backoff::new(tick * RETRY_TICKS, tick * RETRY_TICKS),
+        );
+        while !led.partition.has_ended() {
+            let result = match next_round(&self, &led) {
+                Some(round) => Box::pin(run_round(&self, &led, round)).await,
+                None => Ok(()),
+            };
+            retry.wait(result, tick).await;
+        }
+    }
+
+    /// The repair reports a log that cannot be opened.
+    fn updated(&self, _: Vec<(TopicPartition, RequestError)>, _: bool) {
+        let (image, options) = (self.core.image(), self.core.options.controller());
+        for (operation, key) in [
+            (Operation::Put, "remote.log.manager.copy.max.bytes.per.second"),
+            (Operation::Get, "remote.log.manager.fetch.max.bytes.per.second"),
+        ] {
+            let rate = options.dynamic_number(&image, key);
+            self.store.set_rate(operation, rate.filter(|rate| *rate < i64::MAX));
+        }
+        self.cache.drop_idle();
+    }
+}
+
+fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
+    let image = tier.core.image();
+    let is_owner = catalogs::is_owner(tier, &image);
+    let (partition, now) = (&led.partition, tier.core.now());
+    let (pointer, settings, mut state) =
+        (pointer_of(partition), TierSettings::of(tier, partition), led.state.lock());
+    let end = Offset(
+        pointer
+            .as_ref()
+            .filter(|pointer| pointer.kind() == settings.kind)
+            .map_or(0, |pointer| pointer.end),
+    );
+    let limit = state.ends.local_limit(
+        now,
+        end,
+        tier.options.local_delete_delay,
+        is_owner && settings.uploads,
+    );
+    let is_waiting =
+        settings.uploads && partition.log.high_watermark() > end.max(partition.log.start());
+    state.waiting_since = state.waiting_since.or(Some(now)).filter(|_| is_waiting);
+
+    Some(if let Some(restore) = image.running_restore() {
+        Round::Load(
+            pointer.filter(|pointer| {
+                pointer.is_restoring && restore.state() == RestoreState::Loading
+            })?,
+        )
+    } else {
+        let has_new_start = partition.has_older_records()
+            && partition.wanted_start().max(partition.log_start())
+                > partition.log_start().min(partition.log.start());
+        let is_due = now >= state.retention_at || has_new_start;
+        let uploads = is_owner && upload::is_due(tier, partition);
+        if is_due {
+            state.retention_at = now.after(tier.core.options.retention_check);
+        }
+
+        (is_due || uploads)
+            .then_some(Round::Maintain { retention: is_due.then_some(limit), uploads })?
+    })
+}
+
+async fn run_round(tier: &Arc<Tier>, led: &LeaderTier, round: Round) -> Result<(), String> {
+    let (retention, uploads) = match round {
+        Round::Load(pointer) => return load::run(tier, led, &pointer).await,
+        Round::Maintain { retention, uploads } => (retention, uploads),
+    };
+    let retained = match retention {
+        Some(limit) => retain(tier, &led.partition, limit).await,
+        None => Ok(()),
+    };
+    if retained.is_err() {
+        led.state.lock().retention_at = Monotonic::default();
+    }
+    retained.and(if uploads { upload::run(tier, led).await } else { Ok(()) })
+}
+
+/// Commits a pointer as the generation after its own.
+pub(super) async fn replace(
+    tier: &Tier,
+    partition: &Arc<Partition>,
+    pointer: TierPointer,
+) -> Result<(), String> {
+    let generation = pointer.generation + 1;
+    let change = PointerChange::Replace(Box::new(TierPointer { generation, ..pointer }));
+    tier.commits.commit(partition, change).await.map_err(|code| code.to_string())?;
+    let is_decided = pointer_of(partition).is_some_and(|now| now.generation >= generation);
+    if is_decided { Ok(()) } else { Err("the controller has rejected the pointer".to_owned()) }
+}
+
+/// Applies the total retention, and the local one up to `limit`. Gives up a backup that is no longer wanted.
+async fn retain(tier: &Arc<Tier>, partition: &Arc<Partition>, limit: Offset) -> Result<(), String> {
+    let (settings, log) = (partition.settings(), &partition.log);
+    let TierSettings { kind, expires, .. } =
+        TierSettings::new(&tier.core.image(), &partition.topic, &settings);
+    if kind != TierKind::Tiered {
+        let backup = pointer_of(partition)
+            .filter(|old| old.kind() == TierKind::Backup && kind == TierKind::Off);
+        let Some(old) = backup else { return Ok(()) };
+        return replace(
+            tier,
+            partition,
+            TierPointer::empty(partition.tp, TierKind::Off, old.generation, 0),
+        )
+        .await;
+    }
+    let by_retention = |(retention_ms, retention_bytes): (i64, i64), limit: Offset| {
+        let (log, config) = (
+            Arc::clone(log),
+            LogConfig { retention_ms, retention_bytes, ..LogConfig::clone(&settings.log) },
+        );
+        async move {
+            let _hold = log.hold(limit);
+            tier.core
+                .reader
+                .run(move || log.start_by_retention(&config))
+                .await
+                .map_err(|error| error.to_string())
+        }
+    };
+    let (config, commits) = (&settings.config, &tier.commits);
+    let limit = if mutations::delete_local_before_commit() { Offset(i64::MAX) } else { limit };
+    if let Some(start) =
+        by_retention((config.local_retention_ms, config.local_retention_bytes), limit).await?
+    {
+        partition.delete_before(start).map_err(|code| code.to_string())?;
+    }
+    let start = partition.wanted_start().max(partition.log_start());
+    commits.delete_before(partition, start).await.map_err(|code| code.to_string())?;
+
+    let (ms, bytes) =
+        if expires { (config.retention_ms, config.retention_bytes) } else { (-1, -1) };
+    let old = pointer_for(partition, TierKind::Tiered);
+    let later_bytes = log.bytes_between(Offset(old.end), log.end());
+    let retention = Retention { ms, bytes, now_ms: tier.core.env.clock.wall().0, later_bytes };
+    let mut new = trim(tier, &retention, &old).await.map_err(|cause| cause.text)?;
+    if new.newest.is_none()
+        && let Some(start) = by_retention((ms, bytes), Offset(i64::MAX)).await?
+    {
+        new = with_start(&new, start.0);
+    }
+    if new == old {
+        return Ok(());
+    }
+    replace(tier, partition, new).await?;
+    partition.delete_before(partition.log_start()).map_err(|code| code.to_string())
+}
+
+async fn trim(
+    tier: &Tier,
+    retention: &Retention,
+    pointer: &TierPointer,
+) -> Result<TierPointer, Cause> {
+    if pointer.newest.is_some() && retention.empties(pointer) {
+        return Ok(with_start(pointer, pointer.end));
+    }
+    if !retention.is_due(pointer) {
+        return Ok(pointer.clone());
+    }
+    let mut objects = Objects::new(pointer, pointer.log_start);
+    loop {
+        match retention.trim(pointer, &mut objects) {
+            Trimmed::Done(trimmed) => return Ok(*trimmed),
+            Trimmed::Expand(list) => {
+                objects.expand(&*tier.objects.trailer(pointer.tp(), list).await?)
+            }
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Tiered storage on this broker, read at each scrape. Without a store there are no series.
+
+use std::fmt;
+use std::iter::once;
+
+use chronik_core::metrics::series::{Label, counters};
+use prometheus_client::encoding::{DescriptorEncoder, NoLabelSet};
+use prometheus_client::metrics::MetricType;
+
+use crate::tier::store::Operation;
+use crate::tier::{Tier, catalogs, report};
+
+pub(super) fn encode(tier: &Tier, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+    let (image, series) = (tier.core.image(), usize::from(tier.options.store.is_some()));
+    let (totals, store, now) = (report::totals(tier), &tier.store, tier.core.env.clock.wall().0);
+    let age = catalogs::newest(tier, &image)
+        .map(|newest| now.saturating_sub(newest.time_ms).max(0) as f64 / 1000.0);
+    for (name, help, value) in [
+        (
+            "tier_remote_bytes",
+            "Bytes in the object store of the partitions of this leader",
+            Some(totals.remote_bytes as f64),
+        ),
+        (
+            "tier_pending_bytes",
+            "Bytes of this leader that are not uploaded",
+            Some(totals.pending_bytes as f64),
+        ),
+        (
+            "tier_pending_seconds",
+            "Longest wait of a record of this leader for its upload",
+            Some(totals.pending_time.as_secs_f64()),
+        ),
+        (
+            "tier_catalog_age_seconds",
+            "Age of the newest catalog that this node has seen in the object store",
+            age,
+        ),
+        ("tier_cache_bytes", "Memory of downloaded records", Some(tier.cache.bytes() as f64)),
+    ] {
+        let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+        value.iter().take(series).try_for_each(|value| family.encode_gauge(value))?;
+    }
+    let requests = Operation::ALL.into_iter().filter(|_| series > 0).flat_map(|operation| {
+        let requests = store.requests(operation);
+        [("ok", requests.succeeded), ("error", requests.failed)].map(|(result, count)| {
+            ([("type", Label::Text(operation.name())), ("result", Label::Text(result))], count)
+        })
+    });
+    counters(encoder, ("tier_requests", "Requests to the object store"), requests)?;
+    for (name, help, operation) in [
+        (
+            "tier_uploaded_bytes",
+            "Bytes that this node has written to the object store",
+            Operation::Put,
+        ),
+        (
+            "tier_downloaded_bytes",
+            "Bytes that this node has read from the object store",
+            Operation::Get,
+        ),
+    ] {
+        let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
+        let mut bytes = once(store.requests(operation).bytes).take(series);
+        bytes.try_for_each(|bytes| family.encode_counter::<NoLabelSet, _, u64>(&bytes, None))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,54 @@
+//! Faults of tiered storage, and a restore that is not complete.
+
+use std::collections::BTreeMap;
+
+use chronik_core::kinds;
+use chronik_core::problem::Problem;
+use chronik_tier::{Cause, CauseKind};
+
+use crate::tier::{Tier, report};
+
+kinds! {
+    TIER_UNAVAILABLE: "tier_unavailable", Warn,
+        "Check the object store and the settings of the node for it.", "chronik tier status";
+    TIER_BEHIND: "tier_behind", Warn,
+        "Check the object store, and whether a transaction hangs.", "chronik tier status";
+    TIER_DAMAGED: "tier_damaged", Bad,
+        "Put the object back, or give up its records.", "chronik tier status";
+    TIER_FOREIGN_CATALOG: "tier_foreign_catalog", Bad,
+        "Stop the other cluster with this ID, and claim the store.", "chronik tier status";
+    RESTORE_INCOMPLETE: "restore_incomplete", Warn,
+        "Wait: the restore continues by itself.", "chronik tier status";
+}
+
+pub(super) fn of(tier: &Tier) -> Vec<Problem> {
+    let (node, image) = (tier.core.options.node_id, &tier.core.image());
+    let mut by_kind: BTreeMap<CauseKind, (Cause, Vec<&str>)> = BTreeMap::new();
+    for (tp, cause) in report::causes(tier, image) {
+        let topic = tp.and_then(|tp| image.topic(tp.topic_id)).map(|topic| &*topic.name);
+        by_kind.entry(cause.kind).or_insert((cause, Vec::new())).1.extend(topic);
+    }
+    let faults = by_kind.into_values().map(|(Cause { kind: cause, text }, topics)| {
+        let (kind, text) = match cause {
+            CauseKind::NoStore
+            | CauseKind::StoreFailed
+            | CauseKind::Denied
+            | CauseKind::NoCatalog => (&TIER_UNAVAILABLE, text),
+            CauseKind::ForeignCatalog => (&TIER_FOREIGN_CATALOG, text),
+            CauseKind::DamagedObject | CauseKind::Gap => (&TIER_DAMAGED, text),
+            CauseKind::Behind => {
+                (&TIER_BEHIND, "Records wait too long for their upload.".to_owned())
+            }
+            CauseKind::RestoreFailed => (&RESTORE_INCOMPLETE, text),
+        };
+        let (name, remedy) = cause.describe();
+        let problem = Problem::of_node(kind, node, format!("Node {node}: {text}"))
+            .subject(name)
+            .topics(topics);
+        Problem { remedy: remedy.to_owned(), ..problem }
+    });
+    let text = "A restore is running, so topics accept no writes.";
+    faults
+        .chain(image.running_restore().map(|_| Problem::new(&RESTORE_INCOMPLETE, text.to_owned())))
+        .collect()
+}

@@ -1,0 +1,93 @@
+//! The state of tiered storage on this broker, for commands, problems and metrics.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_core::partition::Partition;
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::TierKind;
+use chronik_tier::{Cause, CauseKind};
+use chronik_types::{Offset, TopicPartition};
+
+use super::catalogs;
+use super::leader::LeaderTier;
+use crate::tier::Tier;
+use crate::tier::partition::{TierSettings, pointer_for};
+
+/// The time for which a gap is reported. The event log keeps it for longer.
+const GAP_TIME: Duration = Duration::from_secs(86_400);
+/// Limit of the causes for single partitions.
+const CAUSES_MAX: usize = 1_000;
+
+/// The sizes of one partition, or their sums.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Sizes {
+    pub remote_bytes: u64,
+    pub pending_bytes: u64,
+    /// The longest wait of a record for its upload.
+    pub pending_time: Duration,
+}
+
+fn all_led(tier: &Tier) -> Vec<Arc<LeaderTier>> {
+    tier.led.all().into_iter().filter(|led| !led.partition.has_ended()).collect()
+}
+
+pub fn sizes(tier: &Tier, partition: &Partition) -> Sizes {
+    let (settings, log) = (TierSettings::of(tier, partition), &partition.log);
+    let pointer = pointer_for(partition, settings.kind);
+    let pending_bytes =
+        if settings.uploads { log.bytes_between(Offset(pointer.end), log.end()) } else { 0 };
+    let led = tier.led.get(partition.tp);
+    let since = led.and_then(|led| led.state.lock().waiting_since).filter(|_| pending_bytes > 0);
+    let pending_time = since.map(|since| tier.core.now().since(since)).unwrap_or_default();
+    Sizes { remote_bytes: pointer.bytes, pending_bytes, pending_time }
+}
+
+/// The sums over the partitions that this broker leads.
+pub(crate) fn totals(tier: &Tier) -> Sizes {
+    all_led(tier).iter().map(|led| sizes(tier, &led.partition)).fold(
+        Sizes::default(),
+        |sum, one| Sizes {
+            remote_bytes: sum.remote_bytes.saturating_add(one.remote_bytes),
+            pending_bytes: sum.pending_bytes.saturating_add(one.pending_bytes),
+            pending_time: sum.pending_time.max(one.pending_time),
+        },
+    )
+}
+
+/// The faults of this broker, each with its partition if it has one.
+pub fn causes(tier: &Tier, image: &MetadataImage) -> Vec<(Option<TopicPartition>, Cause)> {
+    let (now, led) = (tier.core.now(), all_led(tier));
+    let is_needed =
+        led.iter().any(|led| TierSettings::of(tier, &led.partition).kind != TierKind::Off);
+    let failure = match tier.options.store {
+        None => is_needed.then(|| {
+            CauseKind::NoStore
+                .because("This node leads tiered partitions, but has no remote.log.storage.url.")
+        }),
+        Some(_) => tier.store.failure(),
+    };
+    let restore = tier.restore_failure.lock().clone().filter(|_| image.running_restore().is_some());
+    let own = [failure, catalogs::obstacle(tier, image), restore].into_iter().flatten();
+    let mut partitions = tier.objects.damaged(image);
+    let wait_max = tier.options.upload_interval * 2 + Duration::from_secs(60);
+    for led in led {
+        let (partition, known) = (&led.partition, led.state.lock().cause.clone());
+        partitions.extend(
+            known
+                .filter(|(_, at)| now.since(*at) < GAP_TIME)
+                .map(|(cause, _)| (partition.tp, cause)),
+        );
+        let Sizes { pending_bytes, pending_time, .. } = sizes(tier, partition);
+        if pending_time > wait_max {
+            let text = format!(
+                "{pending_bytes} bytes have waited up to {} s for their upload.",
+                pending_time.as_secs()
+            );
+            partitions.push((partition.tp, CauseKind::Behind.because(text)));
+        }
+    }
+    partitions.sort_by_key(|(_, cause)| cause.kind);
+    let partitions = partitions.into_iter().take(CAUSES_MAX).map(|(tp, cause)| (Some(tp), cause));
+    own.map(|cause| (None, cause)).chain(partitions).collect()
+}

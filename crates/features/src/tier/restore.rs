@@ -1,0 +1,338 @@
+//! Restore: selects a catalog, creates its settings, rights and topics, and keeps the groups within the restored ends.
+//!
+//! **Invariant:** each step follows from the image and can be repeated, so a restore continues after any interruption.
+//!
+//! **Not here:** the records of backups (`load`); those of tiers stay in the store.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use chronik_config_keys::{ConfigMap, TopicConfig};
+use chronik_controller::{
+    AlterClientQuotas, AlterScramCredentials, ApiError, ConfigChange, CreateAcls,
+    IncrementalAlterConfigs, QuotaChanges, Request, ResourceName, Response, RestoredPartitions,
+    ScramChange, TierChange, check_empty,
+};
+use chronik_coordinator::group::LowerOffsets;
+use chronik_core::controller::client::{ITEMS_PER_REQUEST, split_by_weight};
+use chronik_metadata::record::{RestoreState, TakenOver, TierCatalog, TierRestore};
+use chronik_metadata::{ConfigResource, MetadataImage, Topic};
+use chronik_mirror::{SourceSetting, settings_to_copy};
+use chronik_tier::catalog::Catalog;
+use chronik_tier::{Cause, CauseKind, names};
+use chronik_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE, is_internal_log};
+use chronik_types::{ErrorCode, TopicPartition, Uuid};
+use futures_util::future::join_all;
+
+use super::store::Operation;
+use super::{CONTROLLER_TIMEOUT, catalogs};
+use crate::tier::Tier;
+
+/// The distance of the catalog of a takeover from the last one, which the old cluster can be writing at that moment.
+const TAKEOVER_STEP: u64 = 1_000;
+/// Limit of the rights or settings in one request.
+const RIGHTS_PER_REQUEST: usize = 25;
+
+/// A restore that can begin.
+pub(crate) struct Selected {
+    pub restore: TierRestore,
+    pub content: Catalog,
+    bytes: Bytes,
+    last_number: u64,
+}
+
+/// The topics that a restore creates. The coordinator of transactions and the logs of the cluster start empty.
+pub(crate) fn restored_topics(image: &MetadataImage) -> impl Iterator<Item = &Arc<Topic>> {
+    image
+        .topics_by_name()
+        .filter(|topic| !is_internal_log(&topic.name) && *topic.name != *TRANSACTION_STATE)
+}
+
+fn store_error(cause: Cause) -> ApiError {
+    ApiError::new(ErrorCode::KafkaStorageError, cause.text)
+}
+
+/// Reads the newest catalog of `cluster` up to a time. A repetition selects the catalog of the running restore.
+pub(crate) async fn select(tier: &Tier, cluster: Uuid, at_ms: i64) -> Result<Selected, ApiError> {
+    if cluster == tier.core.cluster_id {
+        let message = "A restored cluster needs a new ID. Start an empty one without cluster.id, or with another value.";
+        return Err(ApiError::new(ErrorCode::InvalidRequest, message));
+    }
+    let image = tier.core.image();
+    let begun = image.tier_state().restore.as_ref();
+    let begun = begun
+        .filter(|begun| Uuid::from(begun.cluster_id) == cluster && begun.catalog.time_ms <= at_ms);
+    let listed = catalogs::list(tier, cluster).await.map_err(store_error)?;
+    let newest = listed
+        .iter()
+        .filter(|one| one.time_ms <= at_ms)
+        .max_by_key(|one| (one.time_ms, std::cmp::Reverse(one.number)));
+    let catalog = match begun {
+        Some(begun)
+            if at_ms == i64::MAX
+                || newest.is_none_or(|newest| newest.time_ms == begun.catalog.time_ms) =>
+        {
+            Some(&begun.catalog)
+        }
+        _ => check_empty(&image).map(|()| newest)?,
+    };
+    let catalog = *catalog.ok_or_else(|| {
+        let (url, when) = (&tier.options.url, if listed.is_empty() { "" } else { " up to this time" });
+        let message = format!("{url} has no catalog of the cluster {cluster}{when}; `chronik tier catalogs` lists them.");
+        ApiError::new(ErrorCode::ResourceNotFound, message)
+    })?;
+    let (content, bytes) = catalogs::read(tier, cluster, &catalog).await.map_err(|cause| {
+        store_error(
+            cause
+                .kind
+                .because(format!("{} With --at, an earlier catalog can be restored.", cause.text)),
+        )
+    })?;
+    let restore = TierRestore { cluster_id: cluster.into(), catalog, ..TierRestore::default() };
+    Ok(Selected {
+        restore,
+        content,
+        bytes,
+        last_number: listed.last().map_or(0, |last| last.number),
+    })
+}
+
+impl Selected {
+    /// Stores the catalog once more under the old ID, which stops a surviving cluster.
+    pub async fn take_over(&mut self, tier: &Tier) -> Result<(), ApiError> {
+        let (number, store) = (self.last_number.saturating_add(TAKEOVER_STEP), &tier.store);
+        let TierRestore { cluster_id, catalog, taken_over, .. } = &mut self.restore;
+        let name = names::catalog(
+            (*cluster_id).into(),
+            &TierCatalog { number, random: tier.core.env.rng.u64(), ..*catalog },
+        );
+        let stored = store.put(&name, vec![self.bytes.clone()]).await;
+        stored.map_err(|error| store_error(store.cause(Operation::Put, &error)))?;
+        taken_over.extend(
+            self.content.image.tier_state().restore.iter().flat_map(|earlier| &earlier.taken_over),
+        );
+        taken_over.push(TakenOver { cluster_id: *cluster_id, catalog: number });
+        Ok(())
+    }
+}
+
+pub(super) async fn run(tier: &Arc<Tier>) {
+    let mut committed = tier.core.committed.clone();
+    loop {
+        let running = committed.wait_for(|now| {
+            now.image.running_restore().is_some() && tier.core.is_registered(&now.image)
+        });
+        let Ok(image) = running.await.map(|now| now.image.clone()) else { return };
+        let result = match image.running_restore() {
+            Some(restore) if restore.state() == RestoreState::Loading => {
+                settle(tier, &image, restore).await
+            }
+            Some(restore) if tier.core.is_manager(&image) => create(tier, restore).await,
+            _ => Ok(()),
+        };
+        *tier.restore_failure.lock() =
+            result.err().map(|reason| CauseKind::RestoreFailed.because(reason));
+        tokio::time::sleep(super::tick(tier)).await;
+    }
+}
+
+async fn create(tier: &Tier, restore: &TierRestore) -> Result<(), String> {
+    let (content, _) = catalogs::read(tier, restore.cluster_id.into(), &restore.catalog)
+        .await
+        .map_err(|cause| cause.text)?;
+    let own = tier.core.image();
+    let requests: Vec<Request> =
+        settings(&content.image).chain(rights(tier, &content.image, &own)).collect();
+    for request in requests {
+        let deadline = tier.core.after(CONTROLLER_TIMEOUT);
+        let response = tier.core.controller.send(request, deadline).await;
+        let refusals: Vec<ApiError> =
+            match response.map_err(|error| format!("A setting is not stored: {error}."))? {
+                Response::IncrementalAlterConfigs(results) => {
+                    results.into_iter().filter_map(|one| one.result.err()).collect()
+                }
+                Response::AlterScramCredentials(results) => {
+                    results.into_iter().filter_map(|one| one.1.err()).collect()
+                }
+                // A missing entry that denies access would grant it.
+                Response::CreateAcls(results) => results
+                    .into_iter()
+                    .collect::<Result<(), _>>()
+                    .map(|()| Vec::new())
+                    .map_err(|error| format!("An ACL is not stored: {error}"))?,
+                Response::AlterClientQuotas(results) => {
+                    results.into_iter().filter_map(Result::err).collect()
+                }
+                _ => Vec::new(),
+            };
+        refusals.iter().for_each(|error| tracing::warn!(%error, "the restore omits a setting"));
+    }
+    let own = tier.core.image();
+    let parts =
+        restored_topics(&content.image).flat_map(|topic| partitions(tier, &own, &content, topic));
+    let parts = split_by_weight(parts.map(|part| {
+        let weight = part.configs.len() + usize::try_from(part.count).unwrap_or(0);
+        (part, weight)
+    }));
+    for change in parts.into_iter().map(TierChange::Restore).chain([TierChange::EndCreation]) {
+        super::send(tier, change)
+            .await
+            .map_err(|error| format!("The topics are not created: {error}"))?;
+    }
+    Ok(())
+}
+
+/// The dynamic settings of the whole cluster and of groups. Each key of the cluster succeeds or fails alone.
+fn settings(image: &MetadataImage) -> impl Iterator<Item = Request> {
+    let mut resources = Vec::new();
+    let mut groups = Vec::new();
+    for (resource, configs) in image.configured_resources() {
+        let name = ResourceName { resource_type: resource.wire_type(), name: resource.wire_name() };
+        let changes = configs.iter().map(|(name, value)| ConfigChange {
+            name: name.clone(),
+            operation: 0,
+            value: Some(value.clone()),
+        });
+        match resource {
+            ConfigResource::DefaultBroker => {
+                resources.extend(changes.map(|change| vec![(name.clone(), vec![change])]))
+            }
+            ConfigResource::Group(_) => groups.push((name, changes.collect())),
+            _ => {}
+        }
+    }
+    resources.extend(groups.chunks(RIGHTS_PER_REQUEST).map(<[_]>::to_vec));
+    resources.into_iter().map(|resources| {
+        Request::IncrementalAlterConfigs(IncrementalAlterConfigs {
+            resources,
+            validate_only: false,
+        })
+    })
+}
+
+/// The users of the `own` image keep their passwords, so that the operator keeps the login.
+fn rights(tier: &Tier, image: &MetadataImage, own: &MetadataImage) -> Vec<Request> {
+    let acls: Vec<_> = image.acls().iter().collect();
+    let acls = acls
+        .chunks(RIGHTS_PER_REQUEST)
+        .map(|part| Request::CreateAcls(CreateAcls { acls: part.to_vec() }));
+    // A request can name an entity or a user only once.
+    let quotas = image.quotas().iter().map(|(entity, quota, value)| {
+        let entities = vec![QuotaChanges {
+            entity: entity.to_parts(),
+            quotas: vec![(quota.key().to_owned(), Some(value))],
+        }];
+        Request::AlterClientQuotas(AlterClientQuotas { entities, validate_only: false })
+    });
+    let users = image
+        .scram_credentials()
+        .filter(|(user, _)| own.scram_credential(user).is_none())
+        .map(|(user, credential)| {
+            let change = ScramChange {
+                user: user.name.to_string(),
+                mechanism: user.mechanism.code(),
+                credential: Some((**credential).clone()),
+            };
+            let unknown_user_key = tier.core.env.rng.bytes::<32>().to_vec();
+            Request::AlterScramCredentials(AlterScramCredentials {
+                changes: vec![change],
+                unknown_user_key,
+            })
+        });
+    acls.chain(quotas).chain(users).collect()
+}
+
+/// A topic in parts that fit into a request.
+fn partitions(
+    tier: &Tier,
+    own: &MetadataImage,
+    catalog: &Catalog,
+    topic: &Topic,
+) -> Vec<RestoredPartitions> {
+    let mut configs = ConfigMap::clone(&topic.configs);
+    configs.retain(|key, _| !key.ends_with(".throttled.replicas"));
+    // With other defaults, such as a shorter retention, this cluster would delete restored records.
+    let defaults = catalog.defaults.iter().filter(|(key, _)| !configs.contains_key(*key));
+    let defaults: Vec<_> = defaults
+        .map(|(key, value)| SourceSetting {
+            key: key.clone(),
+            value: value.clone(),
+            is_on_topic: true,
+        })
+        .collect();
+    let (copied, is_enabled) =
+        tier.core.options.controller().with_layers(own, &configs, |layers| {
+            (
+                settings_to_copy(&defaults, &layers),
+                TopicConfig::resolve(&layers).remote_storage_enable,
+            )
+        });
+    configs.extend(copied);
+    if catalog.image.has_tier(topic.id) && !is_enabled {
+        configs.insert("remote.storage.enable".to_owned(), "true".to_owned());
+    }
+    let all: Vec<_> = topic.partitions.iter().collect();
+    let replicas = all.iter().map(|(_, state)| state.replicas.len()).min().unwrap_or(1);
+    let part = |part: &[(i32, &chronik_metadata::Partition)]| RestoredPartitions {
+        name: topic.name.to_string(),
+        topic_id: topic.id,
+        configs: configs.clone().into_iter().collect(),
+        replication_factor: i16::try_from(replicas).unwrap_or(i16::MAX),
+        first: part.first().map_or(0, |(index, _)| *index),
+        count: i32::try_from(part.len()).unwrap_or(0),
+        leader_epoch: part.iter().map(|(_, state)| state.leader_epoch.0).max().unwrap_or(0),
+        pointers: part
+            .iter()
+            .filter_map(|&(partition, _)| {
+                catalog.image.pointer(TopicPartition { topic_id: topic.id, partition })
+            })
+            .map(|pointer| (**pointer).clone())
+            .collect(),
+    };
+    all.chunks(ITEMS_PER_REQUEST).map(part).collect()
+}
+
+/// Lowers the offsets that are above a restored end in the loaded shards of this broker, and reports these. A report
+/// without shards lets the controller end a restore whose last backup was deleted.
+async fn settle(
+    tier: &Arc<Tier>,
+    image: &MetadataImage,
+    restore: &TierRestore,
+) -> Result<(), String> {
+    let mut shards = Vec::new();
+    if let Some(topic) = image.topic_named(CONSUMER_OFFSETS) {
+        for (partition, _) in
+            topic.partitions.iter().filter(|(_, state)| state.leader == tier.core.options.node_id)
+        {
+            let pointer = image.pointer(TopicPartition { topic_id: topic.id, partition });
+            if !restore.settled_shards.contains(&partition)
+                && pointer.is_none_or(|pointer| !pointer.is_restoring)
+            {
+                shards.push(partition);
+            }
+        }
+    }
+    let topics: BTreeSet<_> = image.topics().map(|topic| topic.id).collect();
+    let calls: Vec<_> = shards
+        .iter()
+        .map(|shard| {
+            tier.coordinators.groups.change_offsets(
+                &tier.coordinators,
+                *shard,
+                LowerOffsets(&topics),
+            )
+        })
+        .collect();
+    let changed = join_all(calls).await;
+    let settled: Vec<_> = shards
+        .into_iter()
+        .zip(changed)
+        .filter(|(_, changed)| changed.error.is_none())
+        .map(|(shard, _)| shard)
+        .collect();
+    if settled.is_empty() && !tier.core.is_manager(image) {
+        return Ok(());
+    }
+    super::send(tier, TierChange::Settle(settled)).await.map_err(|error| error.to_string())
+}

@@ -1,0 +1,68 @@
+//! Kinds of the problems that belong to no feature.
+
+use chronik_core::kinds;
+
+kinds! {
+    NODE_DOWN: "node_down", Bad,
+        "Start the node. If it runs, check its machine and the network. If it is lost, replace it \
+         (docs/operations.md#replace-a-disk-or-a-node).",
+        "chronik cluster status";
+    NODE_INACTIVE: "node_inactive", Warn,
+        "Wait if the node is starting or stopping. Otherwise its log output contains the reason.",
+        "chronik cluster status";
+    NETWORK_PARTITION: "network_partition", Bad,
+        "Check firewalls, routes and name resolution between these nodes, in both directions.";
+    NO_QUORUM: "no_quorum", Bad,
+        "A majority of the voters must run and reach each other. If they are lost for good, see \
+         docs/operations.md#recover-from-a-lost-quorum.",
+        "chronik cluster voters";
+    VOTER_ABSTAINS: "voter_abstains", Warn,
+        "Start all voters that still have their data. Only if no leader is elected, stop all nodes and recover the \
+         quorum on the best one (docs/operations.md#a-voter-that-abstains).";
+    PARTITIONS_OFFLINE: "partitions_offline", Bad,
+        "Start a node that has an in-sync replica of these partitions.",
+        "chronik partition list --under-replicated";
+    REPLICAS_AWAITED: "replicas_awaited", Bad,
+        "Start these nodes; their log output names logs that they cannot open. If they are lost for good, this command \
+         elects the best running replica, and records that only they had are lost.",
+        "chronik partition elect --unclean";
+    BELOW_MIN_ISR: "below_min_isr", Bad,
+        "Bring back the missing replicas. Writes continue when they have caught up.",
+        "chronik partition list --under-replicated";
+    UNDER_REPLICATED: "under_replicated", Warn,
+        "Replicas catch up by themselves when their node is active. Stop no other node until then.",
+        "chronik partition list --under-replicated";
+    DISK_FULL: "disk_full", Bad,
+        "Enlarge the disk, or delete or move records (docs/operations.md#full-disks).",
+        "chronik topic list --sort size";
+    DISK_NEARLY_FULL: "disk_nearly_full", Notice,
+        "Enlarge the disk, shorten the retention of large topics, or add a node.",
+        "chronik topic list --sort size";
+    DISK_STALLED: "disk_stalled", Bad,
+        "Check the disk and the kernel log of the machine. Other replicas take over where enough of them are in \
+         sync. If the disk does not recover, replace it (docs/operations.md#replace-a-disk-or-a-node).";
+    JOURNAL_BLOCKED: "journal_blocked", Warn,
+        "The log output of the node names the partitions. See docs/cluster.md#a-full-journal.";
+    CLEANUP_FAILING: "cleanup_failing", Warn,
+        "Remove the cause of the error. The node repeats retention and compaction by itself. Until then, these logs \
+         grow, and keep records beyond their time.";
+    HANGING_TRANSACTION: "hanging_transaction", Warn,
+        "Abort the transaction (docs/operations.md#hanging-transactions).",
+        "chronik transaction list --hanging";
+    UNSUPPORTED_CLIENT: "unsupported_client", Notice,
+        "Upgrade the client, or set the Kafka version in its configuration to one from 2.1 to 4.4. The notice ends \
+         10 minutes after the last such request.";
+    CERTIFICATE_EXPIRING: "certificate_expiring", Notice,
+        "Replace the key store. The node loads it within 10 seconds, without a restart.";
+    CERTIFICATE_EXPIRED: "certificate_expired", Bad,
+        "Replace the key store. The node loads it within 10 seconds, without a restart.";
+    UNEVEN: "uneven", Notice,
+        "Rebalance the cluster (docs/operations.md#balance-the-cluster), or remove the node if it was drained.",
+        "chronik cluster rebalance";
+    OVERRIDDEN_SETTING: "overridden_setting", Notice,
+        "Store the configured value with this command. If the stored one is intended, correct the configuration \
+         of all nodes.";
+    MIXED_VERSIONS: "mixed_versions", Notice,
+        "Upgrade the remaining nodes, one after the other, then run `chronik cluster finish-upgrade`.",
+        "chronik cluster versions";
+}

@@ -1,0 +1,236 @@
+//! Faults of this node, which it reports to the others.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::path::Path;
+
+use chronik_controller::{OverriddenSetting, StoredIn, overridden_settings};
+use chronik_core::controller::unclean_recovery::Waiting;
+use chronik_core::problem::{Problem, by_count, name_nodes};
+use chronik_types::{BrokerId, Timestamp, TopicPartition};
+
+use super::kinds::{
+    CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, DISK_FULL, DISK_NEARLY_FULL,
+    DISK_STALLED, HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED,
+    UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
+};
+use crate::Monitoring;
+
+/// Less free space is little for any node.
+const LITTLE_BYTES: u64 = 5 << 30;
+/// A node with more logs is not small, and their sizes would take long to read.
+const SMALL_NODE_LOGS: usize = 1_000;
+const HOUR_MS: i64 = 60 * 60 * 1_000;
+/// A certificate is reported in the last fifth of its validity, but not earlier than this before its end.
+const EXPIRY_NOTICE_MS: i64 = 30 * 24 * HOUR_MS;
+
+/// The faults that are known without I/O and without a visit of the partitions. Called for each report.
+pub(super) fn known(monitoring: &Monitoring) -> Vec<Problem> {
+    let (node, now) = (monitoring.core.options.node_id, monitoring.core.env.clock.wall());
+    let mut faults = Vec::from_iter(stalled_disk(monitoring));
+    faults.extend(awaited_replicas(monitoring));
+    faults.extend(monitoring.core.features.iter().flat_map(|feature| feature.known_problems()));
+    faults.extend(abstention(monitoring));
+    faults.extend(unsupported_clients(monitoring));
+    let certificates = monitoring.core.options.certificates.validities();
+    faults.extend(certificates.filter_map(|(name, valid)| certificate(node, name, &valid, now)));
+    faults
+}
+
+/// The other faults. Called every few seconds, on a thread that can block.
+pub(super) fn measured(monitoring: &Monitoring) -> Vec<Problem> {
+    let mut faults = Vec::from_iter(disk_space(monitoring));
+    faults.extend(blocked_journal(monitoring));
+    faults.extend(failing_cleanup(monitoring));
+    faults.extend(hanging_transactions(monitoring));
+    faults.extend(monitoring.core.features.iter().flat_map(|feature| feature.measured_problems()));
+    let image = monitoring.core.image();
+    faults.extend(
+        overridden_settings(&monitoring.core.options.controller(), &image).iter().map(overridden),
+    );
+    faults.extend(monitoring.core.failures.problems(monitoring.core.options.node_id, &faults));
+    faults
+}
+
+fn abstention(monitoring: &Monitoring) -> Option<Problem> {
+    let (node, status) = (monitoring.core.options.node_id, monitoring.core.metadata.abstention()?);
+    let text = format!(
+        "Node {node} may have lost entries of the metadata log, and does not vote: {status}."
+    );
+    Some(Problem { command: status.command(), ..Problem::of_node(&VOTER_ABSTAINS, node, text) })
+}
+
+fn unsupported_clients(monitoring: &Monitoring) -> Option<Problem> {
+    const SHOWN: usize = 3;
+    let mut recent = monitoring.unsupported_requests.recent(monitoring.core.now());
+    recent.truncate(SHOWN);
+    let node = monitoring.core.options.node_id;
+    let text = format!("Node {node} disconnects clients. {}", recent.join(" "));
+    (!recent.is_empty()).then(|| Problem::new(&UNSUPPORTED_CLIENT, text).subject(node))
+}
+
+fn stalled_disk(monitoring: &Monitoring) -> Option<Problem> {
+    let (node, clock, health) = (
+        monitoring.core.options.node_id,
+        &monitoring.core.env.clock,
+        monitoring.core.disk_health(),
+    );
+    let text = if health.is_stalled() {
+        let detail = match monitoring.core.disk_watch.stalled_directory(clock.monotonic()) {
+            Some((directory, Some(error))) => format!(" In {}: {error}.", directory.display()),
+            Some((directory, None)) => format!(" A write in {} waits.", directory.display()),
+            None => String::new(),
+        };
+        format!("The disk of node {node} does not complete writes.{detail}")
+    } else if health.was_stalled {
+        format!(
+            "The disk of node {node} has just recovered. The node waits before it takes over partitions."
+        )
+    } else {
+        return None;
+    };
+    let waited = i64::try_from(health.waited.as_millis()).unwrap_or(0);
+    let since = Timestamp(clock.wall().0.saturating_sub(waited));
+    Some(Problem::of_node(&DISK_STALLED, node, text).since(since))
+}
+
+/// Partitions whose election waits for replicas that could be the best. Only the leader of the quorum knows them.
+fn awaited_replicas(monitoring: &Monitoring) -> Option<Problem> {
+    let Waiting { partitions, topics, nodes } = monitoring.core.unclean_recovery.waiting();
+    let image = monitoring.core.image();
+    let topics = topics.into_iter().filter_map(|id| Some(&*image.topic(id)?.name));
+    let text = format!(
+        "{partitions} {} no replica that is known to be complete. The election waits for {}, which can have more \
+         records than the others.",
+        by_count(partitions, "partition has", "partitions have"),
+        name_nodes(&nodes)
+    );
+    (partitions > 0).then(|| Problem::new(&REPLICAS_AWAITED, text).nodes(nodes).topics(topics))
+}
+
+/// The problem of the directory with the least free space.
+fn disk_space(monitoring: &Monitoring) -> Option<Problem> {
+    let (options, disk) = (&monitoring.core.options, &monitoring.core.env.disk);
+    let full = monitoring.core.storage.full_disk();
+    let problems = options.log_dirs.iter().chain(&options.journal_dir).filter_map(|directory| {
+        // If the filesystem does not report its free space, there is no limit.
+        let (free, total) = (disk.free_bytes(directory).ok()?, disk.total_bytes(directory).ok()?);
+        // A full disk stays so until it has a margin above the floor.
+        let floor =
+            if full.as_ref() == Some(directory) { u64::MAX } else { options.free_bytes_floor };
+        let problem = space(options.node_id, directory, free, total, floor)?;
+        (problem.is(&DISK_FULL) || is_little(monitoring, free)).then_some((free, problem))
+    });
+    problems.min_by_key(|(free, _)| *free).map(|(_, problem)| problem)
+}
+
+/// Whether `free` bytes are little for this node. A small node on a large disk that others have filled has enough.
+fn is_little(monitoring: &Monitoring, free: u64) -> bool {
+    let (logs, image) = (monitoring.core.storage.written_logs(), monitoring.core.image());
+    let size = |tp: &TopicPartition| {
+        Some(monitoring.core.storage.log_size(*tp, &image.topic(tp.topic_id)?.name).bytes)
+    };
+    free < LITTLE_BYTES
+        || logs.len() > SMALL_NODE_LOGS
+        || free < logs.iter().filter_map(size).sum::<u64>()
+}
+
+pub fn space(
+    node: BrokerId,
+    directory: &Path,
+    free: u64,
+    total: u64,
+    floor: u64,
+) -> Option<Problem> {
+    let disk = format!("The disk of node {node} ({})", directory.display());
+    if free < floor {
+        let text = format!("{disk} is full, so the node accepts no records.");
+        return Some(Problem::of_node(&DISK_FULL, node, text));
+    }
+    // The floor is not usable.
+    let text = format!("{disk} has less than 10 % of its space left.");
+    let is_low = free - floor < total.saturating_sub(floor) / 10;
+    is_low.then(|| Problem::of_node(&DISK_NEARLY_FULL, node, text))
+}
+
+/// The problem does not name the node, so that nodes with the same configuration report the same one.
+fn overridden(setting: &OverriddenSetting) -> Problem {
+    let OverriddenSetting { key, configured, stored, place } = *setting;
+    let (owner, command) = match place {
+        StoredIn::Cluster => ("the cluster", format!("config set cluster {key}={configured}")),
+        StoredIn::Replicas(topic) => (topic, format!("topic alter {topic} -r {configured}")),
+        StoredIn::MinIsr(topic) => {
+            (topic, format!("config set topic/{topic} min.insync.replicas={configured}"))
+        }
+    };
+    let text = format!(
+        "The configuration has {key}={configured}, but {owner} uses the stored value {stored}."
+    );
+    let problem =
+        Problem::new(&OVERRIDDEN_SETTING, text).subject(format_args!("{owner}/{key}={configured}"));
+    Problem { command: Some(format!("chronik {command}")), ..problem }
+}
+
+fn blocked_journal(monitoring: &Monitoring) -> Option<Problem> {
+    let (node, count) =
+        (monitoring.core.options.node_id, monitoring.core.storage.logs_blocking_journal().len());
+    let logs =
+        by_count(count, "log that cannot be opened keeps", "logs that cannot be opened keep");
+    let text = format!("{count} {logs} the journal of node {node} from shrinking.");
+    (count > 0).then(|| Problem::of_node(&JOURNAL_BLOCKED, node, text))
+}
+
+/// The problem has the error of the oldest failure.
+fn failing_cleanup(monitoring: &Monitoring) -> Option<Problem> {
+    let (failures, image) = (monitoring.core.storage.cleanup_failures(), monitoring.core.image());
+    let oldest = failures.iter().min_by_key(|failure| failure.since)?;
+    let logs: BTreeSet<_> = failures.iter().map(|failure| failure.partition).collect();
+    let (node, count, error) = (monitoring.core.options.node_id, logs.len(), &oldest.error);
+    let text = format!(
+        "Node {node} cannot remove old records from {count} {}: {error}.",
+        by_count(count, "log", "logs")
+    );
+    let topics = logs.iter().filter_map(|tp| Some(&*image.topic(tp.topic_id)?.name));
+    Some(Problem::of_node(&CLEANUP_FAILING, node, text).topics(topics).since(oldest.since))
+}
+
+/// Open transactions that their coordinator should have aborted.
+fn hanging_transactions(monitoring: &Monitoring) -> Option<Problem> {
+    let timeout =
+        i64::try_from(monitoring.core.options.transactions.timeout_max.as_millis()).ok()?;
+    let latest = Timestamp(monitoring.core.env.clock.wall().0.saturating_sub(timeout));
+    let mut partitions = monitoring.core.partitions.all_open();
+    partitions.retain(|one| one.is_leader() && one.log.transactions_idle_since(latest) > 0);
+    let image = monitoring.core.image();
+    let topics: BTreeSet<_> = partitions.iter().map(|partition| partition.tp.topic_id).collect();
+    let topics = topics.into_iter().filter_map(|id| Some(&*image.topic(id)?.name));
+    let (node, count) = (monitoring.core.options.node_id, partitions.len());
+    let text = format!(
+        "A hanging transaction stops read_committed consumers in {count} {} of node {node}.",
+        by_count(count, "partition", "partitions")
+    );
+    (count > 0).then(|| Problem::new(&HANGING_TRANSACTION, text).subject(node).topics(topics))
+}
+
+pub fn certificate(
+    node: BrokerId,
+    listener: &str,
+    valid: &Range<Timestamp>,
+    now: Timestamp,
+) -> Option<Problem> {
+    let certificate = format!("The certificate of listener {listener} of node {node}");
+    let left = valid.end.millis_since(now);
+    if left < 0 {
+        let text = format!("{certificate} has expired, so new connections fail.");
+        let problem = Problem::of_node(&CERTIFICATE_EXPIRED, node, text);
+        return Some(problem.subject(listener).since(valid.end));
+    }
+    let time = match left / HOUR_MS {
+        ..2 => "less than 2 hours".to_owned(),
+        hours @ ..48 => format!("{hours} hours"),
+        hours => format!("{} days", hours / 24),
+    };
+    let text = format!("{certificate} expires in {time}.");
+    let is_soon = left < EXPIRY_NOTICE_MS.min(valid.end.millis_since(valid.start) / 5);
+    is_soon.then(|| Problem::of_node(&CERTIFICATE_EXPIRING, node, text).subject(listener))
+}
