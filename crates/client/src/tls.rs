@@ -1,19 +1,18 @@
 //! TLS of connections: trusted certificates, certificate of the client, verification of the broker.
 
-use std::{fmt, io, sync::Arc};
+use std::sync::Arc;
+use std::{fmt, io};
 
 use chronik_env::net::TcpStream;
-use chronik_security::{
-    key_store::StoreContents,
-    tls::{InvalidKey, NoTrustedCertificates, OwnKeys, Peer, Trust},
+use chronik_security::key_store::StoreContents;
+use chronik_security::tls::{
+    Expected, InvalidKey, NoTrustedCertificates, OwnKeys, Trust, Verifier,
 };
-use rustls::{
-    ClientConfig, DigitallySignedStruct, Error, SignatureScheme,
-    client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-    crypto::aws_lc_rs,
-    pki_types::{CertificateDer, ServerName, UnixTime},
-};
-use tokio_rustls::{TlsConnector, client::TlsStream};
+use rustls::crypto::aws_lc_rs;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::{ClientConfig, Error};
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 /// The stores of a client.
 #[derive(Default)]
@@ -80,7 +79,10 @@ impl ClientTls {
             Some(certificates) => Trust::new(certificates)?,
             None => Trust::new(rustls_native_certs::load_native_certs().certs)?,
         };
-        let verifier = Arc::new(BrokerVerifier { trust, any_host_name: settings.any_host_name });
+        let verifier = Arc::new(Verifier(
+            Arc::new(trust),
+            Expected::Server { any_host_name: settings.any_host_name },
+        ));
         let builder =
             ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
         let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
@@ -104,49 +106,5 @@ impl ClientTls {
     ) -> io::Result<TlsStream<TcpStream>> {
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
         TlsConnector::from(Arc::clone(&self.config)).connect(name, stream).await
-    }
-}
-
-/// Verifies the certificates of brokers with a trust store.
-#[derive(Debug)]
-struct BrokerVerifier {
-    trust: Trust,
-    any_host_name: bool,
-}
-
-impl ServerCertVerifier for BrokerVerifier {
-    fn verify_server_cert(
-        &self,
-        certificate: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        _ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        let peer = Peer::Server(Some(name).filter(|_| !self.any_host_name));
-        self.trust.verify(certificate, intermediates, peer, now)?;
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.trust.verify_tls12_signature(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.trust.verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.trust.signature_schemes()
     }
 }

@@ -14,7 +14,7 @@
 
 mod acceptor;
 mod certificates;
-mod client_verifier;
+
 mod listener;
 mod node_client;
 mod revocation;

@@ -6,11 +6,13 @@ mod end_entity;
 mod keys;
 mod messages;
 mod trust;
+mod verifier;
 mod weakness;
 
 pub use keys::{InvalidKey, OwnKeys};
 pub use messages::describe;
 pub use trust::{NoTrustedCertificates, Peer, Trust};
+pub use verifier::{Expected, PrincipalCheck, Verifier};
 pub use weakness::Weakness;
 
 #[cfg(test)]

@@ -1,30 +1,25 @@
 //! TLS configuration of a listener, built from its stores.
 
-use std::{
-    collections::{BTreeSet, HashSet},
-    io,
-    ops::Range,
-    sync::Arc,
-};
+use std::collections::{BTreeSet, HashSet};
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
 
 use chronik_config::{ClientAuth, Store, Tls};
 use chronik_env::Disk;
-use chronik_security::{
-    key_store::{STORE_BYTES_MAX, StoreContents, StoreError, parse_store},
-    tls::{InvalidKey, NoTrustedCertificates, OwnKeys, Trust},
+use chronik_security::key_store::{STORE_BYTES_MAX, StoreContents, StoreError, parse_store};
+use chronik_security::tls::{
+    Expected, InvalidKey, NoTrustedCertificates, OwnKeys, Trust, Verifier,
 };
 use chronik_types::Timestamp;
-use rustls::{
-    ClientConfig, ServerConfig, SupportedCipherSuite,
-    crypto::{CryptoProvider, aws_lc_rs},
-    pki_types::CertificateDer,
-    server::NoServerSessionStorage,
-    version,
-};
+use rustls::crypto::{CryptoProvider, aws_lc_rs};
+use rustls::pki_types::CertificateDer;
+use rustls::server::NoServerSessionStorage;
+use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, version};
 use x509_parser::prelude::{FromDer, X509Certificate};
 use zeroize::Zeroizing;
 
-use super::{client_verifier::ClientVerifier, node_client};
+use super::node_client;
 use crate::mutations;
 
 /// The stores of a listener are not usable.
@@ -128,8 +123,11 @@ pub(super) fn build(
                 let built = node_client::build(keys, trust, mapping, nodes, (provider, &versions));
                 node_client = Some(built.map_err(|error| in_trust_store(error.into()))?);
             }
-            let mandatory = settings.client_auth == ClientAuth::Required;
-            builder.with_client_cert_verifier(Arc::new(ClientVerifier { trust, mandatory }))
+            let is_mandatory = settings.client_auth == ClientAuth::Required;
+            builder.with_client_cert_verifier(Arc::new(Verifier(
+                trust,
+                Expected::Client { is_mandatory },
+            )))
         }
         _ => builder.with_no_client_auth(),
     };
