@@ -29,12 +29,10 @@ use chronik_types::TopicPartition;
 use chronik_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use parking_lot::Mutex;
 
-use crate::coordinator::Coordinator;
 use crate::coordinator::groups::GroupCoordinator;
 use crate::coordinator::marker_sender::MarkerSender;
-use crate::coordinator::running_clock::RunningClock;
 use crate::coordinator::share_state::ShareCoordinator;
-use crate::coordinator::transactions::TransactionCoordinator;
+use crate::coordinator::{Coordinator, RunningClock, TransactionCoordinator};
 use crate::share_groups::GroupLocks;
 use crate::share_state::sender::StateSender;
 use crate::transaction::markers;

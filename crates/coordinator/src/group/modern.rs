@@ -16,6 +16,7 @@
 //! - The work for one member does not depend on the number of members, except in `set_targets`.
 
 mod admission;
+pub(super) mod describe;
 mod group;
 mod member;
 mod membership;

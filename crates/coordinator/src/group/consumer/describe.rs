@@ -2,71 +2,19 @@
 
 use chronik_metadata::MetadataImage;
 use chronik_protocol::messages::{ConsumerGroupDescribeMember, ConsumerGroupDescribedGroup};
-use chronik_types::ErrorCode;
 
 use super::{Consumer, Member};
-use crate::group::call::Call;
-use crate::group::group_type::Membership as _;
+use crate::group::modern::describe::describe_request;
 use crate::group::modern::wire::described_assignment;
-use crate::group::state::Groups;
-use crate::group::{Effects, GroupError, GroupShard, modern, owned};
-use crate::{CallContext, ClientInfo, Request, RequestId, Response};
+use crate::group::owned;
 
-/// One group of a ConsumerGroupDescribe request.
-#[derive(Clone, Copy, Debug)]
-pub struct DescribeConsumerGroup<'r>(pub &'r str);
-
-impl Request<GroupShard> for DescribeConsumerGroup<'_> {
-    type Response = ConsumerGroupDescribedGroup<'static>;
-
-    fn handle(
-        &self,
-        shard: &mut GroupShard,
-        ctx: CallContext<'_>,
-        id: RequestId<Self::Response>,
-        _: &ClientInfo<'_>,
-    ) -> Effects {
-        shard.try_call(
-            ctx,
-            id,
-            |call, groups| self.describe(call, groups),
-            |error| self.failed(error),
-        )
-    }
-
-    fn error_response(&self, code: ErrorCode, _: i16) -> Self::Response {
-        self.failed(code.into())
-    }
-}
-
-impl Response for ConsumerGroupDescribedGroup<'static> {}
-
-impl DescribeConsumerGroup<'_> {
-    fn describe(
-        self,
-        call: &Call<'_>,
-        groups: &Groups,
-    ) -> Result<ConsumerGroupDescribedGroup<'static>, GroupError> {
-        let group = modern::find::<Consumer>(groups, self.0)?;
-        let assignors = call.group_config(self.0).consumer_assignors();
-        Ok(ConsumerGroupDescribedGroup {
-            group_id: owned(self.0),
-            group_state: group.state_name().into(),
-            group_epoch: group.group_epoch(),
-            assignment_epoch: group.target_epoch(),
-            assignor_name: group.own.preferred_assignor(&assignors).name().into(),
-            members: group.members().map(|member| describe_member(call.image, member)).collect(),
-            ..ConsumerGroupDescribedGroup::default()
-        })
-    }
-
-    fn failed(self, error: GroupError) -> ConsumerGroupDescribedGroup<'static> {
-        ConsumerGroupDescribedGroup {
-            group_id: owned(self.0),
-            error_code: error.code.code(),
-            error_message: error.message,
-            ..ConsumerGroupDescribedGroup::default()
-        }
+describe_request! {
+    /// One group of a ConsumerGroupDescribe request.
+    DescribeConsumerGroup, Consumer, ConsumerGroupDescribedGroup,
+    |group, call, id| ConsumerGroupDescribedGroup {
+        assignor_name: group.own.preferred_assignor(&call.group_config(id).consumer_assignors()).name().into(),
+        members: group.members().map(|member| describe_member(call.image, member)).collect(),
+        ..Default::default()
     }
 }
 

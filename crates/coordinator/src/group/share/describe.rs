@@ -2,71 +2,20 @@
 
 use chronik_metadata::MetadataImage;
 use chronik_protocol::messages::{ShareGroupDescribeMember, ShareGroupDescribedGroup};
-use chronik_types::ErrorCode;
 
 use super::{Member, Share};
 use crate::group::assignor::simple;
-use crate::group::call::Call;
-use crate::group::group_type::Membership as _;
+use crate::group::modern::describe::describe_request;
 use crate::group::modern::wire::described_assignment;
-use crate::group::state::Groups;
-use crate::group::{Effects, GroupError, GroupShard, modern, owned};
-use crate::{CallContext, ClientInfo, Request, RequestId, Response};
+use crate::group::owned;
 
-/// One group of a ShareGroupDescribe request.
-#[derive(Clone, Copy, Debug)]
-pub struct DescribeShareGroup<'r>(pub &'r str);
-
-impl Request<GroupShard> for DescribeShareGroup<'_> {
-    type Response = ShareGroupDescribedGroup<'static>;
-
-    fn handle(
-        &self,
-        shard: &mut GroupShard,
-        ctx: CallContext<'_>,
-        id: RequestId<Self::Response>,
-        _: &ClientInfo<'_>,
-    ) -> Effects {
-        shard.try_call(
-            ctx,
-            id,
-            |call, groups| self.describe(call, groups),
-            |error| self.failed(error),
-        )
-    }
-
-    fn error_response(&self, code: ErrorCode, _: i16) -> Self::Response {
-        self.failed(code.into())
-    }
-}
-
-impl Response for ShareGroupDescribedGroup<'static> {}
-
-impl DescribeShareGroup<'_> {
-    fn describe(
-        self,
-        call: &Call<'_>,
-        groups: &Groups,
-    ) -> Result<ShareGroupDescribedGroup<'static>, GroupError> {
-        let group = modern::find::<Share>(groups, self.0)?;
-        Ok(ShareGroupDescribedGroup {
-            group_id: owned(self.0),
-            group_state: group.state_name().into(),
-            group_epoch: group.group_epoch(),
-            assignment_epoch: group.target_epoch(),
-            assignor_name: simple::NAME.into(),
-            members: group.members().map(|member| describe_member(call.image, member)).collect(),
-            ..ShareGroupDescribedGroup::default()
-        })
-    }
-
-    fn failed(self, error: GroupError) -> ShareGroupDescribedGroup<'static> {
-        ShareGroupDescribedGroup {
-            group_id: owned(self.0),
-            error_code: error.code.code(),
-            error_message: error.message,
-            ..ShareGroupDescribedGroup::default()
-        }
+describe_request! {
+    /// One group of a ShareGroupDescribe request.
+    DescribeShareGroup, Share, ShareGroupDescribedGroup,
+    |group, call, _| ShareGroupDescribedGroup {
+        assignor_name: simple::NAME.into(),
+        members: group.members().map(|member| describe_member(call.image, member)).collect(),
+        ..Default::default()
     }
 }
 

@@ -7,73 +7,23 @@ use chronik_protocol::messages::{
     StreamsGroupDescribeAssignment, StreamsGroupDescribeMember, StreamsGroupDescribeSubtopology,
     StreamsGroupDescribeTopology, StreamsGroupDescribedGroup, StreamsKeyValue, TaskOffset,
 };
-use chronik_types::ErrorCode;
 
 use super::layout::{partition_count, topic_info};
 use super::tasks::{Role, TaskOffsets, Tasks};
 use super::topology::{InternalTopic, Topology};
 use super::{Member, Streams, sticky};
-use crate::group::call::Call;
-use crate::group::group_type::Membership as _;
-use crate::group::state::Groups;
-use crate::group::{Effects, GroupError, GroupShard, modern, owned};
-use crate::{CallContext, ClientInfo, Request, RequestId, Response};
+use crate::group::modern::describe::describe_request;
+use crate::group::owned;
 
-/// One group of a StreamsGroupDescribe request.
-#[derive(Clone, Copy, Debug)]
-pub struct DescribeStreamsGroup<'r>(pub &'r str);
-
-impl Request<GroupShard> for DescribeStreamsGroup<'_> {
-    type Response = StreamsGroupDescribedGroup<'static>;
-
-    fn handle(
-        &self,
-        shard: &mut GroupShard,
-        ctx: CallContext<'_>,
-        id: RequestId<Self::Response>,
-        _: &ClientInfo<'_>,
-    ) -> Effects {
-        shard.try_call(
-            ctx,
-            id,
-            |call, groups| self.describe(call, groups),
-            |error| self.failed(error),
-        )
-    }
-
-    fn error_response(&self, code: ErrorCode, _: i16) -> Self::Response {
-        self.failed(code.into())
-    }
-}
-
-impl Response for StreamsGroupDescribedGroup<'static> {}
-
-impl DescribeStreamsGroup<'_> {
-    fn describe(
-        self,
-        call: &Call<'_>,
-        groups: &Groups,
-    ) -> Result<StreamsGroupDescribedGroup<'static>, GroupError> {
-        let group = modern::find::<Streams>(groups, self.0)?;
-        let own = &group.own;
-        let image = own.validated_epoch.map(|_| call.image);
-        Ok(StreamsGroupDescribedGroup {
-            group_id: owned(self.0),
-            group_state: group.state_name().into(),
-            group_epoch: group.group_epoch(),
-            assignment_epoch: group.target_epoch(),
+describe_request! {
+    /// One group of a StreamsGroupDescribe request.
+    DescribeStreamsGroup, Streams, StreamsGroupDescribedGroup,
+    |group, call, _| {
+        let (own, image) = (&group.own, group.own.validated_epoch.map(|_| call.image));
+        StreamsGroupDescribedGroup {
             topology: own.topology.as_deref().map(|topology| describe_topology(topology, image)),
             members: group.members().map(|member| describe_member(own, member)).collect(),
             assignor_name: Some(sticky::NAME.into()),
-            ..Default::default()
-        })
-    }
-
-    fn failed(self, error: GroupError) -> StreamsGroupDescribedGroup<'static> {
-        StreamsGroupDescribedGroup {
-            group_id: owned(self.0),
-            error_code: error.code.code(),
-            error_message: error.message,
             ..Default::default()
         }
     }
