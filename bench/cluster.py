@@ -23,6 +23,7 @@ import time
 
 import rig
 from rig import BENCH, Broker, Table, bench, floors, free_port, number
+from runner.cluster import Cluster
 
 MODES = ("leader", "quorum")
 EVERY_ROUND = ["topics", "produce", "failover"]
@@ -37,14 +38,14 @@ AT_REST_PERCENT = 6
 AT_REST_FOR_S = 0.5
 
 
-class Cluster:
+class MeasuredCluster(Cluster):
     """Three nodes with separate data directories."""
 
     def __init__(self, directory, overrides=(), program=rig.SERVER):
         self.dir = pathlib.Path(directory)
         controllers = [free_port() for _ in range(3)]
         voters = ",".join(f"{id}@127.0.0.1:{port}" for id, port in enumerate(controllers, 1))
-        self.nodes = {}
+        super().__init__()
         for id, controller in enumerate(controllers, 1):
             node = Broker(self.dir / f"node{id}", program=program)
             node.overrides += [
@@ -59,45 +60,20 @@ class Cluster:
                 *overrides,
             ]
             node.dir.mkdir(parents=True)
-            self.nodes[id] = node
-
-    def start(self):
-        for node in self.nodes.values():
-            node.launch()
-        begin = time.monotonic()
-        for node in self.nodes.values():
-            node.await_ready()
-        return time.monotonic() - begin
-
-    def stop(self):
-        for node in self.nodes.values():
-            node.process.terminate()
-        for node in self.nodes.values():
-            node.process.wait(60)
-
-    def kill(self):
-        for node in self.nodes.values():
-            node.process.kill()
-        for node in self.nodes.values():
-            node.process.wait()
+            self.nodes.append(node)
 
     @property
     def bootstrap(self):
-        return self.nodes[1].address
+        return self.nodes[0].address
 
     def leader(self):
         """The nodes that report to be the active controller, and the terms of all nodes."""
-        leads = [id for id, node in self.nodes.items() if node.metric("chronik_active_controller") == 1]
-        return leads, {node.metric("chronik_metadata_term") for node in self.nodes.values()}
+        leads = [self.nodes.index(node) + 1 for node in self.controllers()]
+        return leads, {node.metric("chronik_metadata_term") for node in self.nodes}
 
     def await_controller(self):
-        """Waits until there is exactly one active controller."""
-        deadline = time.monotonic() + SETTLE_DEADLINE_S
-        while len(leads := self.leader()[0]) != 1:
-            if time.monotonic() > deadline:
-                sys.exit(f"{leads} are active controllers; see {self.dir}")
-            time.sleep(0.1)
-        return leads[0]
+        """The ID of the only active controller."""
+        return self.nodes.index(self.active_controller()) + 1
 
     def await_rest(self):
         """Waits until background work has finished: journal files to prepare, topics to delete."""
@@ -108,15 +84,15 @@ class Cluster:
 
     def cpu_percent(self, seconds):
         """CPU time of all nodes, in percent of a core."""
-        begin, spent = time.monotonic(), sum(node.cpu_seconds() for node in self.nodes.values())
+        begin, spent = time.monotonic(), sum(node.cpu_seconds() for node in self.nodes)
         time.sleep(seconds)
-        spent = sum(node.cpu_seconds() for node in self.nodes.values()) - spent
+        spent = sum(node.cpu_seconds() for node in self.nodes) - spent
         return 100 * spent / (time.monotonic() - begin)
 
     def await_in_sync(self, every_s=0.1):
         """Waits until all replicas are in sync."""
         deadline = time.monotonic() + SETTLE_DEADLINE_S
-        while any(node.metric("chronik_under_replicated_partitions") for node in self.nodes.values()):
+        while self.metric("chronik_under_replicated_partitions "):
             if time.monotonic() > deadline:
                 sys.exit(f"replicas are not in sync after {SETTLE_DEADLINE_S} s; see {self.dir}")
             time.sleep(every_s)
@@ -149,7 +125,7 @@ def topics(table, cluster, floor, quick):
         goal = {"leader": "10,000 topics/s", "quorum": "within 20 % of leader"}[mode]
         rate = number(out, r"([\d.,]+) topics/s")
         table.add(f"10 clients, one topic per request, {mode}", goal, "topics/s", rate)
-        follower = cluster.nodes[cluster.await_controller() % 3 + 1]
+        follower = cluster.nodes[cluster.await_controller() % 3]
         out = create(count * 1000, 1, 10, through=follower)
         table.add(f"the same through a follower / at the leader, {mode}", "at least 0.8", "×", number(out, r"([\d.,]+) topics/s") / rate)
 
@@ -181,7 +157,7 @@ def end_a_leader(cluster, end, is_controller):
     for _ in range(FAILOVER_ATTEMPTS):
         cluster.await_in_sync()
         controller = cluster.await_controller()
-        leader = controller if is_controller else next(id for id in cluster.nodes if id != controller)
+        leader = controller if is_controller else next(id for id in (1, 2, 3) if id != controller)
         command = [str(BENCH), "failover", "--bootstrap", cluster.bootstrap, "--leader", str(leader), "--seconds", "8"]
         writer = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         rig.STARTED.append(writer)
@@ -194,7 +170,7 @@ def end_a_leader(cluster, end, is_controller):
         writer.wait()
     else:
         sys.exit(f"the leaderships are not stable; see {cluster.dir}")
-    node = cluster.nodes[leader]
+    node = cluster.nodes[leader - 1]
     end(node)
     out = writer.communicate()[0]
     node.kill()
@@ -204,14 +180,14 @@ def end_a_leader(cluster, end, is_controller):
 
 def coordinators(table, directory, kind):
     """Stops a coordinator with many groups or transactional IDs, all in one partition."""
-    cluster = Cluster(directory, ["offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"])
+    cluster = MeasuredCluster(directory, ["offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"])
     cluster.start()
     command = [str(BENCH), "coordinator-failover", "--bootstrap", cluster.bootstrap, kind]
     writer = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
     rig.STARTED.append(writer)
     leader = int(number(writer.stdout.readline(), r"leader (\d+)"))
     time.sleep(2)
-    cluster.nodes.pop(leader).stop()
+    cluster.nodes.pop(leader - 1).stop()
     out = writer.communicate()[0]
     interruption = number(out, r"longest interruption ([\d.]+) ms")
     table.add(f"coordinator of 100,000 {kind} stopped: interruption", "under 1 s", "ms", interruption)
@@ -220,7 +196,7 @@ def coordinators(table, directory, kind):
 
 def idle(table, directory):
     """CPU and memory of partitions without traffic."""
-    cluster = Cluster(directory)
+    cluster = MeasuredCluster(directory)
     cluster.start()
 
     def cpu_percent():
@@ -235,13 +211,13 @@ def idle(table, directory):
     )
     table.add("100,000 partitions with three replicas created", "", "s", time.monotonic() - begin)
     table.add("CPU of three idle nodes, with them", "as without", "% of a core", cpu_percent())
-    table.add("resident memory of a node with them, the largest", "", "MB", max(node.rss() for node in cluster.nodes.values()))
+    table.add("resident memory of a node with them, the largest", "", "MB", max(node.rss() for node in cluster.nodes))
     cluster.stop()
 
 
 def recovery(table, directory, entries):
     """Restart of the whole cluster with a long metadata log."""
-    cluster = Cluster(directory)
+    cluster = MeasuredCluster(directory)
     cluster.start()
     # One client with one topic per request creates one log entry per topic.
     bench("topics", "--bootstrap", cluster.bootstrap, "--topics", entries, "--per-request", 1, "--replication-factor", 1)
@@ -274,7 +250,7 @@ def main():
     try:
         for at in range(arguments.rounds) if set(parts) & set(EVERY_ROUND) else []:
             print(f"round {at + 1} of {arguments.rounds}, load {os.getloadavg()[0]:.1f}", file=sys.stderr)
-            cluster = Cluster(base / str(at))
+            cluster = MeasuredCluster(base / str(at))
             table.add("three nodes ready on empty directories", "", "s", cluster.start())
             sync, trip, *replicated = floors(base, 1 if arguments.quick else 3, nodes=3)
             table.add("floor: 4 KiB append + fdatasync", "", "µs", sync)

@@ -92,11 +92,11 @@ def node_type(system: str, network: Network) -> type:
 
 def main(system: str, seconds: str) -> None:
     network, result = Network(), {}
-    with load.Cluster(system, 3, node_type=node_type(system, network)) as cluster:
+    with load.LoadedCluster(system, 3, node_type=node_type(system, network)) as cluster:
 
         def p50_ms(in_flight: int, duration: int) -> float:
             options = ["--replication-factor", 3, "--acks", -1, "--in-flight", in_flight, "--seconds", duration, "--warmup", 0]
-            return rig.number(rig.bench("produce", "--bootstrap", cluster.broker.nodes[0].address, *options), r"p50 ([\d.,]+)") / 1000
+            return rig.number(rig.bench("produce", "--bootstrap", cluster.nodes[0].address, *options), r"p50 ([\d.,]+)") / 1000
 
         p50_ms(max(IN_FLIGHT), 3 * int(seconds))
         for delay in DELAYS_MS:

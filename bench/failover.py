@@ -17,26 +17,26 @@ KILL_AFTER_S = 3
 SEND_AFTER_KILL_S = 4
 
 
-def measure(cluster: load.Cluster) -> dict[str, Any]:
+def measure(cluster: load.LoadedCluster) -> dict[str, Any]:
     """Kills a node that is not the active controller, starts it again, and kills the controller."""
     result, node = kill_a_leader(cluster, is_controller=False)
-    cluster.broker.nodes[node - 1].start()
+    cluster.nodes[node - 1].start()
     return {"failover": result, "controller_failover": kill_a_leader(cluster, is_controller=True)[0]}
 
 
-def kill_a_leader(cluster: load.Cluster, is_controller: bool) -> tuple[dict[str, Any], int]:
+def kill_a_leader(cluster: load.LoadedCluster, is_controller: bool) -> tuple[dict[str, Any], int]:
     single, leader = find_topic(cluster, is_controller)
     topic = f"spread-{is_controller}"
     await_state("three replicas in sync", lambda: len(cluster.run("partition", "list", single)[0]["in_sync"]) == 3, 120, every_s=0.2)
     cluster.create_topic(topic, PARTITIONS)
     loads = {"java": ("java", single), "librdkafka": ("librdkafka", topic), "librdkafka_single": ("librdkafka", single)}
     seconds = KILL_AFTER_S + SEND_AFTER_KILL_S
-    producers = {name: Producer(client, cluster.broker.bootstrap, target, RATE, seconds) for name, (client, target) in loads.items()}
+    producers = {name: Producer(client, cluster.bootstrap, target, RATE, seconds) for name, (client, target) in loads.items()}
     time.sleep(KILL_AFTER_S)
     if (cluster.run("cluster", "status")["leader"] == leader) != is_controller:
         sys.exit(f"{cluster.system}: the controller has changed by itself; the machine is overloaded")
     killed = time.time()
-    cluster.broker.nodes[leader - 1].kill()
+    cluster.nodes[leader - 1].kill()
     result: dict[str, Any] = {}
     slowest: dict[float, float] = {}
     for name, producer in producers.items():
@@ -48,7 +48,7 @@ def kill_a_leader(cluster: load.Cluster, is_controller: bool) -> tuple[dict[str,
     return result | {"interruption_s": max(result.values()), "slowest": sorted(slowest.items())}, leader
 
 
-def find_topic(cluster: load.Cluster, is_controller: bool) -> tuple[str, int]:
+def find_topic(cluster: load.LoadedCluster, is_controller: bool) -> tuple[str, int]:
     """Creates topics with one partition, until one has the wanted leader."""
     controller = cluster.run("cluster", "status")["leader"]
     for number in range(50):

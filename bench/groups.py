@@ -57,35 +57,35 @@ class Run:
     def scaled(self, count: int) -> int:
         return max(1, round(count * self.scale))
 
-    def add(self, cluster: load.Cluster, text: str, value: float, target: str = "") -> None:
+    def add(self, cluster: load.LoadedCluster, text: str, value: float, target: str = "") -> None:
         self.rows.setdefault((text, target), defaultdict(list))[cluster.system].append(value)
         print(f"{cluster.system}: {text}: {report.number(value)}", file=sys.stderr)
 
-    def turns(self, clusters: list[load.Cluster]) -> Iterator[load.Cluster]:
+    def turns(self, clusters: list[load.LoadedCluster]) -> Iterator[load.LoadedCluster]:
         """Each system in each round. The order changes with each round."""
         for at in range(self.rounds):
             yield from clusters[:: -1 if at % 2 else 1]
 
     @contextlib.contextmanager
-    def start(self, settings: dict[str, dict[str, str]]) -> Iterator[list[load.Cluster]]:
+    def start(self, settings: dict[str, dict[str, str]]) -> Iterator[list[load.LoadedCluster]]:
         """One node of each system, with the settings of that system."""
         with contextlib.ExitStack() as stack:
-            yield [stack.enter_context(load.Cluster(system, 1, settings.get(system))) for system in self.systems]
+            yield [stack.enter_context(load.LoadedCluster(system, 1, settings.get(system))) for system in self.systems]
 
     def table(self) -> str:
         rows = [[text, *(report.cell(values[name]) for name in self.systems), target] for (text, target), values in self.rows.items()]
         return report.table(["", *(NAMES[name] for name in self.systems), "target"], rows)
 
 
-def generate(cluster: load.Cluster, command: str, *arguments: object) -> str:
-    return rig.bench(command, "--bootstrap", cluster.broker.bootstrap, *arguments)
+def generate(cluster: load.LoadedCluster, command: str, *arguments: object) -> str:
+    return rig.bench(command, "--bootstrap", cluster.bootstrap, *arguments)
 
 
-def cpu_seconds(cluster: load.Cluster) -> float:
+def cpu_seconds(cluster: load.LoadedCluster) -> float:
     return cluster.resources()["cpu"]
 
 
-def await_rest(cluster: load.Cluster) -> float:
+def await_rest(cluster: load.LoadedCluster) -> float:
     """Returns the part of a core that the idle broker uses."""
     deadline = time.monotonic() + REST_TIMEOUT_S
     while True:
@@ -106,7 +106,7 @@ def queues(run: Run) -> None:
             throughput(run, clusters)
 
 
-def latency(run: Run, clusters: list[load.Cluster]) -> None:
+def latency(run: Run, clusters: list[load.LoadedCluster]) -> None:
     for cluster in clusters:
         # Many small requests, so that the JVM compiles their code.
         generate(cluster, "queue", "latency", "--rate", run.scaled(WARM_UP_RATE), "--seconds", 2 * run.seconds)
@@ -117,10 +117,10 @@ def latency(run: Run, clusters: list[load.Cluster]) -> None:
         run.add(cluster, "the same, p99, ms", rig.number(output, r"p99 (\d+)") / 1000, "at most Kafka's")
 
 
-def throughput(run: Run, clusters: list[load.Cluster]) -> None:
+def throughput(run: Run, clusters: list[load.LoadedCluster]) -> None:
     records = max(run.scaled(BACKLOG), BACKLOG_MIN)
 
-    def accept(cluster: load.Cluster, per_fetch: int) -> str:
+    def accept(cluster: load.LoadedCluster, per_fetch: int) -> str:
         return generate(cluster, "queue", "throughput", "backlog", records, "--max-records", per_fetch, "--seconds", run.seconds)
 
     for cluster in clusters:
@@ -143,10 +143,10 @@ def large_groups(run: Run) -> None:
     topics, each = [f"topic-{number}" for number in range(TOPICS)], run.scaled(PARTITIONS // TOPICS)
     members, crowd = run.scaled(MEMBERS), run.scaled(CROWD)
 
-    def join(cluster: load.Cluster, count: int, *options: object) -> tuple[float, float, str]:
+    def join(cluster: load.LoadedCluster, count: int, *options: object) -> tuple[float, float, str]:
         """The CPU seconds of the broker and the seconds until the group is stable, and the further output."""
         idle = await_rest(cluster)
-        arguments = [rig.BENCH, "large-group", "--bootstrap", cluster.broker.bootstrap, "--members", count, "--partitions", each * TOPICS]
+        arguments = [rig.BENCH, "large-group", "--bootstrap", cluster.bootstrap, "--members", count, "--partitions", each * TOPICS]
         with subprocess.Popen(list(map(str, [*arguments, *options, *topics])), stdout=subprocess.PIPE, text=True) as generator:
             rig.STARTED.append(generator)
             assert generator.stdout
@@ -175,17 +175,17 @@ def large_groups(run: Run) -> None:
             run.add(cluster, "heartbeats of another group meanwhile, p99, ms", rig.number(output, r"p99 (\d+)") / 1000)
 
 
-def memory_kib(cluster: load.Cluster) -> float:
+def memory_kib(cluster: load.LoadedCluster) -> float:
     """Chronik's resident memory, or the live objects in Kafka's heap, whose size is fixed."""
     if cluster.system == "chronik":
         return cluster.memory_mb() * 1024
-    command = ["jcmd", str(cluster.broker.nodes[0].process.pid), "GC.class_histogram"]
+    command = ["jcmd", str(cluster.nodes[0].process.pid), "GC.class_histogram"]
     return rig.number(subprocess.run(command, capture_output=True, text=True, check=True).stdout, r"Total +\d+ +(\d+)") / 1024
 
 
-def restart(cluster: load.Cluster) -> tuple[float, float]:
+def restart(cluster: load.LoadedCluster) -> tuple[float, float]:
     """Seconds from the start of the process until it serves its groups, and its memory afterwards."""
-    (node,) = cluster.broker.nodes
+    (node,) = cluster.nodes
     node.stop()
     began = time.monotonic()
     node.launch()

@@ -11,7 +11,6 @@ import time
 
 import rig
 
-sys.path.insert(0, str(rig.ROOT / "tests/clients"))
 from runner.broker import Broker, ChronikNode, KafkaNode  # noqa: E402
 from runner.common import CACHE, KAFKA_SH, await_state  # noqa: E402
 
@@ -43,25 +42,25 @@ def read_samples(path):
         return [(float(planned), float(latency)) for planned, latency in csv.reader(file)]
 
 
-class Cluster:
+class LoadedCluster(Broker):
     """One or three nodes on empty directories, and their resources. `properties` are those of the clients."""
 
     def __init__(self, system, nodes, settings=None, properties=None, node_type=None):
         node_type = node_type or {"chronik": ChronikNode, "kafka": KafkaNode}[system]
         self.system = system
         self.properties = [word for key, value in (properties or {}).items() for word in ("-X", f"{key}={value}")]
-        self.broker = Broker(node_type, nodes, DEFAULTS | (settings or {}))
+        super().__init__(node_type, nodes, DEFAULTS | (settings or {}))
 
     def __enter__(self):
-        self.broker.start()
+        self.start()
         return self
 
     def __exit__(self, *_):
-        self.broker.kill()
-        self.broker.discard()
+        self.kill()
+        self.discard()
 
     def client(self, *arguments):
-        return [str(CHRONIK), "-b", self.broker.bootstrap, "-f", "json", "--timeout", "30s", *self.properties, *map(str, arguments)]
+        return [str(CHRONIK), "-b", self.bootstrap, "-f", "json", "--timeout", "30s", *self.properties, *map(str, arguments)]
 
     def run(self, *arguments):
         done = subprocess.run(self.client(*arguments), capture_output=True, text=True)
@@ -78,7 +77,7 @@ class Cluster:
 
     def resources(self):
         """CPU seconds and written bytes of all nodes, and the CPU time that the host has withheld."""
-        pids = [node.process.pid for node in self.broker.nodes if node.alive()]
+        pids = [node.process.pid for node in self.nodes if node.alive()]
         return {
             "time": time.monotonic(), "steal": rig.steal_seconds(),
             "cpu": sum(map(rig.cpu_seconds, pids)), "written": sum(map(rig.written_bytes, pids)),
@@ -86,7 +85,7 @@ class Cluster:
 
     def memory_mb(self):
         """Resident memory of all nodes."""
-        return sum(rig.resident_mb(node.process.pid) for node in self.broker.nodes if node.alive())
+        return sum(rig.resident_mb(node.process.pid) for node in self.nodes if node.alive())
 
     def load(self, command, topic, seconds, *options, warm_up=0, with_samples=False):
         """Runs `chronik bench`. Returns its result, and the resources per record."""

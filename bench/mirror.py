@@ -23,7 +23,7 @@ import rig
 
 sys.path.append(str(rig.ROOT / "tests/transactions"))
 import programs  # type: ignore[import-not-found]
-from runner.broker import Broker, KafkaNode
+from runner.broker import KafkaNode
 from runner.common import await_state
 from runner.process import free_ports
 from runner.suites import PYTHON, install_python
@@ -94,30 +94,30 @@ class Source(KafkaNode):
 
 
 class Comparison:
-    def __init__(self, source: load.Cluster, options: argparse.Namespace) -> None:
+    def __init__(self, source: load.LoadedCluster, options: argparse.Namespace) -> None:
         self.source, self.options, self.rate, self.runs = source, options, 0.0, 0
-        self.node = source.broker.nodes[0]
+        self.node = source.nodes[0]
         source.create_topic("old", PARTITIONS)
         produce(self.node.address, "old", options.records)
-        self.stored_gb = sum(file.stat().st_size for file in source.broker.data.glob("old-*/*.log")) / 1e9
+        self.stored_gb = sum(file.stat().st_size for file in source.data.glob("old-*/*.log")) / 1e9
 
     @contextmanager
-    def copy(self, tool: str, address: str, topics: str) -> Iterator[tuple[load.Cluster, list[float]]]:
+    def copy(self, tool: str, address: str, topics: str) -> Iterator[tuple[load.LoadedCluster, list[float]]]:
         """Yields the running target, and the rate, CPU and memory of the first copy. The start of MirrorMaker does not count."""
         os.sync()
-        with load.Cluster("chronik", 1) as target, ExitStack() as stack:
-            pids, reader, idle_mb = [target.broker.nodes[0].process.pid], consumer(target.broker.bootstrap), target.memory_mb()
+        with load.LoadedCluster("chronik", 1) as target, ExitStack() as stack:
+            pids, reader, idle_mb = [target.nodes[0].process.pid], consumer(target.bootstrap), target.memory_mb()
             stack.callback(reader.close)
             if tool == "mirror":
                 rig.STARTED.append(subprocess.Popen(
                     target.client("mirror", "create", "old", "--from", address, "--match", topics, "--no-check"), stdout=subprocess.DEVNULL,
                 ))
             else:
-                file = target.broker.dir / "mm.properties"
-                file.write_text(f"{MIRROR_MAKER}topics = {topics}\na.bootstrap.servers = {address}\nb.bootstrap.servers = {target.broker.bootstrap}\n")
+                file = target.dir / "mm.properties"
+                file.write_text(f"{MIRROR_MAKER}topics = {topics}\na.bootstrap.servers = {address}\nb.bootstrap.servers = {target.bootstrap}\n")
                 # The options of Kafka's start script.
                 java = ["java", "-Xms256m", "-Xmx2g", "-XX:+UseG1GC", "-cp", programs.MIRROR_MAKER / "*", "org.apache.kafka.connect.mirror.MirrorMaker"]
-                program = stack.enter_context(programs.Program(target.broker.dir / "mm", [*java, file]))
+                program = stack.enter_context(programs.Program(target.dir / "mm", [*java, file]))
                 program.launch()
                 pids.append(program.process.pid)
             left = self.options.records - await_state("the first copied record", lambda: copied(reader, "old"), TIMEOUT_S, 0.02)
@@ -140,9 +140,9 @@ class Comparison:
         self.source.run("topic", "delete", live, "--yes")
         return figures
 
-    def lag_p99(self, target: load.Cluster, topic: str) -> float:
+    def lag_p99(self, target: load.LoadedCluster, topic: str) -> float:
         """From the timestamp of a record until a consumer of the copy has it, in one partition. The first quarter is the warm-up."""
-        count, reader = int(self.rate * self.options.seconds), consumer(target.broker.bootstrap)
+        count, reader = int(self.rate * self.options.seconds), consumer(target.bootstrap)
         reader.assign([library().TopicPartition(topic, 0, 0)])
         writer = multiprocessing.get_context("spawn").Process(target=produce, args=(self.node.address, topic, count, self.rate), daemon=True)
         writer.start()
@@ -159,7 +159,7 @@ class Comparison:
 
     def rate_through_proxy(self, round_trip_ms: int) -> float:
         command = [sys.executable, "-B", rig.ROOT / "tests/mirror/proxy.py", self.node.proxy_port, self.node.admin_port, round_trip_ms // 2]
-        with programs.Program(self.source.broker.dir / "proxy", command) as proxy:
+        with programs.Program(self.source.dir / "proxy", command) as proxy:
             proxy.ready_text = "proxy ready"
             proxy.start()
             with self.copy("mirror", f"127.0.0.1:{self.node.proxy_port}", "old") as (_, figures):
@@ -189,9 +189,7 @@ def main() -> None:
         install_python()
         programs.install_mirror_maker()
         os.execvp(ISOLATE[0], [*ISOLATE, str(PYTHON), "-B", *sys.argv, "--isolated"])
-    source = load.Cluster("kafka", 1)
-    source.broker.discard()
-    source.broker = Broker(Source, 1, load.DEFAULTS)
+    source = load.LoadedCluster("kafka", 1, node_type=Source)
     with source:
         try:
             comparison = Comparison(source, options)

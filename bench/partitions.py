@@ -18,14 +18,14 @@ import time
 import urllib.request
 
 import rig
-from cluster import Cluster
+from cluster import MeasuredCluster
 
 PARTITIONS_PER_REQUEST = 5_000
 # The failover is complete when these topics have accepted records; half of them had none.
 SAMPLED_TOPICS = 10
 
 
-def create(cluster: Cluster, partitions: int, per_topic: int) -> list[str]:
+def create(cluster: MeasuredCluster, partitions: int, per_topic: int) -> list[str]:
     count, per_request = partitions // per_topic, max(1, PARTITIONS_PER_REQUEST // per_topic)
     options = ["--topics", count, "--partitions", per_topic, "--per-request", per_request, "--replication-factor", 3, "--prefix", "many"]
     rig.bench("topics", "--bootstrap", cluster.bootstrap, *options)
@@ -48,15 +48,15 @@ def observe(node: rig.Broker, paths: list[str], times: dict[str, list[float]]) -
         time.sleep(2)
 
 
-def note_memory(cluster: Cluster, peaks: dict[int, float]) -> None:
-    for number, node in cluster.nodes.items():
+def note_memory(cluster: MeasuredCluster, peaks: dict[int, float]) -> None:
+    for number, node in enumerate(cluster.nodes, 1):
         peaks[number] = max(peaks.get(number, 0), node.rss("VmHWM"))
 
 
-def fail_over(table: rig.Table, cluster: Cluster, sample: list[str], is_controller: bool) -> None:
+def fail_over(table: rig.Table, cluster: MeasuredCluster, sample: list[str], is_controller: bool) -> None:
     controller = cluster.await_controller()
     number = controller if is_controller else controller % 3 + 1
-    node, other = cluster.nodes[number], cluster.nodes[number % 3 + 1]
+    node, other = cluster.nodes[number - 1], cluster.nodes[number % 3]
     what = "the controller" if is_controller else "not the controller"
     print(f"killing node {number}, {what}, with {node.metric('chronik_partitions_led'):,.0f} leaderships", file=sys.stderr)
     begin = time.monotonic()
@@ -69,18 +69,18 @@ def fail_over(table: rig.Table, cluster: Cluster, sample: list[str], is_controll
     table.add("restart until all replicas are in sync", "at most 30 s", "s", time.monotonic() - begin)
 
 
-def measure(table: rig.Table, cluster: Cluster, options: argparse.Namespace) -> None:
+def measure(table: rig.Table, cluster: MeasuredCluster, options: argparse.Namespace) -> None:
     cluster.start()
     begin = time.monotonic()
     topics = create(cluster, options.partitions, options.per_topic)
     written, idle = topics[: len(topics) // 10], topics[len(topics) // 10 :]
-    write(cluster.nodes[1], written)
+    write(cluster.nodes[0], written)
     table.add("creation and first records", "", "s", time.monotonic() - begin)
-    table.add("resident memory of a node after that", "", "MB", max(node.rss() for node in cluster.nodes.values()))
+    table.add("resident memory of a node after that", "", "MB", max(node.rss() for node in cluster.nodes))
     times: dict[str, list[float]] = {}
     peaks: dict[int, float] = {}
     console = ["/api/v1/overview", "/api/v1/topics?limit=150"]
-    for node, paths in [(cluster.nodes[1], console), *((node, ["/metrics"]) for node in cluster.nodes.values())]:
+    for node, paths in [(cluster.nodes[0], console), *((node, ["/metrics"]) for node in cluster.nodes)]:
         threading.Thread(target=observe, args=(node, paths, times), daemon=True).start()
     for at, is_controller in enumerate([False, True] * options.rounds):
         time.sleep(5)
@@ -89,7 +89,7 @@ def measure(table: rig.Table, cluster: Cluster, options: argparse.Namespace) -> 
         fail_over(table, cluster, written[:half] + idle[at * half :][:half], is_controller)
         # Each failure must move a third of the leaderships.
         begin = time.monotonic()
-        rig.client(cluster.nodes[1], "--timeout", "60s", "partition", "elect", "--yes")
+        rig.client(cluster.nodes[0], "--timeout", "60s", "partition", "elect", "--yes")
         table.add("election of the preferred leaders", "", "s", time.monotonic() - begin)
     note_memory(cluster, peaks)
     cluster.kill()
@@ -97,7 +97,7 @@ def measure(table: rig.Table, cluster: Cluster, options: argparse.Namespace) -> 
     cluster.start()
     cluster.await_in_sync(every_s=1)
     table.add("all nodes killed: restart until in sync", "", "s", time.monotonic() - begin)
-    if write(cluster.nodes[1], written) < 1:
+    if write(cluster.nodes[0], written) < 1:
         sys.exit("a partition has lost its acknowledged record")
     note_memory(cluster, peaks)
     table.add("peak memory of the node with the console", "under 1,000 MB", "MB", peaks.pop(1))
@@ -118,7 +118,7 @@ def main() -> None:
     rig.build()
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
         try:
-            measure(table, Cluster(pathlib.Path(folder), ["worker.threads=0"]), options)
+            measure(table, MeasuredCluster(pathlib.Path(folder), ["worker.threads=0"]), options)
         finally:
             rig.end_all()
             table.print()

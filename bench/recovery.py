@@ -19,15 +19,15 @@ import time
 import load
 import partitions
 import rig
-from cluster import Cluster
+from cluster import MeasuredCluster
 
 RATE = 1_000
 QUIET_S = 4
 
 
-def recover(table: rig.Table, cluster: Cluster, part: str, seconds: int) -> None:
+def recover(table: rig.Table, cluster: MeasuredCluster, part: str, seconds: int) -> None:
     controller = cluster.await_controller()
-    survivor, node = cluster.nodes[controller], cluster.nodes[controller % 3 + 1]
+    survivor, node = cluster.nodes[controller - 1], cluster.nodes[controller % 3]
     rig.await_quiet_disk(cluster.dir)
     quiet = rig.produce_at_rate(survivor, "live", QUIET_S, RATE)[1]
     node.kill()
@@ -54,9 +54,9 @@ def recover(table: rig.Table, cluster: Cluster, part: str, seconds: int) -> None
     table.add(f"{part}: their ratio", "at most 3", "×", p99 / quiet)
 
 
-def measure(table: rig.Table, cluster: Cluster, part: str, options: argparse.Namespace) -> None:
+def measure(table: rig.Table, cluster: MeasuredCluster, part: str, options: argparse.Namespace) -> None:
     cluster.start()
-    first = cluster.nodes[1]
+    first = cluster.nodes[0]
     rig.client(first, "topic", "create", "live", "old", "-p", 6)
     if part == "rejoin":
         partitions.write(first, partitions.create(cluster, options.partitions, 100))
@@ -81,7 +81,7 @@ def main() -> None:
     try:
         for part in [options.only] if options.only else ["rejoin", "refill"]:
             with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
-                measure(table, Cluster(pathlib.Path(folder), ["worker.threads=0"]), part, options)
+                measure(table, MeasuredCluster(pathlib.Path(folder), ["worker.threads=0"]), part, options)
     finally:
         rig.end_all()
         table.print()

@@ -13,6 +13,7 @@ import time
 import urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
+sys.path.insert(0, str(ROOT / "tests/clients"))
 BUILT = ROOT / "target/dist/chronik"
 # CHRONIK_BIN selects another program, with chronik-bench beside it.
 SERVER = pathlib.Path(os.environ.get("CHRONIK_BIN", BUILT)).absolute()
@@ -63,6 +64,7 @@ class Broker:
         self.port, self.admin = free_port(), free_port()
         # Later overrides have precedence.
         self.overrides = [f"listeners=PLAINTEXT://127.0.0.1:{self.port}", f"admin.listener=127.0.0.1:{self.admin}", *overrides]
+        self.admin_address = f"127.0.0.1:{self.admin}"
         self.process = None
 
     def launch(self):
@@ -97,9 +99,18 @@ class Broker:
         """The process responds to nothing and refuses no connection, like a host that has failed."""
         self.process.send_signal(signal.SIGSTOP)
 
-    def stop(self):
+    def alive(self):
+        return self.process is not None and self.process.poll() is None
+
+    def terminate(self):
         self.process.send_signal(signal.SIGTERM)
+
+    def await_clean_exit(self):
         self.process.wait(60)
+
+    def stop(self):
+        self.terminate()
+        self.await_clean_exit()
 
     def rss(self, field="VmRSS"):
         return resident_mb(self.process.pid, field)

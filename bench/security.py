@@ -47,7 +47,7 @@ def authorization(table, options):
 def tls(table, options):
     for system in ("chronik", "kafka"):
         for text, settings, properties in (("without TLS", {}, {}), ("with TLS", SERVER_TLS, CLIENT_TLS)):
-            with load.Cluster(system, 1, settings, properties) as cluster:
+            with load.LoadedCluster(system, 1, settings, properties) as cluster:
                 cluster.create_topic("load", 4)
                 for command in ("produce", "consume"):
                     result = cluster.load(command, "load", options.seconds, "--clients", 4, warm_up=options.seconds if command == "produce" else 0)
@@ -58,8 +58,8 @@ def tls(table, options):
 def reconnects(table, options):
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
-    with load.Cluster("chronik", 3, SERVER_SCRAM) as cluster:
-        killed, *others = cluster.broker.nodes
+    with load.LoadedCluster("chronik", 3, SERVER_SCRAM) as cluster:
+        killed, *others = cluster.nodes
         output = rig.bench(
             "reconnects", "--bootstrap", killed.address, "--kill", killed.process.pid, "--others", ",".join(node.address for node in others),
             "--clients", options.clients, "--trusted", STORES / "ca.pem", "--user", "alice:secret",

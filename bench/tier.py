@@ -46,7 +46,7 @@ class Measurement:
         self.proxy = stack.enter_context(store.Proxy(self.store))
         os.sched_setaffinity(0, cores[options.store_cores:])
         settings = {"remote.log.upload.interval.ms": 900_000, "memory.remote.bytes": options.cache_mib * MIB}
-        self.cluster = stack.enter_context(self.nodes.Cluster(self.folder / "node", 1, self.proxy, settings))
+        self.cluster = stack.enter_context(self.nodes.TierCluster(self.folder / "node", 1, self.proxy, settings))
         self.node, self.written = self.cluster.nodes[0], 0
         for topic, config in ("old", TIERED), ("uploaded", {"remote.storage.enable": "true"}), ("local", {}), ("ping", {}):
             self.clients.create_topics(self.cluster.bootstrap, [topic], 1, config)
@@ -166,7 +166,7 @@ class Measurement:
         self.cluster.await_catalog()
         cluster_id = self.cluster.id
         self.cluster.kill()
-        with self.nodes.Cluster(self.folder / "restored", 1, self.proxy) as restored:
+        with self.nodes.TierCluster(self.folder / "restored", 1, self.proxy) as restored:
             self.proxy.delay_s, began = ROUND_TRIP_S, time.monotonic()
             restored.run("tier", "restore", cluster_id, "--yes")
             self.write_to_all(restored)

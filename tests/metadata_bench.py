@@ -109,8 +109,8 @@ def addresses(text):
     return found
 
 
-class Cluster:
-    """The cluster as these programs need it: who leads, what is set, what topics there are."""
+class Controller:
+    """A client of the active controller of a running cluster."""
 
     def __init__(self, bootstrap):
         self.bootstrap = bootstrap

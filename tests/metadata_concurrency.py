@@ -41,7 +41,7 @@ def main():
     options = parser.parse_args()
     if not 1 <= options.clients <= options.topics:
         parser.error("every client needs a topic to create")
-    cluster = bench.Cluster(options.bootstrap)
+    cluster = bench.Controller(options.bootstrap)
     nodes = [cluster.controller] if options.to == "controller" else list(cluster.nodes.values())
     context = multiprocessing.get_context("fork")
 

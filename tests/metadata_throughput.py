@@ -16,7 +16,7 @@ def main():
     parser = bench.arguments(__doc__.splitlines()[0], rounds=15)
     parser.add_argument("--topics", type=int, default=100, help="topics in the one request of a round")
     options = parser.parse_args()
-    cluster = bench.Cluster(options.bootstrap)
+    cluster = bench.Controller(options.bootstrap)
     address = cluster.controller if options.to == "controller" else options.bootstrap[0]
 
     def run(prefix):

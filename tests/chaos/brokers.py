@@ -23,7 +23,8 @@ class Broker(Process):
         self.data = data
         self.overrides = {**self.OVERRIDES, **(overrides or {})}
         self.port, self.other_port = free_ports(2)
-        self.bootstrap = f"127.0.0.1:{self.port}"
+        self.bootstrap = self.address = f"127.0.0.1:{self.port}"
+        self.admin_address = f"127.0.0.1:{self.other_port}"
 
     def flush(self):
         """Writes all records to segment files, if the broker supports it. Raises OSError if it does not respond."""

@@ -19,6 +19,7 @@ from cycles import Cycles, Plan
 from hosts import Host, enter_private_network
 from powercut import SMALL_JOURNAL
 from rig import Failure, LoopDisk, NotStarted, SetupError, Workspace, await_state
+from runner.cluster import Cluster
 
 DISK_MB = 768
 NODES = (1, 2, 3)
@@ -36,7 +37,8 @@ class Node(Chronik):
     def __init__(self, host, disk, folder, overrides, env):
         super().__init__(folder, disk.path / "data", overrides, env)
         self.host, self.disk = host, disk
-        self.bootstrap = f"{host.address}:{CLIENT_PORT}"
+        self.bootstrap = self.address = f"{host.address}:{CLIENT_PORT}"
+        self.admin_address = f"{host.address}:{ADMIN_PORT}"
 
     def arguments(self):
         at = self.host.address
@@ -60,33 +62,18 @@ class Node(Chronik):
         self.disk.remount()
 
 
-class Cluster:
+class NamespaceCluster(Cluster):
     """All nodes, with the interface of a single broker."""
 
     can_flush = False
     node_type = Node
 
     def __init__(self, workspace, overrides, env):
-        self.nodes = []
+        super().__init__()
         for number in NODES:
             disk = LoopDisk(workspace.dir, f"disk{number}", DISK_MB)
             self.nodes.append(self.node_type(Host(number), disk, workspace.dir / f"node{number}", {**SETTINGS, **overrides}, env))
-        self.bootstrap = ",".join(node.bootstrap for node in self.nodes)
         self.process = None
-
-    def start(self):
-        began = time.monotonic()
-        self.start_nodes(self.nodes)
-        return time.monotonic() - began
-
-    def start_nodes(self, nodes):
-        for node in nodes:
-            node.launch()
-        for node in nodes:
-            node.await_ready()
-
-    def alive(self):
-        return all(node.alive() for node in self.nodes)
 
     def kill(self):
         for node in self.nodes:
@@ -94,32 +81,16 @@ class Cluster:
             node.host.close()
 
     def stop(self):
-        return max(self.stop_each(), key=abs)
-
-    def stop_each(self):
         for node in self.nodes:
-            node.signal(signal.SIGTERM)
-        return [node.await_exit(30) for node in self.nodes]
+            node.terminate()
+        return max((node.await_exit(30) for node in self.nodes), key=abs)
 
     def tail(self):
         return "\n".join(f"--- node {node.host.number}\n{node.tail()}" for node in self.nodes)
 
-    def panics(self):
-        return [line for node in self.nodes for line in node.panics()]
-
     def controller(self):
         """The active controller according to the metrics of the nodes; the first node if there is none."""
-        for node in self.nodes:
-            try:
-                with urllib.request.urlopen(f"http://{node.host.address}:{ADMIN_PORT}/metrics", timeout=2) as response:
-                    if b"chronik_active_controller 1" in response.read():
-                        return node
-            except OSError:
-                continue
-        return self.nodes[0]
-
-    def __enter__(self):
-        return self
+        return (self.controllers(timeout_s=2) or self.nodes)[0]
 
     def __exit__(self, *_):
         self.kill()
@@ -259,7 +230,7 @@ class ClusterCycles(Cycles):
     """Runs fault cycles on a cluster. All producers use acks=all, because only it gives a guarantee here."""
 
     def make_broker(self, workspace, data):
-        return Cluster(workspace, {**self.plan.overrides}, self.plan.env)
+        return NamespaceCluster(workspace, {**self.plan.overrides}, self.plan.env)
 
     def workers(self):
         workers = super().workers()

@@ -12,7 +12,6 @@ import random
 import subprocess
 import sys
 import time
-import urllib.request
 from collections import Counter
 from pathlib import Path
 
@@ -23,6 +22,7 @@ from numbered_load import COMPACTED, PARTITIONS, TOPICS, Load
 from outage_rows import cli
 from powercut import SMALL_JOURNAL
 from rig import Failure, Late, NotStarted, SetupError, Workspace, await_state
+from runner.cluster import Cluster
 from runner.process import free_ports
 
 DAMAGES_PER_ROUND = 50
@@ -41,12 +41,12 @@ SETTINGS = SMALL_JOURNAL | {
 LOGS = {f"{topic}-{number}": topic == COMPACTED for topic, number in PARTITIONS} | {"__transaction_state-0": True}
 
 
-class Cluster:
+class DamagedCluster(Cluster):
     """Three nodes on the loopback interface."""
 
     def __init__(self, folder: Path) -> None:
         ports = dict(enumerate(free_ports(3), 1))
-        self.nodes = []
+        super().__init__()
         for number, port in ports.items():
             node = Chronik(folder / f"node{number}", folder / f"data{number}", SETTINGS)
             node.overrides |= {
@@ -56,14 +56,10 @@ class Cluster:
                 "controller.quorum.voters": ",".join(f"{n}@127.0.0.1:{p}" for n, p in ports.items()),
             }
             self.nodes.append(node)
-        self.bootstrap = ",".join(node.bootstrap for node in self.nodes)
 
     def start(self) -> None:
         from confluent_kafka.admin import AdminClient, NewTopic
-        for node in self.nodes:
-            node.launch()
-        for node in self.nodes:
-            node.await_ready()
+        super().start()
         self.admin = AdminClient({"bootstrap.servers": self.bootstrap, "log_level": 0})
         await_state("three brokers", lambda: len(self.admin.list_topics(timeout=30).brokers) == 3, 60, every_s=0.1)
         topics = [NewTopic(name, count, 3, config={"cleanup.policy": "compact"} if name == COMPACTED else {}) for name, count in TOPICS.items()]
@@ -92,16 +88,8 @@ class Cluster:
         topics = self.admin.list_topics(timeout=30).topics.values()
         return [f"{t.topic}-{p.id} has the in-sync replicas {p.isrs}" for t in topics for p in t.partitions.values() if len(p.isrs) < 3]
 
-    def rebuilt_files(self) -> int:
-        """The sum of the metric since the last start of each node."""
-        total = 0
-        for node in self.nodes:
-            with urllib.request.urlopen(f"http://127.0.0.1:{node.other_port}/metrics", timeout=30) as response:
-                total += sum(int(line.split()[1]) for line in response if line.startswith(b"chronik_rebuilt_files_total"))
-        return total
 
-
-def await_repair(cluster: Cluster, load: Load, damages: Damages) -> None:
+def await_repair(cluster: DamagedCluster, load: Load, damages: Damages) -> None:
     """Waits until no damage is left, and the replicas are equal and in sync."""
     ends = {log.name: log.flushed_end(max) for log in cluster.logs()}
     left: list[str] = []
@@ -120,7 +108,7 @@ def await_repair(cluster: Cluster, load: Load, damages: Damages) -> None:
         raise Failure("\n".join([str(late), *left, "after these damages:", *map(str, damages.done)])) from None
 
 
-def run(cluster: Cluster, load: Load, count: int, kinds: list[str], rng: random.Random) -> Counter[tuple[str, str]]:
+def run(cluster: DamagedCluster, load: Load, count: int, kinds: list[str], rng: random.Random) -> Counter[tuple[str, str]]:
     """Returns the number of damages by kind of file and of damage."""
     def has_segments() -> bool:
         load.check()
@@ -152,7 +140,7 @@ def run(cluster: Cluster, load: Load, count: int, kinds: list[str], rng: random.
     await_repair(cluster, load, Damages(cluster.logs(), rng))
     if panics := [line for node in cluster.nodes for line in node.panics()]:
         raise Failure("\n".join(panics))
-    rebuilt = cluster.rebuilt_files()
+    rebuilt = cluster.metric("chronik_rebuilt_files_total")
     if not rebuilt and set(kinds) != {".log"}:
         raise Failure("no node reports a rebuilt file")
     print(f"{records} records were read correctly, and the replicas are equal", flush=True)
@@ -160,15 +148,10 @@ def run(cluster: Cluster, load: Load, count: int, kinds: list[str], rng: random.
 
 
 def run_cluster(count: int, kinds: list[str], rng: random.Random, keep: bool) -> Counter[tuple[str, str]]:
-    with Workspace("damage", keep) as workspace:
-        cluster = Cluster(workspace.dir)
-        try:
-            cluster.start()
-            with Load(cluster.bootstrap) as load:
-                return run(cluster, load, count, kinds, rng)
-        finally:
-            for node in cluster.nodes:
-                node.kill()
+    with Workspace("damage", keep) as workspace, DamagedCluster(workspace.dir) as cluster:
+        cluster.start()
+        with Load(cluster.bootstrap) as load:
+            return run(cluster, load, count, kinds, rng)
 
 
 def main() -> int:

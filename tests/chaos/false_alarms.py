@@ -15,6 +15,7 @@ sys.dont_write_bytecode = True
 
 from rig import Failure, Workspace, await_state  # noqa: E402
 from runner.broker import REPLICATED, ChronikNode  # noqa: E402
+from runner.cluster import Cluster  # noqa: E402
 from runner.process import WITH_PARENT, free_ports  # noqa: E402
 from syncfault import SyncFault  # noqa: E402
 
@@ -26,7 +27,7 @@ SETTINGS = REPLICATED | {"min.insync.replicas": 2, "log.retention.check.interval
 TOPIC = ("load", "-p", 6, "-c", f"retention.bytes={128 << 20}", "-c", f"segment.bytes={64 << 20}")
 
 
-class Cluster:
+class StallingCluster(Cluster):
     def __init__(self, folder):
         ports = free_ports(9)
         self.nodes = [ChronikNode(folder / f"node{n}", n, ports[3 * n - 3:3 * n], dict(SETTINGS)) for n in (1, 2, 3)]
@@ -36,18 +37,11 @@ class Cluster:
         for node in self.nodes:
             node.env = self.disks[node].env
             node.join(self.nodes)
-            node.launch()
-        for node in self.nodes:
-            node.await_ready()
+        self.start()
         return self
 
-    def __exit__(self, *_):
-        for node in self.nodes:
-            node.kill()
-
     def command(self, *words):
-        bootstrap = ",".join(node.address for node in self.nodes)
-        return [*WITH_PARENT, self.nodes[0].arguments()[0], "-b", bootstrap, "-f", "json", "--timeout", "60s", *map(str, words)]
+        return [*WITH_PARENT, self.nodes[0].arguments()[0], "-b", self.bootstrap, "-f", "json", "--timeout", "60s", *map(str, words)]
 
     def run(self, *words):
         return subprocess.run(self.command(*words), stdout=subprocess.PIPE, text=True, check=True).stdout
@@ -97,6 +91,6 @@ if __name__ == "__main__":
     parser.add_argument("--seed", type=int, default=time.time_ns() % 10**6)
     options = parser.parse_args()
     print(f"seed {options.seed}")
-    with Workspace("false-alarms") as workspace, Cluster(workspace.dir) as nodes:
+    with Workspace("false-alarms") as workspace, StallingCluster(workspace.dir) as nodes:
         run(nodes, 60 * options.minutes, random.Random(options.seed))
     print("1 passed, 0 failed")

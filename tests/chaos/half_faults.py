@@ -32,7 +32,6 @@ class HalfDeadCluster(OutageCluster):
                 node.overrides["memory.unflushed.bytes"] = str(1 << 20)
             self.nodes.append(node)
         self.first, self.second, self.third = self.nodes
-        self.bootstrap = ",".join(node.bootstrap for node in self.nodes)
 
     def await_health(self) -> None:
         self.chronik("cluster", "health", "--nodes", "3", "--wait", "90s")

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from types import SimpleNamespace
 
-from clusterfaults import DISK_MB, NODES, SETTINGS, Cluster, Node
+from clusterfaults import DISK_MB, NODES, SETTINGS, NamespaceCluster, Node
 from hosts import Host
 from powercut import SMALL_JOURNAL
 from rig import LoopDisk, Workspace, await_state, command
@@ -52,7 +52,7 @@ class OutageNode(Node):
         return arguments
 
 
-class OutageCluster(Cluster):
+class OutageCluster(NamespaceCluster):
     """Three nodes. Only node 3 has a filesystem of its own, and a disk that can stall."""
 
     def __init__(self, workspace: Workspace, settings: dict[str, str]) -> None:

@@ -11,7 +11,7 @@ import ssl
 import sys
 import time
 
-from clusterfaults import CLIENT_PORT, CONTROLLER_PORT, NODES, Cluster, ClusterCycles, ClusterFaults, Node, plan_of
+from clusterfaults import CLIENT_PORT, CONTROLLER_PORT, NODES, NamespaceCluster, ClusterCycles, ClusterFaults, Node, plan_of
 from hosts import NETWORK, enter_private_network
 from rig import Failure, NotStarted, SetupError, Workspace, await_state, command
 
@@ -57,7 +57,7 @@ class SecuredNode(Node):
         return [*super().arguments(), *(word for key, value in settings.items() for word in ("--override", f"{key}={value}"))]
 
 
-class SecuredCluster(Cluster):
+class SecuredCluster(NamespaceCluster):
     node_type = SecuredNode
 
     def __init__(self, workspace, overrides, env):

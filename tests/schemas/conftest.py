@@ -1,6 +1,6 @@
 import pytest
 from identity_provider import IdentityProvider
-from nodes import Cluster, secured
+from nodes import RegistryCluster, secured
 
 
 @pytest.fixture(scope="session")
@@ -13,12 +13,12 @@ def provider(tmp_path_factory):
 @pytest.fixture(scope="session")
 def cluster(provider):
     """Three secured nodes."""
-    with Cluster(3, secured(provider)) as cluster:
+    with RegistryCluster(3, secured(provider)) as cluster:
         yield cluster
 
 
 @pytest.fixture
 def single():
     """A new node without logins."""
-    with Cluster(1) as cluster:
+    with RegistryCluster(1) as cluster:
         yield cluster

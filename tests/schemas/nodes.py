@@ -12,9 +12,9 @@ from urllib.parse import quote, urlsplit
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 from identity_provider import AUDIENCE, ISSUER
-from runner.broker import Broker, ChronikNode
+from runner.broker import Broker, RegistryNode
 from runner.common import REPOSITORY, await_state
-from runner.process import chronik_command, free_ports
+from runner.process import chronik_command
 
 STORES = REPOSITORY / "crates/net/src/tls/tests/stores"
 LONG = bool(os.environ.get("LONG"))
@@ -75,15 +75,6 @@ def fixed(name, size=1):
     return {"schema": json.dumps({"type": "fixed", "name": name, "size": size}, separators=(",", ":"))}
 
 
-class Node(ChronikNode):
-    def join(self, nodes):
-        super().join(nodes)
-        used = {port for node in nodes for port in (node.port, node.controller_port, node.admin_port, getattr(node, "registry_port", 0))}
-        self.registry_port = next(port for port in free_ports(len(used) + 1) if port not in used)
-        self.url = f"{'https' if 'ssl.keystore.location' in self.settings else 'http'}://127.0.0.1:{self.registry_port}"
-        self.settings["schema.registry.listener"] = self.url
-
-
 def secured(provider):
     """The settings of nodes with TLS, all kinds of logins, rights and the audit log."""
     user, password = ADMIN.split(":")
@@ -102,11 +93,11 @@ def secured(provider):
     }
 
 
-class Cluster(Broker):
+class RegistryCluster(Broker):
     """Started nodes. All clients are those of the administrator."""
 
     def __init__(self, replicas, settings=None):
-        super().__init__(Node, replicas, {"journal.file.bytes": 16 << 20, **(settings or {})})
+        super().__init__(RegistryNode, replicas, {"journal.file.bytes": 16 << 20, **(settings or {})})
         self.start()
         user, password = ADMIN.split(":")
         self.security = {} if self.nodes[0].url.startswith("http:") else {
@@ -118,16 +109,13 @@ class Cluster(Broker):
         self.consumer = Consumer(self.client | {"group.id": "unused", "enable.auto.commit": False, "fetch.wait.max.ms": 20})
         await_state("all nodes", lambda: len(self.administrator.list_topics(timeout=TIMEOUT_S).brokers) == replicas, TIMEOUT_S)
 
-    def __enter__(self):
-        return self
-
     def __exit__(self, *_):
         self.consumer.close()
         del self.administrator, self.producer
-        self.kill()
-        panics = [line for node in self.nodes for line in node.panics()]
-        self.discard()
-        assert not panics
+        try:
+            super().__exit__()
+        finally:
+            self.discard()
 
     def registry(self, node=0, **login):
         return Registry(self.nodes[node].url, **login)

@@ -4,7 +4,7 @@ import http.client
 import itertools
 from concurrent.futures import ThreadPoolExecutor
 
-from nodes import LONG, TIMEOUT_S, Cluster, fixed, versions
+from nodes import LONG, TIMEOUT_S, RegistryCluster, fixed, versions
 from runner.common import await_state
 
 KILLS = 12 if LONG else 1
@@ -46,7 +46,7 @@ def test_acknowledged_versions_keep_their_ids():
             return all(len(acknowledged[node]) >= before[node] + (20 if LONG else 4) for node in nodes)
         await_state(f"registrations at the nodes {nodes}", have_written, TIMEOUT_S)
 
-    with Cluster(3, SETTINGS) as cluster, ThreadPoolExecutor(3) as pool:
+    with RegistryCluster(3, SETTINGS) as cluster, ThreadPoolExecutor(3) as pool:
         writers = [pool.submit(write, node) for node in range(3)]
         try:
             await_writes([0, 1, 2])

@@ -4,7 +4,7 @@ import json
 import re
 
 import pytest
-from nodes import LONG, Cluster, versions
+from nodes import LONG, RegistryCluster, versions
 from runner.common import REPOSITORY
 
 VECTORS = json.loads((REPOSITORY / "crates/schema/src/tests/vectors.json").read_text())
@@ -14,7 +14,7 @@ STEP = 1 if LONG else 7
 
 @pytest.fixture(scope="module")
 def registry():
-    with Cluster(1) as cluster:
+    with RegistryCluster(1) as cluster:
         yield cluster.registry()
 
 

@@ -3,7 +3,7 @@
 import clients
 import readers
 import records
-from nodes import MIB, TIERED, TIMEOUT_S, Cluster, expect
+from nodes import MIB, TIERED, TIMEOUT_S, TierCluster, expect
 from runner.common import Failure, await_state
 from store import SECRET_KEY, Proxy, Store
 from writers import Writer, ends
@@ -18,7 +18,7 @@ PERMISSIONS = {"put": "s3:PutObject", "get": "s3:GetObject", "list": "s3:ListBuc
 
 
 def run(environment):
-    with Store(environment.dir / "minio") as store, Proxy(store) as proxy, Cluster(environment.dir / "cluster", 1, proxy) as cluster:
+    with Store(environment.dir / "minio") as store, Proxy(store) as proxy, TierCluster(environment.dir / "cluster", 1, proxy) as cluster:
         store.call("PUT", "/empty")
         clients.create_topics(cluster.bootstrap, [KEY[0]], 1, TIERED)
         writer = Writer(cluster, environment.random)
@@ -73,7 +73,7 @@ def check_objects(cluster, store, writer, name):
 
 def check_restore(environment, old, proxy):
     old.await_catalog()
-    with Cluster(environment.dir / "new", 1, proxy) as new:
+    with TierCluster(environment.dir / "new", 1, proxy) as new:
         new.refused("tier", "restore", "A" * 22, "--yes", naming="catalog")
         new.refused("tier", "restore", old.id, "--at", "2020-01-01T00:00:00Z", "--yes", naming="catalog")
         new.run("tier", "restore", old.id, "--dry-run")

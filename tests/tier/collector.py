@@ -5,7 +5,7 @@ from pathlib import Path
 
 import clients
 import readers
-from nodes import MIB, TIERED, TIMEOUT_S, Cluster, Node, expect
+from nodes import MIB, TIERED, TIMEOUT_S, TierCluster, Node, expect
 from runner.common import Failure, SetupError, await_state
 from store import Proxy, Store
 from writers import Writer, ends
@@ -31,7 +31,7 @@ def run(environment):
     folder = environment.dir
     with (
         Store(folder / "minio") as store, Proxy(store, signs=True) as proxy, Proxy(store) as clone_proxy,
-        Cluster(folder / "first", 1, proxy, SETTINGS, EarlyNode) as first,
+        TierCluster(folder / "first", 1, proxy, SETTINGS, EarlyNode) as first,
     ):
         node, writer, data = first.nodes[0], Writer(first, environment.random), f"{first.id}/data/"
 
@@ -62,7 +62,7 @@ def run(environment):
         await_state("the deletion of unneeded objects", lambda: not unneeded & set(store.names(data)), TIMEOUT_S, every_s=0.3)
         expected = {KEPT: writer.acknowledged[KEPT], TRIMMED: writer.acknowledged[TRIMMED][start:]}
         readers.check(first, expected)
-        with Cluster(folder / "clone", 1, clone_proxy, SETTINGS) as clone:
+        with TierCluster(folder / "clone", 1, clone_proxy, SETTINGS) as clone:
             check_clone(environment, first, clone, clone_proxy)
             expect("deleted objects of the first cluster", needed - set(store.names(data)), set())
             add(KEPT)

@@ -9,7 +9,7 @@ import clients
 import readers
 import records
 from confluent_kafka import ShareConsumer, TopicPartition
-from nodes import MIB, TIERED, TIMEOUT_S, Cluster, expect
+from nodes import MIB, TIERED, TIMEOUT_S, TierCluster, expect
 from runner.common import Failure, await_state
 from store import Proxy, Store
 from writers import Writer, ends, merged
@@ -20,7 +20,7 @@ ROUNDS = [("hanging", True), ("503", False), ("slow", True), ("stopped", False),
 
 
 def run(environment):
-    with Store(environment.dir / "minio") as store, Proxy(store) as proxy, Cluster(environment.dir / "cluster", 3, proxy) as cluster:
+    with Store(environment.dir / "minio") as store, Proxy(store) as proxy, TierCluster(environment.dir / "cluster", 3, proxy) as cluster:
         environment.broker = cluster
         clients.create_topics(cluster.bootstrap, [PLAIN[0], TRANSACTIONS[0]], 1, TIERED)
         load = Load(environment)

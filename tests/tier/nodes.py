@@ -3,13 +3,13 @@
 import json
 import subprocess
 import time
-import urllib.request
 
 import clients
 import records
-from runner.broker import Broker, ChronikNode
+from runner.broker import Broker, RegistryNode
+from runner.cluster import metric
 from runner.common import Failure, Late, await_state
-from runner.process import chronik_command, free_ports
+from runner.process import chronik_command
 from suite import SETTINGS
 
 TIMEOUT_S = 90
@@ -33,36 +33,26 @@ def expect(what, actual, expected):
     raise Failure(f"{what}: {actual!r:.600} instead of {expected!r:.600}")
 
 
-class Node(ChronikNode):
+class Node(RegistryNode):
     """Each node has its own rack, so that a consumer can choose a replica."""
 
     def join(self, nodes):
         super().join(nodes)
-        used = {port for node in nodes for port in (node.port, node.controller_port, node.admin_port, getattr(node, "registry_port", 0))}
-        self.registry_port = next(port for port in free_ports(len(used) + 1) if port not in used)
-        self.settings |= {"broker.rack": f"rack{self.number}", "schema.registry.listener": f"http://127.0.0.1:{self.registry_port}"}
+        self.settings["broker.rack"] = f"rack{self.number}"
 
     def metric(self, series):
-        with urllib.request.urlopen(f"http://127.0.0.1:{self.admin_port}/metrics", timeout=TIMEOUT_S) as response:
-            return sum(float(line.split()[-1]) for line in response.read().decode().splitlines() if line.startswith(series))
+        return metric(self, series)
 
 
-class Cluster(Broker):
+class TierCluster(Broker):
     """Nodes in `folder`, with `proxy` as their endpoint."""
 
     def __init__(self, folder, replicas, proxy, settings=None, node_type=Node):
-        super().__init__(node_type, replicas, SETTINGS | QUICK | proxy.settings | (settings or {}))
-        self.discard()
-        self.dir = folder
-        self.dir.mkdir(exist_ok=True)
+        super().__init__(node_type, replicas, SETTINGS | QUICK | proxy.settings | (settings or {}), folder)
 
     def __enter__(self):
         self.start()
         return self
-
-    def __exit__(self, *_):
-        self.kill()
-        expect("panics", [line for node in self.nodes for line in node.panics()], [])
 
     @property
     def id(self):
@@ -73,12 +63,10 @@ class Cluster(Broker):
         self.kill()
         for node in self.nodes:
             node.settings |= settings or {}
-            node.launch()
-        for node in self.nodes:
-            node.await_ready()
+        self.start_nodes(self.nodes)
 
     def begin(self, *arguments):
-        variables = {"HOME": self.dir, "CHRONIK_BOOTSTRAP": self.bootstrap, "CHRONIK_REGISTRY": self.nodes[0].settings["schema.registry.listener"]}
+        variables = {"HOME": self.dir, "CHRONIK_BOOTSTRAP": self.bootstrap, "CHRONIK_REGISTRY": self.nodes[0].url}
         return subprocess.Popen(
             [chronik_command("", {})[0], *map(str, arguments)], env=variables, text=True,
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,

@@ -17,7 +17,7 @@ from confluent_kafka.admin import (
     ResourcePatternType,
     ResourceType,
 )
-from nodes import MIB, SMALL_DISK, TIMEOUT_S, Cluster, expect, partitions
+from nodes import MIB, SMALL_DISK, TIMEOUT_S, TierCluster, expect, partitions
 from runner.common import Failure
 from store import Proxy, Store
 from writers import Writer, ends, merged
@@ -32,7 +32,7 @@ TOPICS = ["orders", "payments", "prices", "scratch"]
 
 def run(environment):
     with Store(environment.dir / "minio") as store, Proxy(store) as proxy:
-        with Cluster(environment.dir / "lost", 3, proxy, SETTINGS) as lost:
+        with TierCluster(environment.dir / "lost", 3, proxy, SETTINGS) as lost:
             contents, lost_id = Contents(lost, environment.random), lost.id
             await_backup(lost)
             before_deletion, state = time.time(), describe(lost)
@@ -43,7 +43,7 @@ def run(environment):
         objects = store.names(f"{lost_id}/")
 
         def restored(name, size):
-            return Cluster(environment.dir / name, size, proxy, SETTINGS)
+            return TierCluster(environment.dir / name, size, proxy, SETTINGS)
 
         with restored("three", 3) as cluster:
             cluster.run("tier", "restore", lost_id, "--yes")

@@ -12,7 +12,7 @@ from acknowledged import Acknowledged, compact, line
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient
 from kafka.record import MemoryRecords
-from nodes import POLL_S, TIMEOUT_S, Cluster, Node
+from nodes import POLL_S, TIMEOUT_S, ReleaseCluster, Node
 from runner.common import Failure, Late, await_state
 from writer import client_settings, group_client
 
@@ -20,12 +20,12 @@ from writer import client_settings, group_client
 OBSOLETE_SETTING = "record.validation"
 
 
-def initial_state(cluster: Cluster) -> Acknowledged:
+def initial_state(cluster: ReleaseCluster) -> Acknowledged:
     """A new cluster stores some of its static settings."""
     return Acknowledged(settings={"": admin.settings(cluster.brokers[0], "")})
 
 
-def compare(cluster: Cluster, state: Acknowledged) -> None:
+def compare(cluster: ReleaseCluster, state: Acknowledged) -> None:
     for node in cluster.brokers:
         eventually(functools.partial(compare_metadata, node, state))
         schemas.compare(node, state)
@@ -96,7 +96,7 @@ def compare_replica(node: Node, state: Acknowledged, topic: str, partition: int)
     expect(f"missing records of {what}", missing[:5], [])
 
 
-def compare_committed_records(cluster: Cluster, state: Acknowledged) -> None:
+def compare_committed_records(cluster: ReleaseCluster, state: Acknowledged) -> None:
     """A consumer receives exactly the committed records: no duplicates, and none of aborted transactions."""
     found = {(topic, partition): [] for topic, partitions in state.records.items() for partition in range(len(partitions))}
     unfinished = set(found)
@@ -130,7 +130,7 @@ def compare_committed_records(cluster: Cluster, state: Acknowledged) -> None:
             raise Failure(f"{topic}-{partition} has {len(records)} of {len(expected)} records, or has them in another order")
 
 
-def compare_group_offsets(cluster: Cluster, state: Acknowledged) -> None:
+def compare_group_offsets(cluster: ReleaseCluster, state: Acknowledged) -> None:
     for group, expected in state.group_offsets.items():
         with closing(group_client(cluster, group)) as consumer:
             found = consumer.committed([TopicPartition(topic, 0) for topic in state.records], TIMEOUT_S)

@@ -8,7 +8,7 @@ import mirror
 import releases
 import tier
 from acknowledged import Acknowledged
-from nodes import Cluster
+from nodes import ReleaseCluster
 from runner.common import command
 
 FOLDER = Path(__file__).with_name("fixtures")
@@ -34,7 +34,7 @@ class Fixture:
         """With a backup, all topics are in the object store. So half of the fixtures with a store have none."""
         return not self.killed
 
-    def save(self, cluster: Cluster, state: Acknowledged) -> None:
+    def save(self, cluster: ReleaseCluster, state: Acknowledged) -> None:
         # Without their zeros, the journals of all nodes fit into the window of the compression.
         for path in cluster.folder.glob("**/data/journal/*.journal"):
             command(["fallocate", "--dig-holes", path])
@@ -45,7 +45,7 @@ class Fixture:
         command(["tar", *options, "-cJf", FOLDER / f"{self.name}.tar.xz", *folders], cwd=cluster.folder)
         (FOLDER / f"{self.name}.json").write_text(json.dumps(asdict(state), indent=1) + "\n")
 
-    def load(self, cluster: Cluster) -> Acknowledged:
+    def load(self, cluster: ReleaseCluster) -> Acknowledged:
         command(["tar", "-xf", FOLDER / f"{self.name}.tar.xz"], cwd=cluster.folder)
         return Acknowledged(**json.loads((FOLDER / f"{self.name}.json").read_text()))
 

@@ -15,7 +15,7 @@ import versions
 from acknowledged import Acknowledged, offset_of
 from compare import compare, compare_committed_records, compare_group_offsets
 from fixture import Fixture
-from nodes import Cluster, Node
+from nodes import ReleaseCluster, Node
 from runner.common import Failure, command
 from writer import TransactionWriter, Writer
 
@@ -25,7 +25,7 @@ CLUSTER_RANGES_START = 1 << 44
 
 
 def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = True) -> None:
-    with Cluster(folder, fixture.host, fixture.size, program) as cluster, mirror.source_of(cluster, program) as source:
+    with ReleaseCluster(folder, fixture.host, fixture.size, program) as cluster, mirror.source_of(cluster, program) as source:
         state = fixture.load(cluster)
         if state.restorable:
             tier.check_only_in_store(cluster)
@@ -78,7 +78,7 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
 
 def check_restore(fixture: Fixture, state: Acknowledged, program: Path, folder: Path) -> None:
     """An empty node gets the records, and with a backup the offsets of groups, from a copy of the store."""
-    with Cluster(folder / "restored", fixture.host, 1, program) as cluster:
+    with ReleaseCluster(folder / "restored", fixture.host, 1, program) as cluster:
         shutil.copytree(folder / tier.FOLDER, cluster.folder / tier.FOLDER)
         tier.connect(cluster, has_backup=False)
         cluster.start()
@@ -90,7 +90,7 @@ def check_restore(fixture: Fixture, state: Acknowledged, program: Path, folder: 
             compare_group_offsets(cluster, restored)
 
 
-def check_new_producer_id(cluster: Cluster, state: Acknowledged, name: str) -> None:
+def check_new_producer_id(cluster: ReleaseCluster, state: Acknowledged, name: str) -> None:
     """After the upgrade, the next producer of a transactional ID gets a producer ID of the cluster range."""
     TransactionWriter(cluster, state, name).commit("transactions", 2)
     producer_id = groups.chronik(cluster.nodes[0], "transaction", "describe", name)["producer_id"]

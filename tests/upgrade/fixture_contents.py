@@ -23,7 +23,7 @@ from fixture import Fixture
 from nodes import (
     POLL_S,
     TIMEOUT_S,
-    Cluster,
+    ReleaseCluster,
     Node,
     has_mirror_and_tier,
     has_registry,
@@ -38,7 +38,7 @@ METADATA_CHANGES = 130
 
 
 class Contents:
-    def __init__(self, cluster: Cluster, source: Cluster) -> None:
+    def __init__(self, cluster: ReleaseCluster, source: ReleaseCluster) -> None:
         self.cluster, self.source, self.state, self.node = cluster, source, initial_state(cluster), cluster.nodes[0]
         self.transactions = admin.has_transactions(self.node)
 
@@ -184,7 +184,7 @@ class Contents:
             self.state.restorable = [topic for topic in self.state.restorable if topic != "transactions"]
 
 
-def check_journals(cluster: Cluster, topic_names: dict[str, str]) -> None:
+def check_journals(cluster: ReleaseCluster, topic_names: dict[str, str]) -> None:
     """The journals contain the entries whose layout is most likely to be misread."""
     epochs, resets = set(), 0
     for node in cluster.nodes:
@@ -201,7 +201,7 @@ def check_journals(cluster: Cluster, topic_names: dict[str, str]) -> None:
 
 
 def write_fixture(fixture: Fixture, program: Path, folder: Path) -> None:
-    with Cluster(folder, fixture.host, fixture.size, program) as cluster, mirror.source_of(cluster, program) as source:
+    with ReleaseCluster(folder, fixture.host, fixture.size, program) as cluster, mirror.source_of(cluster, program) as source:
         if has_mirror_and_tier(program):
             tier.connect(cluster, fixture.has_backup)
         cluster.start()

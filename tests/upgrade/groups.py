@@ -11,7 +11,7 @@ from acknowledged import Acknowledged
 from confluent_kafka import AcknowledgeType, ShareConsumer
 from kafka.protocol.admin import IncrementalAlterConfigsRequest
 from kafka.protocol.metadata import ApiVersionsRequest
-from nodes import POLL_S, TIMEOUT_S, Cluster, Node
+from nodes import POLL_S, TIMEOUT_S, ReleaseCluster, Node
 from runner.common import Failure, await_state, command
 from writer import client_settings
 
@@ -40,7 +40,7 @@ def heartbeat(node: Node, kind: str, group: str, epoch: int, fields: bytes) -> i
     return code
 
 
-def join(cluster: Cluster, state: Acknowledged, kind: str) -> None:
+def join(cluster: ReleaseCluster, state: Acknowledged, kind: str) -> None:
     """Adds a member that does not leave to the group with the name of the type."""
     topics, timeout = b"\2" + text(TOPIC), struct.pack(">i", 300_000)
     topology = b"\1" + bytes(4) + b"\2" + text("0") + topics + EMPTY * 5 + NO_TAGS * 2
@@ -53,7 +53,7 @@ def join(cluster: Cluster, state: Acknowledged, kind: str) -> None:
     state.group_types[kind] = kind
 
 
-def work_on_queue(cluster: Cluster, state: Acknowledged) -> None:
+def work_on_queue(cluster: ReleaseCluster, state: Acknowledged) -> None:
     """Accepts the first records of a fetch and its last one, and releases the others."""
     resources = [(GROUP_RESOURCE, QUEUE, [("share.auto.offset.reset", 0, "earliest")])]
     admin.call(cluster.brokers[0], IncrementalAlterConfigsRequest(version=0, resources=resources), "responses")

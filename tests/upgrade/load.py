@@ -12,7 +12,7 @@ import mirror
 import tier
 from acknowledged import Acknowledged
 from kafka import errors
-from nodes import POLL_S, TIMEOUT_S, Cluster
+from nodes import POLL_S, TIMEOUT_S, ReleaseCluster
 from runner.common import await_state
 from writer import COMPACTED, TransactionWriter, Writer
 
@@ -31,7 +31,7 @@ DONE_BEFORE = (errors.TopicAlreadyExistsError, errors.UnknownTopicOrPartitionErr
 class Load:
     """Runs inside its context. `state` is complete afterwards."""
 
-    def __init__(self, cluster: Cluster, source: Cluster, state: Acknowledged) -> None:
+    def __init__(self, cluster: ReleaseCluster, source: ReleaseCluster, state: Acknowledged) -> None:
         self.cluster, self.state = cluster, state
         self.next_node = itertools.cycle(cluster.brokers)
         for topic, settings in TOPICS.items():

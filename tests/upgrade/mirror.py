@@ -9,7 +9,7 @@ import groups
 import releases
 from acknowledged import Acknowledged, offset_of
 from confluent_kafka import TopicPartition
-from nodes import POLL_S, TIMEOUT_S, Cluster, Node
+from nodes import POLL_S, TIMEOUT_S, ReleaseCluster, Node
 from runner.common import await_state, command
 from writer import Writer, group_client
 
@@ -21,12 +21,12 @@ TOPIC_SETTINGS = {"segment.ms": "10000", "max.message.bytes": "1000000"}
 DEFINITION = ["bootstrap", "source_cluster_id", "mechanism", "include", "exclude", "max_bytes_per_second", "copies_acls", "created_ms"]
 
 
-def source_of(cluster: Cluster, program: Path) -> Cluster:
+def source_of(cluster: ReleaseCluster, program: Path) -> ReleaseCluster:
     network, _, number = cluster.host.rpartition(".")
-    return Cluster(cluster.folder / FOLDER, f"{network}.{int(number) + 100}", 1, program)
+    return ReleaseCluster(cluster.folder / FOLDER, f"{network}.{int(number) + 100}", 1, program)
 
 
-def chronik(cluster: Cluster, *arguments: str) -> None:
+def chronik(cluster: ReleaseCluster, *arguments: str) -> None:
     """With profiles in the folder of the cluster."""
     command([releases.program_under_test().with_name("chronik"), *arguments], env={**os.environ, "XDG_CONFIG_HOME": str(cluster.folder)})
 
@@ -36,7 +36,7 @@ def describe(node: Node) -> dict[str, object]:
     return {key: status[key] for key in DEFINITION} | {"topics": {topic["topic"]: topic["state"] for topic in status["topics"]}}
 
 
-def create(cluster: Cluster, source: Cluster, state: Acknowledged) -> None:
+def create(cluster: ReleaseCluster, source: ReleaseCluster, state: Acknowledged) -> None:
     """Copies two topics, an ACL and the offset of a group, and fails one of the topics over."""
     node, origin = cluster.nodes[0], source.nodes[0]
     for topic in (COPIED, FAILED_OVER):
@@ -56,7 +56,7 @@ def create(cluster: Cluster, source: Cluster, state: Acknowledged) -> None:
     fail_over(cluster, state, FAILED_OVER)
 
 
-def write(cluster: Cluster, source: Cluster, state: Acknowledged) -> None:
+def write(cluster: ReleaseCluster, source: ReleaseCluster, state: Acknowledged) -> None:
     """Writes to the source, and waits until all replicas have the copy."""
     for topic in state.mirrored:
         Writer(source, state).write(topic, 2)
@@ -68,7 +68,7 @@ def write(cluster: Cluster, source: Cluster, state: Acknowledged) -> None:
         await_state(f"the copy of {topic}", is_copied, TIMEOUT_S, POLL_S)
 
 
-def fail_over(cluster: Cluster, state: Acknowledged, topic: str) -> None:
+def fail_over(cluster: ReleaseCluster, state: Acknowledged, topic: str) -> None:
     chronik(cluster, "-b", cluster.nodes[0].address, "mirror", "failover", NAME, topic, "--yes")
     state.mirrored.remove(topic)
     state.mirror = describe(cluster.nodes[0])

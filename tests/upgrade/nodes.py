@@ -4,10 +4,10 @@ import functools
 import subprocess
 import urllib.request
 from pathlib import Path
-from typing import Self
 
 import admin
 from runner.broker import REPLICATED
+from runner.cluster import Cluster
 from runner.common import Failure, await_state, command
 from runner.process import Process
 
@@ -74,7 +74,7 @@ class Node(Process):
         # Below the range of ephemeral ports.
         self.port, self.sasl_port, self.controller_port, self.admin_port = (base + number for base in range(21000, 21400, 100))
         self.registry_port = 21400 + number
-        self.address = f"{host}:{self.port}"
+        self.address, self.admin_address = f"{host}:{self.port}", f"{host}:{self.admin_port}"
 
     def arguments(self) -> list[object]:
         secure = has_security(self.program)
@@ -85,7 +85,7 @@ class Node(Process):
         settings = {
             **self.settings, **(SECURITY if secure else {}), "node.id": self.number, "listeners": ",".join(listeners),
             "process.roles": "broker,controller" if self.is_broker else "controller",
-            "admin.listener": f"{self.host}:{self.admin_port}",
+            "admin.listener": self.admin_address,
         }
         if has_registry(self.program):
             settings["schema.registry.listener"] = f"{self.host}:{self.registry_port}"
@@ -95,7 +95,7 @@ class Node(Process):
     def http(self, path: str, body: bytes | None = None) -> str:
         """A request to the admin listener: GET, or POST with a body."""
         headers = {"X-Chronik": "1", "Content-Type": "application/json"}
-        request = urllib.request.Request(f"http://{self.host}:{self.admin_port}{path}", body, headers)
+        request = urllib.request.Request(f"http://{self.admin_address}{path}", body, headers)
         with self.session.open(request, timeout=TIMEOUT_S) as response:
             return response.read().decode()
 
@@ -104,31 +104,26 @@ class Node(Process):
             self.http("/api/v1/login", b'{"user": "admin", "password": "password"}')
         self.http("/flush", b"")
 
+    def await_clean_exit(self) -> None:
+        self.await_exit_code(0)
+
     def await_exit_code(self, expected: int) -> None:
         if (code := self.await_exit(TIMEOUT_S)) != expected:
             raise Failure(f"node {self.number} exited with {code}, not {expected}:\n{self.tail()}")
 
 
-class Cluster:
-    """One or three nodes on the address `host`. Leaving the context kills them, and reports panics."""
+class ReleaseCluster(Cluster):
+    """One or three nodes on the address `host`."""
 
     def __init__(self, folder: Path, host: str, size: int, program: Path, settings: dict[str, object] | None = None) -> None:
         folder.mkdir(parents=True, exist_ok=True)
         self.folder, self.host = folder, host
         shared = {**SETTINGS, **(ALONE if size == 1 else REPLICATED), "min.insync.replicas": min(size, 2), **(settings or {})}
         self.settings = shared
-        self.nodes = [Node(folder, host, number, program, shared) for number in range(1, size + 1)]
+        super().__init__(Node(folder, host, number, program, shared) for number in range(1, size + 1))
         if size > 1:
             shared["controller.listener.names"] = "CONTROLLER"
             shared["controller.quorum.voters"] = ",".join(f"{node.number}@{host}:{node.controller_port}" for node in self.nodes)
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.kill()
-        if panics := [line for node in self.nodes for line in node.panics()]:
-            raise Failure(f"a node panicked: {panics[0]}")
 
     @property
     def brokers(self) -> list[Node]:
@@ -140,25 +135,16 @@ class Cluster:
 
     def start(self, program: Path | None = None) -> None:
         """Starts the nodes that are not running, and waits until all replicas are in sync."""
-        stopped = [node for node in self.nodes if not node.alive()]
-        for node in stopped:
-            node.program = program or node.program
-            node.launch()
-        for node in stopped:
-            node.await_ready()
+        for node in self.nodes:
+            if not node.alive():
+                node.program = program or node.program
+        super().start()
         self.await_in_sync()
 
     def stop(self, *nodes: Node) -> None:
         """Stops these nodes cleanly, or all that are running."""
-        running = nodes or [node for node in self.nodes if node.alive()]
-        for node in running:
-            node.terminate()
-        for node in running:
-            node.await_exit_code(0)
-
-    def kill(self) -> None:
-        for node in self.nodes:
-            node.kill()
+        if running := nodes or [node for node in self.nodes if node.alive()]:
+            super().stop(*running)
 
     def restart(self, node: Node, program: Path) -> None:
         self.stop(node)
@@ -177,10 +163,3 @@ class Cluster:
             )
 
         await_state("all replicas in sync", lambda: all(map(in_sync, self.brokers)), TIMEOUT_S, POLL_S)
-
-    def active_controller(self) -> Node:
-        def leader() -> Node | None:
-            leaders = [node for node in self.nodes if "\nchronik_active_controller 1\n" in node.http("/metrics")]
-            return leaders[0] if len(leaders) == 1 else None
-
-        return await_state("one active controller", leader, TIMEOUT_S, POLL_S)

@@ -10,7 +10,7 @@ import releases
 import versions
 from acknowledged import Acknowledged
 from compare import compare, expect, initial_state
-from nodes import POLL_S, TIMEOUT_S, Cluster, Node
+from nodes import POLL_S, TIMEOUT_S, ReleaseCluster, Node
 from runner.broker import REPLICATED
 from runner.common import Failure, await_state
 from writer import Writer
@@ -19,7 +19,7 @@ ADVICE = "stop all nodes"
 REJECTED = re.compile("cannot connect to node.*handshake rejected")
 
 
-def start_with_records(cluster: Cluster) -> Acknowledged:
+def start_with_records(cluster: ReleaseCluster) -> Acknowledged:
     cluster.start()
     state = initial_state(cluster)
     admin.create_topic(cluster.nodes[0], "records", 3, {})
@@ -41,7 +41,7 @@ def check_never_ready(node: Node) -> None:
 def old_controller(folder: Path, host: str) -> None:
     """A node of the previous release prevents the finish, also if it is only a controller."""
     old, new = releases.program(releases.commits()[-1]), releases.program_under_test()
-    with Cluster(folder, host, 3, old, dict.fromkeys(REPLICATED, "2")) as cluster:
+    with ReleaseCluster(folder, host, 3, old, dict.fromkeys(REPLICATED, "2")) as cluster:
         controller = cluster.nodes[-1]
         controller.is_broker = False
         state = start_with_records(cluster)
@@ -60,7 +60,7 @@ def old_controller(folder: Path, host: str) -> None:
 def after_finish(folder: Path, host: str, is_broker: bool) -> None:
     """The previous release does not join after the finish, neither with the data of a node nor without."""
     old, new = releases.program(releases.commits()[-1]), releases.program_under_test()
-    with Cluster(folder, host, 3, old, dict.fromkeys(REPLICATED, "3" if is_broker else "2")) as cluster:
+    with ReleaseCluster(folder, host, 3, old, dict.fromkeys(REPLICATED, "3" if is_broker else "2")) as cluster:
         node = cluster.nodes[-1]
         node.is_broker = is_broker
         state = start_with_records(cluster)
@@ -85,7 +85,7 @@ def after_finish(folder: Path, host: str, is_broker: bool) -> None:
 def stop_all(folder: Path, host: str) -> None:
     """The first release shares a cluster with no other one. Its upgrade needs a stop of all nodes."""
     first, new = releases.program(releases.commits()[0]), releases.program_under_test()
-    with Cluster(folder, host, 3, first) as cluster:
+    with ReleaseCluster(folder, host, 3, first) as cluster:
         state = start_with_records(cluster)
         *others, node = cluster.nodes
 

@@ -12,7 +12,7 @@ from acknowledged import Acknowledged
 from compare import compare
 from fixture_contents import Contents
 from load import Load
-from nodes import Cluster
+from nodes import ReleaseCluster
 from runner.common import Failure
 from writer import Writer
 
@@ -21,7 +21,7 @@ ELECTIONS_MAX = 10
 
 def rolling(folder: Path, host: str, secret: bool) -> None:
     old, new = releases.program(releases.commits()[-1]), releases.program_under_test()
-    with Cluster(folder, host, 3, old, {"cluster.secret": "5e" * 32} if secret else {}) as cluster, mirror.source_of(cluster, old) as origin:
+    with ReleaseCluster(folder, host, 3, old, {"cluster.secret": "5e" * 32} if secret else {}) as cluster, mirror.source_of(cluster, old) as origin:
         tier.connect(cluster, has_backup=secret)
         cluster.start()
         state = use_all_features(Contents(cluster, origin))
@@ -50,7 +50,7 @@ def use_all_features(contents: Contents) -> Acknowledged:
     return contents.state
 
 
-def replace_all(cluster: Cluster, load: Load, source: Path, target: Path) -> None:
+def replace_all(cluster: ReleaseCluster, load: Load, source: Path, target: Path) -> None:
     """The active controller is replaced last. While the cluster is mixed, both programs are the active controller."""
     controller = cluster.active_controller()
     *others, last = sorted(cluster.nodes, key=lambda node: node is controller)
@@ -62,7 +62,7 @@ def replace_all(cluster: Cluster, load: Load, source: Path, target: Path) -> Non
     load.await_rounds()
 
 
-def run_mixed(cluster: Cluster, load: Load, controller_program: Path) -> None:
+def run_mixed(cluster: ReleaseCluster, load: Load, controller_program: Path) -> None:
     for _ in range(ELECTIONS_MAX):
         controller = cluster.active_controller()
         if controller.program != controller_program:

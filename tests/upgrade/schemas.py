@@ -7,7 +7,7 @@ import urllib.request
 from typing import Any
 
 from acknowledged import Acknowledged
-from nodes import POLL_S, TIMEOUT_S, Cluster, Node
+from nodes import POLL_S, TIMEOUT_S, ReleaseCluster, Node
 from runner.common import Failure, await_state
 
 TOPIC = "_schemas"
@@ -85,7 +85,7 @@ def compare(node: Node, state: Acknowledged) -> None:
             raise Failure(f"GET {path} on node {node.number}: found {found}, expected {expected}")
 
 
-def check_writes(cluster: Cluster, state: Acknowledged) -> None:
+def check_writes(cluster: ReleaseCluster, state: Acknowledged) -> None:
     """Each node accepts a schema."""
     for node in cluster.brokers:
         register(node, state, f"after-{state.highest_schema_id}")

@@ -5,7 +5,7 @@ from pathlib import Path
 import admin
 import groups
 from acknowledged import Acknowledged
-from nodes import TIMEOUT_S, Cluster
+from nodes import TIMEOUT_S, ReleaseCluster
 from runner.common import Failure, await_state
 from writer import Writer
 
@@ -19,17 +19,17 @@ SETTINGS = {
 POLL_S = 0.5
 
 
-def connect(cluster: Cluster, has_backup: bool) -> None:
+def connect(cluster: ReleaseCluster, has_backup: bool) -> None:
     """Takes effect when the nodes start."""
     (cluster.folder / FOLDER).mkdir(exist_ok=True)
     cluster.settings |= {**SETTINGS, "remote.log.storage.url": (cluster.folder / FOLDER).as_uri(), "remote.log.backup.enable": str(has_backup).lower()}
 
 
-def first_segments(cluster: Cluster) -> list[Path]:
+def first_segments(cluster: ReleaseCluster) -> list[Path]:
     return [path for node in cluster.nodes for path in node.data.glob(f"{TOPIC}-*/{0:020}.log")]
 
 
-def add_topic(cluster: Cluster, state: Acknowledged) -> None:
+def add_topic(cluster: ReleaseCluster, state: Acknowledged) -> None:
     admin.create_topic(cluster.nodes[0], TOPIC, 1, TOPIC_SETTINGS)
     state.add_topic(TOPIC, 1, TOPIC_SETTINGS)
     writer = Writer(cluster, state)
@@ -40,12 +40,12 @@ def add_topic(cluster: Cluster, state: Acknowledged) -> None:
     await_state("the local retention", lambda: not first_segments(cluster), TIMEOUT_S, POLL_S)
 
 
-def check_only_in_store(cluster: Cluster) -> None:
+def check_only_in_store(cluster: ReleaseCluster) -> None:
     if found := first_segments(cluster):
         raise Failure(f"the first records of a tiered topic are on a disk: {found}")
 
 
-def await_catalog(cluster: Cluster, state: Acknowledged) -> None:
+def await_catalog(cluster: ReleaseCluster, state: Acknowledged) -> None:
     """Waits until the store has a catalog with all records of the topics that are uploaded, and notes their ends."""
     def status() -> dict:
         return groups.chronik(cluster.nodes[0], "tier", "status")

@@ -8,7 +8,7 @@ from typing import Any
 import groups
 import releases
 from compare import eventually, expect
-from nodes import TIMEOUT_S, Cluster, Node, version_of
+from nodes import TIMEOUT_S, ReleaseCluster, Node, version_of
 from runner.common import Failure
 
 CONDITION_NOT_MET = 10
@@ -36,7 +36,7 @@ def heartbeat_error(node: Node, feature: str) -> int:
     return groups.heartbeat(node, kind, "g", 1, bytes.fromhex(fields))
 
 
-def check_report(cluster: Cluster, finished: bool) -> None:
+def check_report(cluster: ReleaseCluster, finished: bool) -> None:
     """Each broker reports the version of each node and whether the upgrade is finished, and serves only the enabled group types."""
     def check(node: Node) -> None:
         report: dict[str, Any] = json.loads(chronik(node, 0, "versions", "--format", "json"))
@@ -54,12 +54,12 @@ def check_report(cluster: Cluster, finished: bool) -> None:
         eventually(functools.partial(check, node))
 
 
-def check_finish_is_refused(cluster: Cluster) -> None:
+def check_finish_is_refused(cluster: ReleaseCluster) -> None:
     for node in cluster.brokers:
         chronik(node, CONDITION_NOT_MET, "finish-upgrade", "--yes")
     check_report(cluster, finished=False)
 
 
-def finish(cluster: Cluster) -> None:
+def finish(cluster: ReleaseCluster) -> None:
     chronik(cluster.brokers[-1], 0, "finish-upgrade", "--yes")
     check_report(cluster, finished=True)

@@ -14,7 +14,7 @@ from confluent_kafka import (
     Producer,
     TopicPartition,
 )
-from nodes import TIMEOUT_S, Cluster
+from nodes import TIMEOUT_S, ReleaseCluster
 from runner.common import Failure
 
 # Timestamps are fixed and a second apart, so that `segment.ms` determines the segments.
@@ -25,18 +25,18 @@ COMPACTED = {"cleanup.policy": "compact", "segment.ms": "5000", "min.cleanable.d
 NUMBERING = threading.Lock()
 
 
-def client_settings(cluster: Cluster) -> dict[str, object]:
+def client_settings(cluster: ReleaseCluster) -> dict[str, object]:
     return {"bootstrap.servers": cluster.bootstrap, "log_level": 0, "reconnect.backoff.max.ms": 500, "retry.backoff.max.ms": 200}
 
 
-def group_client(cluster: Cluster, group: str) -> Consumer:
+def group_client(cluster: ReleaseCluster, group: str) -> Consumer:
     return Consumer({**client_settings(cluster), "group.id": group, "enable.auto.commit": False})
 
 
 class Writer:
     """An idempotent producer with `acks=all`. A failed write is a `Failure`."""
 
-    def __init__(self, cluster: Cluster, state: Acknowledged, settings: dict[str, object] | None = None) -> None:
+    def __init__(self, cluster: ReleaseCluster, state: Acknowledged, settings: dict[str, object] | None = None) -> None:
         self.state = state
         self.producer = Producer({**client_settings(cluster), "enable.idempotence": True, "acks": "all", **(settings or {})})
         self.delivered: list[tuple[str, int, str]] = []
@@ -76,7 +76,7 @@ class Writer:
 class TransactionWriter(Writer):
     """Its transactions also commit an offset for the group that has the name of the transactional ID."""
 
-    def __init__(self, cluster: Cluster, state: Acknowledged, name: str) -> None:
+    def __init__(self, cluster: ReleaseCluster, state: Acknowledged, name: str) -> None:
         super().__init__(cluster, state, {"transactional.id": name, "transaction.timeout.ms": 900_000})
         self.name = name
         with closing(group_client(cluster, name)) as consumer:

@@ -4,11 +4,11 @@ import os
 import shutil
 import subprocess
 import tempfile
-import time
 import uuid
 from base64 import urlsafe_b64encode
 from pathlib import Path
 
+from .cluster import Cluster
 from .common import KAFKA_SH, Failure, SetupError
 from .process import STOP_TIMEOUT_S, Process, chronik_command, free_ports
 
@@ -59,6 +59,10 @@ class Node(Process):
     def address(self):
         return f"{self.host}:{self.port}"
 
+    @property
+    def admin_address(self):
+        return f"127.0.0.1:{self.admin_port}"
+
     def await_clean_exit(self):
         if (code := self.await_exit(STOP_TIMEOUT_S)) not in self.clean_exits:
             raise Failure(f"the broker stopped with exit code {code}:\n{self.tail()}")
@@ -69,7 +73,7 @@ class ChronikNode(Node):
 
     def join(self, nodes):
         """Sets the addresses of this node and of its cluster."""
-        self.settings |= {"listeners": f"PLAINTEXT://{self.address}", "admin.listener": f"127.0.0.1:{self.admin_port}"}
+        self.settings |= {"listeners": f"PLAINTEXT://{self.address}", "admin.listener": self.admin_address}
         if len(nodes) > 1:
             self.settings |= {
                 "node.id": self.number,
@@ -80,6 +84,17 @@ class ChronikNode(Node):
 
     def arguments(self):
         return chronik_command(self.folder / self.data_folder, self.settings)
+
+
+class RegistryNode(ChronikNode):
+    """A node with a listener of the schema registry at `url`."""
+
+    def join(self, nodes):
+        super().join(nodes)
+        used = {port for node in nodes for port in (node.port, node.controller_port, node.admin_port, getattr(node, "registry_port", 0))}
+        self.registry_port = next(port for port in free_ports(len(used) + 1) if port not in used)
+        self.url = f"{'https' if 'ssl.keystore.location' in self.settings else 'http'}://127.0.0.1:{self.registry_port}"
+        self.settings["schema.registry.listener"] = self.url
 
 
 class KafkaNode(Node):
@@ -115,14 +130,15 @@ class KafkaNode(Node):
         return [KAFKA_SH, "run", self.folder / "kafka"]
 
 
-class Broker:
+class Broker(Cluster):
     """The nodes of a target. `data` contains the partition folders of the first node, `ready_s` the duration of the start."""
 
-    def __init__(self, node_type, replicas, settings=None):
-        self.dir = Path(tempfile.mkdtemp(prefix="chronik-clients-"))
+    def __init__(self, node_type, replicas, settings=None, folder=None):
+        self.dir = folder or Path(tempfile.mkdtemp(prefix="chronik-clients-"))
+        self.dir.mkdir(exist_ok=True)
         self.node_type, self.replicas = node_type, replicas
         self.settings = {**OVERRIDES, **(REPLICATED if replicas > 1 else {"offsets.topic.replication.factor": "1"}), **(settings or {})}
-        self.nodes = []
+        super().__init__()
 
     def start(self):
         ports = free_ports(3 * self.replicas)
@@ -132,20 +148,10 @@ class Broker:
         try:
             for node in self.nodes:
                 node.join(self.nodes)
-            launched = time.monotonic()
-            for node in self.nodes:
-                node.launch()
-            for node in self.nodes:
-                node.await_ready()
-            self.ready_s = time.monotonic() - launched
+            self.ready_s = super().start()
         except BaseException:
             self.kill()
             raise
-
-    @property
-    def bootstrap(self):
-        """The addresses of all nodes, ordered by node ID."""
-        return ",".join(node.address for node in self.nodes)
 
     @property
     def data(self):
@@ -154,17 +160,7 @@ class Broker:
     @property
     def admin(self):
         """Chronik's HTTP address; None for Kafka."""
-        return f"http://127.0.0.1:{self.nodes[0].admin_port}" if self.node_type is ChronikNode else None
-
-    def stop(self):
-        for node in self.nodes:
-            node.terminate()
-        for node in self.nodes:
-            node.await_clean_exit()
-
-    def kill(self):
-        for node in self.nodes:
-            node.kill()
+        return f"http://{self.nodes[0].admin_address}" if self.node_type is ChronikNode else None
 
     def log(self):
         return "".join(f"--- node {node.number}\n{node.log()}" for node in self.nodes)

@@ -12,8 +12,7 @@ import signal
 import subprocess
 import sys
 import time
-from contextlib import ExitStack, closing, contextmanager
-from urllib.request import urlopen
+from contextlib import closing, contextmanager
 
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
@@ -23,6 +22,7 @@ from confluent_kafka.admin import (
 from conftest import MECHANISMS, STORES
 from identity_provider import AUDIENCE, ISSUER
 from runner.broker import OVERRIDES, REPLICATED, ChronikNode
+from runner.cluster import Cluster
 from runner.common import CACHE, HERE, await_state
 from runner.process import free_ports
 from runner.suites import JAVA
@@ -50,7 +50,7 @@ SETTINGS = OVERRIDES | REPLICATED | {
 }
 
 
-class Cluster:
+class SecuredCluster(Cluster):
     """Each node has another format of key store."""
 
     def __init__(self, folder, provider):
@@ -65,10 +65,7 @@ class Cluster:
             }
 
     def start(self):
-        for node in self.nodes:
-            node.launch()
-        for node in self.nodes:
-            node.await_ready()
+        super().start()
         self.admin = AdminClient(self.librdkafka("PLAIN", "admin"))
 
     def address(self, listener):
@@ -115,8 +112,7 @@ class Cluster:
         self.new_topic(replicas=1)
 
     def failed_logins(self):
-        metrics = "".join(urlopen(f"http://127.0.0.1:{node.admin_port}/metrics", timeout=TIMEOUT_S).read().decode() for node in self.nodes)
-        return sum(map(int, re.findall(r'connections_closed_total\{reason="login"\} (\d+)', metrics)))
+        return self.metric('chronik_connections_closed_total{reason="login"}')
 
     def allow(self, user, kind, operation):
         entry = AclBinding(kind, "secured-", ResourcePatternType.PREFIXED, f"User:{user}", "*", operation, AclPermissionType.ALLOW)
@@ -126,10 +122,7 @@ class Cluster:
 @pytest.fixture(scope="module")
 def broker(tmp_path_factory, provider):
     """Replaces the single node, also in the fixture `tool`."""
-    cluster = Cluster(tmp_path_factory.mktemp("cluster"), provider)
-    with ExitStack() as running:
-        for node in cluster.nodes:
-            running.enter_context(node)
+    with SecuredCluster(tmp_path_factory.mktemp("cluster"), provider) as cluster:
         cluster.start()
         for kind in ResourceType.TOPIC, ResourceType.GROUP:
             cluster.allow("alice", kind, AclOperation.ALL)
