@@ -124,7 +124,6 @@ pub(crate) fn broker(
     server: &Server,
     open_files: usize,
     decompression: Arc<chronik_env::DecompressionBudget>,
-    store: Option<Arc<dyn ObjectStore>>,
 ) -> chronik_broker::Options {
     let bound = server.listeners();
     let listeners = || config.listeners.iter().zip(&bound);

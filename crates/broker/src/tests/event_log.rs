@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chronik_controller::{AlterPartition, AlterPartitionData, Request};
-use chronik_core::event::{Event, Severity};
+use chronik_core::event::Severity;
 use chronik_metadata::MetadataImage;
 use chronik_monitoring::event_log::summary::Summarizer;
 use chronik_monitoring::event_log::{metadata_changes, write};
@@ -146,8 +146,4 @@ async fn only_minutes_with_traffic_of_applications_have_a_summary() {
     );
     assert!(summarizer.take(&broker.monitoring).await.is_none());
     cluster.stop().await;
-}
-
-fn event(about: &str, severity: Severity, text: &str) -> Event {
-    Event { about: vec![about.to_owned()], severity, text: text.to_owned() }
 }
