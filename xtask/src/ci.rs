@@ -40,17 +40,12 @@ const BACKGROUND: Lane = &[
     Stage::new("lint", 30, ".ci/lint").needs(&["lint"]).background(),
     Stage::new("sim", 60, "cargo xtask sim --quick").background(),
     Stage::new("checks", 40, "cargo xtask check").background(),
-    Stage::new("doctests", 30, "cargo test --workspace --doc --quiet").background(),
 ];
 
-/// With a fixed seed for property tests, so that a change fails only because of its own fault.
-const TESTS: Stage = Stage::new(
-    "tests",
-    30,
-    "env PROPTEST_RNG_SEED=1 cargo nextest run --workspace --tests --profile ci",
-)
-.needs(&["programs", "nextest"])
-.isolated();
+/// The command of the README. Property tests have a fixed seed, so that a change fails only because of its own fault.
+const TESTS: Stage =
+    Stage::new("tests", 40, "env PROPTEST_RNG_SEED=1 cargo test --workspace --no-fail-fast")
+        .isolated();
 const DIFFERENTIAL: Stage = suite("differential", "tests/differential/run", &["kafka"]);
 const AUTHORIZATION: Stage = suite("authorization", "tests/differential/run --secured", &["kafka"]);
 const CLIENTS: Stage = suite("clients", "tests/clients/run --target chronik", &["clients"]);
@@ -84,69 +79,63 @@ const SOAK: Lane = &[
     Stage::new(
         "mutations",
         120,
-        "cargo xtask sim --detect acknowledge_before_high_watermark,activate_early,resume_term,lead_unregistered",
+        "cargo xtask sim --with faults --detect acknowledge_before_high_watermark,activate_early,resume_term,lead_unregistered",
     ),
-    Stage::new("sim-damage", 60, "cargo xtask sim --seeds 1..201 --damage"),
     Stage::new(
         "damage-mutations",
         60,
-        "cargo xtask sim --damage --detect retention_trusts_index,ignore_segment_gaps",
+        "cargo xtask sim --with faults,damage --detect retention_trusts_index,ignore_segment_gaps",
     ),
-    Stage::new("sim-half-failures", 60, "cargo xtask sim --seeds 1..201 --half-failures"),
     Stage::new(
         "half-failure-mutations",
         60,
-        "cargo xtask sim --half-failures --detect elect_without_comparison,ignore_stalled_disks,\
+        "cargo xtask sim --with half-failures --groups none --detect elect_without_comparison,ignore_stalled_disks,\
          never_suspect_the_controller,lead_with_outdated_image,wait_for_unreachable_followers,\
          vote_after_loss,lost_entries_not_resent,stored_address_wins",
     ),
-    Stage::new("sim-links", 60, "cargo xtask sim --seeds 1..201 --groups share --cut-links"),
     Stage::new(
         "group-mutations",
         60,
-        "cargo xtask sim --groups consumer,streams --nodes 3 --detect free_partitions_during_revocation,\
+        "cargo xtask sim --with faults --groups consumer,streams --nodes 3 --detect free_partitions_during_revocation,\
          show_epoch_before_replicated,reject_epoch_zero,accept_previous_epoch_without_partitions,\
          accept_commit_for_moved_partition,skip_delayed_assignment",
     ),
     Stage::new(
         "load-mutations",
         60,
-        "cargo xtask sim --groups consumer --nodes 1 --detect take_type_from_first_key",
+        "cargo xtask sim --with faults --groups consumer --nodes 1 --detect take_type_from_first_key",
     ),
     Stage::new(
         "share-mutations",
         60,
-        "cargo xtask sim --groups share --nodes 1 --detect complete_gaps,compact_share_state,\
+        "cargo xtask sim --with faults --groups share --nodes 1 --detect complete_gaps,compact_share_state,\
          close_session_of_new_connection",
     ),
     Stage::new(
         "link-mutations",
         60,
-        "cargo xtask sim --groups share --calm --cut-links --detect advance_start_before_write,\
+        "cargo xtask sim --groups share --with cut-links --detect advance_start_before_write,\
          lose_lock_after_failed_write,archive_before_dead_letter",
     ),
-    Stage::new("sim-schemas", 60, "cargo xtask sim --seeds 1..401 --schemas"),
     Stage::new(
         "schema-mutations",
         60,
-        "cargo xtask sim --schemas --detect append_schemas_without_condition,skip_schema_catch_up,\
+        "cargo xtask sim --with faults,schemas --groups none --detect append_schemas_without_condition,skip_schema_catch_up,\
          trust_local_schema_leader,apply_aborted_schemas,reuse_id_after_compaction,\
          delete_one_key_spelling,check_last_version_only,sort_messages",
     ),
-    Stage::new("sim-tier", 60, "cargo xtask sim --seeds 1..401 --tier"),
     Stage::new(
         "tier-mutations",
         60,
-        "cargo xtask sim --tier --detect commit_pointer_before_upload,upload_above_last_stable,\
+        "cargo xtask sim --with faults,tier --groups none --detect commit_pointer_before_upload,upload_above_last_stable,\
          only_aborted_with_marker,report_local_start,delete_local_before_commit,\
          store_error_as_out_of_range,skip_block_crc,skip_tier_comparison,collect_later_generation,\
          collect_new_topic,keep_offsets_above_final",
     ),
-    Stage::new("sim-mirror", 60, "cargo xtask sim --seeds 1..401 --mirror"),
     Stage::new(
         "mirror-mutations",
         60,
-        "cargo xtask sim --mirror --detect begin_epoch_while_copying,count_producer_ids_from_zero,\
+        "cargo xtask sim --with faults,mirror --groups none --detect begin_epoch_while_copying,count_producer_ids_from_zero,\
          retain_while_copying,leave_transactions_open,fetch_after_stopping,remove_acls_after_error",
     ),
     suite("cluster-clients", "tests/clients/run --target cluster --long", &["clients"]),

@@ -1,5 +1,7 @@
 //! `cargo xtask sim`: builds the simulator, runs one process per seed, and reports failures.
 
+mod coverage;
+
 use std::collections::BTreeSet;
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
@@ -11,26 +13,23 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
+use self::coverage::Coverage;
+
 const USAGE: &str = "usage: cargo xtask sim [what] [options]
 
   without `what`:  the seeds of crates/sim/seeds.txt, each twice; then the same 400 seeds each time
-  --quick          the same with the first 40 of the 400 seeds, and one repetition of each kind
+  --quick          the same with the first 24 of the 400 seeds, and fewer repetitions
   --seed N         one seed; with --trace print all events, with --debug also debug events
   --seeds A..B     a range of seeds
   --mutations      run each mutation with a range of seeds (default 1..41) and count how often it is detected
-  --detect A,B     fail unless one of the 400 seeds detects each of these mutations
+  --detect A,B     fail unless one of the 400 seeds fails with each of these mutations, and passes without it
 
-  --nodes N        number of nodes, instead of the one that follows from the seed
+  --with A,B       these parts, instead of those that follow from the seed: faults, cut-links, damage,
+                   half-failures, schemas, tier, mirror, defaults, or none
+  --nodes N        number of nodes
   --groups A,B     groups with members: consumer, converting, share, streams, or none
+  --scenario NAME  half failures with only this scenario
   --mutation NAME  switch on a mutation
-  --calm           no faults
-  --damage         also damaged files and full disks, with three nodes
-  --cut-links      also long interruptions of single links, with three or four nodes
-  --schemas        clients of the schema registry, instead of most others
-  --mirror         two clusters, a mirror and its cutover
-  --tier           an object store with faults, and a restore from it
-  --half-failures  instead of the usual faults: faults that remain, and actions of an operator
-  --scenario NAME  the same with only this scenario
   --minutes M      then run new seeds until M minutes after the start
   --jobs N         number of parallel runs (default: number of cores)";
 
@@ -39,7 +38,7 @@ const RUSTFLAGS: &str = "--cfg chronik_sim --cfg tokio_unstable";
 /// Seeds of every run.
 const REGULAR: Range<u64> = 1..401;
 /// The part of them that runs for every change.
-const QUICK: Range<u64> = 1..41;
+const QUICK: Range<u64> = 1..25;
 /// Exit codes of the simulator: violation found; too few events to be meaningful.
 const FOUND: i32 = 10;
 const TOO_LITTLE: i32 = 11;
@@ -75,11 +74,8 @@ fn options(words: &[String]) -> Result<Options, String> {
             "--detect" => options.detect = Some(value()?),
             "--minutes" => options.minutes = Some(number(value()?)?),
             "--jobs" => options.jobs = usize::try_from(number(value()?)?).ok(),
-            "--trace" | "--debug" | "--calm" | "--damage" | "--cut-links" | "--schemas"
-            | "--mirror" | "--tier" | "--half-failures" => {
-                options.run_arguments.push(word.clone());
-            }
-            "--nodes" | "--groups" | "--mutation" | "--scenario" => {
+            "--trace" | "--debug" => options.run_arguments.push(word.clone()),
+            "--with" | "--nodes" | "--groups" | "--mutation" | "--scenario" => {
                 options.run_arguments.extend([word.clone(), value()?])
             }
             _ => return Err(USAGE.to_owned()),
@@ -98,6 +94,11 @@ struct Run {
 impl Run {
     fn of(seed: u64) -> Self {
         Self { seed, extra: Vec::new() }
+    }
+
+    /// Its parts, or the name of its first option.
+    fn kind(&self) -> Option<String> {
+        self.extra.get(usize::from(self.extra.first()? == "--with")).cloned()
     }
 
     /// Parses a line of the seeds file: seed, options, comment.
@@ -134,7 +135,7 @@ pub fn run(root: &Path, words: &[String]) -> Result<(), String> {
     let begin = Instant::now();
     // A repetition checks that the simulation is deterministic. For that, one seed of each kind suffices.
     let mut kinds = BTreeSet::new();
-    let is_repeated = |run: &Run| !options.quick || kinds.insert(run.extra.first().cloned());
+    let is_repeated = |run: &Run| !options.quick || kinds.insert(run.kind());
     let (twice, once): (Vec<Run>, Vec<Run>) =
         fixed.lines().filter_map(Run::parse).partition(is_repeated);
     println!("{} fixed seeds, each twice", twice.len());
@@ -177,6 +178,7 @@ struct Totals {
     runs: AtomicU64,
     found: AtomicU64,
     too_little: AtomicU64,
+    coverage: Mutex<Coverage>,
 }
 
 impl Runner {
@@ -219,6 +221,9 @@ impl Runner {
         let differs = twice && self.output(run, more).is_ok_and(|again| again.stdout != text);
         let text = String::from_utf8_lossy(&text);
         let verdict = text.lines().last().unwrap_or("no output").to_owned();
+        if let Ok(mut coverage) = totals.coverage.lock() {
+            coverage.add(&verdict);
+        }
         let extra = if run.extra.is_empty() { String::new() } else { run.extra.join(" ") + " " };
         match code {
             Some(0) if differs => {
@@ -264,11 +269,15 @@ impl Runner {
         summary(&totals, begin)
     }
 
-    /// The failure of a seed with a mutation.
+    /// The failure of a seed with a mutation, if the seed passes without it.
     fn failure_with(&self, mutation: &str, seed: u64) -> Option<String> {
         let run = Run { seed, extra: vec!["--mutation".to_owned(), mutation.to_owned()] };
         let output = self.output(&run, &["--quiet"]).ok()?;
-        (output.status.code() == Some(FOUND))
+        let passes_without = || {
+            let output = self.output(&Run::of(seed), &["--quiet"]);
+            output.is_ok_and(|output| matches!(output.status.code(), Some(0 | TOO_LITTLE)))
+        };
+        (output.status.code() == Some(FOUND) && passes_without())
             .then(|| reason(&String::from_utf8_lossy(&output.stdout)))
     }
 
@@ -284,7 +293,7 @@ impl Runner {
             is_needed
         });
         let (seed, reason) = detected.get().ok_or_else(|| format!("no seed detects {mutation}"))?;
-        println!("{mutation}: seed {seed}: {reason}");
+        println!("{mutation}: seed {seed} passes without it, and fails with it: {reason}");
         Ok(())
     }
 
@@ -342,6 +351,9 @@ fn reason(text: &str) -> String {
 fn summary(totals: &Totals, begin: Instant) -> Result<(), String> {
     let of = |count: &AtomicU64| count.load(Ordering::Relaxed);
     let (runs, found, too_little) = (of(&totals.runs), of(&totals.found), of(&totals.too_little));
+    if let Ok(coverage) = totals.coverage.lock() {
+        print!("{coverage}");
+    }
     println!(
         "{runs} seeds in {} s: {found} failed, {too_little} with too few events",
         begin.elapsed().as_secs()

@@ -1,12 +1,11 @@
 //! Command line of the simulator.
 
 use super::mutations;
-use super::plan::{GroupKind, Scenario};
+use super::plan::{GroupKind, Mix, Part, Scenario};
 
 const USAGE: &str =
-    "usage: chronik-sim --seed N [--trace] [--debug] [--quiet] [--calm] [--damage] [--nodes N] [--mutation NAME]
-                   [--groups consumer,converting,share,streams|none] [--cut-links] [--schemas] [--mirror] [--tier]
-                   [--half-failures] [--scenario NAME]
+    "usage: chronik-sim --seed N [--trace] [--debug] [--quiet] [--with PARTS|none] [--nodes N]
+                   [--groups consumer,converting,share,streams|none] [--scenario NAME] [--mutation NAME]
        chronik-sim --list-mutations";
 
 pub enum Command {
@@ -24,21 +23,9 @@ pub struct Args {
     pub debug: bool,
     /// Print only the result.
     pub quiet: bool,
-    /// Run without faults.
-    pub calm: bool,
-    /// Also damage files and fill disks.
-    pub damage: bool,
-    /// Also interrupt single links between nodes, for a long time.
-    pub cut_links: bool,
-    /// Run the clients of the schema registry, and by default no group with members.
-    pub schemas: bool,
-    /// Run two clusters, one of which has a mirror of the other.
-    pub mirror: bool,
-    /// Upload records to an object store, and restore the cluster from it.
-    pub tier: bool,
-    /// Instead of the usual faults: faults that remain, and actions of an operator.
-    pub half_failures: bool,
-    /// The only scenario of these, instead of those that follow from the seed.
+    /// The parts of the run, which follow from the seed unless `--with` names them.
+    pub mix: Mix,
+    /// The only scenario with half failures, instead of those that follow from the seed.
     pub scenario: Option<Scenario>,
     /// Number of nodes, instead of the one that follows from the seed.
     pub nodes: Option<u64>,
@@ -50,7 +37,7 @@ pub struct Args {
 
 pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String> {
     let mut args = Args::default();
-    let mut seed = None;
+    let (mut seed, mut parts) = (None, None);
     while let Some(word) = words.next() {
         let mut number = || {
             let value = words.next().and_then(|value| value.parse().ok());
@@ -63,17 +50,8 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
             "--trace" => args.trace = true,
             "--debug" => args.debug = true,
             "--quiet" => args.quiet = true,
-            "--damage" => args.damage = true,
-            "--cut-links" => args.cut_links = true,
-            "--schemas" => args.schemas = true,
-            "--mirror" => args.mirror = true,
-            "--tier" => args.tier = true,
-            "--half-failures" => args.half_failures = true,
-            "--scenario" => {
-                args.half_failures = true;
-                args.scenario = Some(scenario(&words.next().unwrap_or_default())?);
-            }
-            "--calm" => args.calm = true,
+            "--with" => parts = Some(words.next().unwrap_or_default()),
+            "--scenario" => args.scenario = Some(scenario(&words.next().unwrap_or_default())?),
             "--groups" => args.groups = Some(groups(&words.next().unwrap_or_default())?),
             "--mutation" => {
                 let name = words.next().unwrap_or_default();
@@ -86,25 +64,15 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Command, String>
         }
     }
     args.seed = seed.ok_or(USAGE)?;
-    if args.damage && args.nodes.is_some_and(|nodes| nodes != 3) {
-        return Err("--damage needs three nodes".to_owned());
+    if args.scenario.is_some() {
+        parts = Some(parts.unwrap_or_else(|| "none".to_owned()) + ",half-failures");
     }
-    if args.damage && args.schemas {
-        return Err("--damage and --schemas exclude each other".to_owned());
-    }
-    if args.cut_links && args.nodes.is_some_and(|nodes| nodes < 3) {
-        return Err("--cut-links needs at least three nodes".to_owned());
-    }
-    if args.mirror && (args.damage || args.schemas || args.cut_links || args.groups.is_some()) {
-        return Err("--mirror excludes --damage, --schemas, --cut-links and --groups".to_owned());
-    }
-    if args.tier && (args.damage || args.schemas || args.mirror) {
-        return Err("--tier excludes --damage, --schemas and --mirror".to_owned());
-    }
-    let has_other_plan = args.damage || args.schemas || args.mirror || args.tier;
-    if args.half_failures && (has_other_plan || args.cut_links || args.calm || args.nodes.is_some())
-    {
-        return Err("--half-failures has three nodes and no other faults or clusters".to_owned());
+    args.mix = match parts {
+        Some(list) => Mix::parse(&list, args.nodes)?,
+        None => Mix::drawn(args.seed, args.nodes),
+    };
+    if args.scenario == Some(Scenario::NewAddresses) && args.mix.has(Part::Mirror) {
+        return Err("the source of a mirror keeps its addresses".to_owned());
     }
     Ok(Command::Run(args))
 }

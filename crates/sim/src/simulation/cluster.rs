@@ -17,7 +17,7 @@ use chronik_types::{ErrorCode, TopicId, TopicPartition, Uuid};
 
 use super::client::{Connection, Lost};
 use super::history::{History, NodeId};
-use super::node::{CLIENT_PORT, host_name};
+use super::node::{CLIENT_PORT, Machine, host_name};
 use super::samples::VALIDATED_TOPIC;
 
 /// Time limit of metadata requests.
@@ -49,7 +49,7 @@ pub struct Cluster {
     pub rng: Rng,
     history: Rc<History>,
     /// All brokers, running or not.
-    nodes: Vec<NodeId>,
+    machines: Vec<Rc<Machine>>,
     connections: BTreeMap<NodeId, Connection>,
     pub topics: BTreeMap<Uuid, TopicView>,
     /// The highest known leader epoch and its leader. Disconnected brokers return older ones.
@@ -67,13 +67,13 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    pub fn new(rng: Rng, history: Rc<History>, nodes: Vec<NodeId>) -> Self {
+    pub fn new(rng: Rng, history: Rc<History>, machines: Vec<Rc<Machine>>) -> Self {
         let (connections, topics, latest) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let (reported, offsets, coordinators) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
         Self {
             rng,
             history,
-            nodes,
+            machines,
             connections,
             topics,
             latest,
@@ -103,7 +103,7 @@ impl Cluster {
 
     /// A random broker, running or not.
     pub fn any_node(&self) -> NodeId {
-        self.nodes[self.rng.below(self.nodes.len() as u64) as usize]
+        self.machines[self.rng.below(self.machines.len() as u64) as usize].id
     }
 
     /// Sends a request. The connection is closed if there is no response.
@@ -156,8 +156,9 @@ impl Cluster {
         match self.connections.remove(&node) {
             Some(connection) => Ok(connection),
             None => {
-                Connection::open(&host_name(node), CLIENT_PORT + self.history.port_offset.get())
-                    .await
+                let machine = self.machines.iter().find(|machine| machine.id == node);
+                let offset = machine.expect("the node is in the cluster").layout().port_offset;
+                Connection::open(&host_name(node), CLIENT_PORT + offset).await
             }
         }
     }
@@ -170,8 +171,8 @@ impl Cluster {
 
     /// Requests the metadata from each broker, which gives the latest leaders.
     pub async fn refresh_from_all(&mut self) {
-        for node in self.nodes.clone() {
-            self.refresh_from(node).await;
+        for machine in self.machines.clone() {
+            self.refresh_from(machine.id).await;
         }
     }
 

@@ -64,9 +64,7 @@ struct Damage {
 
 /// Main function of the machine that causes the faults.
 pub async fn run(stage: Rc<Stage>, machines: Vec<Rc<Machine>>, rng: Rng) -> turmoil::Result {
-    while stage.phase.get() == Phase::Setup {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    stage.until(Phase::Chaos).await;
     tokio::task::spawn_local(fill_disks(Rc::clone(&stage), machines.clone(), rng.fork("full")));
     let mean = between(&rng, 50, 500);
     let (victims, damaged) = (BTreeMap::new(), BTreeMap::new());
@@ -121,10 +119,14 @@ fn files(disk: &SimDisk, dir: &Path, kind: &str) -> Vec<PathBuf> {
     paths
 }
 
+/// The base offset of a segment file.
+fn base(path: &Path) -> Option<Offset> {
+    path.file_stem()?.to_str()?.parse().ok().map(Offset)
+}
+
 /// The batches of a segment file, up to the first damaged one.
 fn valid_batches(path: &Path, bytes: &[u8]) -> Vec<Stored> {
-    let base = path.file_stem().and_then(|stem| stem.to_str()?.parse().ok());
-    let (mut found, mut at, mut next) = (Vec::new(), 0, base.map(Offset));
+    let (mut found, mut at, mut next) = (Vec::new(), 0, base(path));
     for (header, batch) in batches(bytes).map_while(Result::ok) {
         if Some(header.base_offset) != next || verify_crc(batch).is_err() {
             break;
@@ -264,12 +266,19 @@ impl Damage {
     fn unrepaired(&mut self) -> Option<String> {
         while let Some(entry) = self.damaged.first_entry() {
             let (node, dir) = entry.key();
-            let valid = replica(&self.machines[*node as usize - 1], dir);
+            let machine = &self.machines[*node as usize - 1];
+            let valid = replica(machine, dir);
+            // The records below the first segment are in the store, from which the final reader gets them.
+            let first =
+                files(&machine.disk.borrow(), dir, ".log").first().and_then(|path| base(path));
+            let local_start =
+                first.or(Some(Offset(i64::MAX))).filter(|_| self.stage.plan.tier.is_some());
             let is_stored = |damaged: &&BatchHeader| {
-                valid.iter().any(|(_, header, _)| {
-                    (header.base_offset..header.next_offset()).contains(&damaged.base_offset)
-                        && header.leader_epoch == damaged.leader_epoch
-                })
+                Some(damaged.base_offset) < local_start
+                    || valid.iter().any(|(_, header, _)| {
+                        (header.base_offset..header.next_offset()).contains(&damaged.base_offset)
+                            && header.leader_epoch == damaged.leader_epoch
+                    })
             };
             if let Some(header) = entry.get().iter().find(|header| !is_stored(header)) {
                 let offset = header.base_offset;

@@ -114,8 +114,6 @@ pub struct History {
     pub schemas: RefCell<SchemaHistory>,
     /// The time of the last suspension of each machine.
     pub suspended: RefCell<BTreeMap<NodeId, u64>>,
-    /// The distance of the current ports of all nodes from their first ones.
-    pub port_offset: Cell<u16>,
     /// The producer that received each producer ID and epoch.
     sessions: RefCell<BTreeMap<(i64, i16), String>>,
     pub transactions: RefCell<Vec<Transaction>>,

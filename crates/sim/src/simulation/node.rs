@@ -96,6 +96,7 @@ pub struct Machine {
 impl Machine {
     /// The machines of a cluster.
     pub fn all(rng: &Rng, plan: &Plan) -> Vec<Rc<Self>> {
+        trace::add_cluster(plan.node_ids().map(host_name).collect());
         plan.node_ids().map(|id| Rc::new(Self::new(id, rng, plan))).collect()
     }
 

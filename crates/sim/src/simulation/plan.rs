@@ -2,6 +2,7 @@
 
 mod groups;
 pub mod mirror;
+mod mix;
 mod scenarios;
 mod schemas;
 pub mod tier;
@@ -14,6 +15,7 @@ use chronik_env::{CrashKind, DiskLatency, Rng};
 use chronik_types::{Acks, TransactionProtocol};
 
 pub use self::groups::{DEAD_LETTER_TOPIC, GroupKind, GroupsPlan};
+pub use self::mix::{Mix, Part};
 pub use self::scenarios::Scenario;
 pub use self::schemas::SchemasPlan;
 use self::tier::TierTimes;
@@ -23,7 +25,18 @@ use super::faults::{self, Fault, Script};
 use super::history::NodeId;
 use super::node::{CLIENT_PORT, CONTROLLER_PORT, FIRST_DIR, Layout, host_name};
 
+/// The keys that a run with [`Part::Defaults`] does not set. Short time limits hide outages that last until a timeout.
+const TIME_LIMITS: [&str; 4] = [
+    "broker.heartbeat.interval.ms=",
+    "broker.session.timeout.ms=",
+    "replica.lag.time.max.ms=",
+    "controller.quorum.election.timeout.ms=",
+];
+const TUNING: [&str; 4] =
+    ["journal.recycle=", "journal.direct.io=", "log.segment.bytes=", "log.cleaner.dedupe."];
+
 /// See the module.
+#[derive(Clone)]
 pub struct Plan {
     pub nodes: u64,
     /// The lowest node ID. The nodes of a second cluster follow those of the first.
@@ -50,13 +63,13 @@ pub struct Plan {
     pub network: (Duration, Duration),
     pub disk: DiskLatency,
     pub script: Script,
-    /// With `--half-failures`, what happens instead of the script.
+    /// With half failures, what happens instead of the script.
     pub scenarios: Vec<Scenario>,
     /// The first ports and directories of each node.
     pub layout: Layout,
     /// `min.insync.replicas` of the brokers, unless a disk is wiped.
     pub min_isr: u64,
-    /// Duration of the phase with faults.
+    /// Duration of the script. Scenarios end by themselves.
     pub chaos: Duration,
     pub sizes: Sizes,
     /// Whether files are damaged and disks are filled.
@@ -139,77 +152,142 @@ pub fn between(rng: &Rng, from: u64, to: u64) -> u64 {
 }
 
 impl Plan {
+    /// The first cluster with its usual clients.
     pub fn of(args: &Args) -> Self {
-        if args.damage {
-            Self::drawn(&Args { nodes: Some(3), ..args.clone() }).with_damage(args.seed)
-        } else if args.schemas {
-            let groups = Some(args.groups.clone().unwrap_or_default());
-            Self::drawn(&Args { groups, ..args.clone() }).with_schemas(args.seed)
-        } else if args.half_failures {
-            Self::with_scenarios(args)
-        } else {
-            Self::drawn(args)
+        let (rng, mix) = (Rng::from_seed(args.seed).fork("plan"), &args.mix);
+        // One of four nodes is an observer.
+        let drawn = [1, 1, 4, 3, 3, 3, 3, 3][rng.fork("nodes").below(8) as usize];
+        let nodes = args.nodes.unwrap_or(if mix.allows(drawn) { drawn } else { 3 });
+        let mut plan = Self::drawn(&rng, 1..nodes + 1, args.groups.clone());
+        if mix.has(Part::Faults) {
+            plan.add_faults(faults::script(
+                &rng.fork("faults"),
+                plan.node_ids(),
+                plan.client_hosts,
+                plan.chaos,
+            ));
         }
+        if mix.has(Part::CutLinks) {
+            plan.add_faults(faults::cut_links(&rng.fork("cut links"), nodes, plan.chaos));
+        }
+        if mix.has_own_clients() || mix.has(Part::HalfFailures) {
+            plan.lighten(&rng.fork("light workload"));
+        }
+        if mix.has(Part::Schemas) {
+            plan.schemas = Some(SchemasPlan::drawn(&rng.fork("schemas")));
+        }
+        if mix.has(Part::Tier) {
+            plan.add_tier(&rng.fork("tier"), mix);
+        }
+        if mix.has(Part::Damage) {
+            plan.add_damage(&rng.fork("damage"));
+        }
+        if mix.has(Part::HalfFailures) {
+            plan.add_scenarios(&rng.fork("scenarios"), args);
+        }
+        if mix.has(Part::Defaults) {
+            plan.keep_defaults(&[TIME_LIMITS, TUNING].concat());
+        }
+        // With two voters left, a lost disk would cost the quorum.
+        plan.voter_changes &= !plan.wipes();
+        plan
     }
 
-    /// Replaces most of the workload with the clients of the schema registry.
-    fn with_schemas(mut self, seed: u64) -> Self {
-        self.schemas = Some(SchemasPlan::drawn(&Rng::from_seed(seed).fork("plan of schemas")));
+    /// What the summary of many runs counts beside the parts of the mix.
+    pub fn features(&self) -> impl Iterator<Item = &'static str> {
+        let drawn = [
+            ("one-node", self.nodes == 1),
+            ("fast-path", self.fast_path),
+            ("voter-changes", self.voter_changes),
+            ("transactions", !self.transactional.is_empty()),
+            ("compaction", self.topics.iter().any(TopicPlan::is_compacted)),
+        ];
+        let drawn = drawn.into_iter().filter_map(|(name, is_drawn)| is_drawn.then_some(name));
+        drawn.chain(self.groups.kinds.iter().map(|kind| kind.name()))
+    }
+
+    fn add_faults(&mut self, faults: Script) {
+        self.script.extend(faults);
+        self.script.sort_by_key(|(at, _)| *at);
+    }
+
+    /// Removes the settings that begin with one of these texts.
+    fn keep_defaults(&mut self, keys: &[&str]) {
+        let is_kept = |line: &&str| !keys.iter().any(|key| line.starts_with(key));
+        self.settings = self.settings.lines().filter(is_kept).collect::<Vec<_>>().join("\n");
+    }
+
+    /// Reduces the usual workload of a run that is long or has further clients.
+    fn lighten(&mut self, rng: &Rng) {
+        self.topics.retain(|topic| topic.name == "fixed-0" || !topic.name.starts_with("fixed"));
         self.producers.truncate(2);
-        self.transactional.clear();
+        for producer in &mut self.producers {
+            producer.pause = Duration::from_millis(between(rng, 30, 120));
+            producer.records_max = between(rng, 1, 8);
+        }
+        self.transactional.iter_mut().for_each(|one| one.pause += Duration::from_millis(100));
         self.admins.retain(|admin| !admin.is_fast);
-        (self.consumers, self.committers) = (1, 0);
-        self
+        self.admins.iter_mut().for_each(|admin| admin.topics_max = 3);
+        (self.consumers, self.committers) = (1, self.committers.min(1));
+    }
+
+    /// The same cluster for the clients of a feature: one with a transactional ID, and producers. They have topics of
+    /// their own, which lose records.
+    fn beside(&self, rng: &Rng, uses_topic: fn(&str) -> bool, topics: Vec<TopicPlan>) -> Self {
+        let mut plan =
+            Self { uses_topic, topics, schemas: None, has_damage: false, ..self.clone() };
+        plan.groups.kinds.clear();
+        let client = std::iter::repeat_with(|| transactional(rng)).flatten().take(1);
+        plan.transactional = client.collect();
+        plan.transactional[0].pause += Duration::from_millis(40);
+        // The last markers are written before the logs are read.
+        plan.transactional[0].timeout = Duration::from_millis(between(rng, 1_000, 3_000));
+        plan
     }
 
     /// Adapts the plan, so that most records are in small segments, which are read and checked often.
-    fn with_damage(mut self, seed: u64) -> Self {
-        let rng = Rng::from_seed(seed).fork("plan with damage");
+    fn add_damage(&mut self, rng: &Rng) {
         self.has_damage = true;
         // A lost disk could have the only intact copy of a record.
         self.script.retain(|(_, fault)| !matches!(fault, Fault::Wipe { .. }));
         for _ in 0..rng.below(4) {
             let at = Duration::from_millis(rng.below(self.chaos.as_millis() as u64));
-            let (nodes, kind) = (vec![between(&rng, 1, 3)], CrashKind::Process);
-            self.script.push((at, Fault::Crash { nodes: nodes.clone(), kind }));
-            self.script.push((at + Duration::from_secs(2), Fault::Start { nodes }));
+            let (nodes, kind) = (vec![between(rng, 1, 3)], CrashKind::Process);
+            self.add_faults(vec![
+                (at, Fault::Crash { nodes: nodes.clone(), kind }),
+                (at + Duration::from_secs(2), Fault::Start { nodes }),
+            ]);
         }
-        self.script.sort_by_key(|(at, _)| *at);
         for topic in self.topics.iter_mut().filter(|topic| !topic.is_compacted()) {
-            topic.configs.push(("segment.ms", between(&rng, 500, 3_000).to_string()));
+            topic.configs.push(("segment.ms", between(rng, 500, 3_000).to_string()));
         }
-        self.sizes.unflushed_bytes = between(&rng, 100_000, 200_000) as usize;
+        self.sizes.unflushed_bytes =
+            self.sizes.unflushed_bytes.min(between(rng, 100_000, 200_000) as usize);
         self.sizes.cached_bytes = 0;
         let floor = format!("floor={}", damage::FREE_BYTES_FLOOR);
         self.settings = self.settings.replace("floor=0", &floor);
         let _ = write!(
             self.settings,
             "\nmin.insync.replicas=2\nlog.retention.check.interval.ms=300\nlog.scrub.interval.ms={}",
-            between(&rng, 2_000, 15_000)
+            between(rng, 2_000, 15_000)
         );
-        self
     }
 
-    fn drawn(args: &Args) -> Self {
-        let rng = Rng::from_seed(args.seed).fork("plan");
-        let nodes = args.nodes.unwrap_or_else(|| match rng.fork("nodes").below(8) {
-            0 | 1 if !args.cut_links => 1,
-            // One of them is an observer.
-            2 => 4,
-            _ => 3,
-        });
+    /// A cluster with its usual clients, without faults.
+    fn drawn(rng: &Rng, ids: Range<NodeId>, groups: Option<Vec<GroupKind>>) -> Self {
+        let nodes = ids.end - ids.start;
         let replication = nodes.min(3);
         let min_isr = min_isr(if replication == 3 { 2 } else { 1 });
         let transactional = transactional(&rng.fork("transactions"));
-        let topics = (0..between(&rng, 1, 3)).map(|number| TopicPlan {
+        let topics = (0..between(rng, 1, 3)).map(|number| TopicPlan {
             name: format!("fixed-{number}"),
             // Transactional clients use two partitions of the first topic.
-            partitions: between(&rng, 1, 4).max(2 * u64::from(!transactional.is_empty())) as i32,
+            partitions: between(rng, 1, 4).max(2 * u64::from(!transactional.is_empty())) as i32,
             replication: replication as i16,
             configs: min_isr.clone(),
         });
         let mut topics: Vec<_> = topics.collect();
-        let groups = GroupsPlan::drawn(&rng.fork("groups"), args.groups.clone());
+        let groups = GroupsPlan::drawn(&rng.fork("groups"), groups);
         if groups.has_dead_letters() {
             let enabled = vec![("errors.deadletterqueue.group.enable", "true".to_owned())];
             topics.push(TopicPlan {
@@ -228,54 +306,42 @@ impl Plan {
                 configs: [min_isr, compacted(&compaction)].concat(),
             });
         }
-        let producers = (0..between(&rng, 2, 5)).map(|_| producer(&rng)).collect();
-        let chaos = Duration::from_secs(between(&rng, 8, 25));
+        let producers = (0..between(rng, 2, 5)).map(|_| producer(rng)).collect();
+        let chaos = Duration::from_secs(between(rng, 8, 25));
         let fast_path = nodes > 1 && rng.chance(0.4);
-        let client_hosts = 2;
-        let mut script = if args.calm {
-            Script::new()
-        } else {
-            faults::script(&rng.fork("faults"), 1..nodes + 1, client_hosts, chaos)
-        };
-        if args.cut_links {
-            script.extend(faults::cut_links(&rng.fork("cut links"), nodes, chaos));
-            script.sort_by_key(|(at, _)| *at);
-        }
-        // With two voters left, a lost disk would cost the quorum.
-        let wipes = script.iter().any(|(_, fault)| matches!(fault, Fault::Wipe { .. }));
-        let voter_changes = nodes > 2 && !wipes && rng.fork("voters").chance(0.6);
+        let voter_changes = nodes > 2 && rng.fork("voters").chance(0.6);
         Self {
             nodes,
-            first_node: 1,
+            first_node: ids.start,
             voters: nodes.min(3),
             fast_path,
             topics,
             producers,
-            client_hosts,
-            consumers: between(&rng, 1, 2),
+            client_hosts: 2,
+            consumers: between(rng, 1, 2),
             committers: rng.below(3),
             transactional,
-            admins: admins(&rng),
+            admins: admins(rng),
             voter_changes,
             network: (
                 Duration::from_micros(rng.below(500)),
-                Duration::from_micros(between(&rng, 500, 5_000)),
+                Duration::from_micros(between(rng, 500, 5_000)),
             ),
             disk: DiskLatency {
                 read: Duration::from_micros(rng.below(200)),
                 write: Duration::from_micros(rng.below(1_500)),
-                sync: Duration::from_micros(between(&rng, 100, 3_000)),
+                sync: Duration::from_micros(between(rng, 100, 3_000)),
             },
-            script,
+            script: Script::new(),
             scenarios: Vec::new(),
             layout: Layout { log_dirs: vec![FIRST_DIR], port_offset: 0 },
             min_isr: 1,
             chaos,
-            sizes: sizes(&rng),
+            sizes: sizes(rng),
             has_damage: false,
             tier: None,
-            uses_topic: |_| true,
-            settings: settings(&rng, nodes, fast_path)
+            uses_topic: |name| !tier::is_losing(name) && !mirror::is_mirrored(name),
+            settings: settings(rng, nodes, fast_path)
                 + &groups.settings(&rng.fork("group settings"), replication),
             groups,
             schemas: None,
@@ -293,7 +359,8 @@ impl Plan {
 
     /// Whether a disk is replaced with an empty one.
     pub fn wipes(&self) -> bool {
-        self.script.iter().any(|(_, fault)| matches!(fault, Fault::Wipe { .. }))
+        let is_own = |node| self.node_ids().contains(node);
+        self.script.iter().any(|(_, fault)| matches!(fault, Fault::Wipe { node } if is_own(node)))
     }
 
     /// The `min.insync.replicas` of the brokers and of the topics that clients create.

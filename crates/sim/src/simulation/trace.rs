@@ -28,13 +28,22 @@ struct Trace {
     echo: bool,
     tail: VecDeque<String>,
     counts: BTreeMap<&'static str, u64>,
-    /// Leader of the metadata quorum in each term, by whether it is that of the second cluster.
-    leaders: BTreeMap<(bool, i64), String>,
-    /// The hosts of the second cluster.
-    second_cluster: Vec<String>,
+    /// Leader of the metadata quorum, by cluster and term.
+    leaders: BTreeMap<(usize, i64), String>,
+    /// The hosts of each cluster.
+    clusters: Vec<Vec<String>>,
+    /// The names of the features and faults that take part.
+    mix: String,
     /// The last scenario that has begun.
     scenario: Option<String>,
     violation: Option<String>,
+}
+
+impl Trace {
+    fn cluster_of(&self, host: &str) -> usize {
+        let has_host = |hosts: &Vec<String>| hosts.iter().any(|other| other == host);
+        self.clusters.iter().position(has_host).expect("each node is in a cluster")
+    }
 }
 
 thread_local! {
@@ -53,15 +62,19 @@ pub fn install(args: &Args) {
 }
 
 /// Registers the hosts that have a metadata quorum of their own.
-pub fn set_second_cluster(hosts: Vec<String>) {
-    TRACE.with_borrow_mut(|trace| trace.second_cluster = hosts);
+pub fn add_cluster(hosts: Vec<String>) {
+    TRACE.with_borrow_mut(|trace| trace.clusters.push(hosts));
+}
+
+/// Sets the names that the report lists as `mix`.
+pub fn set_mix(names: &[&str]) {
+    TRACE.with_borrow_mut(|trace| trace.mix = names.join(","));
 }
 
 /// Whether this host was the last one to lead its metadata quorum.
 pub fn is_last_leader(host: &str) -> bool {
     TRACE.with_borrow(|trace| {
-        let is_second = trace.second_cluster.iter().any(|other| other == host);
-        let last = trace.leaders.range(..=(is_second, i64::MAX)).next_back();
+        let last = trace.leaders.range(..=(trace.cluster_of(host), i64::MAX)).next_back();
         last.is_some_and(|(_, leader)| leader == host)
     })
 }
@@ -114,11 +127,11 @@ pub fn counted(what: &str) -> u64 {
     TRACE.with_borrow(|trace| trace.counts.get(what).copied().unwrap_or(0))
 }
 
-/// All counters, as text.
+/// The mix and all counters, as text.
 pub fn counts() -> String {
     TRACE.with_borrow(|trace| {
         let words = trace.counts.iter().map(|(what, count)| format!("{what}={count}"));
-        words.collect::<Vec<_>>().join(" ")
+        format!("mix={} {}", trace.mix, words.collect::<Vec<_>>().join(" "))
     })
 }
 
@@ -162,8 +175,8 @@ pub fn print_tail() {
 fn became_leader(node: &str, term: i64) {
     count("elected");
     let other = TRACE.with_borrow_mut(|trace| {
-        let is_second = trace.second_cluster.iter().any(|host| host == node);
-        let leader = trace.leaders.entry((is_second, term)).or_insert_with(|| node.to_owned());
+        let leader =
+            trace.leaders.entry((trace.cluster_of(node), term)).or_insert_with(|| node.to_owned());
         (leader != node).then(|| leader.clone())
     });
     if let Some(other) = other {

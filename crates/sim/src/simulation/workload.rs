@@ -40,6 +40,8 @@ pub enum Phase {
     Setup,
     /// Faults happen.
     Chaos,
+    /// No more faults, except those of the cutover of a mirror.
+    Cutover,
     /// No more faults. All partitions must become available.
     Healing,
     /// The workload has ended. All records are read.
@@ -51,8 +53,8 @@ pub enum Phase {
 /// State that the clients share with the run.
 pub struct Stage {
     pub phase: Cell<Phase>,
-    /// Whether all nodes are up, after the last fault.
-    pub all_up: Cell<bool>,
+    /// Whether requests to the object store fail at random.
+    pub has_store_faults: Cell<bool>,
     /// Damage that the cluster has not repaired yet.
     pub unrepaired: RefCell<Option<String>>,
     /// Faults that a client has requested for the next step.
@@ -64,10 +66,10 @@ pub struct Stage {
 
 impl Stage {
     pub fn new(plan: Plan, history: History, machines: Vec<Rc<Machine>>) -> Rc<Self> {
-        let (phase, all_up) = (Cell::new(Phase::Setup), Cell::new(false));
+        let (phase, has_store_faults) = (Cell::new(Phase::Setup), Cell::new(false));
         let unrepaired = RefCell::new(plan.has_damage.then(|| "files are damaged".to_owned()));
         let (faults, history) = (RefCell::default(), Rc::new(history));
-        Rc::new(Self { phase, all_up, unrepaired, faults, plan, history, machines })
+        Rc::new(Self { phase, has_store_faults, unrepaired, faults, plan, history, machines })
     }
 
     /// Whether the workload continues.
@@ -75,9 +77,15 @@ impl Stage {
         self.phase.get() < Phase::Reading
     }
 
+    /// Waits for this phase or a later one.
+    pub async fn until(&self, phase: Phase) {
+        while self.phase.get() < phase {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    }
+
     pub fn client(&self, rng: &Rng, name: &str) -> Cluster {
-        let nodes = self.plan.node_ids().collect();
-        Cluster::new(rng.fork(name), Rc::clone(&self.history), nodes)
+        Cluster::new(rng.fork(name), Rc::clone(&self.history), self.machines.clone())
             .with_topics(self.plan.uses_topic)
     }
 }
@@ -87,9 +95,7 @@ pub async fn run(stage: Rc<Stage>, rng: Rng, host: u64) -> turmoil::Result {
     if host == 0 {
         setup::run(&stage, &rng).await;
     }
-    while stage.phase.get() == Phase::Setup {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    stage.until(Phase::Chaos).await;
     let hosts = stage.plan.client_hosts;
     for (number, plan) in stage.plan.producers.iter().enumerate() {
         if number as u64 % hosts == host {
@@ -140,8 +146,7 @@ pub async fn run(stage: Rc<Stage>, rng: Rng, host: u64) -> turmoil::Result {
     if stage.plan.schemas.is_some() && host == hosts - 1 {
         tokio::task::spawn_local(schemas::run(Rc::clone(&stage), rng.fork("schemas")));
     }
-    // Single requests to a store can fail for long without a problem.
-    if stage.plan.tier.is_none() && host == hosts - 1 {
+    if host == hosts - 1 {
         tokio::task::spawn_local(health::run(Rc::clone(&stage), rng.fork("health")));
     }
     if !stage.plan.scenarios.is_empty() && host == 0 {

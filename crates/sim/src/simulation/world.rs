@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 use chronik_env::net::{ConnectionFault, enable_connection_faults, set_connection_fault};
+use chronik_env::store::SimStore;
 use chronik_env::{CrashKind, DiskLatency, Rng};
 use turmoil::{Builder, Sim};
 
@@ -19,8 +20,8 @@ use super::history::mirror::FIRST_TARGET_TOKEN;
 use super::history::{History, NodeId};
 use super::node::{self, Machine, State, host_name};
 use super::plan::mirror::MirrorPlan;
-use super::plan::tier::TierPlan;
-use super::plan::{GroupKind, Plan};
+
+use super::plan::{GroupKind, Part, Plan};
 use super::replicas;
 use super::trace;
 use super::workload::mirror::Mirror;
@@ -30,7 +31,7 @@ use super::workload::{self, Phase, Stage};
 /// Length of a simulation step.
 const TICK: Duration = Duration::from_millis(1);
 /// Limit of simulated time, in milliseconds.
-const END: u64 = 400_000;
+const END: u64 = 900_000;
 
 /// Result of a run.
 pub enum Verdict {
@@ -42,12 +43,6 @@ pub enum Verdict {
 
 /// The minimum value of each counter in a meaningful run.
 fn required_counts(plan: &Plan, has_mirror: bool) -> Vec<(&'static str, u64)> {
-    if has_mirror {
-        return vec![("copied", 20), ("written", 1)];
-    }
-    if plan.tier.is_some() {
-        return vec![("acked", 20), ("objects", 20), ("restored", 1)];
-    }
     let crashes = plan.script.iter().filter(|(_, fault)| matches!(fault, Fault::Crash { .. }));
     let crashes = crashes.count() as u64;
     vec![
@@ -60,6 +55,10 @@ fn required_counts(plan: &Plan, has_mirror: bool) -> Vec<(&'static str, u64)> {
         ("assignments", plan.groups.kinds.len() as u64),
         ("acknowledged", 20 * u64::from(plan.groups.kinds.contains(&GroupKind::Share))),
         ("schemas_registered", 10 * u64::from(plan.schemas.is_some())),
+        ("copied", 20 * u64::from(has_mirror)),
+        ("written", u64::from(has_mirror)),
+        ("objects", 20 * u64::from(plan.tier.is_some())),
+        ("restored", u64::from(plan.tier.is_some())),
         ("crashed", crashes.min(3) / 2),
         ("started", plan.nodes + crashes.min(3) / 2),
     ]
@@ -67,7 +66,7 @@ fn required_counts(plan: &Plan, has_mirror: bool) -> Vec<(&'static str, u64)> {
 
 struct World<'a> {
     sim: Sim<'a>,
-    /// With a mirror, that of the source. Its plan has the faults of both clusters.
+    /// The usual clients of the first cluster. Its plan has the faults of all clusters.
     stage: Rc<Stage>,
     mirror: Option<Rc<Mirror>>,
     tier: Option<Rc<Tier>>,
@@ -82,13 +81,13 @@ pub fn run(args: &Args) -> Verdict {
     let mut world = World::new(args);
     let verdict = world.run();
     if matches!(verdict, Verdict::Passed) && trace::violated().is_none() {
-        let stage = world.mirror.as_ref().map_or(&world.stage, |mirror| &mirror.target);
-        if world.mirror.is_none() {
-            checks::check_history(&stage.plan, &stage.history);
-        }
-        if trace::violated().is_none() {
-            replicas::compare(&stage.machines, &stage.history, &stage.plan);
-            checks::check_schema_logs(&stage.history);
+        checks::check_history(&world.stage.plan, &world.stage.history);
+        let target = world.mirror.as_ref().map(|mirror| &mirror.target);
+        for stage in [&world.stage].into_iter().chain(target) {
+            if trace::violated().is_none() {
+                replicas::compare(&stage.machines, &stage.history, &stage.plan);
+                checks::check_schema_logs(&stage.history);
+            }
         }
     }
     for machine in &world.machines {
@@ -100,7 +99,7 @@ pub fn run(args: &Args) -> Verdict {
     }
     match verdict {
         Verdict::Passed => {
-            let missing = required_counts(&world.stage.plan, args.mirror)
+            let missing = required_counts(&world.stage.plan, world.mirror.is_some())
                 .into_iter()
                 .filter(|(what, least)| trace::counted(what) < *least)
                 .map(|(what, least)| format!("{what} {} of {least}", trace::counted(what)))
@@ -131,18 +130,26 @@ fn add_machine(sim: &mut Sim<'_>, machine: Rc<Machine>) {
     sim.host(host_name(machine.id), move || node::run(Rc::clone(&machine)));
 }
 
+/// Creates the topics of the features that have their own, and starts their clients.
+async fn start_features(mirror: Option<Rc<Mirror>>, tier: Option<Rc<Tier>>, rng: &Rng) {
+    let source = mirror.as_ref().map(|mirror| Rc::clone(&mirror.source));
+    if let Some(mirror) = mirror {
+        mirror.set_up(&rng.fork("mirror")).await;
+        tokio::task::spawn_local(mirror.run(rng.fork("mirror")));
+    }
+    if let Some(tier) = tier {
+        tier.set_up(&rng.fork("losing")).await;
+        tokio::task::spawn_local(tier.run(rng.fork("tier"), source));
+    }
+}
+
 impl World<'_> {
     fn new(args: &Args) -> Self {
         enable_connection_faults();
         let rng = Rng::from_seed(args.seed);
-        let (plan, mirror) = if args.mirror {
-            let (source, target, mirror) = MirrorPlan::drawn(args);
-            (source, Some((target, mirror)))
-        } else if args.tier {
-            (TierPlan::cluster(args), None)
-        } else {
-            (Plan::of(args), None)
-        };
+        let mut plan = Plan::of(args);
+        let mirror = args.mix.has(Part::Mirror).then(|| MirrorPlan::drawn(args, &mut plan));
+        trace::set_mix(&args.mix.names().chain(plan.features()).collect::<Vec<_>>());
         let mut sim = Builder::new()
             .rng_seed(rng.fork("network").u64())
             .epoch(SystemTime::UNIX_EPOCH)
@@ -155,28 +162,34 @@ impl World<'_> {
             .build();
         let mut machines = add_machines(&mut sim, &rng, &plan);
         let stage = Stage::new(plan, History::default(), machines.clone());
-        let mirror = mirror.map(|(target, plan)| {
+        let mirror = mirror.map(|(source, target, plan)| {
             let added = add_machines(&mut sim, &rng, &target);
+            let store = target.tier.map(|_| SimStore::new(rng.fork("store of the target").u64()));
+            added.iter().for_each(|machine| _ = machine.store.replace(store.clone()));
             machines.extend(added.iter().cloned());
-            trace::set_second_cluster(target.node_ids().map(host_name).collect());
             let target = Stage::new(target, History::after(FIRST_TARGET_TOKEN), added);
-            Rc::new(Mirror::new(plan, Rc::clone(&stage), target))
+            Rc::new(Mirror::new(plan, Rc::clone(&stage), source, target))
         });
-        let tier = args.tier.then(|| Rc::new(Tier::new(args, Rc::clone(&stage))));
+        let next_node = machines.len() as NodeId + 1;
+        let tier = stage.plan.tier.map(|_| Rc::new(Tier::new(args, Rc::clone(&stage), next_node)));
         if stage.plan.has_damage {
-            let (stage, machines, rng) = (Rc::clone(&stage), machines.clone(), rng.fork("damage"));
+            let (stage, machines, rng) =
+                (Rc::clone(&stage), stage.machines.clone(), rng.fork("damage"));
             sim.host("damage", move || {
                 damage::run(Rc::clone(&stage), machines.clone(), rng.clone())
             });
         }
         for host in 0..stage.plan.client_hosts {
             let (stage, rng) = (Rc::clone(&stage), rng.fork(&format!("clients {host}")));
-            let name = format!("clients-{host}");
-            match (mirror.clone(), tier.clone().filter(|_| host == 0)) {
-                (Some(mirror), _) => sim.host(name, move || Rc::clone(&mirror).run(rng.clone())),
-                (_, Some(tier)) => sim.host(name, move || Rc::clone(&tier).run(rng.clone())),
-                _ => sim.host(name, move || workload::run(Rc::clone(&stage), rng.clone(), host)),
-            }
+            let features = if host == 0 { (mirror.clone(), tier.clone()) } else { (None, None) };
+            sim.host(format!("clients-{host}"), move || {
+                let (stage, rng, (mirror, tier)) =
+                    (Rc::clone(&stage), rng.clone(), features.clone());
+                async move {
+                    start_features(mirror, tier, &rng).await;
+                    workload::run(stage, rng, host).await
+                }
+            });
         }
         let pending = machines.iter().map(|_| None).collect();
         Self { sim, stage, mirror, tier, machines, pending, firewall: Firewall::default(), now: 0 }
@@ -186,6 +199,7 @@ impl World<'_> {
         let mut script: VecDeque<_> = self.stage.plan.script.iter().cloned().collect();
         let mut chaos_begin = None;
         while self.stage.phase.get() != Phase::Done
+            || self.mirror.as_ref().is_some_and(|mirror| mirror.source.phase.get() != Phase::Done)
             || self.tier.as_ref().is_some_and(|tier| !tier.is_done.get())
         {
             if let Err(what) = self.step() {
@@ -199,25 +213,18 @@ impl World<'_> {
                         self.apply(fault);
                     }
                 }
-                if since >= self.stage.plan.chaos {
+                if since >= self.stage.plan.chaos && self.stage.plan.scenarios.is_empty() {
                     self.heal();
                 }
             }
+            for machine in self.tier.as_ref().map(|it| it.new_machines.take()).unwrap_or_default() {
+                add_machine(&mut self.sim, Rc::clone(&machine));
+                self.machines.push(machine);
+                self.pending.push(None);
+            }
             self.stage.faults.take().into_iter().for_each(|fault| self.apply(fault));
-            for fault in self.mirror.as_ref().map(|mirror| mirror.faults.take()).unwrap_or_default()
-            {
-                self.apply(fault);
-            }
-            if let Some(tier) = self.tier.clone() {
-                for machine in tier.new_machines.take() {
-                    add_machine(&mut self.sim, Rc::clone(&machine));
-                    self.machines.push(machine);
-                    self.pending.push(None);
-                }
-                tier.faults.take().into_iter().for_each(|fault| self.apply(fault));
-            }
             self.crash_machines_without_power();
-            if self.stage.phase.get() == Phase::Healing {
+            if self.stage.phase.get() > Phase::Chaos {
                 self.restart_stopped_nodes();
             }
             if trace::violated().is_some() {
@@ -401,8 +408,6 @@ impl World<'_> {
                 self.start(machine.id);
             }
         }
-        let all_up = self.machines.iter().all(|machine| machine.state.get() == State::Up);
-        self.stage.all_up.set(all_up);
     }
 
     /// Ends all faults.
@@ -424,6 +429,6 @@ impl World<'_> {
             set_connection_fault(&host_name(machine.id), None);
             self.start(machine.id);
         }
-        self.stage.phase.set(Phase::Healing);
+        self.stage.phase.set(if self.mirror.is_some() { Phase::Cutover } else { Phase::Healing });
     }
 }

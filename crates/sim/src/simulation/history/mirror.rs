@@ -4,8 +4,9 @@ use chronik_protocol::messages::DescribedMirrorPartition;
 
 use super::Token;
 
-/// The clients of the source have lower tokens, and those of the target higher ones.
-pub const FIRST_TARGET_TOKEN: Token = 1 << 32;
+/// The tokens of the clients of the mirrored topics follow those of all other clients.
+pub const FIRST_SOURCE_TOKEN: Token = 3 << 32;
+pub const FIRST_TARGET_TOKEN: Token = 4 << 32;
 
 /// A topic in the response to DescribeMirrors.
 #[derive(Clone, Debug)]

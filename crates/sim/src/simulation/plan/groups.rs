@@ -40,6 +40,7 @@ impl fmt::Display for GroupKind {
 }
 
 /// The groups of a run and their settings. Times are in milliseconds.
+#[derive(Clone)]
 pub struct GroupsPlan {
     pub kinds: Vec<GroupKind>,
     /// Number of members of each group.
@@ -56,11 +57,14 @@ pub struct GroupsPlan {
 }
 
 impl GroupsPlan {
-    /// One or two groups, unless `kinds` names them.
+    /// Up to two groups, unless `kinds` names them.
     pub fn drawn(rng: &Rng, kinds: Option<Vec<GroupKind>>) -> Self {
         let mut drawn = vec![GroupKind::ALL[rng.below(4) as usize]];
         if rng.chance(0.15) && drawn != [GroupKind::Share] {
             drawn.push(GroupKind::Share);
+        }
+        if rng.fork("none").chance(0.3) {
+            drawn.clear();
         }
         Self {
             kinds: kinds.unwrap_or(drawn),

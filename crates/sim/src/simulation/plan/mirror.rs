@@ -1,4 +1,4 @@
-//! Plan of a run with two clusters: a source, and a target with a mirror of it.
+//! Plan of a mirror: further topics and clients in the first cluster, which is the source, and a target that copies them.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -6,23 +6,31 @@ use std::time::Duration;
 use chronik_env::Rng;
 use chronik_types::Acks;
 
-use super::{Configs, Plan, ProducerPlan, TopicPlan, between, compacted, min_isr, transactional};
+use super::{Configs, Part, Plan, ProducerPlan, TopicPlan, between, compacted, min_isr};
 use crate::simulation::args::Args;
 use crate::simulation::faults::{self, Fault};
 
 /// A topic that keeps all records. Groups commit offsets for it.
-pub const FIXED: &str = "fixed-0";
-pub const COMPACTED: &str = "compacted";
+pub const FIXED: &str = "mirrored-fixed-0";
+pub const COMPACTED: &str = "mirrored-compacted";
 /// A topic with DeleteRecords and new partitions.
-pub const TRIMMED: &str = "trimmed";
+pub const TRIMMED: &str = "mirrored-trimmed";
 /// A topic whose records are all older than its retention time.
-pub const EXPIRING: &str = "expiring";
+pub const EXPIRING: &str = "mirrored-expiring";
 /// A topic that is deleted and created again.
-pub const RECREATED: &str = "recreated";
+pub const RECREATED: &str = "mirrored-recreated";
 /// A topic with two replicas and unclean elections.
-pub const UNCLEAN: &str = "unclean";
+pub const UNCLEAN: &str = "mirrored-unclean";
+
+/// The topics that the mirror includes.
+pub const PATTERN: &str = "mirrored-.*";
 
 const HOUR_MS: u64 = 3_600_000;
+
+/// Whether a topic matches [`PATTERN`].
+pub fn is_mirrored(topic: &str) -> bool {
+    topic.starts_with("mirrored-")
+}
 
 /// The kind of the cutover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,13 +62,17 @@ pub struct MirrorPlan {
 }
 
 impl MirrorPlan {
-    /// The plans of the source, the target and the mirror. That of the source has all faults.
-    pub fn drawn(args: &Args) -> (Plan, Plan, Self) {
+    /// Adds the settings of a source and the faults of both clusters to `usual`. Returns the plans of the clients of the
+    /// source, of the target and of the mirror.
+    pub fn drawn(args: &Args, usual: &mut Plan) -> (Plan, Plan, Self) {
         let rng = Rng::from_seed(args.seed).fork("plan of mirror");
         let millis = |from, to| Duration::from_millis(between(&rng, from, to));
-        let chaos = millis(12_000, 25_000);
-        let cutovers =
-            [Cutover::Promotion, Cutover::Promotion, Cutover::Disaster, Cutover::Failover];
+        let (chaos, has_faults) = (usual.chaos, args.mix.has(Part::Faults));
+        let has_scenarios = !usual.scenarios.is_empty();
+        let checks_retention = usual.tier.is_some() || usual.has_damage;
+        // A scenario needs a healthy majority.
+        let worst = if has_scenarios { Cutover::Failover } else { Cutover::Disaster };
+        let cutovers = [Cutover::Promotion, Cutover::Promotion, Cutover::Failover, worst];
         let mirror = Self {
             created_at: millis(0, 4_000),
             cutover_at: millis(5_000, chaos.as_millis() as u64),
@@ -71,41 +83,45 @@ impl MirrorPlan {
                 0
             },
             purges: rng.chance(0.5),
-            expires: rng.chance(0.5),
+            expires: rng.chance(0.5) || checks_retention,
             recreates: rng.chance(0.5),
-            crashes_in_cutover: rng.chance(0.5) && !args.calm,
+            crashes_in_cutover: rng.chance(0.5) && has_faults,
             denial_at: rng.chance(0.4).then(|| millis(4_000, 10_000)),
         };
-        let mut source = cluster(args, &rng.fork("source"), 1, chaos);
-        let mut target = cluster(args, &rng.fork("target"), 1 + source.nodes, chaos);
-        source.topics = mirror.topics(&rng, source.replication() as u64);
-        let check_ms = if mirror.expires { between(&rng, 1_000, 8_000) } else { HOUR_MS };
-        let _ = write!(
-            source.settings,
-            "\nlog.retention.ms=-1\nlog.retention.check.interval.ms={check_ms}\n\
-             allow.everyone.if.no.acl.found=true"
-        );
-        // With this default, the target would delete all records of the workload.
-        let _ = write!(
-            target.settings,
-            "\nlog.retention.ms={HOUR_MS}\nlog.retention.check.interval.ms=500\n\
-             super.users=User:ANONYMOUS"
-        );
-        target.disk = source.disk;
-        target.transactional.iter_mut().for_each(|client| client.consumes = false);
-        if !args.calm {
-            let ids = [source.node_ids(), target.node_ids()];
-            source.script.extend(faults::between_clusters(&rng.fork("links"), ids, chaos));
-            if source.nodes > 1 && rng.chance(0.5) {
-                source.script.extend(faults::unclean_election(&rng, source.nodes, chaos));
+        let nodes = args.nodes.unwrap_or(if rng.chance(0.3) { 1 } else { 3 });
+        let ids = usual.node_ids().end..usual.node_ids().end + nodes;
+        let mut target = Plan::drawn(&rng.fork("target"), ids, Some(Vec::new()));
+        target.disk = usual.disk;
+        if has_faults {
+            target.add_faults(faults::script(&rng.fork("faults"), target.node_ids(), 1, chaos));
+            usual.add_faults(target.script.clone());
+            let ids = [usual.node_ids(), target.node_ids()];
+            usual.add_faults(faults::between_clusters(&rng.fork("links"), ids, chaos));
+            if usual.nodes > 1 && rng.chance(0.5) {
+                usual.add_faults(faults::unclean_election(&rng, usual.nodes, chaos));
             }
         }
-        source.script.extend(target.script.iter().cloned());
         // The protection against lost tombstones compares times of both clusters.
-        source
+        usual
             .script
             .retain(|(_, fault)| !(mirror.purges && matches!(fault, Fault::ClockJump { .. })));
-        source.script.sort_by_key(|(at, _)| *at);
+        if usual.tier.is_some() && rng.chance(0.5) {
+            target.add_store(&rng.fork("store"));
+        }
+        if !checks_retention {
+            let check_ms = if mirror.expires { between(&rng, 1_000, 8_000) } else { HOUR_MS };
+            let _ = write!(usual.settings, "\nlog.retention.check.interval.ms={check_ms}");
+        }
+        add_settings(usual, "log.retention.ms=-1\nallow.everyone.if.no.acl.found=true");
+        // With this default, the target would delete all records of the workload.
+        let retention = format!("log.retention.ms={HOUR_MS}\nlog.retention.check.interval.ms=500");
+        add_settings(&mut target, &(retention + "\nsuper.users=User:ANONYMOUS"));
+        let mut topics = mirror.topics(&rng, usual.replication() as u64);
+        // A scenario begins when no partition has a problem.
+        topics.retain(|topic| !(has_scenarios && topic.name == UNCLEAN));
+        let source = with_clients(usual, &rng.fork("clients of the source"), topics);
+        let mut target = with_clients(&target, &rng.fork("clients of the target"), Vec::new());
+        target.transactional[0].consumes = false;
         (source, target, mirror)
     }
 
@@ -141,16 +157,8 @@ impl MirrorPlan {
     }
 }
 
-/// A cluster without topics, with producers, a transactional client and its own faults.
-fn cluster(args: &Args, rng: &Rng, first_node: u64, chaos: Duration) -> Plan {
-    let nodes = args.nodes.unwrap_or(if rng.chance(0.3) { 1 } else { 3 });
-    let groups = Some(Vec::new());
-    let drawn = Args { seed: rng.u64(), nodes: Some(nodes), groups, calm: true, ..args.clone() };
-    let mut plan =
-        Plan { first_node, chaos, client_hosts: 1, topics: Vec::new(), ..Plan::drawn(&drawn) };
-    if !args.calm {
-        plan.script = faults::script(&rng.fork("faults"), plan.node_ids(), 1, chaos);
-    }
+/// The clients of the mirrored topics of a cluster.
+fn with_clients(cluster: &Plan, rng: &Rng, topics: Vec<TopicPlan>) -> Plan {
     let producer = |(acks, idempotent)| ProducerPlan {
         acks,
         idempotent,
@@ -158,19 +166,18 @@ fn cluster(args: &Args, rng: &Rng, first_node: u64, chaos: Duration) -> Plan {
         records_max: between(rng, 1, 8),
         value_bytes_max: between(rng, 0, 300),
     };
-    plan.producers =
+    let producers =
         [(Acks::All, true), (Acks::All, true), (Acks::Leader, false)].map(producer).into();
-    plan.transactional.truncate(1);
-    while plan.transactional.is_empty() {
-        plan.transactional.extend(transactional(rng).pop());
-    }
-    plan.transactional[0].pause += Duration::from_millis(30);
+    Plan { producers, ..cluster.beside(rng, is_mirrored, topics) }
+}
+
+/// Adds these lines, and those that both clusters have.
+fn add_settings(plan: &mut Plan, lines: &str) {
     let _ = write!(
         plan.settings,
-        "\ndefault.replication.factor={}\nmin.insync.replicas={}\n\
+        "\n{lines}\ndefault.replication.factor={}\nmin.insync.replicas={}\n\
          authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        nodes.min(3),
-        nodes.min(2)
+        plan.nodes.min(3),
+        plan.nodes.min(2)
     );
-    plan
 }

@@ -8,6 +8,7 @@ use super::{Configs, between};
 use crate::simulation::samples::{CHANGING, Subject, VALIDATED};
 
 /// The workload of the schema registry.
+#[derive(Clone)]
 pub struct SchemasPlan {
     /// Number of transactions that copy `_schemas` before it is adopted. Without any, the first
     /// registration creates the topic.

@@ -4,19 +4,21 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use chronik_env::Rng;
+use chronik_types::internal_topics::SCHEMAS;
 
-use super::{Configs, Plan, TopicPlan, between, compacted, min_isr, transactional};
+use super::{Configs, DEAD_LETTER_TOPIC, Mix, Part, Plan, TopicPlan, between, min_isr, mirror};
 use crate::simulation::args::Args;
 use crate::simulation::faults::{self, Fault};
+use crate::simulation::history::NodeId;
 
 /// A topic with DeleteRecords. Transactions begin in it.
-pub const TRIMMED: &str = "fixed-trimmed";
+pub const TRIMMED: &str = "losing-fixed-trimmed";
 /// A topic with a total retention.
-pub const EXPIRING: &str = "expiring";
+pub const EXPIRING: &str = "losing-expiring";
 /// A topic with two replicas and unclean elections.
-pub const UNCLEAN: &str = "unclean";
+pub const UNCLEAN: &str = "losing-unclean";
 /// A topic with one replica and `write.caching`.
-pub const CACHED: &str = "cached";
+pub const CACHED: &str = "losing-cached";
 /// `retention.bytes` of [`EXPIRING`], unless it has a retention time.
 pub const RETENTION_BYTES: i64 = 10_000;
 /// The age of a new record; see `trace::wall`.
@@ -28,8 +30,14 @@ pub fn is_lossy(topic: &str) -> bool {
 }
 
 /// Whether the usual clients must not see a topic, because their checks expect all records.
-fn loses_records(topic: &str) -> bool {
-    [TRIMMED, EXPIRING].contains(&topic) || is_lossy(topic)
+pub fn is_losing(topic: &str) -> bool {
+    topic.starts_with("losing-")
+}
+
+/// Whether the records of a topic are compared with the store. Dead letters and schemas have no tokens, and a mirror has
+/// checks of its own.
+pub fn is_compared(topic: &str) -> bool {
+    ![DEAD_LETTER_TOPIC, SCHEMAS].contains(&topic) && !mirror::is_mirrored(topic)
 }
 
 /// Shorter times than the configuration allows.
@@ -66,52 +74,19 @@ impl TierPlan {
     pub fn drawn(args: &Args, chaos: Duration) -> Self {
         let rng = Rng::from_seed(args.seed).fork("plan of restore");
         let at = Duration::from_millis(between(&rng, 4_000, chaos.as_millis() as u64));
+        let has_faults = args.mix.has(Part::Faults) || args.mix.has(Part::HalfFailures);
         let restores = [Restore::Disaster(at), Restore::Complete, Restore::TakeOver];
         Self {
             restore: restores[rng.below(3) as usize],
             expires_by_time: rng.chance(0.5),
-            has_store_faults: rng.chance(0.8) && !args.calm,
-            crashes_in_restore: rng.chance(0.5) && !args.calm,
+            has_store_faults: rng.chance(0.8) && has_faults,
+            crashes_in_restore: rng.chance(0.5) && has_faults,
         }
-    }
-
-    /// The first cluster with its usual clients, and all faults of its nodes.
-    pub fn cluster(args: &Args) -> Plan {
-        let rng = Rng::from_seed(args.seed).fork("plan of tier");
-        let groups = Some(args.groups.clone().unwrap_or_default());
-        let mut plan = Plan::drawn(&Args { groups, ..args.clone() }).with_store(&rng);
-        plan.uses_topic = |name| !loses_records(name);
-        // A dead letter has no token.
-        plan.groups.queue.has_dead_letters = false;
-        plan.committers = 1;
-        plan.admins.retain(|admin| !admin.is_fast);
-        plan.admins.iter_mut().for_each(|admin| admin.topics_max = 3);
-        plan.topics.retain(|topic| topic.name == "fixed-0");
-        plan.topics[0].partitions = 2;
-        plan.topics.push(TopicPlan {
-            name: "compacted".to_owned(),
-            partitions: 1,
-            configs: [plan.topics[0].configs.clone(), compacted(&rng)].concat(),
-            ..plan.topics[0].clone()
-        });
-        if plan.nodes > 1 && !args.calm {
-            if rng.chance(0.6) {
-                plan.script.extend(faults::unclean_election(&rng, plan.nodes, plan.chaos));
-            }
-            if !plan.wipes() && rng.chance(0.3) {
-                let at = Duration::from_millis(rng.below(plan.chaos.as_millis() as u64));
-                plan.script.push((at, Fault::Wipe { node: between(&rng, 1, plan.nodes) }));
-                plan.voter_changes = false;
-            }
-            plan.script.sort_by_key(|(at, _)| *at);
-        }
-        plan
     }
 
     /// The topics of the first cluster that lose records, and their writers.
-    pub fn losing(&self, args: &Args) -> Plan {
-        let mut plan = Plan { uses_topic: loses_records, ..Self::cluster(args) };
-        let fixed = plan.topics[0].clone();
+    pub fn losing(&self, args: &Args, usual: &Plan) -> Plan {
+        let fixed = &usual.topics[0];
         let topic = |name: &str, partitions, replication: i16, configs: Configs| TopicPlan {
             name: name.to_owned(),
             partitions,
@@ -127,37 +102,47 @@ impl TierPlan {
             false => with(fixed.configs.clone(), "retention.bytes", &RETENTION_BYTES),
         };
         let unclean = with(min_isr(1), "unclean.leader.election.enable", &true);
-        plan.topics = vec![
+        let mut topics = vec![
             topic(TRIMMED, 1, 3, with(fixed.configs.clone(), "remote.storage.enable", &true)),
             topic(EXPIRING, 1, 3, expiring),
             topic(UNCLEAN, 3, 2, unclean.clone()),
             topic(CACHED, 2, 1, with(unclean, "write.caching", &true)),
         ];
+        // A scenario begins when no partition has a problem.
+        topics.retain(|topic| usual.scenarios.is_empty() || !is_lossy(&topic.name));
+        let mut plan = usual.beside(&Rng::from_seed(args.seed).fork("losing"), is_losing, topics);
         plan.producers.truncate(1);
-        plan.transactional.truncate(1);
         plan.transactional[0].consumes = false;
-        plan.groups.kinds.clear();
         plan
     }
 
     /// The cluster into which the first one is restored.
-    pub fn restored(args: &Args, first: &Plan) -> Plan {
-        let rng = Rng::from_seed(args.seed).fork("plan of restored cluster");
-        let nodes = Some(if rng.chance(0.5) { 1 } else { 3 });
-        let args = Args {
-            seed: rng.u64(),
-            nodes,
-            groups: Some(Vec::new()),
-            calm: true,
-            ..Args::default()
-        };
-        Plan { first_node: first.node_ids().end, ..Plan::drawn(&args).with_store(&rng) }
+    pub fn restored(rng: &Rng, first_node: NodeId) -> Plan {
+        let nodes = if rng.chance(0.5) { 1 } else { 3 };
+        let mut plan = Plan::drawn(rng, first_node..first_node + nodes, Some(Vec::new()));
+        plan.add_store(rng);
+        Plan { uses_topic: is_compared, ..plan }
     }
 }
 
 impl Plan {
+    /// Adds a store, and more faults that lose local records.
+    pub(super) fn add_tier(&mut self, rng: &Rng, mix: &Mix) {
+        self.add_store(rng);
+        self.committers = 1;
+        if self.nodes > 1 && mix.has(Part::Faults) {
+            if rng.chance(0.6) {
+                self.add_faults(faults::unclean_election(rng, self.nodes, self.chaos));
+            }
+            if !self.wipes() && rng.chance(0.3) {
+                let at = Duration::from_millis(rng.below(self.chaos.as_millis() as u64));
+                self.add_faults(vec![(at, Fault::Wipe { node: between(rng, 1, self.nodes) })]);
+            }
+        }
+    }
+
     /// Adapts the plan, so that records soon leave the disks. Objects are small in simulations, so few records suffice.
-    fn with_store(mut self, rng: &Rng) -> Self {
+    pub(super) fn add_store(&mut self, rng: &Rng) {
         let millis = |from, to| Duration::from_millis(between(rng, from, to));
         self.tier = Some(TierTimes {
             upload_interval: millis(300, 3_000),
@@ -165,17 +150,10 @@ impl Plan {
             delete_delay: millis(3_000, 6_000),
             catalog_interval: millis(500, 1_500),
         });
-        self.producers.truncate(3);
         for producer in &mut self.producers {
-            producer.pause = millis(30, 100);
-            producer.records_max = between(rng, 1, 8);
             producer.value_bytes_max = between(rng, 50, 300);
         }
-        while self.transactional.is_empty() {
-            self.transactional.extend(transactional(rng).pop());
-        }
         for client in &mut self.transactional {
-            client.pause += Duration::from_millis(50);
             // The last markers are written before the logs are read.
             client.timeout = client.timeout.min(Duration::from_secs(3));
         }
@@ -196,6 +174,5 @@ impl Plan {
              log.roll.ms={}",
             between(rng, 500, 3_000)
         );
-        self
     }
 }

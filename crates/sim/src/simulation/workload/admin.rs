@@ -165,7 +165,7 @@ pub async fn run(stage: Rc<Stage>, rng: Rng, who: String, admin: AdminPlan) {
     let mut number = 0;
     let mut own: Vec<Uuid> = Vec::new();
     // A fast client would never leave enough time to probe all topics.
-    let lasts = |phase| if admin.is_fast { phase < Phase::Healing } else { stage.is_working() };
+    let lasts = |phase| if admin.is_fast { phase <= Phase::Chaos } else { stage.is_working() };
     while lasts(stage.phase.get()) {
         pause(&rng, admin.pause).await;
         if own.len() >= admin.topics_max || rng.chance(0.4) && !own.is_empty() {

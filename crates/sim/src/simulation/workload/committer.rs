@@ -23,7 +23,7 @@ pub async fn run(stage: Rc<Stage>, rng: Rng, group: String) {
     while stage.is_working() {
         pause(&rng, Duration::from_millis(150)).await;
         // Offsets are removed with their topic, so only permanent topics are used.
-        let is_fixed = |id: &Uuid| cluster.topics[id].name.starts_with("fixed-");
+        let is_fixed = |id: &Uuid| cluster.topics[id].name.contains("fixed-");
         let Some(tp) = some_partition(&cluster, is_fixed) else {
             cluster.refresh().await;
             continue;

@@ -17,6 +17,9 @@ use crate::simulation::trace;
 const NAME: &str = "health";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// The time that a fetch waits for records from the object store.
+const DOWNLOAD_WAIT_MS: i32 = 300;
+
 /// Reads random records that consumers have seen, each until it succeeds.
 pub async fn run(stage: Rc<Stage>, rng: Rng) {
     let (cluster, history) = (stage.client(&rng, NAME), Rc::clone(&stage.history));
@@ -27,12 +30,13 @@ pub async fn run(stage: Rc<Stage>, rng: Rng) {
         let Some((tp, offset)) = some_record(&stage, &rng) else { continue };
         while !stage.history.deletion_requested(tp) && !read(&stage, &mut reader, tp, offset).await
         {
-            match check_problems(&stage, &mut reader.cluster).await {
-                Ok(()) => {
+            match check_problems(&stage, &mut reader.cluster, |_| false).await {
+                // Single requests to a store can fail for long without a problem.
+                Ok(()) if !stage.has_store_faults.get() => {
                     let record = format!("{tp} {offset}");
                     trace::check(honesty.fail_while_healthy(record, trace::now()));
                 }
-                Err(_) => honesty.excuse(),
+                _ => honesty.excuse(),
             }
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
@@ -57,7 +61,7 @@ async fn read(stage: &Stage, reader: &mut Reader, tp: TopicPartition, offset: i6
         if let Some(leader) = reader.cluster.leader(tp)
             // For an earlier leader the offset can be out of range.
             && Some(reader.cluster.epoch(tp)) >= stage.history.latest_epoch(tp)
-            && reader.read(leader, &[tp], 0).await
+            && reader.read(leader, &[tp], DOWNLOAD_WAIT_MS).await
             && (reader.positions[&tp].next > offset || stage.history.is_compacted(tp))
         {
             return true;
@@ -66,8 +70,12 @@ async fn read(stage: &Stage, reader: &mut Reader, tp: TopicPartition, offset: i6
     false
 }
 
-/// Whether all nodes report that the cluster is healthy.
-pub async fn check_problems(stage: &Stage, cluster: &mut Cluster) -> Result<(), String> {
+/// Whether all nodes report that the cluster is healthy, apart from the ignored kinds of problems.
+pub async fn check_problems(
+    stage: &Stage,
+    cluster: &mut Cluster,
+    is_ignored: fn(&str) -> bool,
+) -> Result<(), String> {
     const VERSION: i16 = 2;
     let request = DescribeClusterRequest { include_problems: true, ..Default::default() };
     for node in stage.plan.node_ids() {
@@ -78,7 +86,10 @@ pub async fn check_problems(stage: &Stage, cluster: &mut Cluster) -> Result<(), 
         if !response.has_problem_list {
             return Err(format!("node {node} has no list of problems"));
         }
-        if let Some(problem) = response.problems.iter().find(|one| one.severity != "notice") {
+        let mut problems = response.problems.iter();
+        if let Some(problem) =
+            problems.find(|one| one.severity != "notice" && !is_ignored(&one.kind))
+        {
             return Err(format!("node {node} reports {}: {}", problem.kind, problem.text));
         }
     }

@@ -20,9 +20,11 @@ use tokio::time::{Instant, sleep, sleep_until};
 use self::cutover::Operator;
 use super::{Phase, Stage, committer, producer, setup, transactions};
 use crate::simulation::cluster::Cluster;
-use crate::simulation::faults::Fault;
-use crate::simulation::history::NodeId;
+
 use crate::simulation::history::log::{Log, Trimmed};
+use crate::simulation::history::mirror::FIRST_SOURCE_TOKEN;
+use crate::simulation::history::{History, NodeId};
+use crate::simulation::plan::Plan;
 use crate::simulation::plan::mirror::{COMPACTED, Cutover, EXPIRING, MirrorPlan, TRIMMED};
 use crate::simulation::trace;
 
@@ -36,10 +38,10 @@ const END_TIMEOUT: Duration = Duration::from_secs(180);
 /// State that the clients of both clusters share with the run.
 pub struct Mirror {
     plan: MirrorPlan,
-    source: Rc<Stage>,
+    usual: Rc<Stage>,
+    /// The same machines, with the mirrored topics. Its phase is [`Phase::Done`] when all checks are complete.
+    pub source: Rc<Stage>,
     pub target: Rc<Stage>,
-    /// Faults that follow from the progress of the cutover. The run applies them in its next step.
-    pub faults: RefCell<Vec<Fault>>,
     is_source_destroyed: Cell<bool>,
     has_cutover_begun: Cell<bool>,
     /// The partitions of [`TRIMMED`], by index.
@@ -51,12 +53,12 @@ pub struct Mirror {
 }
 
 impl Mirror {
-    pub fn new(plan: MirrorPlan, source: Rc<Stage>, target: Rc<Stage>) -> Self {
+    pub fn new(plan: MirrorPlan, usual: Rc<Stage>, source: Plan, target: Rc<Stage>) -> Self {
         Self {
             plan,
-            source,
+            source: Stage::new(source, History::after(FIRST_SOURCE_TOKEN), usual.machines.clone()),
+            usual,
             target,
-            faults: RefCell::default(),
             is_source_destroyed: Cell::default(),
             has_cutover_begun: Cell::default(),
             trimmed: RefCell::default(),
@@ -70,24 +72,34 @@ impl Mirror {
         self.is_source_destroyed.get() && self.source.plan.node_ids().contains(&node)
     }
 
-    /// Main function of the client machine.
-    pub async fn run(self: Rc<Self>, rng: Rng) -> turmoil::Result {
-        acls::create(&self, &rng).await;
+    /// Creates the topics and the ACLs, before the faults.
+    pub async fn set_up(&self, rng: &Rng) {
+        acls::create(self, rng).await;
         setup::run(&self.target, &rng.fork("target")).await;
-        setup::run(&self.source, &rng).await;
+        setup::run(&self.source, rng).await;
+    }
+
+    /// Runs the clients of both clusters, and the checks.
+    pub async fn run(self: Rc<Self>, rng: Rng) {
+        self.usual.until(Phase::Chaos).await;
         let begin = Instant::now();
         let steps = async {
             let mut operator = self.copy_and_cut_over(&rng, begin).await;
             settle::run(&self, &mut operator, &rng).await;
         };
-        if tokio::time::timeout(self.source.plan.chaos + END_TIMEOUT, steps).await.is_err() {
-            trace::violation(format_args!(
+        let limit = async {
+            self.usual.until(Phase::Cutover).await;
+            sleep(END_TIMEOUT).await;
+        };
+        tokio::select! {
+            biased;
+            () = steps => {}
+            () = limit => trace::violation(format_args!(
                 "no progress after the last fault: {}",
                 self.waits_for.borrow()
-            ));
+            )),
         }
         self.source.phase.set(Phase::Done);
-        std::future::pending().await
     }
 
     /// Runs all clients until the target has accepted writes for a while.
@@ -119,9 +131,7 @@ impl Mirror {
             let group = "new-committer".to_owned();
             spawn_local(committer::run(Rc::clone(&self.target), rng.fork(&group), group));
             of_source.run_until(sleep(Duration::from_secs(3))).await;
-            while self.source.phase.get() < Phase::Healing {
-                of_source.run_until(sleep(RETRY)).await;
-            }
+            of_source.run_until(self.usual.until(Phase::Cutover)).await;
         };
         of_target.run_until(cutover).await;
         moved.abort();
@@ -138,9 +148,15 @@ impl Mirror {
     fn deletable(&self, topic: &str, partition: i32) -> i64 {
         match topic {
             TRIMMED => self.trimmed.borrow().get(&partition).map_or(0, |trimmed| trimmed.sent),
-            EXPIRING if self.plan.expires => i64::MAX,
+            EXPIRING if self.plan.expires || self.has_first_retention_check() => i64::MAX,
             _ => 0,
         }
+    }
+
+    /// Whether a node of the source can have run for so long that it applies retention, whatever the interval.
+    fn has_first_retention_check(&self) -> bool {
+        let is_source = |node| self.source.plan.node_ids().contains(node);
+        trace::now() >= 30_000 || self.usual.history.suspended.borrow().keys().any(is_source)
     }
 
     /// Adds the topics that a client of the target knows to its history, so that producers write to them. The compacted

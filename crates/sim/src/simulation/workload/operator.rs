@@ -150,9 +150,11 @@ impl Operator {
 
     async fn check_health(&mut self) -> Result<(), String> {
         let stage = &self.stage;
-        stage.all_up.set(stage.machines.iter().all(|one| one.state.get() == State::Up));
+
         settle::converge(stage, &mut self.cluster).await?;
-        health::check_problems(stage, &mut self.cluster).await?;
+        // The faults of the store are not part of a scenario.
+        let is_of_store = |kind: &str| kind.starts_with("tier_");
+        health::check_problems(stage, &mut self.cluster, is_of_store).await?;
         match voters::members(&mut self.cluster).await {
             Some((voters, observers)) if voters.len() == 3 && observers.is_empty() => Ok(()),
             members => Err(format!("not all nodes are voters: {members:?}")),

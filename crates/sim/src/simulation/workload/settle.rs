@@ -15,6 +15,7 @@ use super::consumer::{Isolation, Reader};
 use super::{Phase, Stage, committer, groups, note};
 use crate::simulation::cluster::Cluster;
 use crate::simulation::history::{Outcome, Sent};
+use crate::simulation::node::State;
 use crate::simulation::trace;
 
 /// Time limit for the recovery of the cluster after the last fault.
@@ -24,9 +25,7 @@ pub const LATEST_TIERED: i64 = -5;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub async fn run(stage: &Rc<Stage>, rng: &Rng) {
-    while stage.phase.get() < Phase::Healing {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    stage.until(Phase::Healing).await;
     let begin = trace::now();
     let mut cluster = stage.client(rng, "settle");
     let mut reason = "nothing was checked".to_owned();
@@ -66,7 +65,7 @@ pub async fn converge(stage: &Stage, cluster: &mut Cluster) -> Result<(), String
 
 /// Whether all brokers have the same topics and all replicas are in sync.
 pub async fn check_metadata(stage: &Stage, cluster: &mut Cluster) -> Result<(), String> {
-    if !stage.all_up.get() {
+    if stage.machines.iter().any(|machine| machine.state.get() != State::Up) {
         return Err("not all nodes are up".to_owned());
     }
     let mut known: Option<BTreeSet<_>> = None;

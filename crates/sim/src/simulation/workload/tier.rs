@@ -25,10 +25,10 @@ use crate::simulation::args::Args;
 use crate::simulation::cluster::Cluster;
 use crate::simulation::faults::Fault;
 use crate::simulation::history::log::{Entry, Trimmed};
-use crate::simulation::history::{History, Token};
+use crate::simulation::history::{History, NodeId, Token};
 use crate::simulation::node::Machine;
 use crate::simulation::plan::between;
-use crate::simulation::plan::tier::{EXPIRING, Restore, TRIMMED, TierPlan, TierTimes};
+use crate::simulation::plan::tier::{EXPIRING, Restore, TRIMMED, TierPlan, TierTimes, is_compared};
 use crate::simulation::trace;
 
 /// Time limit of a request.
@@ -42,15 +42,16 @@ const TOKENS: Token = 1 << 32;
 
 /// State that the clients share with the run.
 pub struct Tier {
-    args: Args,
     plan: TierPlan,
+    /// The lowest node ID of the restored cluster.
+    first_restored: NodeId,
     usual: Rc<Stage>,
     /// The same machines, with the topics that lose records.
     losing: Rc<Stage>,
     store: SimStore,
-    /// Machines and faults that the run adds in its next step.
+    /// Machines that the run adds in its next step.
     pub new_machines: RefCell<Vec<Rc<Machine>>>,
-    pub faults: RefCell<Vec<Fault>>,
+
     pub is_done: Cell<bool>,
     /// The only partition of [`TRIMMED`].
     trimmed: Cell<Trimmed>,
@@ -63,18 +64,22 @@ pub struct Tier {
 }
 
 impl Tier {
-    pub fn new(args: &Args, usual: Rc<Stage>) -> Self {
+    pub fn new(args: &Args, usual: Rc<Stage>, first_restored: NodeId) -> Self {
         let plan = TierPlan::drawn(args, usual.plan.chaos);
         let store = SimStore::new(args.seed);
         usual.machines.iter().for_each(|machine| _ = machine.store.replace(Some(store.clone())));
         Self {
-            args: args.clone(),
-            losing: Stage::new(plan.losing(args), History::after(TOKENS), usual.machines.clone()),
+            first_restored,
+            losing: Stage::new(
+                plan.losing(args, &usual.plan),
+                History::after(TOKENS),
+                usual.machines.clone(),
+            ),
             plan,
             usual,
             store,
             new_machines: RefCell::default(),
-            faults: RefCell::default(),
+
             is_done: Cell::default(),
             trimmed: Cell::default(),
             known: RefCell::default(),
@@ -83,12 +88,14 @@ impl Tier {
         }
     }
 
-    /// Main function of the first client machine.
-    pub async fn run(self: Rc<Self>, rng: Rng) -> turmoil::Result {
-        setup::run(&self.losing, &rng.fork("losing")).await;
-        spawn_local(super::run(Rc::clone(&self.usual), rng.clone(), 0));
-        let rng = rng.fork("tier");
-        self.until(Phase::Chaos).await;
+    /// Creates the topics, before the faults.
+    pub async fn set_up(&self, rng: &Rng) {
+        setup::run(&self.losing, rng).await;
+    }
+
+    /// Runs the clients, and the checks. The restore ends the first cluster, so it waits for the source of a mirror.
+    pub async fn run(self: Rc<Self>, rng: Rng, source: Option<Rc<Stage>>) {
+        self.usual.until(Phase::Chaos).await;
         clients::spawn(&self, &rng);
         spawn_local(reader::read_anywhere(Rc::clone(&self), rng.fork("reader")));
         let watch = spawn_local(catalogs::watch(Rc::clone(&self)));
@@ -97,11 +104,13 @@ impl Tier {
             sleep(at).await;
             Some(self.store.fork(rng.u64()))
         };
-        let faults = self.disturb(&self.store, rng.fork("store"), self.usual.plan.chaos);
-        let (copy, ()) = tokio::join!(disaster, faults);
-        self.until(Phase::Healing).await;
+        let end = timeout(self.usual.plan.chaos, self.usual.until(Phase::Cutover));
+        let (copy, ()) = tokio::join!(disaster, self.disturb(&self.store, rng.fork("store"), end));
+        self.usual.until(Phase::Healing).await;
         self.losing.phase.set(Phase::Reading);
-        self.until(Phase::Done).await;
+        for stage in source.iter().chain([&self.usual]) {
+            stage.until(Phase::Done).await;
+        }
         let steps = async {
             let logs = settle::run(&self, &rng).await;
             watch.abort();
@@ -114,17 +123,10 @@ impl Tier {
             ));
         }
         self.is_done.set(true);
-        std::future::pending().await
     }
 
-    async fn until(&self, phase: Phase) {
-        while self.usual.phase.get() < phase {
-            sleep(Duration::from_millis(5)).await;
-        }
-    }
-
-    /// Changes the faults of a store again and again, and ends them after `duration`.
-    async fn disturb(&self, store: &SimStore, rng: Rng, duration: Duration) {
+    /// Changes the faults of a store again and again, until `end`.
+    async fn disturb(&self, store: &SimStore, rng: Rng, end: impl Future) {
         let changes = async {
             loop {
                 let faults = store_faults(&rng);
@@ -137,8 +139,14 @@ impl Tier {
             }
         };
         if self.plan.has_store_faults {
-            let _ = timeout(duration, changes).await;
+            self.usual.has_store_faults.set(true);
+            tokio::select! {
+                biased;
+                _ = end => {}
+                () = changes => {}
+            }
         }
+        self.usual.has_store_faults.set(false);
         store.set_faults(StoreFaults::default());
     }
 
@@ -148,9 +156,9 @@ impl Tier {
         sleep(RETRY).await;
     }
 
-    /// A client of the first cluster that knows all topics.
+    /// A client of the first cluster that knows the topics of both stages.
     fn client(&self, rng: &Rng, name: &str) -> Cluster {
-        self.usual.client(rng, name).with_topics(|_| true)
+        self.usual.client(rng, name).with_topics(is_compared)
     }
 
     fn history(&self, tp: TopicPartition) -> &History {

@@ -137,7 +137,7 @@ impl Instance {
     /// The partition whose offsets are consumed, or the one with this number in the same topic.
     fn input(&self, partition: i32) -> Option<TopicPartition> {
         let mut topics = self.cluster.topics.iter();
-        let (id, _) = topics.find(|(_, topic)| topic.name == "fixed-0")?;
+        let (id, _) = topics.find(|(_, topic)| topic.name.ends_with("fixed-0"))?;
         Some(TopicPartition { topic_id: TopicId(*id), partition })
     }
 
@@ -169,7 +169,7 @@ impl Instance {
         let transaction = self.stage.history.begin_transaction(input);
         for number in 0..between(&rng, 1, 4) {
             let live = self.stage.history.live_topics();
-            let is_fixed = |id: &Uuid| self.cluster.topics[id].name.starts_with("fixed-");
+            let is_fixed = |id: &Uuid| self.cluster.topics[id].name.contains("fixed-");
             let tp = some_partition(&self.cluster, |id| match number {
                 0 => is_fixed(id),
                 _ => live.contains(id),
@@ -289,7 +289,7 @@ impl Instance {
             producer_id,
             producer_epoch,
             topics: vec![TxnOffsetCommitRequestTopic {
-                name: "fixed-0".into(),
+                name: self.stage.plan.topics[0].name.clone().into(),
                 partitions: vec![TxnOffsetCommitRequestPartition {
                     partition_index: input.partition,
                     committed_offset: offset,

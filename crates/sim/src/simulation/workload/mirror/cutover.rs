@@ -18,7 +18,7 @@ use crate::simulation::faults::Fault;
 use crate::simulation::history::mirror::MirroredTopic;
 use crate::simulation::node::{CLIENT_PORT, host_name};
 use crate::simulation::plan::between;
-use crate::simulation::plan::mirror::{COMPACTED, Cutover, FIXED, RECREATED, UNCLEAN};
+use crate::simulation::plan::mirror::{COMPACTED, Cutover, FIXED, PATTERN, RECREATED, UNCLEAN};
 use crate::simulation::trace;
 use crate::simulation::workload::{note, pause};
 
@@ -67,6 +67,7 @@ impl Operator {
         let request = AlterMirrorRequest {
             source: Some(MirrorSource { bootstrap, ..MirrorSource::default() }),
             max_bytes_per_second: self.mirror.plan.max_bytes_per_second,
+            include: Some(vec![PATTERN.into()]),
             copies_acls: 1,
             ..request(AlterMirrorRequest::CREATE, None)
         };
@@ -99,7 +100,11 @@ impl Operator {
         if mirror.plan.cutover == Cutover::Disaster {
             mirror.is_source_destroyed.set(true);
             let nodes = mirror.source.plan.node_ids().collect();
-            mirror.faults.borrow_mut().push(Fault::Crash { nodes, kind: CrashKind::PowerCut });
+            mirror
+                .usual
+                .faults
+                .borrow_mut()
+                .push(Fault::Crash { nodes, kind: CrashKind::PowerCut });
             pause(&rng, Duration::from_millis(500)).await;
         }
         let action = match mirror.plan.cutover {
@@ -125,7 +130,7 @@ impl Operator {
 
     /// Restarts a node of the target between two steps of the cutover.
     async fn crash_node(&self) {
-        let (rng, faults) = (&self.cluster.rng, &self.mirror.faults);
+        let (rng, faults) = (&self.cluster.rng, &self.mirror.usual.faults);
         let nodes = vec![self.cluster.any_node()];
         sleep(Duration::from_millis(rng.below(1 << between(rng, 1, 10)))).await;
         let kind = if rng.chance(0.5) { CrashKind::PowerCut } else { CrashKind::Process };

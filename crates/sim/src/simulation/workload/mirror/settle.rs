@@ -15,8 +15,8 @@ use crate::simulation::faults::Fault;
 use crate::simulation::history::log::Log;
 use crate::simulation::plan::mirror::{COMPACTED, Cutover, EXPIRING, FIXED, RECREATED, TRIMMED};
 use crate::simulation::trace;
-use crate::simulation::workload::Stage;
 use crate::simulation::workload::settle::{all_partitions, check_metadata, converge, end_of};
+use crate::simulation::workload::{Phase, Stage};
 
 /// The logs of a cluster, by topic name and partition index.
 type Logs = BTreeMap<(String, i32), (TopicPartition, Log)>;
@@ -24,14 +24,13 @@ type Logs = BTreeMap<(String, i32), (TopicPartition, Log)>;
 pub async fn run(mirror: &Mirror, operator: &mut Operator, rng: &Rng) {
     // A destroyed source returns, to show what it had.
     mirror.is_source_destroyed.set(false);
-    mirror
-        .faults
-        .borrow_mut()
-        .push(Fault::Start { nodes: mirror.source.plan.node_ids().collect() });
+    let nodes = mirror.source.plan.node_ids().collect();
+    mirror.usual.faults.borrow_mut().push(Fault::Start { nodes });
+    mirror.usual.phase.set(Phase::Healing);
     let mut source = mirror.source.client(rng, "final source");
     let mut target = mirror.target.client(rng, "final target");
     let originals = read_all(mirror, &mirror.source, &mut source).await;
-    mirror.target.all_up.set(true);
+
     let copies = read_all(mirror, &mirror.target, &mut target).await;
     mirror.register_topics(&target);
     let status = loop {

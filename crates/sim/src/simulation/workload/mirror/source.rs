@@ -31,7 +31,7 @@ pub fn spawn_clients(mirror: &Rc<Mirror>, rng: &Rng) {
         topic.created = None;
         spawn_local(produce_unclean(Rc::clone(stage), rng.fork(UNCLEAN)));
     }
-    spawn_writers(stage, rng, "");
+    spawn_writers(stage, rng, "mirrored-");
     spawn_local(groups::commit_positions(Rc::clone(stage), rng.fork("positions")));
     spawn_local(administer(Rc::clone(mirror), rng.fork(ADMIN)));
 }

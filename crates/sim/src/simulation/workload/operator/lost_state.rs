@@ -89,10 +89,8 @@ impl Operator {
             self.stop_or_crash(node).await;
         }
         loop {
-            let port_offset = self.stage.history.port_offset.get() + 10;
-            self.stage.history.port_offset.set(port_offset);
             for node in self.nodes() {
-                self.configure(node, |layout| layout.port_offset = port_offset);
+                self.configure(node, |layout| layout.port_offset += 10);
             }
             self.start(&self.nodes()).await;
             if !self.is_repeated(&self.nodes()).await {

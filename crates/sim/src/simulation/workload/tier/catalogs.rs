@@ -16,6 +16,7 @@ use chronik_types::{TopicPartition, Uuid};
 use super::Tier;
 use crate::checkers::Checked;
 use crate::simulation::history::log::Log;
+use crate::simulation::plan::tier::is_compared;
 use crate::simulation::trace;
 use crate::simulation::workload::log_reader::append;
 
@@ -119,7 +120,8 @@ fn check_records(
 ) {
     trace::count("objects");
     // The records of internal topics have no tokens.
-    if !tier.history(tp).topics.borrow().contains_key(&tp.topic_id.0) {
+    let topic = tier.history(tp).topics.borrow().get(&tp.topic_id.0).cloned();
+    if !topic.is_some_and(|topic| is_compared(&topic.name)) {
         return;
     }
     let aborted = trailer.aborted.iter().map(|aborted| AbortedTransaction {

@@ -19,7 +19,7 @@ use crate::simulation::cluster::Cluster;
 use crate::simulation::faults::Fault;
 use crate::simulation::history::History;
 use crate::simulation::history::log::{Content, Log};
-use crate::simulation::node::{Machine, host_name};
+use crate::simulation::node::Machine;
 use crate::simulation::plan::tier::{EXPIRING, Restore, TierPlan};
 use crate::simulation::trace;
 use crate::simulation::workload::settle::{all_partitions, check_metadata, converge};
@@ -34,24 +34,24 @@ pub async fn run(tier: &Tier, rng: &Rng, copy: Option<SimStore>, originals: &Log
         false => copy.unwrap_or_else(|| tier.store.fork(rng.u64())),
     };
     let cluster_id = catalogs::cluster_id(&store).expect("the store has a catalog");
-    let plan = TierPlan::restored(&tier.args, &tier.usual.plan);
+    let plan = TierPlan::restored(&rng.fork("plan"), tier.first_restored);
     let machines = Machine::all(rng, &plan);
     for machine in &machines {
         machine.store.replace(Some(store.clone()));
         machine.wall.store(tier.latest_wall(), Ordering::Relaxed);
     }
-    trace::set_second_cluster(plan.node_ids().map(host_name).collect());
+
     tier.new_machines.replace(machines.clone());
     if !takes_over {
         let nodes = tier.usual.plan.node_ids().collect();
-        tier.faults.borrow_mut().push(Fault::Crash { nodes, kind: CrashKind::Process });
+        tier.usual.faults.borrow_mut().push(Fault::Crash { nodes, kind: CrashKind::Process });
     }
     let stage = Stage::new(plan, History::after(2 * TOKENS), machines);
     stage.history.topics.borrow_mut().clone_from(&tier.usual.history.topics.borrow());
-    stage.all_up.set(true);
+
     let mut cluster = stage.client(rng, "operator");
     begin(tier, &mut cluster, &cluster_id.to_string(), takes_over).await;
-    let faults = tier.disturb(&store, rng.fork("store"), Duration::from_secs(2));
+    let faults = tier.disturb(&store, rng.fork("store"), sleep(Duration::from_secs(2)));
     tokio::join!(faults, crash(tier, rng, cluster.any_node()));
     finish(tier, &mut cluster).await;
     if takes_over {
@@ -104,11 +104,12 @@ async fn begin(tier: &Tier, cluster: &mut Cluster, cluster_id: &str, takes_over:
 async fn crash(tier: &Tier, rng: &Rng, node: u64) {
     if tier.plan.crashes_in_restore {
         pause(rng, Duration::from_millis(700)).await;
-        tier.faults
+        tier.usual
+            .faults
             .borrow_mut()
             .push(Fault::Crash { nodes: vec![node], kind: CrashKind::PowerCut });
         pause(rng, Duration::from_millis(700)).await;
-        tier.faults.borrow_mut().push(Fault::Start { nodes: vec![node] });
+        tier.usual.faults.borrow_mut().push(Fault::Start { nodes: vec![node] });
     }
 }
 

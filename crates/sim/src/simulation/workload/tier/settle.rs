@@ -25,7 +25,7 @@ pub async fn run(tier: &Tier, rng: &Rng) -> Logs {
     for machine in &tier.usual.machines {
         machine.wall.store(tier.latest_wall(), Ordering::Relaxed);
     }
-    tier.losing.all_up.set(true);
+
     let mut cluster = tier.losing.client(rng, "final writer");
     while let Err(reason) = converge(&tier.losing, &mut cluster).await {
         tier.wait(reason).await;

@@ -1,0 +1,99 @@
+//! The features, faults and settings that take part in a run. A run leaves the others out entirely.
+
+use chronik_env::Rng;
+
+/// See the module.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Part {
+    /// Crashes, stops, clock jumps, and faults of the network that end.
+    Faults,
+    /// Long interruptions of single links.
+    CutLinks,
+    /// Damaged files and full disks.
+    Damage,
+    /// Faults that remain, and actions of an operator.
+    HalfFailures,
+    Schemas,
+    Tier,
+    Mirror,
+    /// The default time limits and sizes, instead of small ones.
+    Defaults,
+}
+
+/// All parts, with their names on the command line and the share of the seeds that draw them.
+const PARTS: [(Part, &str, f64); 8] = [
+    (Part::Faults, "faults", 0.9),
+    (Part::CutLinks, "cut-links", 0.2),
+    (Part::Damage, "damage", 0.25),
+    (Part::HalfFailures, "half-failures", 0.15),
+    (Part::Schemas, "schemas", 0.25),
+    (Part::Tier, "tier", 0.3),
+    (Part::Mirror, "mirror", 0.2),
+    (Part::Defaults, "defaults", 0.15),
+];
+
+/// The faults that can destroy the copy on which a scenario relies.
+const TIMED_FAULTS: [Part; 3] = [Part::Faults, Part::CutLinks, Part::Damage];
+
+/// The parts of a run.
+#[derive(Clone, Debug, Default)]
+pub struct Mix(Vec<Part>);
+
+impl Mix {
+    /// `nodes` is the number of nodes, unless it follows from the seed.
+    pub fn drawn(seed: u64, nodes: Option<u64>) -> Self {
+        let rng = Rng::from_seed(seed).fork("mix");
+        let drawn = PARTS.iter().filter(|(_, name, share)| rng.fork(name).chance(*share));
+        let fits = |part: &Part| nodes.is_none_or(|nodes| part.allows(nodes));
+        let mut parts: Vec<Part> = drawn.map(|(part, ..)| *part).filter(fits).collect();
+        if parts.contains(&Part::HalfFailures) {
+            parts.retain(|part| !TIMED_FAULTS.contains(part));
+        }
+        Self(parts)
+    }
+
+    /// Parses names with commas between them.
+    pub fn parse(list: &str, nodes: Option<u64>) -> Result<Self, String> {
+        let part = |name: &str| match PARTS.iter().find(|(_, known, _)| *known == name) {
+            Some((part, ..)) if nodes.is_none_or(|nodes| part.allows(nodes)) => Ok(*part),
+            Some(_) => Err(format!("{name} needs three nodes")),
+            None => {
+                let names = PARTS.map(|(_, name, _)| name).join(", ");
+                Err(format!("there is no part {name:?}; there are {names} and none"))
+            }
+        };
+        let names = list.split(',').filter(|name| *name != "none");
+        let mix = Self(names.map(part).collect::<Result<_, _>>()?);
+        if mix.has(Part::HalfFailures) && TIMED_FAULTS.iter().any(|part| mix.has(*part)) {
+            return Err("half-failures excludes faults, cut-links and damage".to_owned());
+        }
+        Ok(mix)
+    }
+
+    pub fn has(&self, part: Part) -> bool {
+        self.0.contains(&part)
+    }
+
+    /// Whether a feature has clients of its own.
+    pub fn has_own_clients(&self) -> bool {
+        [Part::Schemas, Part::Tier, Part::Mirror].iter().any(|part| self.has(*part))
+    }
+
+    pub fn allows(&self, nodes: u64) -> bool {
+        self.0.iter().all(|part| part.allows(nodes))
+    }
+
+    pub fn names(&self) -> impl Iterator<Item = &'static str> {
+        PARTS.iter().filter(|(part, ..)| self.has(*part)).map(|(_, name, _)| *name)
+    }
+}
+
+impl Part {
+    fn allows(self, nodes: u64) -> bool {
+        match self {
+            Self::Damage | Self::HalfFailures => nodes == 3,
+            Self::CutLinks => nodes >= 3,
+            _ => true,
+        }
+    }
+}
