@@ -1,81 +1,96 @@
-//! The command line in a terminal, through tmux.
+//! The command line in a pseudo-terminal, which `script` of util-linux provides.
 
-use std::{
-    thread::sleep,
-    time::{Duration, Instant},
-};
+use std::io::{Read as _, Write as _};
+use std::num::NonZeroU16;
+use std::process::{Child, Stdio};
+use std::sync::mpsc::{Receiver, channel};
+use std::time::{Duration, Instant};
 
 use crate::program::{Directory, Node};
 
 const TIMEOUT: Duration = Duration::from_secs(40);
-const TMUX: &str = "SHELL=/bin/bash tmux -u -S tmux.socket";
+
+const ROWS: NonZeroU16 = NonZeroU16::new(30).unwrap();
+const COLUMNS: NonZeroU16 = NonZeroU16::new(120).unwrap();
+const CONTROL_C: &str = "\x03";
 
 struct Terminal {
-    node: Node,
-    directory: Directory,
+    script: Child,
+    output: Receiver<Vec<u8>>,
+    screen: vt100::Parser,
 }
 
 impl Terminal {
-    fn shell(&self, command: &str) -> String {
-        let output = self.node.shell(command, &self.directory.0);
-        assert_eq!(output.code, 0, "{command}: {}", output.text);
-        output.text
-    }
-
     /// Runs a command on an empty screen, and then shows its exit code.
-    fn run(&self, command: &str) {
-        self.shell(&format!("{TMUX} new-window 'trap : INT; {command}; echo exit code $?; cat'"));
+    fn run(node: &Node, directory: &Directory, command: &str) -> Self {
+        let line =
+            format!("stty rows {ROWS} cols {COLUMNS}; trap : INT; {command}; echo exit code $?");
+        let mut script = node.command("script", &directory.0);
+        script.env("SHELL", "/bin/bash").env("TERM", "xterm").args(["-qfc", &line, "/dev/null"]);
+        let mut script = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let (mut stdout, (sender, output)) = (script.stdout.take().unwrap(), channel());
+        std::thread::spawn(move || {
+            let mut bytes = [0; 4096];
+            while let Ok(length @ 1..) = stdout.read(&mut bytes) {
+                let _ = sender.send(bytes[..length].to_vec());
+            }
+        });
+        Self { script, output, screen: vt100::Parser::new(ROWS, COLUMNS, 0) }
     }
 
-    fn press(&self, keys: &str) {
-        self.shell(&format!("{TMUX} send-keys {keys}"));
+    fn press(&mut self, keys: &str) {
+        self.script.stdin.as_mut().unwrap().write_all(keys.as_bytes()).unwrap();
     }
 
     /// Returns the screen as soon as it contains the text.
-    fn wait_for(&self, text: &str) -> String {
+    fn wait_for(&mut self, text: &str) -> String {
         let begin = Instant::now();
         loop {
-            let screen = self.shell(&format!("{TMUX} capture-pane -p"));
+            let screen = self.screen.screen().contents();
             if screen.contains(text) {
                 return screen;
             }
-            assert!(begin.elapsed() < TIMEOUT, "no {text:?} in:\n{screen}");
-            sleep(Duration::from_millis(50));
+            let bytes = self.output.recv_timeout(TIMEOUT.saturating_sub(begin.elapsed()));
+            self.screen.process(&bytes.unwrap_or_else(|_| panic!("no {text:?} in:\n{screen}")));
         }
     }
 }
 
 impl Drop for Terminal {
+    /// The command ends with its terminal.
     fn drop(&mut self) {
-        self.node.shell(&format!("{TMUX} kill-server"), &self.directory.0);
+        let _ = self.script.kill();
+        let _ = self.script.wait();
     }
 }
 
 #[test]
 fn a_person_follows_records_watches_the_cluster_and_confirms_a_deletion() {
     let directory = Directory::new("terminal");
-    let terminal = Terminal { node: Node::start(&directory.0.join("data")), directory };
-    terminal.shell(&format!("{TMUX} new-session -d -x 120 -y 30 cat"));
-    terminal.shell("chronik produce orders first");
+    let node = Node::start(&directory.0.join("data"));
+    assert_eq!(node.shell("chronik produce orders first", &directory.0).code, 0);
 
-    terminal.run("chronik consume orders");
+    let mut terminal = Terminal::run(&node, &directory, "chronik consume orders");
     terminal.wait_for("first");
     // A terminal would clear its screen.
-    terminal.shell(r"chronik produce orders -k $'\e[2J' $'\e[2Jsecond'");
+    assert_eq!(
+        node.shell(r"chronik produce orders -k $'\e[2J' $'\e[2Jsecond'", &directory.0).code,
+        0
+    );
     let screen = terminal.wait_for("[2Jsecond");
     assert!(screen.contains("first") && screen.contains("0:1"), "{screen}");
-    terminal.press("C-c");
+    terminal.press(CONTROL_C);
     terminal.wait_for("exit code 0");
 
-    terminal.run("chronik top");
+    let mut terminal = Terminal::run(&node, &directory, "chronik top");
     terminal.wait_for("healthy");
     terminal.press("q");
     assert!(!terminal.wait_for("exit code 0").contains("healthy"));
 
     for (answer, result) in [("yes", "nothing was changed"), ("orders", "Deleted orders.")] {
-        terminal.run("chronik topic delete orders");
+        let mut terminal = Terminal::run(&node, &directory, "chronik topic delete orders");
         terminal.wait_for("Type orders to continue");
-        terminal.press(&format!("{answer} Enter"));
+        terminal.press(&format!("{answer}\r"));
         terminal.wait_for(result);
     }
 }
@@ -84,19 +99,18 @@ fn a_person_follows_records_watches_the_cluster_and_confirms_a_deletion() {
 #[test]
 fn the_console_opens_a_browser_only_in_a_terminal() {
     let directory = Directory::new("terminal-browser");
-    let terminal = Terminal { node: Node::start(&directory.0.join("data")), directory };
-    terminal.shell(&format!("{TMUX} new-session -d -x 120 -y 30 cat"));
-    terminal.shell(r"printf '#!/bin/sh\necho opened $1 > /dev/tty\n' > browser; chmod +x browser");
-    terminal.run("BROWSER=$HOME/browser chronik console");
-    terminal.wait_for("opened http://127.0.0.1:");
+    let node = Node::start(&directory.0.join("data"));
+    let run = |command: &str| Terminal::run(&node, &directory, command);
+    let browser = r"printf '#!/bin/sh\necho opened $1 > /dev/tty\n' > browser; chmod +x browser";
+    assert_eq!(node.shell(browser, &directory.0).code, 0);
+    run("BROWSER=$HOME/browser chronik console").wait_for("opened http://127.0.0.1:");
 
     let failure = "missing-browser cannot be started";
-    terminal.run("BROWSER=missing-browser chronik console");
-    terminal.wait_for(failure);
+    run("BROWSER=missing-browser chronik console").wait_for(failure);
     for rest in ["--no-browser", "| cat"] {
-        terminal.run(&format!("BROWSER=missing-browser chronik console {rest}"));
+        let mut terminal = run(&format!("BROWSER=missing-browser chronik console {rest}"));
         terminal.wait_for("http://127.0.0.1:");
-        terminal.press("C-c");
+        terminal.press(CONTROL_C);
         assert!(!terminal.wait_for("exit code").contains(failure), "{rest}");
     }
 }

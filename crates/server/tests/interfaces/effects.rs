@@ -19,9 +19,13 @@ fn code_in(path: &Path) -> String {
     lines.filter(|line| !line.starts_with("//")).flat_map(|line| [line, "\n"]).collect()
 }
 
+/// Stands for the sources of the broker and of the crates that it assembles.
+const BROKER: &str = "broker/src core/src coordinator-runtime/src features/src monitoring/src";
+
 /// The code of these paths in `crates`.
 fn code(paths: &[&str]) -> String {
-    paths.iter().map(|path| code_in(&in_repository(&format!("crates/{path}")))).collect()
+    let paths = paths.iter().flat_map(|paths| paths.split(' '));
+    paths.map(|path| code_in(&in_repository(&format!("crates/{path}")))).collect()
 }
 
 /// The table of the keys that limit group keys.
@@ -53,7 +57,7 @@ const GROUP_CONFIG: &str = "config-keys/src/group_config.rs";
 
 #[test]
 fn a_node_key_is_used_exactly_if_code_reads_it() {
-    let code = code(&["config/src", "controller/src", "broker/src", GROUP_CONFIG]) + &bounds();
+    let code = code(&["config/src", "controller/src", BROKER, GROUP_CONFIG]) + &bounds();
     let wrong = broker_keys().filter(|key| match key.has_effect() {
         true => !reads_key(&code, key),
         false if key.config_type == ConfigType::Class => false,
@@ -66,7 +70,7 @@ fn a_node_key_is_used_exactly_if_code_reads_it() {
 fn a_used_dynamic_key_is_read_after_the_start() {
     let code = code(&[
         "controller/src",
-        "broker/src",
+        BROKER,
         "config/src/connection_limits.rs",
         "server/src/running.rs",
         GROUP_CONFIG,
@@ -85,14 +89,14 @@ fn each_value_that_is_read_at_the_start_reaches_a_part_of_the_node() {
         fields.filter(|name| !reads_field(&readers, name)).map(str::to_owned).collect()
     };
     let config = ["config/src/node.rs", "config/src/node/cluster.rs", "config/src/node/tier.rs"];
-    assert_eq!(unread(&config, &["server/src", "broker/src", "net/src"]), NONE);
-    assert_eq!(unread(&["broker/src/node/options.rs"], &["broker/src"]), NONE);
+    assert_eq!(unread(&config, &["server/src", BROKER, "net/src"]), NONE);
+    assert_eq!(unread(&["core/src/node/options.rs"], &[BROKER]), NONE);
     assert_eq!(unread(&["net/src/options.rs"], &["net/src"]), NONE);
 }
 
 #[test]
 fn a_topic_key_is_used_exactly_if_code_reads_it() {
-    let code = code(&["controller/src", "broker/src", "tier/src"]);
+    let code = code(&["controller/src", BROKER, "tier/src"]);
     let is_read = |name: &str| {
         reads_field(&code, &name.replace('.', "_")) || code.contains(&format!("\"{name}\""))
     };
@@ -108,7 +112,7 @@ fn a_topic_key_is_used_exactly_if_code_reads_it() {
 fn a_group_key_is_used_exactly_if_code_reads_it() {
     let typed = code(&[GROUP_CONFIG]);
     assert_eq!(names(group_keys().filter(|key| key.has_effect() != reads_key(&typed, key))), NONE);
-    let readers = code(&["broker/src", "coordinator/src", "share/src"]);
+    let readers = code(&[BROKER, "coordinator/src", "share/src"]);
     let public = typed.lines().filter_map(|line| line.strip_prefix("pub "));
     let members = public.filter_map(|line| line.trim_start_matches("fn ").split([':', '(']).next());
     let layers = ["group", "dynamic_broker", "dynamic_default", "static_broker"];

@@ -134,18 +134,26 @@ impl Node {
         self.process.id()
     }
 
-    /// Runs a command in bash, where `chronik` uses this node.
-    pub fn shell(&self, command: &str, directory: &Path) -> Output {
+    /// A program in whose environment `chronik` uses this node.
+    pub fn command(&self, program: &str, directory: &Path) -> Command {
         let programs = Path::new(env!("CARGO_BIN_EXE_chronik")).parent().unwrap();
-        let output = Command::new("bash")
-            .args(["-c", &format!("{{ {command}\n}} 2>&1")])
+        let mut command = Command::new(program);
+        command
             .current_dir(directory)
             .env_clear()
             .env("PATH", format!("{}:/usr/bin:/bin", programs.display()))
             .env("HOME", directory)
             .env("TZ", "UTC")
             .env("CHRONIK_BOOTSTRAP", &self.address)
-            .env("CHRONIK_REGISTRY", &self.registry)
+            .env("CHRONIK_REGISTRY", &self.registry);
+        command
+    }
+
+    /// Runs a command in bash, where `chronik` uses this node.
+    pub fn shell(&self, command: &str, directory: &Path) -> Output {
+        let output = self
+            .command("bash", directory)
+            .args(["-c", &format!("{{ {command}\n}} 2>&1")])
             .stdin(Stdio::null())
             .output()
             .unwrap();
