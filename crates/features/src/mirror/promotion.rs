@@ -26,6 +26,8 @@ use crate::mirror::Mirrors;
 const QUIET_TIME: Duration = Duration::from_secs(10);
 /// The last version of Fetch that identifies topics by name.
 const BY_NAME: i16 = 12;
+/// The time for the source to get a batch from its object store.
+const DOWNLOAD_WAIT_MS: u16 = 1_000;
 /// The size of a batch that usually shares a response with others.
 const BATCH_BYTES: i32 = 64 << 10;
 const PARTITIONS_PER_FETCH: usize = 256;
@@ -283,7 +285,9 @@ impl Proof<'_> {
                     Ok(crc) if crc == expected.get(&name).map(|last| last.crc) => continue,
                     // The retention has just deleted the batch.
                     Err(rejection) if rejection.code == ErrorCode::OffsetOutOfRange => continue,
-                    Ok(_) => CauseKind::DifferentRecords
+                    Ok(None) => CauseKind::SourcePartition
+                        .because("The source has not returned the last batch in time."),
+                    Ok(Some(_)) => CauseKind::DifferentRecords
                         .because("The last batch differs from that of the source."),
                     Err(rejection) => rejected("read the last batch", rejection),
                 };
@@ -315,8 +319,14 @@ async fn fetch_crcs(
                 ..Default::default()
             }
         });
-        let request = FetchRequest { topics: topics.collect(), ..Default::default() };
-        let reply = leader.call_up_to(BY_NAME, &request, Duration::ZERO).await?;
+        let request = FetchRequest {
+            topics: topics.collect(),
+            min_bytes: 1,
+            max_wait_ms: DOWNLOAD_WAIT_MS.into(),
+            ..Default::default()
+        };
+        let wait = Duration::from_millis(DOWNLOAD_WAIT_MS.into());
+        let reply = leader.call_up_to(BY_NAME, &request, wait).await?;
         let response = reply.decode()?;
         for topic in &response.responses {
             for data in &topic.partitions {
