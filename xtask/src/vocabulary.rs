@@ -12,7 +12,6 @@ const WORDS: &[(&str, &str)] = &[
     ("ask_there", "forward_to_controller"),
     ("Asked", "name the request"),
     ("attendance", "departed_voters"),
-    ("Core", "JournalWriter, or what the type does"),
     ("Cut", "Truncation"),
     ("everybody", "name the subject: all clients, all nodes"),
     ("Fate", "ForwardOutcome"),

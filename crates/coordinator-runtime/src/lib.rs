@@ -89,7 +89,7 @@ impl Coordinators {
         }
     }
 
-    /// Follows a change of the committed image.
+    /// Handles a change of the committed image.
     pub fn image_changed(self: &Arc<Self>, image: &MetadataImage, changes: &MetadataDelta) {
         if let Some(changes) = TopicChanges::of(changes, image).map(Arc::new) {
             self.groups.on_topics_changed(&changes);

@@ -43,7 +43,7 @@ pub trait Feature: Send + Sync {
     ) {
     }
 
-    /// Follows a change from the first image to the second, which the core has applied. A feature whose modes change
+    /// Handles a change from the first image to the second, which the core has applied. A feature whose modes change
     /// passes the partitions to `Partitions::apply_image`, and the topics to `Partitions::reconfigure`.
     fn image_changed(&self, _: &MetadataImage, _: &MetadataImage, _: &MetadataDelta) {}
 

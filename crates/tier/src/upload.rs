@@ -1,4 +1,4 @@
-//! When records are uploaded, and when they can leave the disk.
+//! Rules for when records are uploaded, and when they can leave the disk.
 //!
 //! **Invariants**
 //! - Only decided and durable records are uploaded.

@@ -1,4 +1,4 @@
-//! What many runs of the simulator have covered: the pairs of features that met, and the events that happened.
+//! Coverage of many runs of the simulator: the pairs of features that met, and the events that happened.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
