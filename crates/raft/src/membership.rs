@@ -108,20 +108,6 @@ pub(crate) enum RequestedRole {
 pub(crate) type Changes = ChangeMembers<u64, Member>;
 
 impl MetadataNode {
-    /// Adds `member` as an observer, or updates its entry.
-    ///
-    /// # Errors
-    /// See [`MembershipError`].
-    pub async fn add_observer(
-        &self,
-        node: BrokerId,
-        member: Member,
-        deadline: Monotonic,
-    ) -> Result<(), MembershipError> {
-        self.with_timeout(deadline, self.add_or_update(node, member, RequestedRole::Unchanged))
-            .await
-    }
-
     /// Makes `member` a voter once it has caught up; adds it first if it is not a member.
     ///
     /// # Errors

@@ -18,6 +18,8 @@ chronik_types::define_mutations! {
     stored_address_wins;
     /// The address of a member changes although the member responds at the old one.
     move_while_responding;
+    /// The leader waits for the response to a probe only as long as between two heartbeats.
+    give_up_slow_responses;
 }
 
 #[cfg(test)]
@@ -27,7 +29,8 @@ mod tests {
     use crate::{bootstrap, tests};
 
     /// These require several nodes or a restart during proposals, so no test of this crate detects them.
-    const OF_CLUSTERS: [&str; 6] = [
+    const OF_CLUSTERS: [&str; 7] = [
+        "give_up_slow_responses",
         "resume_term",
         "vote_after_loss",
         "follow_any_leader_after_loss",

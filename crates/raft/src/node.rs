@@ -351,15 +351,6 @@ impl MetadataNode {
         self.lease.clone()
     }
 
-    /// Waits until the lease differs from `seen`.
-    pub async fn lease_changed(&self, seen: Lease) -> Lease {
-        let mut lease = self.lease.clone();
-        match lease.wait_for(|now| *now != seen).await {
-            Ok(now) => *now,
-            Err(_) => Lease { held: false, ..seen },
-        }
-    }
-
     /// Watches the other nodes whose process may have ended.
     #[must_use]
     pub fn suspicions(&self) -> Suspicions {

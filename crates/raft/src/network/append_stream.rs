@@ -29,6 +29,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use crate::log_reader::is_unreadable;
+use crate::mutations;
 use crate::network::messages::{AppendResponseHead, decode_head, encode_append, kind};
 use crate::network::{TargetMember, disconnected, response_error, unreachable};
 use crate::type_config::{TypeConfig, broker_of};
@@ -112,7 +113,8 @@ struct Session<'s, S> {
     first: u64,
     /// The term of its requests.
     term: u64,
-    timeout: Duration,
+    /// Whether it has sent entries, whose transfer can take any time.
+    has_entries: bool,
 }
 
 impl AppendConnection {
@@ -120,11 +122,10 @@ impl AppendConnection {
         Self { target, open: None, opening: None }
     }
 
-    /// Sends the requests of `input` and returns the results. After its end, a result is awaited for `timeout`.
+    /// Sends the requests of `input` and returns the results.
     pub async fn run<'s, S>(
         &'s mut self,
         mut input: S,
-        timeout: Duration,
     ) -> Result<BoxStream<'s, Response>, RPCError<TypeConfig>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
@@ -134,7 +135,8 @@ impl AppendConnection {
         self.drop_if_unresponsive();
         self.connect().await?;
         let first = self.open.as_ref().map_or(0, |open| open.window.next_number);
-        let mut session = Session { connection: self, input: Some(input), first, term: 0, timeout };
+        let mut session =
+            Session { connection: self, input: Some(input), first, term: 0, has_entries: false };
         match next {
             Some(request) => {
                 if let Err(error) = session.send(&request).await {
@@ -220,11 +222,13 @@ where
             if self.input.is_none() && !has_outstanding {
                 return None;
             }
-            let event = match self.input {
-                Some(_) => event(open, &mut self.input).await,
-                // openraft sends no other heartbeat until the session ends. The stream stays open.
-                None => timeout(self.timeout, event(open, &mut self.input)).await.ok()?,
+            // openraft sends no other heartbeat until the session ends. The next session replaces the stream.
+            let limit = match self.input {
+                None if mutations::give_up_slow_responses() => RESPONSE_TIMEOUT / 10,
+                None if !self.has_entries => RESPONSE_TIMEOUT,
+                _ => Duration::MAX,
             };
+            let event = timeout(limit, event(open, &mut self.input)).await.ok()?;
             match event {
                 Event::InputEnded => self.input = None,
                 Event::Request(request) => {
@@ -263,6 +267,7 @@ where
         let suppress_success = request.entries.is_empty() && number != self.first;
         if !request.entries.is_empty() {
             open.first_entries.get_or_insert(number);
+            self.has_entries = true;
         }
         let message = encode_append(number, request, suppress_success);
         open.window.send(message.bytes(), sent, suppress_success);

@@ -176,7 +176,7 @@ impl NetStreamAppend<TypeConfig> for MemberClient {
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> BoxFuture<
         's,
         Result<
@@ -190,7 +190,7 @@ impl NetStreamAppend<TypeConfig> for MemberClient {
             + Unpin
             + 'static,
     {
-        Box::pin(self.appends.run(input, option.hard_ttl()))
+        Box::pin(self.appends.run(input))
     }
 }
 

@@ -15,6 +15,7 @@ pub enum Scenario {
     ControllerFirewall,
     LeaderLink,
     FollowerLink,
+    FarNode,
     HungDisk,
     FailedDirectory,
     ReplacedDisk,
@@ -27,12 +28,13 @@ pub enum Scenario {
 
 impl Scenario {
     /// All scenarios, with their names on the command line.
-    pub const ALL: [(&str, Self); 13] = [
+    pub const ALL: [(&str, Self); 14] = [
         ("one-way-link", Self::OneWayLink),
         ("new-connections", Self::NewConnections),
         ("controller-firewall", Self::ControllerFirewall),
         ("leader-link", Self::LeaderLink),
         ("follower-link", Self::FollowerLink),
+        ("far-node", Self::FarNode),
         ("hung-disk", Self::HungDisk),
         ("failed-directory", Self::FailedDirectory),
         ("replaced-disk", Self::ReplacedDisk),

@@ -58,6 +58,7 @@ impl Operator {
             Scenario::ControllerFirewall => self.drop_connections_to_controller().await,
             Scenario::LeaderLink => self.cut_leader_from_controller().await,
             Scenario::FollowerLink => self.cut_followers().await,
+            Scenario::FarNode => self.delay_links().await,
             Scenario::HungDisk => self.hang_disk().await,
             Scenario::FailedDirectory => self.fail_directory().await,
             Scenario::ReplacedDisk => self.replace_last_disk().await,

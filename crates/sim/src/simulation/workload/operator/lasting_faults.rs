@@ -7,7 +7,7 @@ use chronik_env::{CrashKind, DiskFault, DiskLatency};
 use tokio::task::JoinSet;
 
 use super::{NAME, Operator, probes};
-use crate::simulation::faults::Fault;
+use crate::simulation::faults::{Fault, Host};
 use crate::simulation::firewall::{Packets, Rule};
 use crate::simulation::history::NodeId;
 use crate::simulation::trace;
@@ -53,6 +53,19 @@ impl Operator {
     pub(super) async fn cut_followers(&self) {
         let [_, one, other] = self.controller_first();
         self.filter_packets(Rule::both_ways(one, other, Packets::All)).await;
+    }
+
+    /// A round trip to one node takes longer than the interval of the quorum's heartbeats. A new controller must reach it.
+    pub(super) async fn delay_links(&mut self) {
+        let [controller, far, other] = self.controller_first();
+        let (from, to) = (vec![Host::Node(far)], vec![Host::Node(controller), Host::Node(other)]);
+        let delay = |millis| Fault::SlowLink { from: from.clone(), to: to.clone(), millis };
+        self.apply(delay(60 + self.rng.below(60))).await;
+        self.stop_or_crash(controller).await;
+        self.wait(1, 5_000).await;
+        self.start(&[controller]).await;
+        self.wait_until_healthy("a restart with a far node").await;
+        self.apply(delay(0)).await;
     }
 
     /// Writes hang, as in a frozen filesystem. In the end the disk recovers or the machine restarts.
