@@ -33,6 +33,7 @@ pub(crate) mod verify;
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use chronik_config_keys::TopicConfig;
@@ -133,6 +134,8 @@ pub struct Tier {
     /// The last search for such partitions that are not open.
     scanned_at: Mutex<Option<Monotonic>>,
     listing: Mutex<Listing>,
+    /// The result of `catalogs::is_owner` in the last tick. It visits all catalogs, which is too much for each partition.
+    was_owner: AtomicBool,
     restore_failure: Mutex<Option<Cause>>,
 }
 
@@ -151,6 +154,7 @@ impl Tier {
             led: LedPartitions::default(),
             scanned_at: Mutex::default(),
             listing: Mutex::default(),
+            was_owner: AtomicBool::default(),
             restore_failure: Mutex::default(),
             coordinators: Arc::clone(coordinators),
             core,

@@ -5,6 +5,7 @@
 //! - The log start offset is committed before a record below it is deleted.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use chronik_controller::PointerChange;
 use chronik_core::error::RequestError;
@@ -123,12 +124,13 @@ impl PartitionTask for Tier {
             self.store.set_rate(operation, rate.filter(|rate| *rate < i64::MAX));
         }
         self.cache.drop_idle();
+        self.was_owner.store(catalogs::is_owner(self, &image), Ordering::Relaxed);
     }
 }
 
 fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
     let image = tier.core.image();
-    let is_owner = catalogs::is_owner(tier, &image);
+    let is_owner = tier.was_owner.load(Ordering::Relaxed);
     let (partition, now) = (&led.partition, tier.core.now());
     let (pointer, settings, mut state) =
         (pointer_of(partition), TierSettings::of(tier, partition), led.state.lock());
