@@ -167,6 +167,8 @@ impl TestCoordinator {
     }
 }
 
+type Configure = dyn Fn(&mut Options, &mut TierOptions) + Send + Sync;
+
 /// A cluster of brokers in this process.
 pub(crate) struct Cluster {
     pub controller: TestController,
@@ -180,7 +182,7 @@ pub(crate) struct Cluster {
     authorizer: Option<Authorizer>,
     group_settings: GroupSettings,
     /// Changes the options of nodes that start later.
-    configure: Box<dyn Fn(&mut Options, &mut TierOptions) + Send + Sync>,
+    configure: Box<Configure>,
     addresses: Arc<Mutex<BTreeMap<BrokerId, Address>>>,
 }
 

@@ -103,9 +103,12 @@ struct Context {
 
 /// Runs the tasks of each mirror, and starts them again when its definition changes.
 async fn run(mirrors: Arc<Mirrors>) {
+    if !mirrors.core.options.cluster.roles.broker {
+        return;
+    }
     let mut committed = mirrors.core.committed.clone();
     let mut running: BTreeMap<String, (Arc<record::Mirror>, JoinSet<()>)> = BTreeMap::new();
-    while mirrors.core.options.cluster.roles.broker {
+    loop {
         let image = committed.borrow_and_update().image.clone();
         let current = |name: &str| image.mirror(name).map(|mirror| &mirror.definition);
         running.retain(|name, (old, _)| {

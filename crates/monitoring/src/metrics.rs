@@ -181,13 +181,13 @@ pub(crate) async fn measure(monitoring: Arc<Monitoring>) {
     let (monitoring, clock) = (&monitoring, &*monitoring.core.env.clock);
     let meter = Arc::new(Mutex::new(TopicMeter::default()));
     let topics = monitoring.metrics.topics.run(clock, || {
-        let (monitoring, meter) = (Arc::clone(&monitoring), Arc::clone(&meter));
+        let (monitoring, meter) = (Arc::clone(monitoring), Arc::clone(&meter));
         chronik_env::blocking(move || meter.lock().measure(&monitoring.core))
     });
     let groups = monitoring.metrics.groups.run(clock, || async {
-        GroupSeries::new(&monitoring.lag.measure(&monitoring).await, &monitoring.core.options)
+        GroupSeries::new(&monitoring.lag.measure(monitoring).await, &monitoring.core.options)
     });
-    let counts = monitoring.metrics.group_counts.run(clock, || GroupCounts::measure(&monitoring));
+    let counts = monitoring.metrics.group_counts.run(clock, || GroupCounts::measure(monitoring));
     tokio::join!(topics, groups, counts);
 }
 

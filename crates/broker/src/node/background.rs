@@ -65,7 +65,8 @@ pub(crate) fn spawn_unregistered(broker: &Arc<Broker>) {
     if broker.options.audit {
         broker.spawn(audit::run(core()));
     }
-    for keys in broker.token_keys.values().cloned() {
+    for keys in broker.token_keys.values() {
+        let keys = Arc::clone(keys);
         broker.spawn(async move { keys.keep_current().await });
     }
     let mut committed = broker.committed.clone();
