@@ -29,6 +29,9 @@ pub struct RecoveredJournal {
     /// Whether recovery skipped damage that an operator accepted: logs may miss acknowledged
     /// records.
     pub lossy: bool,
+    /// Whether such damage is in a live file, also after [`clear_lossy`](crate::clear_lossy). A log can then lack its
+    /// flush record.
+    pub has_gaps: bool,
     /// The next log id to be assigned.
     pub next_log: LogId,
     /// Bytes read from journal files.
@@ -122,6 +125,7 @@ pub fn open(
         vote: scan.replay.vote.clone(),
         clean: is_new || scan.replay.sealed,
         lossy: disk.exists(&dir.join(LOSSY)),
+        has_gaps: scan.skipped,
         bytes_read: scan.bytes_read,
     };
     let live: VecDeque<u64> = files.live.iter().map(|file| file.sequence).collect();

@@ -46,7 +46,7 @@ pub struct JournalScan {
     /// Groups that were accepted as damage, but are valid and were replayed.
     pub restored: Vec<Damage>,
     /// Whether accepted damage was skipped.
-    skipped: bool,
+    pub skipped: bool,
     /// The last valid group's number; 0 if there is none.
     last_group_number: u64,
     /// The last group of the newest file, if it has one.

@@ -120,23 +120,22 @@ impl JournalReplay {
     /// not recovered.
     pub fn truncate_at_gaps(&mut self) {
         for log in self.logs.values_mut() {
-            let mut end: Option<Offset> = log.flushed.as_ref().map(|flushed| flushed.end);
+            let mut end = log.flushed.as_ref().map_or(Offset::ZERO, |flushed| flushed.end);
             let mut gap = false;
             log.records.retain(|(_, record)| {
                 match record {
                     JournalRecord::Append { base_offset, last_offset, .. } => {
                         // A later run continues the log where it was truncated.
-                        gap =
-                            end.is_some_and(|end| *base_offset > end || gap && *base_offset < end);
+                        gap = *base_offset > end || gap && *base_offset < end;
                         if !gap {
-                            end = Some(last_offset.next());
+                            end = last_offset.next();
                         }
                     }
-                    JournalRecord::ResetTo { start, .. } => (gap, end) = (false, Some(*start)),
-                    JournalRecord::TruncateTo { end: to } if end.is_some_and(|end| *to <= end) => {
-                        (gap, end) = (false, Some(*to));
+                    JournalRecord::ResetTo { start, .. } => (gap, end) = (false, *start),
+                    JournalRecord::TruncateTo { end: to } if *to <= end => {
+                        (gap, end) = (false, *to);
                     }
-                    JournalRecord::EpochStart { start, .. } if end == Some(*start) => gap = false,
+                    JournalRecord::EpochStart { start, .. } if end == *start => gap = false,
                     _ => {}
                 }
                 !gap

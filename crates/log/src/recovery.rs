@@ -32,7 +32,7 @@ use crate::compaction::swap;
 use crate::config::LogConfig;
 use crate::deletion::Deletion;
 use crate::derived::checkpoints;
-use crate::dirs::{LogDirs, dir_name};
+use crate::dirs::{LogDirs, STRAY_SUFFIX, dir_name};
 use crate::error::{DiskError, LogError};
 use crate::log::{LogState, WrittenLog};
 use crate::offsets::Offsets;
@@ -135,6 +135,16 @@ fn find_segments(
         && checkpoint::read_partition_metadata(env, &dir) != Some(partition.topic_id)
     {
         // The directory belongs to another topic with the same name. The first flush renames it.
+        return Ok(Segments::empty(replayed.flushed_end));
+    }
+    if *flushed == FlushRecord::default() && shared.journal_has_gaps {
+        // The flush record can be lost, and the segments can be the only copy.
+        let stray = shared.rename_dir(&dir, STRAY_SUFFIX)?;
+        tracing::warn!(
+            ?dir,
+            ?stray,
+            "renamed a directory whose flush record may have been skipped"
+        );
         return Ok(Segments::empty(replayed.flushed_end));
     }
     if *flushed == FlushRecord::default() {

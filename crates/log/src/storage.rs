@@ -154,6 +154,8 @@ pub(crate) struct SharedStorage {
     pub(crate) direct_writes: DirectWriteQueue,
     pub(crate) cache: BatchCache,
     pub(crate) votes: VoteStore,
+    /// Whether recovery has skipped damaged groups of the journal.
+    pub(crate) journal_has_gaps: bool,
     pub(crate) registry: RwLock<LogRegistry>,
     pub(crate) deletions: Mutex<Vec<Deletion>>,
     /// Held while files of logs are written or removed: by flushes, retention, deletions and
@@ -675,6 +677,7 @@ impl PreparedStorage {
             dirty: DirtyLogs::default(),
             direct_writes: DirectWriteQueue::default(),
             votes: VoteStore::new(recovery.vote),
+            journal_has_gaps: recovery.has_gaps,
             registry: RwLock::new(LogRegistry { unopened, ..LogRegistry::default() }),
             deletions: Mutex::new(deletions),
             maintenance: RwLock::default(),

@@ -7,6 +7,7 @@ mod golden;
 mod model;
 mod newer_format;
 mod reading;
+mod skipped_damage;
 mod transactions;
 
 use crate::mutations;
