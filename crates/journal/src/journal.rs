@@ -29,7 +29,28 @@ impl Journal {
         class: WriteClass,
         bytes: usize,
     ) -> Result<Reservation, ReserveError> {
+        self.check_free_space(class);
+        self.try_reserve_without_io(class, bytes)
+    }
+
+    /// Like [`Self::try_reserve`], but with the free space of the last [`Self::check_free_space`]: for a caller with a lock.
+    ///
+    /// # Errors
+    ///
+    /// See [`ReserveError`].
+    pub fn try_reserve_without_io(
+        &self,
+        class: WriteClass,
+        bytes: usize,
+    ) -> Result<Reservation, ReserveError> {
         self.shared.try_reserve(class, bytes)
+    }
+
+    /// Measures the free space of the disks, if this class depends on it and the last value is old.
+    pub fn check_free_space(&self, class: WriteClass) {
+        if class != WriteClass::Metadata {
+            self.shared.check_free_space();
+        }
     }
 
     /// Reserves space for a flush record or a drop. A full journal accepts these records, because

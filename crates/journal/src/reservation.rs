@@ -88,9 +88,6 @@ impl JournalShared {
         class: WriteClass,
         bytes: usize,
     ) -> Result<Reservation, ReserveError> {
-        if class != WriteClass::Metadata {
-            self.check_free_space();
-        }
         self.reserve(bytes, |queue, cost| self.check_capacity(class, queue, cost))
     }
 
@@ -157,15 +154,14 @@ impl JournalShared {
         crate::submission_bytes_max(self.options.max_bytes)
     }
 
-    /// Updates `disk_low` after [`FREE_SPACE_CHECK_INTERVAL`]. A filesystem that hangs must not block the queue.
+    /// Updates `disk_low` after [`FREE_SPACE_CHECK_INTERVAL`]. A filesystem that hangs blocks only one caller.
     pub fn check_free_space(&self) {
         let now = self.clock.monotonic();
-        let mut queue = self.queue.lock();
-        if queue.disk_checked_at.is_none_or(|at| now.since(at) >= FREE_SPACE_CHECK_INTERVAL) {
-            queue.disk_checked_at = Some(now);
-            drop(queue);
+        let Some(mut checked_at) = self.disk_checked_at.try_lock() else { return };
+        if checked_at.is_none_or(|at| now.since(at) >= FREE_SPACE_CHECK_INTERVAL) {
             let low = self.options.dir_with_less_free(&*self.disk, self.options.free_bytes_floor);
             self.queue.lock().disk_low = low.is_some();
+            *checked_at = Some(self.clock.monotonic());
         }
     }
 }

@@ -54,7 +54,7 @@ pub struct SubmissionQueue {
     pub waiting_for_space: bool,
     /// The filesystem's free space was below the limit at the last check.
     pub disk_low: bool,
-    pub disk_checked_at: Option<Monotonic>,
+
     /// A reservation was refused, so the sink must be notified when space is freed.
     pub reservation_refused: bool,
     /// The writer sleeps or is about to sleep.
@@ -69,6 +69,8 @@ pub struct JournalShared {
     pub disk: Arc<dyn Disk>,
     pub clock: Arc<dyn Clock>,
     pub queue: Mutex<SubmissionQueue>,
+    /// The end of the last check of the free space. Nobody waits for this lock.
+    pub disk_checked_at: Mutex<Option<Monotonic>>,
     pub table: Mutex<LogTable>,
     pub stats: Mutex<JournalStats>,
     /// Sequences of the live files, oldest first.
@@ -96,7 +98,7 @@ impl JournalShared {
             used,
             waiting_for_space: false,
             disk_low: false,
-            disk_checked_at: None,
+
             reservation_refused: false,
             writer_asleep: false,
             writer_waker: None,
@@ -106,6 +108,7 @@ impl JournalShared {
             options,
             disk,
             clock,
+            disk_checked_at: Mutex::default(),
             queue: Mutex::new(queue),
             table: Mutex::new(table),
             stats: Mutex::new(stats),

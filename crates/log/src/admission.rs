@@ -165,6 +165,7 @@ impl Admission {
         class: WriteClass,
         bytes: usize,
     ) -> Result<AdmissionOutcome, AdmitError> {
+        self.journal.check_free_space(class);
         let mut state = self.state.lock();
         if let Some(permit) = self.grant_if_first(&mut state, class, bytes)? {
             return Ok(AdmissionOutcome::Granted(permit));
@@ -180,6 +181,7 @@ impl Admission {
         class: WriteClass,
         bytes: usize,
     ) -> Option<AppendPermit> {
+        self.journal.check_free_space(class);
         self.grant_if_first(&mut self.state.lock(), class, bytes).ok().flatten()
     }
 
@@ -270,7 +272,7 @@ impl Admission {
         if state.used.saturating_add(bytes) > bytes_max && state.used > self.bytes_max / 4 {
             return Ok(None);
         }
-        let reservation = match self.journal.try_reserve(class, bytes) {
+        let reservation = match self.journal.try_reserve_without_io(class, bytes) {
             Ok(reservation) => reservation,
             Err(ReserveError::JournalFull) => return Ok(None),
             Err(ReserveError::DiskFull) => return Err(AdmitError::DiskFull),

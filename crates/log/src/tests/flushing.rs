@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use chronik_env::{CrashKind, DiskCallKind, DiskFault, Env, ManualClock, Rng, SimDisk};
-use chronik_journal::{JournalWriter, StepOutcome, WriteClass};
+use chronik_journal::{JournalOptions, JournalWriter, StepOutcome, WriteClass};
 use chronik_protocol::batch::{BatchBuilder, assign_base_offset};
 use chronik_types::{
     BrokerId, DirectoryId, LeaderEpoch, Offset, Timestamp, TopicId, TopicPartition, Uuid,
@@ -37,6 +37,17 @@ pub(super) struct TestStorage {
     listener: Arc<TestListener>,
 }
 
+pub(super) fn journal_options() -> JournalOptions {
+    let (dir, directory) = ("/data/journal".into(), DirectoryId(Uuid([2; 16])));
+    let mut journal = JournalOptions::new(dir, Uuid([1; 16]), BrokerId(1), directory);
+    journal.file_bytes = 64 << 10;
+    journal.first_file_bytes = 64 << 10;
+    journal.max_bytes = 256 << 10;
+    journal.reserve_bytes = 64 << 10;
+    journal.free_bytes_floor = 0;
+    journal
+}
+
 impl TestStorage {
     pub(super) fn open(disk: SimDisk) -> Self {
         Self::with_direct_writes(disk, usize::MAX)
@@ -53,16 +64,7 @@ impl TestStorage {
             clock: Arc::<ManualClock>::clone(&clock),
             rng: Rng::from_seed(1),
         };
-        let directory = DirectoryId(Uuid([2; 16]));
-        let dir = "/data/journal".into();
-        let mut journal =
-            chronik_journal::JournalOptions::new(dir, Uuid([1; 16]), BrokerId(1), directory);
-        journal.file_bytes = 64 << 10;
-        journal.first_file_bytes = 64 << 10;
-        journal.max_bytes = 256 << 10;
-        journal.reserve_bytes = 64 << 10;
-        journal.free_bytes_floor = 0;
-        let mut options = Options::new(vec!["/data/a".into(), "/data/b".into()], journal);
+        let mut options = Options::new(vec!["/data/a".into(), "/data/b".into()], journal_options());
         options.direct_write_bytes = direct_write_bytes;
         options.unsynced_bytes_max = 10_000;
         let (storage, completions, _, writer) = Storage::open_stepped(env, options).unwrap();
@@ -359,4 +361,20 @@ fn write_caching_waits_for_a_disk_that_is_behind() {
     assert_eq!(test.acknowledged(), Offset(3));
     test.append_value(1, &[0; 4_000]);
     assert_eq!(test.acknowledged(), Offset(4));
+}
+
+#[test]
+fn a_measurement_of_free_space_that_hangs_blocks_no_other_admission() {
+    let test = TestStorage::open(SimDisk::new(1));
+    let (storage, (sender, admitted)) = (test.storage.clone(), std::sync::mpsc::channel());
+    test.disk.set_hook(move |_| {
+        let (storage, (done, result)) = (storage.clone(), std::sync::mpsc::channel());
+        std::thread::spawn(move || done.send(storage.try_admit(WriteClass::Client, 1).is_some()));
+        sender.send(result.recv_timeout(Duration::from_secs(30))).unwrap();
+        DiskFault::None
+    });
+    test.clock.advance(Duration::from_secs(1));
+    assert!(test.storage.try_admit(WriteClass::Client, 1).is_some());
+    test.disk.clear_faults();
+    assert_eq!(admitted.try_recv(), Ok(Ok(true)));
 }

@@ -208,7 +208,7 @@ fn tombstones_remain_while_a_coordinator_reads_the_log() {
 fn retention_and_compaction_stay_below_the_lowest_hold_until_it_ends() {
     let (_, mut disk_log) = prepared(3);
     let log = std::sync::Arc::clone(&disk_log.log);
-    let middle = Offset(log.end().0 / 2);
+    let middle = Offset(log.end().0 * 7 / 8);
     let (first, second) = (log.hold(Offset::ZERO), log.hold(middle));
     assert_eq!(disk_log.compact().unwrap(), 0);
     drop(first);
