@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Sleep;
 
-use crate::problem::Problem;
+use crate::problem::{Problem, Severity};
 use crate::{Core, kinds};
 
 kinds! {
@@ -77,13 +77,16 @@ struct Failure {
 }
 
 impl Failures {
-    /// One problem for each kind of work that keeps failing, unless one of `known` has its reason.
+    /// One problem for each kind of work that keeps failing, unless `known` has another one, which is the likely cause.
     pub fn problems(&self, node: BrokerId, known: &[Problem]) -> Vec<Problem> {
+        if known.iter().any(|one| one.severity() != Severity::Notice) {
+            return Vec::new();
+        }
         let failures = self.by_task.lock();
         let mut by_work = BTreeMap::new();
         for Failure { work, reason, times: (first, last) } in failures.values() {
             let reason = reason.trim_end_matches('.');
-            if last.since(*first) >= LASTING && !known.iter().any(|one| one.text.contains(reason)) {
+            if last.since(*first) >= LASTING {
                 by_work.entry(*work).or_insert(reason);
             }
         }
@@ -211,7 +214,7 @@ mod tests {
             [Some(2 * second), Some(3 * second)]
         );
         assert_eq!(problems(&[])[0].text, "Node 1 cannot do it: no space.");
-        assert_eq!(problems(&[Problem::new(&TASK_FAILING, "There is no\nspace".into())]), []);
+        assert_eq!(problems(&[Problem::new(&TASK_FAILING, "Another one.".into())]), []);
         retry.succeeded();
         assert_eq!((retry.record(Err("again")), problems(&[])), (Some(second), Vec::new()));
         clock.advance(LASTING);

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_config::{IdentityProvider, Store};
+use chronik_core::Core;
 use chronik_core::tasks::Backoff;
 use chronik_env::{Env, blocking, http};
 use chronik_security::key_store::{STORE_BYTES_MAX, StoreContents, parse_store};
@@ -60,36 +61,28 @@ impl ProviderKeys {
             return;
         }
         *requested = Some(now);
-        self.refresh().await;
+        let _logged = self.refresh().await;
     }
 
     /// Requests the keys at the configured intervals.
-    pub async fn keep_current(&self) {
+    pub async fn keep_current(&self, core: &Core) {
+        let backoff = Backoff::new(self.provider.retry_backoff, self.provider.retry_backoff_max);
+        let mut retry = core.retry("read the keys of the identity provider", backoff);
         loop {
-            let mut backoff =
-                Backoff::new(self.provider.retry_backoff, self.provider.retry_backoff_max);
-            while !self.refresh().await {
-                tokio::time::sleep(backoff.step()).await;
-            }
-            tokio::time::sleep(self.provider.refresh_interval).await;
+            retry.wait(self.refresh().await, self.provider.refresh_interval).await;
         }
     }
 
-    /// Replaces the keys. Returns `false` if the request fails.
-    async fn refresh(&self) -> bool {
-        let (env, provider) = (self.env.clone(), self.provider.clone());
+    /// Replaces the keys.
+    async fn refresh(&self) -> Result<(), String> {
+        let (env, provider, url) =
+            (self.env.clone(), self.provider.clone(), &self.provider.keys_url);
         let keys = blocking(move || TokenKeys::parse(&read(&env, &provider)?)).await;
-        match keys {
-            Ok(keys) => {
-                *self.keys.write() = Arc::new(keys);
-                true
-            }
-            Err(error) => {
-                let url = &self.provider.keys_url;
-                tracing::warn!(url, error, "cannot read the keys of the identity provider");
-                false
-            }
-        }
+        let warn = |error: &String| {
+            tracing::warn!(url, error, "cannot read the keys of the identity provider")
+        };
+        *self.keys.write() = Arc::new(keys.inspect_err(warn)?);
+        Ok(())
     }
 }
 

@@ -66,8 +66,8 @@ pub(crate) fn spawn_unregistered(broker: &Arc<Broker>) {
         broker.spawn(audit::run(core()));
     }
     for keys in broker.token_keys.values() {
-        let keys = Arc::clone(keys);
-        broker.spawn(async move { keys.keep_current().await });
+        let (keys, core) = (Arc::clone(keys), core());
+        broker.spawn(async move { keys.keep_current(&core).await });
     }
     let mut committed = broker.committed.clone();
     let seen = committed.borrow_and_update().image.clone();

@@ -48,7 +48,8 @@ pub(super) fn measured(monitoring: &Monitoring) -> Vec<Problem> {
     faults.extend(
         overridden_settings(&monitoring.core.options.controller(), &image).iter().map(overridden),
     );
-    faults.extend(monitoring.core.failures.problems(monitoring.core.options.node_id, &faults));
+    let others = [known(monitoring), faults.clone()].concat();
+    faults.extend(monitoring.core.failures.problems(monitoring.core.options.node_id, &others));
     faults
 }
 
