@@ -67,7 +67,7 @@ pub(super) async fn request(
     let request = AlterPartition {
         unconnected: others.filter(is_unconnected).collect(),
         broker_id: me,
-        broker_epoch: image.broker(me).map_or(BrokerEpoch::NONE, |own| own.epoch),
+        broker_epoch: core.controller.broker_epoch().borrow().unwrap_or(BrokerEpoch::NONE),
         partitions,
     };
     let refusal =
