@@ -34,6 +34,7 @@ pub trait Feature: Send + Sync {
     fn set_topic_mode(&self, _: &MetadataImage, _: &Topic, _: &TopicConfig, _: &mut TopicMode) {}
 
     /// Changes who writes a partition, and where its older records are. The result depends only on the arguments.
+    /// The caller has locked the image, so [`Core::image`](crate::Core::image) could deadlock.
     fn set_partition_mode(
         &self,
         _: &MetadataImage,

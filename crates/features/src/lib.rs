@@ -2,7 +2,7 @@
 //!
 //! **Invariants**
 //! - A feature has the core and the handles that [`Features::new`] gives it, never the whole broker.
-//! - Its tasks, APIs, rights, messages, problems and metrics are in its module. The core and monitoring know only
+//! - Its tasks, own APIs, rights, messages, problems and metrics are in its module. The core and monitoring know only
 //!   [`chronik_core::feature::Feature`].
 //!
 //! **Not here:** decisions and formats (`chronik-tier`, `chronik-mirror`, `chronik-share`, `chronik-registry`).
