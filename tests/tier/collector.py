@@ -5,7 +5,7 @@ from pathlib import Path
 
 import clients
 import readers
-from nodes import MIB, TIERED, TIMEOUT_S, TierCluster, Node, expect
+from nodes import MIB, TIERED, TIMEOUT_S, Node, TierCluster, expect
 from runner.common import Failure, SetupError, await_state
 from store import Proxy, Store
 from writers import Writer, ends

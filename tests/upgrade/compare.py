@@ -12,7 +12,7 @@ from acknowledged import Acknowledged, compact, line
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient
 from kafka.record import MemoryRecords
-from nodes import POLL_S, TIMEOUT_S, ReleaseCluster, Node
+from nodes import POLL_S, TIMEOUT_S, Node, ReleaseCluster
 from runner.common import Failure, Late, await_state
 from writer import client_settings, group_client
 

@@ -15,7 +15,7 @@ import versions
 from acknowledged import Acknowledged, offset_of
 from compare import compare, compare_committed_records, compare_group_offsets
 from fixture import Fixture
-from nodes import ReleaseCluster, Node
+from nodes import Node, ReleaseCluster
 from runner.common import Failure, command
 from writer import TransactionWriter, Writer
 

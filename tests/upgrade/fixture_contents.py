@@ -23,8 +23,8 @@ from fixture import Fixture
 from nodes import (
     POLL_S,
     TIMEOUT_S,
-    ReleaseCluster,
     Node,
+    ReleaseCluster,
     has_mirror_and_tier,
     has_registry,
     has_security,

@@ -11,7 +11,7 @@ from acknowledged import Acknowledged
 from confluent_kafka import AcknowledgeType, ShareConsumer
 from kafka.protocol.admin import IncrementalAlterConfigsRequest
 from kafka.protocol.metadata import ApiVersionsRequest
-from nodes import POLL_S, TIMEOUT_S, ReleaseCluster, Node
+from nodes import POLL_S, TIMEOUT_S, Node, ReleaseCluster
 from runner.common import Failure, await_state, command
 from writer import client_settings
 

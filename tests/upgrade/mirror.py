@@ -9,7 +9,7 @@ import groups
 import releases
 from acknowledged import Acknowledged, offset_of
 from confluent_kafka import TopicPartition
-from nodes import POLL_S, TIMEOUT_S, ReleaseCluster, Node
+from nodes import POLL_S, TIMEOUT_S, Node, ReleaseCluster
 from runner.common import await_state, command
 from writer import Writer, group_client
 

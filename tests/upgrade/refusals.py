@@ -10,7 +10,7 @@ import releases
 import versions
 from acknowledged import Acknowledged
 from compare import compare, expect, initial_state
-from nodes import POLL_S, TIMEOUT_S, ReleaseCluster, Node
+from nodes import POLL_S, TIMEOUT_S, Node, ReleaseCluster
 from runner.broker import REPLICATED
 from runner.common import Failure, await_state
 from writer import Writer

@@ -7,7 +7,7 @@ import urllib.request
 from typing import Any
 
 from acknowledged import Acknowledged
-from nodes import POLL_S, TIMEOUT_S, ReleaseCluster, Node
+from nodes import POLL_S, TIMEOUT_S, Node, ReleaseCluster
 from runner.common import Failure, await_state
 
 TOPIC = "_schemas"

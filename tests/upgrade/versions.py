@@ -8,7 +8,7 @@ from typing import Any
 import groups
 import releases
 from compare import eventually, expect
-from nodes import TIMEOUT_S, ReleaseCluster, Node, version_of
+from nodes import TIMEOUT_S, Node, ReleaseCluster, version_of
 from runner.common import Failure
 
 CONDITION_NOT_MET = 10

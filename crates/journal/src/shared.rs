@@ -69,7 +69,7 @@ pub struct JournalShared {
     pub disk: Arc<dyn Disk>,
     pub clock: Arc<dyn Clock>,
     pub queue: Mutex<SubmissionQueue>,
-    /// The end of the last check of the free space. Nobody waits for this lock.
+    /// The end of the last check of the free space. No thread waits for this lock.
     pub disk_checked_at: Mutex<Option<Monotonic>>,
     pub table: Mutex<LogTable>,
     pub stats: Mutex<JournalStats>,
