@@ -14,8 +14,8 @@ use crate::simulation::samples::{self, CHANGING};
 use crate::simulation::trace;
 use crate::simulation::workload::settle::{RECOVERY_TIMEOUT_MS, end_of};
 
-/// Lists of all versions, the first without soft-deleted ones.
-const VERSIONS: [&str; 2] = ["/schemas?limit=1000", "/schemas?limit=1000&deleted=true"];
+/// The most versions that one response lists.
+const PAGE: usize = 1_000;
 
 pub async fn run(client: &mut Client) {
     let begin = trace::now();
@@ -41,14 +41,24 @@ async fn attempt(client: &mut Client) -> Checked {
             return Err(format!("node {node} accepts no deletion"));
         }
     }
-    let configs = samples::subjects().map(|subject| format!("/config/{subject}"));
-    let mut content = Vec::new();
-    for target in VERSIONS.map(str::to_owned).into_iter().chain(configs) {
+    let (mut content, mut lists) = (Vec::new(), [Vec::new(), Vec::new()]);
+    for (list, deleted) in lists.iter_mut().zip([false, true]) {
+        let mut is_full = true;
+        while is_full {
+            let target = format!("/schemas?offset={}&limit={PAGE}&deleted={deleted}", list.len());
+            let response = read_everywhere(client, &target).await?;
+            let page: Vec<SchemaBody> = serde_json::from_str(&response.body).expect("is a list");
+            is_full = page.len() == PAGE;
+            list.extend(page);
+            content.push((request("GET", &target, &[]), response));
+        }
+    }
+    for target in samples::subjects().map(|subject| format!("/config/{subject}")) {
         let response = read_everywhere(client, &target).await?;
         content.push((request("GET", &target, &[]), response));
     }
     register_log(client).await?;
-    trace::check(check_versions(client, [&content[0].1, &content[1].1]));
+    trace::check(check_versions(client, lists));
     client.history().content = Some(content);
     Ok(())
 }
@@ -85,11 +95,9 @@ async fn register_log(client: &mut Client) -> Checked {
     Ok(())
 }
 
-/// Checks the responses to [`VERSIONS`].
-fn check_versions(client: &Client, responses: [&Response; 2]) -> Checked {
-    let [live, all] = responses.map(|response| {
-        let bodies: Vec<SchemaBody> = serde_json::from_str(&response.body).expect("is a list");
-        bodies.iter().map(|body| client.see(body)).collect::<Result<BTreeSet<_>, _>>()
-    });
+/// Checks the lists of all versions, the first without soft-deleted ones.
+fn check_versions(client: &Client, lists: [Vec<SchemaBody>; 2]) -> Checked {
+    let [live, all] = lists
+        .map(|list| list.iter().map(|body| client.see(body)).collect::<Result<BTreeSet<_>, _>>());
     client.history().registry.check_end(&live?, &all?)
 }
