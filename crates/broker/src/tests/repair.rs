@@ -274,7 +274,7 @@ async fn the_scrubber_continues_its_pass_after_a_restart() {
     let started = Some(broker.env.clock.wall());
     *broker.features.repairs.progress.pass.lock() =
         Pass { started, next: Some((test.tp, Offset::ZERO)) };
-    broker.features.repairs.progress.save(&broker.features.repairs).await;
+    broker.features.repairs.progress.save(&broker.features.repairs).await.unwrap();
     test.damage(2, 5);
     test.cluster.power_cut(2).await;
     test.cluster.start_node(2).await;

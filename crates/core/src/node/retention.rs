@@ -10,6 +10,7 @@ use tokio::time::MissedTickBehavior;
 
 use crate::Core;
 use crate::partition::orphaned_logs::OrphanedLogs;
+use crate::tasks::Backoff;
 
 /// The longest wait for the first round. Until then, the disk belongs to clients and replicas that return after a start.
 const FIRST_ROUND_DELAY: Duration = Duration::from_secs(30);
@@ -22,13 +23,14 @@ pub async fn run(core: Arc<Core>, orphaned: Arc<OrphanedLogs>) {
     let mut every = tokio::time::interval(interval);
     every.reset_after(interval.min(FIRST_ROUND_DELAY));
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut retry = core.retry("move an orphaned log aside", Backoff::new(interval, interval));
     loop {
         every.tick().await;
         open_unused_logs(&core).await;
         let storage = core.storage.clone();
         let report = chronik_env::blocking(move || storage.retention_round()).await;
         tracing::debug!(?report, "retention applied");
-        orphaned.retry(&core).await;
+        retry.record(orphaned.retry(&core).await);
     }
 }
 

@@ -25,17 +25,21 @@ impl OrphanedLogs {
     pub async fn retire(&self, core: &Arc<Core>) {
         // The list of logs is read before the image, so the image contains the replica of every listed
         // log that is in use.
-        self.retire_some(core, core.storage.written_logs()).await;
+        _ = self.retire_some(core, core.storage.written_logs()).await;
     }
 
     /// Retries the logs that could not be retired, for example because the journal was full.
-    pub async fn retry(&self, core: &Arc<Core>) {
+    pub async fn retry(&self, core: &Arc<Core>) -> Result<(), LogError> {
         let remaining = std::mem::take(&mut *self.remaining.lock());
-        self.retire_some(core, remaining).await;
+        self.retire_some(core, remaining).await
     }
 
-    async fn retire_some(&self, core: &Arc<Core>, logs: Vec<TopicPartition>) {
-        let me = core.options.node_id;
+    async fn retire_some(
+        &self,
+        core: &Arc<Core>,
+        logs: Vec<TopicPartition>,
+    ) -> Result<(), LogError> {
+        let (me, mut result) = (core.options.node_id, Ok(()));
         for tp in logs {
             let has_replica = {
                 let committed = core.committed.borrow();
@@ -54,9 +58,11 @@ impl OrphanedLogs {
                     tracing::error!(%tp, %error, "orphaned log could not be moved aside");
                     if !matches!(error, LogError::NotFound(_) | LogError::Stopped(_)) {
                         self.remaining.lock().push(tp);
+                        result = Err(error);
                     }
                 }
             }
         }
+        result
     }
 }

@@ -65,7 +65,7 @@ impl ProgressFile {
     }
 
     /// Writes the file if its content has changed.
-    pub async fn save(&self, repairs: &Arc<Repairs>) {
+    pub async fn save(&self, repairs: &Arc<Repairs>) -> std::io::Result<()> {
         let mut written = self.written.lock().await;
         let damaged: Vec<Place> = {
             let state = repairs.state.lock();
@@ -76,14 +76,13 @@ impl ProgressFile {
         let content = format(*self.pass.lock(), &damaged);
         let level = repairs.core.committed.borrow().image.feature(RECORD_VERSION).unwrap_or(0);
         if content == *written || level < OPERATIONS_LEVEL {
-            return;
+            return Ok(());
         }
         let (disk, path, bytes) =
             (Arc::clone(&repairs.core.env.disk), path(repairs), content.clone());
-        match chronik_env::blocking(move || disk.write_atomically(&path, &bytes)).await {
-            Ok(()) => *written = content,
-            Err(error) => tracing::debug!(%error, "the position of the scrubber is not saved"),
-        }
+        chronik_env::blocking(move || disk.write_atomically(&path, &bytes)).await?;
+        *written = content;
+        Ok(())
     }
 }
 

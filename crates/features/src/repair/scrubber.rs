@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_config_keys::broker_key;
+use chronik_core::tasks::Backoff;
 use chronik_log::{Log, ReadError};
 use chronik_types::{Offset, TopicPartition};
 
@@ -35,6 +36,9 @@ pub(super) async fn run(repairs: &Arc<Repairs>) {
     let interval = Duration::from_millis(setting(repairs, "log.scrub.interval.ms"));
     let rate = setting(repairs, "log.scrub.bytes.per.second").max(1);
     let (progress, clock) = (&repairs.progress, &repairs.core.env.clock);
+    let mut retry = repairs
+        .core
+        .retry("store the position of the scrubber", Backoff::new(SAVE_INTERVAL, SAVE_INTERVAL));
     while !interval.is_zero() {
         let pass = *progress.pass.lock();
         if pass.next.is_none() {
@@ -57,7 +61,7 @@ pub(super) async fn run(repairs: &Arc<Repairs>) {
             while let Some(offset) = next.filter(|offset| *offset <= end) {
                 progress.pass.lock().next = Some((tp, offset));
                 if clock.monotonic().since(saved) >= SAVE_INTERVAL {
-                    progress.save(repairs).await;
+                    retry.record(progress.save(repairs).await);
                     saved = clock.monotonic();
                 }
                 next = scrub(repairs, &log, offset, Some(rate)).await;
@@ -67,7 +71,7 @@ pub(super) async fn run(repairs: &Arc<Repairs>) {
         *progress.pass.lock() = Pass { started, next: None };
         // A node without segments writes nothing.
         if next.is_some() {
-            progress.save(repairs).await;
+            retry.record(progress.save(repairs).await);
         }
     }
 }

@@ -31,7 +31,8 @@ pub(super) async fn run(repairs: Arc<Repairs>, tp: TopicPartition) {
         () = task.run() => {}
         never = handover::run(&repairs, tp) => match never {},
     }
-    repairs.progress.save(&repairs).await;
+    // The scrubber reports a file that cannot be written.
+    _ = repairs.progress.save(&repairs).await;
 }
 
 struct Task<'b> {
@@ -66,7 +67,7 @@ impl Task<'_> {
             if self.end_attempt(failure, skip, !backoff.is_longest()) {
                 return;
             }
-            repairs.progress.save(self.repairs).await;
+            _ = repairs.progress.save(self.repairs).await;
             // A request of an operator or a new suspect ends the wait.
             let _timed_out = tokio::time::timeout(backoff.step(), wake.notified()).await;
         }
