@@ -8,6 +8,7 @@ use chronik_core::Core;
 use chronik_core::node::options::Options;
 use chronik_core::state::CoreParts;
 use chronik_env::{Clock, Env};
+use chronik_features::FeatureOptions;
 use chronik_features::Features;
 use chronik_monitoring::Monitoring;
 use chronik_monitoring::event_log::EventLog;
@@ -16,7 +17,6 @@ use chronik_types::{BrokerId, Uuid};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
-use crate::TierOptions;
 use crate::authentication::scram_sessions::ScramSessions;
 use crate::authentication::token_keys::ProviderKeys;
 use crate::fetch_sessions::FetchSessions;
@@ -65,7 +65,7 @@ pub(crate) struct NodeEndpoint {
 impl Broker {
     pub fn new(
         env: Env,
-        (options, tier): (Options, TierOptions),
+        (options, features): (Options, FeatureOptions),
         cluster_id: Uuid,
         parts: CoreParts,
         registry: &mut prometheus_client::registry::Registry,
@@ -79,7 +79,7 @@ impl Broker {
             Some((listener.clone(), Arc::new(ProviderKeys::new(env.clone(), provider))))
         });
         Self {
-            features: Features::new(&core, &coordinators, tier),
+            features: Features::new(&core, &coordinators, features),
             monitoring: Monitoring::new(&coordinators, events, registry),
             pattern_slots: Arc::new(Semaphore::new(PATTERN_THREADS_MAX)),
             fetch_sessions: Mutex::new(FetchSessions::new(options.fetch_session_slots)),

@@ -37,6 +37,7 @@ use chronik_core::partition::latch::Latch;
 use chronik_core::partition::offset_waiters::AckCondition;
 use chronik_core::state::CoreParts;
 use chronik_env::{Clock, CrashKind, Env, RealClock, Rng, SimDisk};
+use chronik_features::FeatureOptions;
 use chronik_log::{AppendOrigin, Log, LogRead, ReadLimit, Storage};
 use chronik_metadata::{Listener, MetadataImage, Partition as PartitionState, StorageHealth};
 use chronik_net::{Connection, ListenerInfo, RequestFrame, ServiceResponse};
@@ -55,7 +56,6 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 
-use crate::TierOptions;
 use crate::broker::Broker;
 use crate::node::background;
 use crate::request::router::route;
@@ -167,7 +167,7 @@ impl TestCoordinator {
     }
 }
 
-type Configure = dyn Fn(&mut Options, &mut TierOptions) + Send + Sync;
+type Configure = dyn Fn(&mut Options, &mut FeatureOptions) + Send + Sync;
 
 /// A cluster of brokers in this process.
 pub(crate) struct Cluster {
@@ -278,7 +278,7 @@ impl Cluster {
     /// Brokers 1 to `count` with changed options.
     pub async fn configured(
         count: i32,
-        configure: impl Fn(&mut Options, &mut TierOptions) + Send + Sync + 'static,
+        configure: impl Fn(&mut Options, &mut FeatureOptions) + Send + Sync + 'static,
     ) -> Self {
         let mut cluster = Self::start(0, Duration::from_secs(30)).await;
         cluster.configure = Box::new(configure);
@@ -311,9 +311,9 @@ impl Cluster {
         options.auto_create_topics = self.authorizer.is_some();
         options.journal_max_bytes = self.journal_bytes;
         options.journal_file_bytes = u32::try_from(self.journal_bytes / 16).unwrap();
-        let mut tier = TierOptions::default();
-        (self.configure)(&mut options, &mut tier);
-        let mut running = run(env, (options, tier), &self.controller, &self.addresses).await;
+        let mut features = FeatureOptions::default();
+        (self.configure)(&mut options, &mut features);
+        let mut running = run(env, (options, features), &self.controller, &self.addresses).await;
         self.listen(id, &mut running).await;
         self.nodes.get_mut(&id).unwrap().running = Some(running);
     }
@@ -472,7 +472,7 @@ fn directory(id: i32) -> DirectoryId {
 
 async fn run(
     env: Env,
-    (options, tier): (Options, TierOptions),
+    (options, features): (Options, FeatureOptions),
     controller: &TestController,
     addresses: &Arc<Mutex<BTreeMap<BrokerId, Address>>>,
 ) -> Running {
@@ -517,7 +517,7 @@ async fn run(
     });
     let committed = controller.committed.subscribe();
     let parts = CoreParts { storage, metadata, committed, controller: handle, metrics, stopped };
-    let broker = Arc::new(Broker::new(env, (options, tier), CLUSTER_ID, parts, &mut registry));
+    let broker = Arc::new(Broker::new(env, (options, features), CLUSTER_ID, parts, &mut registry));
     tasks.push(tokio::spawn(update_addresses(peers.clone(), me, Arc::clone(addresses))));
     register(controller, me, incarnation);
     let epoch = controller.image().broker(me).map(|broker| broker.epoch);

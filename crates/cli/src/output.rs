@@ -95,12 +95,6 @@ impl Output {
         Some(usize::from(size.ws_col)).filter(|width| *width > 0)
     }
 
-    /// Whether the output has colours.
-    #[must_use]
-    pub fn has_colors(&self) -> bool {
-        anstream::AutoStream::choice(&io::stdout()) != anstream::ColorChoice::Never
-    }
-
     /// Whether the output contains any of these fields, which take more time. Tables contain them only with
     /// `-f wide`.
     pub(crate) fn needs(&self, fields: &[&str]) -> bool {

@@ -36,6 +36,19 @@ pub const PACKED_LEVEL: i16 = 9;
 /// links fail.
 pub const RECOVERY_LEVEL: i16 = 10;
 
+/// The lowest version of the protocol between nodes that fits the highest levels that the features have had.
+#[must_use]
+pub fn protocol_version(level: impl Fn(&str) -> i16) -> u32 {
+    let has_groups = GroupFeature::ALL.iter().any(|feature| level(feature.name()) > 0);
+    match level(RECORD_VERSION) {
+        // From here on, each level has come with one version.
+        level @ SCHEMAS_LEVEL.. => u32::from(level.unsigned_abs()) + 1,
+        // An older coordinator would ignore the stored groups.
+        _ if has_groups => 5,
+        level => level.max(1).unsigned_abs().into(),
+    }
+}
+
 /// A feature that this version supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SupportedFeature {

@@ -93,7 +93,7 @@ pub use error::ApiError;
 pub use features::{
     ADDRESS_RANGES_LEVEL, CLUSTER_RANGE_LEVEL, FEATURES, JOURNAL_2_LEVEL, MIRRORS_LEVEL,
     OPERATIONS_LEVEL, PACKED_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, SCHEMAS_LEVEL,
-    SupportedFeature, TIER_LEVEL, initial_features, supported_features,
+    SupportedFeature, TIER_LEVEL, initial_features, protocol_version, supported_features,
 };
 pub use handlers::*;
 pub use internal_topics::{

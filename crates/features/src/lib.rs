@@ -30,6 +30,12 @@ use crate::registry::Registry;
 use crate::repair::Repairs;
 use crate::tier::{Tier, TierOptions};
 
+/// The options of the features that have some.
+#[derive(Clone, Default)]
+pub struct FeatureOptions {
+    pub tier: TierOptions,
+}
+
 /// The features of a node.
 pub struct Features {
     pub repairs: Arc<Repairs>,
@@ -41,12 +47,16 @@ pub struct Features {
 
 impl Features {
     /// Creates all features, and registers them with the core.
-    pub fn new(core: &Arc<Core>, coordinators: &Arc<Coordinators>, tier: TierOptions) -> Self {
+    pub fn new(
+        core: &Arc<Core>,
+        coordinators: &Arc<Coordinators>,
+        options: FeatureOptions,
+    ) -> Self {
         let repairs = Arc::new(Repairs::new(coordinators));
         let registry = Arc::new(Registry::new(core));
         let queues = Arc::new(Queues::new(coordinators));
         let mirrors = Arc::new(Mirrors::new(coordinators, &registry));
-        let tier = Arc::new(Tier::new(coordinators, tier));
+        let tier = Arc::new(Tier::new(coordinators, options.tier));
         // The write mode of a restore replaces that of a mirror.
         core.features.set(&[
             Arc::clone(&repairs) as _,

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_broker::TierLimits;
+use chronik_broker::features::FeatureOptions;
+use chronik_broker::features::tier::{TierLimits, TierOptions};
 use chronik_config::{ConsoleMode, HostPort, HttpAddress, NodeAuthentication, NodeConfig};
 use chronik_coordinator::group::{GroupCoordinatorConfig, GroupSettings};
 use chronik_coordinator::transaction::TransactionCoordinatorConfig;
@@ -188,11 +189,9 @@ pub(crate) fn broker(
     }
 }
 
-pub(crate) fn tier(
-    tier: &chronik_config::Tier,
-    store: Option<Arc<dyn ObjectStore>>,
-) -> chronik_broker::TierOptions {
-    chronik_broker::TierOptions {
+pub(crate) fn features(config: &NodeConfig, store: Option<Arc<dyn ObjectStore>>) -> FeatureOptions {
+    let tier = &config.tier;
+    let tier = TierOptions {
         store,
         url: tier.url.clone(),
         upload_interval: tier.upload_interval,
@@ -202,7 +201,8 @@ pub(crate) fn tier(
         cache_bytes: tier.cache_bytes,
         // Simulations need many objects and lists.
         limits: if cfg!(chronik_sim) { TierLimits::SMALL } else { TierLimits::default() },
-    }
+    };
+    FeatureOptions { tier }
 }
 
 fn endpoint(

@@ -116,7 +116,7 @@ impl Running {
             quorum.bootstrap_servers.clear();
         }
         let process = ProcessMetrics::new(&env);
-        let starting = Starting::prepare(env.clone(), options, options::tier(&config.tier, store))?;
+        let starting = Starting::prepare(env.clone(), options, options::features(config, store))?;
         let counters = NetMetrics { metrics: server.metrics(), memory: server.memory() };
         let (stop_serving, stop_requested) = oneshot::channel();
         // Starting requires communication with the other nodes. Requests of clients wait meanwhile.

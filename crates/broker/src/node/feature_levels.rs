@@ -10,13 +10,10 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use chronik_controller::{
-    ADDRESS_RANGES_LEVEL, CLUSTER_RANGE_LEVEL, FEATURES, JOURNAL_2_LEVEL, MIRRORS_LEVEL,
-    OPERATIONS_LEVEL, PACKED_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, SCHEMAS_LEVEL, TIER_LEVEL,
-};
+use chronik_controller::{FEATURES, JOURNAL_2_LEVEL, RECORD_VERSION, protocol_version};
 use chronik_core::node::versioned_text;
 use chronik_env::Env;
-use chronik_metadata::{GroupFeature, MetadataImage};
+use chronik_metadata::MetadataImage;
 use chronik_peer::Peers;
 use chronik_raft::CommittedImage;
 use chronik_types::NewerFormat;
@@ -67,28 +64,7 @@ impl FeatureFile {
     /// Refuses nodes that are too old for these levels. Nodes that are only controllers do not register, so the
     /// controller cannot refuse them.
     pub fn refuse_older_nodes(&self, peers: &Peers) {
-        if self.level(RECORD_VERSION) >= RECOVERY_LEVEL {
-            peers.require_version(11);
-        } else if self.level(RECORD_VERSION) >= PACKED_LEVEL {
-            peers.require_version(10);
-        } else if self.level(RECORD_VERSION) >= TIER_LEVEL {
-            peers.require_version(9);
-        } else if self.level(RECORD_VERSION) >= MIRRORS_LEVEL {
-            peers.require_version(8);
-        } else if self.level(RECORD_VERSION) >= CLUSTER_RANGE_LEVEL {
-            peers.require_version(7);
-        } else if self.level(RECORD_VERSION) >= SCHEMAS_LEVEL {
-            peers.require_version(6);
-        } else if GroupFeature::ALL.iter().any(|feature| self.level(feature.name()) > 0) {
-            // Also after such a feature is disabled again: an older coordinator would ignore the stored groups.
-            peers.require_version(5);
-        } else if self.level(RECORD_VERSION) >= ADDRESS_RANGES_LEVEL {
-            peers.require_version(4);
-        } else if self.level(RECORD_VERSION) >= OPERATIONS_LEVEL {
-            peers.require_version(3);
-        } else if self.has_left_version_1() {
-            peers.require_version(2);
-        }
+        peers.require_version(protocol_version(|feature| self.level(feature)));
     }
 
     /// Updates the file whenever the cluster raises a level.

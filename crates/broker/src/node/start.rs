@@ -22,6 +22,7 @@ use chronik_core::partition::journal_reclaim::open_blocking_logs;
 use chronik_core::state::CoreParts;
 use chronik_core::{controller, tasks};
 use chronik_env::Env;
+use chronik_features::FeatureOptions;
 use chronik_log::{RecoveryReport, Storage};
 use chronik_net::Service;
 use chronik_peer::{Authentication, ClusterSecret, IdentityCell, Peers};
@@ -34,7 +35,6 @@ use chronik_types::{BrokerId, Uuid};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::TierOptions;
 use crate::broker::Broker;
 use crate::node::broker_lifecycle::{Lifecycle, RegistrationError};
 use crate::node::feature_levels::FeatureFile;
@@ -100,7 +100,7 @@ pub enum StartError {
 pub struct Starting {
     env: Env,
     options: Options,
-    tier: TierOptions,
+    feature_options: FeatureOptions,
     data_directories: DataDirectories,
     features: FeatureFile,
     incarnations: Incarnations,
@@ -117,7 +117,11 @@ impl Starting {
     ///
     /// # Errors
     /// See [`StartError`].
-    pub fn prepare(env: Env, mut options: Options, tier: TierOptions) -> Result<Self, StartError> {
+    pub fn prepare(
+        env: Env,
+        mut options: Options,
+        feature_options: FeatureOptions,
+    ) -> Result<Self, StartError> {
         let configured = (&*options.log_dirs, options.journal_dir.as_deref());
         let data_directories =
             DataDirectories::read(&env, options.node_id, configured, &options.static_configs)?;
@@ -167,7 +171,7 @@ impl Starting {
         Ok(Self {
             env,
             options,
-            tier,
+            feature_options,
             data_directories,
             features,
             incarnations,
@@ -266,8 +270,13 @@ impl Starting {
 
         let committed = metadata.committed();
         let parts = CoreParts { storage, metadata, committed, controller, metrics, stopped };
-        let broker =
-            Broker::new(env, (options, self.tier), identity.cluster_id, parts, &mut registry);
+        let broker = Broker::new(
+            env,
+            (options, self.feature_options),
+            identity.cluster_id,
+            parts,
+            &mut registry,
+        );
         let (broker, registry) = (Arc::new(broker), Arc::new(Mutex::new(registry)));
         broker.monitoring.add_start_event(&report);
         self.dispatcher.quorum_started(&broker);

@@ -39,11 +39,10 @@ fn is_relayed(api: ApiKey) -> bool {
 /// Whether an outdated broker handles this request itself: it needs no leadership, and tools send it to each broker.
 pub(super) fn is_local(api: ApiKey) -> bool {
     api.is_controller_api()
+        || (api.is_private() && api.name().starts_with("Describe"))
         || matches!(
             api,
             ApiKey::DescribeLogDirs
-                | ApiKey::DescribeMirrors
-                | ApiKey::DescribeTier
                 | ApiKey::ListConfigResources
                 | ApiKey::ListGroups
                 | ApiKey::ListTransactions

@@ -7,7 +7,7 @@ use std::time::Duration;
 use chronik_controller::{FeatureUpdate, RECORD_VERSION, Request, TIER_LEVEL, UpdateFeatures};
 use chronik_env::store::{SimStore, StoreErrorKind, StoreFaults};
 use chronik_features::tier::store::Operation;
-use chronik_features::tier::{catalogs, report};
+use chronik_features::tier::{TierLimits, TierOptions, catalogs, report};
 use chronik_journal::WriteClass;
 use chronik_metadata::record::{TierCatalog, TierPointer};
 use chronik_protocol::batch::{
@@ -23,7 +23,6 @@ use chronik_types::{
 };
 
 use crate::testing::{Cluster, append_to, batch, content, eventually, replicated, send};
-use crate::{TierLimits, TierOptions};
 
 const OFTEN: Duration = Duration::from_millis(10);
 const NEVER: Duration = Duration::from_secs(3_600);
@@ -49,8 +48,8 @@ impl Test {
             catalog_interval: delay,
             cache_bytes: 16 << 10,
         };
-        let cluster = Cluster::configured(replicas.len() as i32, move |options, of_tier| {
-            (*of_tier, options.retention_check, options.cached_bytes_max) =
+        let cluster = Cluster::configured(replicas.len() as i32, move |options, features| {
+            (features.tier, options.retention_check, options.cached_bytes_max) =
                 (tier.clone(), OFTEN, 0);
             options.static_configs =
                 Arc::new([("remote.log.backup.enable".into(), "true".into())].into());

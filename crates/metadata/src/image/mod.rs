@@ -117,13 +117,6 @@ impl MetadataImage {
         self.by_name.values().filter_map(|id| self.topics.get(id))
     }
 
-    /// The topics whose name is at least `name`, ordered by name.
-    pub fn topics_from<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a Arc<Topic>> {
-        self.by_name
-            .range::<_, str>((std::ops::Bound::Included(name), std::ops::Bound::Unbounded))
-            .filter_map(|(_name, id)| self.topics.get(id))
-    }
-
     /// The number of topics.
     #[must_use]
     pub fn topic_count(&self) -> usize {
