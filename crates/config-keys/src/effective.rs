@@ -133,11 +133,12 @@ impl<'a> Layers<'a> {
             source: ConfigSource::Topic,
             factor: 1,
         });
-        let own = own.or_else(|| {
-            let source = ConfigSource::StaticBroker;
-            let backup = SynonymValue { name: BACKUP, value: "true", source, factor: 1 };
-            (key.name == REMOTE_STORAGE && self.is_enabled_at_start(BACKUP)).then_some(backup)
-        });
+        let backup = || {
+            self.broker_chain([(BACKUP, 1)].into_iter())
+                .next()
+                .filter(|set| set.value.trim().eq_ignore_ascii_case("true"))
+        };
+        let own = own.or_else(|| (key.name == REMOTE_STORAGE).then(backup).flatten());
         let names = key.synonyms.iter().map(|synonym| (synonym.name, synonym.factor));
         effective(key, own.into_iter().chain(self.broker_chain(names)).collect())
     }

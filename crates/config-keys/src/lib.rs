@@ -31,7 +31,7 @@ pub use group_config::{
 };
 pub use group_rules::{dead_letter_topic, group_default_notices, validate_group_configs};
 pub use offset_reset::OffsetReset;
-pub use topic::{SCHEMA_REGISTRY_MANAGED, is_schema_key};
+pub use topic::{SCHEMA_FIRST_ID, SCHEMA_REGISTRY_MANAGED, is_schema_key};
 pub use topic_config::{
     CleanupPolicy, InvalidTopicConfig, SubjectNameStrategy, TimestampType, TopicCompression,
     TopicConfig, validate_topic_config, validate_topic_configs,

@@ -20,6 +20,9 @@ const TOPIC_NAME_STRATEGY: &str = "io.confluent.kafka.serializers.subject.TopicN
 /// The topic key with which the schema registry owns its topic.
 pub const SCHEMA_REGISTRY_MANAGED: &str = "schema.registry.managed";
 
+/// The topic key with the lowest ID of new schemas.
+pub const SCHEMA_FIRST_ID: &str = "schema.registry.first.id";
+
 /// Whether this topic key belongs to the schema registry. Releases before 0.6.0 do not know these keys.
 #[must_use]
 pub fn is_schema_key(name: &str) -> bool {
@@ -127,6 +130,8 @@ topic_table! {
         "Whether the value of each produced record must have the ID of a schema that is registered under its subject.";
     "confluent.value.subject.name.strategy": String = Some(TOPIC_NAME_STRATEGY), OneOf(STRATEGIES), [],
         "The subject of values: TOPIC-value (TopicNameStrategy), the name of the record (RecordNameStrategy), or TOPIC-NAME (TopicRecordNameStrategy).";
+    "schema.registry.first.id": Int = Some("1"), AtLeast(1), [],
+        "On the topic _schemas, the lowest ID that a new schema gets. A restore and a failover raise it, because records can name schemas that were lost.";
     "schema.registry.managed": Bool = Some("false"), Any, [],
         "Whether only the schema registry writes the topic _schemas. It is set by the registry and by `chronik schema adopt`; false gives the topic back to clients.";
     "schema.validation.payload": Bool = Some("false"), Any, [],

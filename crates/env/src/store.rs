@@ -6,14 +6,17 @@
 //! - A listing can omit objects, and [`StoreErrorKind::NotFound`] can also mean a missing bucket.
 
 #[cfg(not(chronik_sim))]
+mod bucket;
+#[cfg(not(chronik_sim))]
 mod causes;
+#[cfg(not(chronik_sim))]
+mod clients;
 #[cfg(not(chronik_sim))]
 mod directory;
 mod location;
 #[cfg(not(chronik_sim))]
 mod real;
-#[cfg(not(chronik_sim))]
-mod s3;
+
 mod sim;
 
 use std::future::Future;
@@ -22,8 +25,11 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use rustls::ClientConfig;
 
-pub use self::location::{Bucket, Credentials, StoreLocation};
+pub use self::location::{
+    AwsKey, AzureCredentials, Bucket, Credentials, S3, Service, StoreLocation,
+};
 pub use self::sim::{SimStore, StoreFaults};
 
 /// The result of a call.
@@ -36,6 +42,9 @@ pub trait ObjectStore: Send + Sync {
 
     /// Reads an object, or a part of it. The result can be shorter than the range.
     fn get<'s>(&'s self, name: &'s str, range: Option<Range<u64>>) -> StoreFuture<'s, Bytes>;
+
+    /// The size of an object that is not empty.
+    fn size<'s>(&'s self, name: &'s str) -> StoreFuture<'s, u64>;
 
     /// One page of the objects in a folder and its subfolders. The name of a folder does not end with `/`.
     fn list<'s>(&'s self, folder: &'s str, token: Option<&'s str>) -> StoreFuture<'s, Page>;
@@ -86,13 +95,34 @@ impl std::fmt::Display for StoreError {
 
 impl std::error::Error for StoreError {}
 
-/// Prepares a client of a real store, without contacting it. Dropping the future of a call cancels the call.
+/// Prepares a client of a real store, without contacting it. Dropping the future of a call cancels the call. Without `tls`,
+/// the certificates of the operating system are trusted.
 ///
 /// # Errors
 /// The endpoint or the proxy is invalid, or the machine has no trusted certificates.
 #[cfg(not(chronik_sim))]
-pub fn open(location: &StoreLocation) -> Result<Arc<dyn ObjectStore>, StoreError> {
-    real::open(location)
+pub fn open(
+    location: &StoreLocation,
+    tls: Option<Arc<ClientConfig>>,
+) -> Result<Arc<dyn ObjectStore>, StoreError> {
+    real::open(location, tls)
+}
+
+/// The current key of an AWS role, from the same sources as for a bucket.
+///
+/// # Errors
+/// The source fails.
+pub async fn aws_key(region: &str, credentials: &Credentials) -> Result<AwsKey, StoreError> {
+    #[cfg(not(chronik_sim))]
+    return clients::aws_key(region, credentials).await;
+    #[cfg(chronik_sim)]
+    {
+        let _ = (region, credentials);
+        Err(StoreError {
+            kind: StoreErrorKind::Other,
+            message: "a simulation has no roles".to_owned(),
+        })
+    }
 }
 
 /// A simulation uses a [`SimStore`] instead.
@@ -100,7 +130,10 @@ pub fn open(location: &StoreLocation) -> Result<Arc<dyn ObjectStore>, StoreError
 /// # Errors
 /// Always.
 #[cfg(chronik_sim)]
-pub fn open(_: &StoreLocation) -> Result<Arc<dyn ObjectStore>, StoreError> {
+pub fn open(
+    _: &StoreLocation,
+    _: Option<Arc<ClientConfig>>,
+) -> Result<Arc<dyn ObjectStore>, StoreError> {
     let message = "a simulation has no real store".to_owned();
     Err(StoreError { kind: StoreErrorKind::Other, message })
 }

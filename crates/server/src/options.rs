@@ -6,12 +6,16 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_broker::features::FeatureOptions;
 use chronik_broker::features::tier::{TierLimits, TierOptions};
+use chronik_client::{ClientTls, TlsSettings};
 use chronik_config::{ConsoleMode, HostPort, HttpAddress, NodeAuthentication, NodeConfig};
 use chronik_coordinator::group::{GroupCoordinatorConfig, GroupSettings};
 use chronik_coordinator::transaction::TransactionCoordinatorConfig;
-use chronik_env::store::ObjectStore;
+use chronik_env::Env;
+use chronik_env::store::{ObjectStore, StoreError, StoreErrorKind};
 use chronik_net::{ListenerInfo, Server};
 use chronik_raft::ElectionTimeouts;
+use chronik_security::key_store::{STORE_BYTES_MAX, parse_store};
+use rustls::ClientConfig;
 
 use crate::listener::is_wildcard;
 
@@ -189,6 +193,26 @@ pub(crate) fn broker(
     }
 }
 
+/// The TLS settings for the object store, if the configuration names certificates.
+pub(crate) fn store_tls(
+    env: &Env,
+    tier: &chronik_config::Tier,
+) -> Result<Option<Arc<ClientConfig>>, StoreError> {
+    let Some(path) = &tier.ca_file else { return Ok(None) };
+    let read = || -> Result<_, Box<dyn std::error::Error>> {
+        let trusted = parse_store(&env.disk.read(path, STORE_BYTES_MAX)?, None, None)?;
+        Ok(ClientTls::new(TlsSettings { trusted: Some(trusted), ..TlsSettings::default() })?
+            .config())
+    };
+    read().map(Some).map_err(|error| StoreError {
+        kind: StoreErrorKind::Other,
+        message: format!(
+            "{} of remote.log.storage.ca.location or AWS_CA_BUNDLE: {error}",
+            path.display()
+        ),
+    })
+}
+
 pub(crate) fn features(config: &NodeConfig, store: Option<Arc<dyn ObjectStore>>) -> FeatureOptions {
     let tier = &config.tier;
     let tier = TierOptions {
@@ -198,6 +222,8 @@ pub(crate) fn features(config: &NodeConfig, store: Option<Arc<dyn ObjectStore>>)
         local_delete_delay: tier.local_delete_delay,
         delete_delay: tier.delete_delay,
         catalog_interval: tier.catalog_interval,
+        check_interval: tier.check_interval,
+        upload_bytes: tier.upload_bytes,
         cache_bytes: tier.cache_bytes,
         // Simulations need many objects and lists.
         limits: if cfg!(chronik_sim) { TierLimits::SMALL } else { TierLimits::default() },

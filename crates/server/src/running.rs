@@ -68,7 +68,8 @@ impl Running {
         open_files: usize,
         level: Option<LogLevel>,
     ) -> Result<Self, StartError> {
-        let store = config.tier.location.as_ref().map(store::open).transpose();
+        let open = |location| store::open(location, options::store_tls(&env, &config.tier)?);
+        let store = config.tier.location.as_ref().map(open).transpose();
         Self::start_with_store(env, config, open_files, level, store.map_err(StartError::Store)?)
             .await
     }

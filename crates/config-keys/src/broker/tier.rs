@@ -65,19 +65,33 @@ broker_table! { TIER;
     "remote.log.storage.manager.impl.prefix": String = Some("rsm.config."), NonEmpty, ReadOnly,
         "Accepted for compatibility: Java classes cannot be loaded.";
     "remote.log.storage.url": String = None, Any, ReadOnly,
-        "The object store for tiered storage and backup: s3://BUCKET, s3://BUCKET/PREFIX or file:///DIRECTORY. Set it on all nodes, including controllers.";
+        "The object store for tiered storage and backup: s3://BUCKET, azure://CONTAINER or gs://BUCKET, each with an optional /PREFIX, or file:///DIRECTORY. Set it on all nodes, including controllers.";
     "remote.log.storage.endpoint": String = None, Any, ReadOnly,
-        "The URL of a server that is compatible with S3, such as https://minio.example.com:9000. Default: AWS.";
+        "The URL of another server than that of the cloud, such as https://minio.example.com:9000.";
     "remote.log.storage.region": String = Some("us-east-1"), Any, ReadOnly,
-        "The region of the bucket.";
+        "The region of an S3 bucket. Without this key, AWS_REGION or AWS_DEFAULT_REGION applies.";
     "remote.log.storage.credentials": String = Some("static"), OneOf(&["static", "web-identity", "container", "instance"]), ReadOnly,
-        "The only source of credentials for the bucket: static (access key and secret key), web-identity (the role of a Kubernetes service account), container (ECS or EKS Pod Identity) or instance (the role of an EC2 instance).";
+        "The only source of credentials for the bucket: static (the keys in this configuration), web-identity (a Kubernetes service account in EKS or AKS), container (ECS or EKS Pod Identity) or instance (the identity of the virtual machine, or of a pod in GKE).";
     "remote.log.storage.access.key": String = None, Any, ReadOnly,
         "The ID of the access key for the bucket.";
     "remote.log.storage.secret.key": Password = None, Any, ReadOnly,
-        "The secret of the access key for the bucket.";
-    "remote.log.backup.enable": Bool = Some("false"), Any, ReadOnly,
-        "Whether all topics and the offsets of groups are copied to the object store, so that a lost cluster can be restored. It makes true the default of remote.storage.enable.";
+        "The secret of the access key for an S3 bucket, or the key of an Azure storage account.";
+    "remote.log.storage.session.token": Password = None, Any, ReadOnly,
+        "The session token of a temporary S3 access key, or a shared access signature (SAS) for Azure. For S3, the default is AWS_SESSION_TOKEN, unless AWS_ACCESS_KEY_ID names another key.";
+    "remote.log.storage.account": String = None, Any, ReadOnly,
+        "The name of the Azure storage account.";
+    "remote.log.storage.key.file": String = None, Any, ReadOnly,
+        "The JSON file with the key of a service account for Google Cloud Storage.";
+    "remote.log.storage.ca.location": String = None, Any, ReadOnly,
+        "A file with the only certificates that the client of the store trusts: those of authorities, or of the server itself. For S3, the default is AWS_CA_BUNDLE; otherwise those of the operating system.";
+    "remote.log.storage.addressing": String = Some("auto"), OneOf(&["auto", "path", "virtual"]), ReadOnly,
+        "Whether the name of an S3 bucket is in the path or in the host name (virtual). auto uses the host name only without an endpoint, and for a name without dots.";
+    "remote.log.storage.checksum": String = Some("auto"), OneOf(&["auto", "sha256", "none"]), ReadOnly,
+        "The checksum that each write to S3 has; Object Lock requires one. auto sends sha256 only to AWS, because some other servers reject it.";
+    "remote.log.storage.kms.key": String = None, Any, ReadOnly,
+        "The ID, alias or ARN of the KMS key with which S3 encrypts new objects (SSE-KMS). Without it, the default of the bucket applies.";
+    "remote.log.backup.enable": Bool = Some("false"), Any, ClusterWide,
+        "Whether all topics and the offsets of groups are copied to the object store, so that a lost cluster can be restored. It makes true the default of remote.storage.enable. A restore sets it if the old cluster had it, unless the new nodes have a value.";
     "remote.log.upload.interval.ms": Long = Some("900000"), AtLeast(1), ReadOnly,
         "The time after which a partition uploads its new records, even if they are less than 16 MiB. A shorter time loses fewer records in a restore, and costs more requests.";
     "remote.log.local.delete.delay.ms": Long = Some("300000"), AtLeast(0), ReadOnly,
@@ -86,6 +100,10 @@ broker_table! { TIER;
         "The time for which the object store keeps expired and deleted records. A restore can go back this far.";
     "remote.log.catalog.interval.ms": Long = Some("300000"), AtLeast(1), ReadOnly,
         "The interval at which a catalog, the metadata for a restore, is written to the object store.";
+    "remote.log.check.interval.ms": Long = Some("21600000"), AtLeast(1), ReadOnly,
+        "The interval at which the leader of a partition checks that the object store has all its objects. A check takes two requests, and five more for 1,000 objects.";
+    "memory.remote.upload.bytes": Long = Some("134217728"), AtLeast(16777216), ReadOnly,
+        "Memory for the objects that a broker uploads at the same time.";
     "memory.remote.bytes": Long = Some("268435456"), AtLeast(1048576), ReadOnly,
         "Memory for records that are downloaded from the object store.";
 }

@@ -1,26 +1,24 @@
 //! Tiered storage and backup: the object store, its credentials, and the intervals.
 
+mod bucket;
+
 use std::{
     path::{Path, PathBuf},
     time::Duration,
 };
 
-use chronik_env::store::{Bucket, Credentials, StoreLocation};
+use chronik_env::store::StoreLocation;
 
+use self::bucket::{ACCESS_KEY, ENDPOINT, REGION, SECRET_KEY};
 use super::{Roles, values::Values};
 
 pub(super) const URL: &str = "remote.log.storage.url";
 pub(super) const ENABLE: &str = "remote.log.storage.system.enable";
 const BACKUP: &str = "remote.log.backup.enable";
-const ENDPOINT: &str = "remote.log.storage.endpoint";
-const REGION: &str = "remote.log.storage.region";
-const CREDENTIALS: &str = "remote.log.storage.credentials";
-const ACCESS_KEY: &str = "remote.log.storage.access.key";
-const SECRET_KEY: &str = "remote.log.storage.secret.key";
 
 /// The default store of a single node, in its primary directory.
 const DEFAULT_DIRECTORY: &str = "remote";
-const FORMS: &str = "s3://BUCKET, s3://BUCKET/PREFIX or file:///DIRECTORY";
+const FORMS: &str = "s3://BUCKET, azure://CONTAINER or gs://BUCKET, each with an optional /PREFIX, or file:///DIRECTORY";
 
 /// Settings of tiered storage and backup.
 #[derive(Clone)]
@@ -29,6 +27,8 @@ pub struct Tier {
     pub url: String,
     /// The store; `None` without a URL, and on a node that is only a controller.
     pub location: Option<StoreLocation>,
+    /// The file with the certificates that the client of the store trusts.
+    pub ca_file: Option<PathBuf>,
     /// `remote.log.upload.interval.ms`.
     pub upload_interval: Duration,
     /// `remote.log.local.delete.delay.ms`.
@@ -37,6 +37,10 @@ pub struct Tier {
     pub delete_delay: Duration,
     /// `remote.log.catalog.interval.ms`.
     pub catalog_interval: Duration,
+    /// `remote.log.check.interval.ms`.
+    pub check_interval: Duration,
+    /// `memory.remote.upload.bytes`.
+    pub upload_bytes: usize,
     /// `memory.remote.bytes`.
     pub cache_bytes: usize,
 }
@@ -49,6 +53,14 @@ pub(super) struct Host<'h> {
     pub(super) log_dirs: &'h [PathBuf],
     pub(super) primary_dir: Option<&'h PathBuf>,
     pub(super) environment: &'h [(String, String)],
+}
+
+impl Host<'_> {
+    fn variable(&self, name: &str) -> Option<String> {
+        let found =
+            self.environment.iter().find(|(known, value)| known == name && !value.is_empty());
+        found.map(|(_, value)| value.clone())
+    }
 }
 
 pub(super) fn resolve(values: &mut Values<'_>, host: &Host<'_>) -> Tier {
@@ -69,23 +81,17 @@ pub(super) fn resolve(values: &mut Values<'_>, host: &Host<'_>) -> Tier {
         values.derived.insert(URL, url.clone());
         values.derived.insert(ENABLE, "true".to_owned());
     }
-    if !url.starts_with("s3://") {
-        let keys = [ENDPOINT, REGION, CREDENTIALS, ACCESS_KEY, SECRET_KEY];
-        let set: Vec<_> = keys.into_iter().filter(|key| values.is_set(key)).collect();
-        if !set.is_empty() {
-            let keys = set.join(", ");
-            values
-                .notices
-                .push(format!("without effect, because {URL} is not s3://BUCKET: {keys}"));
-        }
-    }
+    bucket::report_unused(values, &url);
     Tier {
+        ca_file: bucket::ca_file(values, host, &url),
         url,
         location: location.filter(|_| host.roles.broker),
         upload_interval: values.millis("remote.log.upload.interval.ms"),
         local_delete_delay: values.millis("remote.log.local.delete.delay.ms"),
         delete_delay: values.millis("remote.log.delete.delay.ms"),
         catalog_interval: values.millis("remote.log.catalog.interval.ms"),
+        check_interval: values.millis("remote.log.check.interval.ms"),
+        upload_bytes: values.size("memory.remote.upload.bytes"),
         cache_bytes: values.size("memory.remote.bytes"),
     }
 }
@@ -128,7 +134,11 @@ fn location(values: &mut Values<'_>, host: &Host<'_>, url: &str) -> Option<Store
             "the URL must not contain credentials or parameters; write {FORMS}, and set \
              {ACCESS_KEY}, {SECRET_KEY}, {REGION} and {ENDPOINT}"
         ),
-        Some(("s3", rest)) => return bucket(values, host, rest).map(StoreLocation::Bucket),
+        Some((scheme @ ("s3" | "azure" | "gs"), rest)) => {
+            return bucket::resolve(values, host, scheme, rest)
+                .map(Box::new)
+                .map(StoreLocation::Bucket);
+        }
         Some(("http" | "https", _)) => {
             format!("write s3://BUCKET here, and the address of the server in {ENDPOINT}")
         }
@@ -150,124 +160,4 @@ fn directory(values: &mut Values<'_>, host: &Host<'_>, path: &Path) -> Option<St
         ));
     }
     Some(StoreLocation::Directory(path.to_owned()))
-}
-
-/// Whether `text` needs no escapes in a URL or a header.
-fn is_name(text: &str) -> bool {
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-    text.chars().all(is_allowed) && !matches!(text, "" | "." | "..")
-}
-
-/// `rest` follows `s3://`.
-fn bucket(values: &mut Values<'_>, host: &Host<'_>, rest: &str) -> Option<Bucket> {
-    let rest = rest.strip_suffix('/').unwrap_or(rest);
-    if !rest.split('/').all(is_name) {
-        let reason = format!(
-            "write s3://BUCKET or s3://BUCKET/PREFIX, with only letters, digits, `-`, `_` and `.` \
-             between the slashes; the address of a server belongs in {ENDPOINT}"
-        );
-        values.reject(URL, reason);
-    }
-    let region = values.text(REGION);
-    if !is_name(&region) {
-        values.reject(REGION, "this is not the name of a region, such as eu-west-1".to_owned());
-    }
-    let endpoint = endpoint(values);
-    if !host.roles.broker {
-        return None;
-    }
-    let credentials = credentials(values, host.environment)
-        .map_err(|(key, reason)| values.reject(key, reason))
-        .ok()?;
-    let (name, folder) = rest.split_once('/').unwrap_or((rest, ""));
-    Some(Bucket { name: name.to_owned(), folder: folder.to_owned(), endpoint, region, credentials })
-}
-
-fn endpoint(values: &mut Values<'_>) -> Option<String> {
-    let url = values.set_text(ENDPOINT)?;
-    let address = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_.:/[]".contains(c);
-    let has_valid_port = |address: &str| {
-        let authority = address.split('/').next().unwrap_or_default();
-        let port = authority.rsplit_once(':').filter(|_| !authority.ends_with(']'));
-        !authority.is_empty()
-            && port.is_none_or(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok())
-    };
-    if url.contains('@') {
-        let reason =
-            format!("the URL must not contain credentials; set {ACCESS_KEY} and {SECRET_KEY}");
-        values.reject(ENDPOINT, reason);
-    } else if !address.is_some_and(|rest| rest.chars().all(is_allowed) && has_valid_port(rest)) {
-        let reason = "write https://HOST[:PORT], or http://HOST[:PORT] for a server without TLS";
-        values.reject(ENDPOINT, reason.to_owned());
-    }
-    Some(url.trim_end_matches('/').to_owned())
-}
-
-/// The chosen source, or the key to change and the reason. No source replaces another one.
-fn credentials(
-    values: &Values<'_>,
-    environment: &[(String, String)],
-) -> Result<Credentials, (&'static str, String)> {
-    let source = values.text(CREDENTIALS);
-    let (access_key, secret_key) = (values.set_text(ACCESS_KEY), values.secret(SECRET_KEY));
-    if source != "static" && (access_key.is_some() || secret_key.is_some()) {
-        let reason = format!("{source} does not use {ACCESS_KEY} and {SECRET_KEY}; remove them");
-        return Err((CREDENTIALS, reason));
-    }
-    let variable = |name: &str| {
-        let found = environment.iter().find(|(known, value)| known == name && !value.is_empty());
-        found.map(|(_, value)| value.clone())
-    };
-    let required = |name: &str, setter: &str| {
-        let reason =
-            || format!("{source} requires the environment variable {name}, which {setter}");
-        variable(name).ok_or_else(|| (CREDENTIALS, reason()))
-    };
-    match source.as_str() {
-        "web-identity" => {
-            let setter = "EKS sets for a service account with a role";
-            Ok(Credentials::WebIdentity {
-                token_file: required("AWS_WEB_IDENTITY_TOKEN_FILE", setter)?,
-                role: required("AWS_ROLE_ARN", setter)?,
-                session: variable("AWS_ROLE_SESSION_NAME").unwrap_or_else(|| "chronik".to_owned()),
-            })
-        }
-        "container" => {
-            let setter = "EKS Pod Identity sets, or AWS_CONTAINER_CREDENTIALS_RELATIVE_URI of ECS";
-            Ok(match variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") {
-                Some(path) => Credentials::ContainerPath { path },
-                None => Credentials::ContainerUrl {
-                    url: required("AWS_CONTAINER_CREDENTIALS_FULL_URI", setter)?,
-                    token_file: required("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", setter)?,
-                },
-            })
-        }
-        "instance" => {
-            let disabled = variable("AWS_EC2_METADATA_DISABLED");
-            if disabled.is_some_and(|value| value.eq_ignore_ascii_case("true")) {
-                let reason = "AWS_EC2_METADATA_DISABLED=true forbids the instance metadata service; \
-                    remove the variable, or choose another source";
-                return Err((CREDENTIALS, reason.to_owned()));
-            }
-            let endpoint = variable("AWS_EC2_METADATA_SERVICE_ENDPOINT");
-            let endpoint = endpoint.map(|url| url.trim_end_matches('/').to_owned());
-            Ok(Credentials::Instance { endpoint })
-        }
-        _ => match (access_key, secret_key) {
-            (Some(key), _) if !key.chars().all(|c| c.is_ascii_graphic()) => {
-                Err((ACCESS_KEY, "the key contains spaces or characters outside ASCII".to_owned()))
-            }
-            (Some(access_key), Some(secret_key)) => {
-                Ok(Credentials::Static { access_key, secret_key })
-            }
-            (access_key, _) => {
-                let reason = format!(
-                    "a bucket needs credentials; set {ACCESS_KEY} and {SECRET_KEY}, or set \
-                     {CREDENTIALS} to web-identity, container or instance"
-                );
-                Err((if access_key.is_none() { ACCESS_KEY } else { SECRET_KEY }, reason))
-            }
-        },
-    }
 }

@@ -4,6 +4,7 @@ use std::error::Error;
 
 use object_store::client::{HttpError, HttpErrorKind};
 
+use super::StoreError;
 use super::StoreErrorKind::{self, Denied, NotFound, Other, Throttled};
 
 const LINE_CHARS_MAX: usize = 600;
@@ -29,6 +30,15 @@ pub(super) fn one_line(text: &str) -> String {
     words.join(" ").chars().take(LINE_CHARS_MAX).collect()
 }
 
+/// The error for a failed request to a source of credentials.
+pub(super) fn of_login(error: &object_store::Error, source: &str) -> StoreError {
+    let (kind, cause) = of_request(error, "it");
+    StoreError {
+        kind: if kind == NotFound { Denied } else { kind },
+        message: one_line(&format!("no credentials from {source}: {cause}")),
+    }
+}
+
 /// The kind and the description of a failed request to `server`.
 pub(super) fn of_request(error: &object_store::Error, server: &str) -> (StoreErrorKind, String) {
     let cause = innermost(error);
@@ -36,8 +46,18 @@ pub(super) fn of_request(error: &object_store::Error, server: &str) -> (StoreErr
         let (status, body) = response.split_once(": ").unwrap_or((response, ""));
         return of_response(status, body);
     }
+    // Azure deletes in batches, whose parts have their own status.
+    match error {
+        object_store::Error::NotFound { .. } => return (NotFound, cause),
+        object_store::Error::PermissionDenied { .. }
+        | object_store::Error::Unauthenticated { .. } => return (Denied, cause),
+        _ => {}
+    }
     let text = match find::<HttpError>(error).map(HttpError::kind) {
         Some(HttpErrorKind::Timeout) => format!("{server} does not respond in time"),
+        Some(HttpErrorKind::Connect) if cause.contains("certificate") => format!(
+            "cannot connect to {server}: {cause}; remote.log.storage.ca.location names the certificates to trust"
+        ),
         Some(HttpErrorKind::Connect) => format!("cannot connect to {server}: {cause}"),
         Some(_) => format!("the request to {server} has failed: {cause}"),
         None if cause.starts_with("Received redirect without LOCATION") => {
@@ -55,11 +75,23 @@ fn of_response(status: &str, body: &str) -> (StoreErrorKind, String) {
     let code = element(body, "Code");
     let number = status.split(' ').next().unwrap_or_default();
     let (kind, cause) = match (code.as_deref().unwrap_or_default(), number) {
-        ("NoSuchBucket", _) => {
+        ("NoSuchBucket" | "ContainerNotFound", _) => {
             (Other, "the bucket does not exist; create it, or correct remote.log.storage.url")
         }
         ("InvalidAccessKeyId", _) => (Denied, "the access key is unknown"),
         ("SignatureDoesNotMatch", _) => (Denied, "the secret key is wrong"),
+        ("AuthenticationFailed", _) => (Denied, "the key or the signature is wrong or has expired"),
+        ("InvalidRequest" | "MissingContentMD5", _)
+            if body.contains("Content-MD5") || body.contains("Content-Md5") =>
+        {
+            (Other, "the bucket requires checksums; set remote.log.storage.checksum=sha256")
+        }
+        (code, _) if code.starts_with("KMS.") && !code.contains("Throttling") => {
+            (Denied, "the KMS key cannot be used; check remote.log.storage.kms.key and its policy")
+        }
+        ("InvalidObjectState" | "BlobArchived", _) => {
+            (Other, "the object is in an archive class; restore it, and remove the lifecycle rule")
+        }
         ("ExpiredToken" | "InvalidToken" | "InvalidIdentityToken", _) => {
             (Denied, "the token is not valid")
         }

@@ -80,6 +80,13 @@ impl ObjectStore for Directory {
         })
     }
 
+    fn size<'s>(&'s self, name: &'s str) -> StoreFuture<'s, u64> {
+        Box::pin(async move {
+            let size = real::size(&self.files().await?, &Path::from(name)).await;
+            size.map_err(|error| self.failure("read", name, &error))
+        })
+    }
+
     /// One page has all names, because a directory has no order in which a listing could continue.
     fn list<'s>(&'s self, folder: &'s str, _token: Option<&'s str>) -> StoreFuture<'s, Page> {
         Box::pin(async move {

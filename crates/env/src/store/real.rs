@@ -6,21 +6,25 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use object_store::{GetOptions, path::Path};
+use rustls::ClientConfig;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 
 use super::{ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture, StoreLocation};
-use super::{directory::Directory, s3::S3};
+use super::{bucket::BucketStore, directory::Directory};
 
 /// With one thread, downloads would wait for the hash of an upload.
 const THREADS: usize = 2;
 /// The length in a response reserves memory before the content arrives.
 const GET_BYTES_MAX: u64 = 1 << 31;
 
-pub(super) fn open(location: &StoreLocation) -> Result<Arc<dyn ObjectStore>, StoreError> {
+pub(super) fn open(
+    location: &StoreLocation,
+    tls: Option<Arc<ClientConfig>>,
+) -> Result<Arc<dyn ObjectStore>, StoreError> {
     let store: Arc<dyn ObjectStore> = match location {
         StoreLocation::Directory(root) => Arc::new(Directory::new(root.clone())),
-        StoreLocation::Bucket(bucket) => Arc::new(S3::new(bucket, &crate::env_var)?),
+        StoreLocation::Bucket(bucket) => Arc::new(BucketStore::new(bucket, tls)?),
     };
     let runtime = Builder::new_multi_thread()
         .worker_threads(THREADS)
@@ -51,6 +55,14 @@ pub(super) async fn read(
         return Err(object_store::Error::Generic { store: "store", source });
     }
     response.bytes().await
+}
+
+/// The size of an object. The response to HEAD would not have the cause of an error.
+pub(super) async fn size(
+    objects: &dyn object_store::ObjectStore,
+    path: &Path,
+) -> object_store::Result<u64> {
+    Ok(objects.get_opts(path, GetOptions::new().with_range(Some(0..1_u64))).await?.meta.size)
 }
 
 struct OnThreads {
@@ -99,6 +111,11 @@ impl ObjectStore for OnThreads {
     fn get<'s>(&'s self, name: &'s str, range: Option<Range<u64>>) -> StoreFuture<'s, Bytes> {
         let (store, name) = (Arc::clone(&self.store), name.to_owned());
         self.run(async move { store.get(&name, range).await })
+    }
+
+    fn size<'s>(&'s self, name: &'s str) -> StoreFuture<'s, u64> {
+        let (store, name) = (Arc::clone(&self.store), name.to_owned());
+        self.run(async move { store.size(&name).await })
     }
 
     fn list<'s>(&'s self, folder: &'s str, token: Option<&'s str>) -> StoreFuture<'s, Page> {

@@ -32,6 +32,10 @@ pub struct StoreFaults {
     pub omission_rate: f64,
     /// Gets that return short or wrong data.
     pub corruption_rate: f64,
+    /// Objects with records that are missing until the faults change, which puts them back.
+    pub loss_rate: f64,
+    /// All calls reach another store, which is empty at first.
+    pub is_unmounted: bool,
 }
 
 /// A store in memory. Clones share objects and faults.
@@ -42,6 +46,9 @@ pub struct SimStore {
 
 struct State {
     objects: BTreeMap<String, Bytes>,
+    /// The objects that are written while the store is not mounted.
+    mount_point: BTreeMap<String, Bytes>,
+    lost: BTreeSet<String>,
     late_puts: Vec<(String, Bytes)>,
     faults: StoreFaults,
     rng: Rng,
@@ -53,6 +60,8 @@ impl SimStore {
     pub fn new(seed: u64) -> Self {
         let state = State {
             objects: BTreeMap::new(),
+            mount_point: BTreeMap::new(),
+            lost: BTreeSet::new(),
             late_puts: Vec::new(),
             faults: StoreFaults::default(),
             rng: Rng::from_seed(seed),
@@ -70,7 +79,11 @@ impl SimStore {
 
     /// Replaces the faults.
     pub fn set_faults(&self, faults: StoreFaults) {
-        self.state.lock().faults = faults;
+        let state = &mut *self.state.lock();
+        let records =
+            state.objects.keys().filter(|name| faults.loss_rate > 0.0 && name.contains("/data/"));
+        state.lost = records.filter(|_| state.rng.chance(faults.loss_rate)).cloned().collect();
+        state.faults = faults;
     }
 
     /// Stores the objects of late puts, and of puts whose futures were dropped on the way.
@@ -164,6 +177,15 @@ impl State {
         result
     }
 
+    /// The objects that calls reach.
+    fn mounted(&mut self) -> &mut BTreeMap<String, Bytes> {
+        if self.faults.is_unmounted { &mut self.mount_point } else { &mut self.objects }
+    }
+
+    fn find(&mut self, name: &str) -> Option<Bytes> {
+        self.mounted().get(name).cloned().filter(|_| !self.lost.contains(name))
+    }
+
     fn is_listed(&self) -> bool {
         !self.rng.chance(self.faults.omission_rate)
     }
@@ -208,7 +230,7 @@ impl ObjectStore for SimStore {
                     state.late_puts.extend(object);
                     return Err(error(StoreErrorKind::Other, "the request is delayed"));
                 }
-                state.objects.extend(object);
+                state.mounted().extend(object);
                 Ok(())
             };
             self.respond(apply).await
@@ -219,9 +241,9 @@ impl ObjectStore for SimStore {
         self.call(move |state| {
             let missing =
                 || error(StoreErrorKind::NotFound, &format!("{name} is missing or short"));
-            let content = match (state.objects.get(name), range) {
+            let content = match (state.find(name), range) {
                 (_, Some(range)) if range.is_empty() => Bytes::new(),
-                (Some(object), None) => object.clone(),
+                (Some(object), None) => object,
                 (Some(object), Some(range)) if range.start < object.len() as u64 => {
                     object.slice(range.start as usize..range.end.min(object.len() as u64) as usize)
                 }
@@ -231,30 +253,38 @@ impl ObjectStore for SimStore {
         })
     }
 
+    fn size<'s>(&'s self, name: &'s str) -> StoreFuture<'s, u64> {
+        self.call(move |state| {
+            let size = state.find(name).map(|object| object.len() as u64);
+            size.ok_or_else(|| error(StoreErrorKind::NotFound, &format!("{name} is missing")))
+        })
+    }
+
     fn list<'s>(&'s self, folder: &'s str, token: Option<&'s str>) -> StoreFuture<'s, Page> {
         self.call(move |state| {
             let prefix = super::prefix_of(folder);
             let start = token.map_or(Bound::Included(prefix.as_str()), Bound::Excluded);
-            let rest = state.objects.range::<str, _>((start, Bound::Unbounded));
+            let rest = state.mounted().range::<str, _>((start, Bound::Unbounded));
             let mut rest = rest.map(|(name, _)| name).take_while(|name| name.starts_with(&prefix));
             let mut names: Vec<_> = rest.by_ref().take(PAGE_NAMES).cloned().collect();
             let next = rest.next().and(names.last().cloned());
-            names.retain(|_| state.is_listed());
+            names.retain(|name| state.is_listed() && !state.lost.contains(name));
             Ok(Page { names, next })
         })
     }
 
     fn folders(&self) -> StoreFuture<'_, Vec<String>> {
         self.call(|state| {
-            let folders = state.objects.keys().filter_map(|name| Some(name.split_once('/')?.0));
+            let folders =
+                state.mounted().keys().filter_map(|name| Some(name.split_once('/')?.0.to_owned()));
             let folders: BTreeSet<_> = folders.collect();
-            Ok(folders.into_iter().filter(|_| state.is_listed()).map(str::to_owned).collect())
+            Ok(folders.into_iter().filter(|_| state.is_listed()).collect())
         })
     }
 
     fn delete<'s>(&'s self, name: &'s str) -> StoreFuture<'s, ()> {
         self.call(move |state| {
-            state.objects.remove(name);
+            state.mounted().remove(name);
             Ok(())
         })
     }

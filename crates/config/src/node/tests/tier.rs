@@ -1,6 +1,6 @@
 //! Tiered storage and backup.
 
-use chronik_env::store::{Bucket, Credentials, StoreLocation};
+use chronik_env::store::{Bucket, Credentials, S3 as S3Settings, Service, StoreLocation};
 
 use super::*;
 
@@ -13,7 +13,58 @@ const BROKER: &str = "process.roles=broker,controller\n\
 
 fn bucket_of(config: NodeConfig) -> Bucket {
     let Some(StoreLocation::Bucket(bucket)) = config.tier.location else { panic!("no bucket") };
-    bucket
+    *bucket
+}
+
+fn s3_of(config: NodeConfig) -> S3Settings {
+    let Service::S3(s3) = bucket_of(config).service else { panic!("not S3") };
+    s3
+}
+
+#[test]
+fn the_variables_of_aws_apply_without_the_keys() {
+    let file = format!("{S3}{KEYS}");
+    let config = |file: &str, variables: &[(&str, &str)]| {
+        parse(&sources(file, variables, &[])).ok().unwrap()
+    };
+    let all =
+        [("AWS_REGION", "eu-west-1"), ("AWS_SESSION_TOKEN", "token"), ("AWS_CA_BUNDLE", "/ca.pem")];
+    let has_token = |s3: &S3Settings| matches!(&s3.credentials, Credentials::Static(key) if key.session_token.is_some());
+    assert_eq!(config(&file, &all).tier.ca_file, Some("/ca.pem".into()));
+    let s3 = s3_of(config(&file, &all));
+    assert!(s3.region == "eu-west-1" && has_token(&s3) && s3.has_checksums && s3.is_virtual_hosted);
+    let other_key = config(&file, &[all[1], ("AWS_ACCESS_KEY_ID", "OTHER")]);
+    assert!(
+        other_key.notices.concat().contains("AWS_SESSION_TOKEN is not used")
+            && !has_token(&s3_of(other_key))
+    );
+    let ceph = format!(
+        "{file}remote.log.storage.url=s3://tenant:bucket\nremote.log.storage.endpoint=http://ceph\nremote.log.storage.region=default"
+    );
+    let s3 = s3_of(config(&ceph, &all));
+    assert!(s3.region == "default" && !s3.has_checksums && !s3.is_virtual_hosted);
+}
+
+#[test]
+fn azure_and_google_need_one_complete_source_of_credentials() {
+    let file = |keys: &str| {
+        Vec::from_iter(keys.split(' ').map(|key| format!("remote.log.storage.{key}"))).join("\n")
+    };
+    for (keys, message) in [
+        ("url=azure://c secret.key=hush", "name of the storage account"),
+        ("url=azure://c account=a", "set either"),
+        ("url=azure://c account=a secret.key=hush session.token=hush", "set either"),
+        ("url=azure://c account=a credentials=web-identity", "AZURE_FEDERATED_TOKEN_FILE"),
+        ("url=azure://c account=a credentials=instance secret.key=hush", "instance does not use"),
+        ("url=gs://b", "service account"),
+        ("url=gs://b credentials=container", "static and instance"),
+    ] {
+        let errors = errors_of(&file(keys));
+        assert!(errors.contains(message) && !errors.contains("hush"), "{keys}: {errors}");
+    }
+    let google = from_file(&file("url=gs://b/p key.file=/key.json kms.key=k"));
+    assert!(google.notices.concat().contains("remote.log.storage.kms.key"));
+    assert!(matches!(bucket_of(google).service, Service::Google { key_file: Some(_) }));
 }
 
 #[test]
@@ -78,7 +129,7 @@ fn wrong_settings_of_the_store_are_rejected_without_their_secrets() {
 fn an_incomplete_source_of_credentials_is_not_replaced() {
     let credentials = |source: &str, environment: &[(&str, &str)]| {
         let file = format!("{S3}remote.log.storage.credentials={source}");
-        parse(&sources(&file, environment, &[])).ok().map(|config| bucket_of(config).credentials)
+        parse(&sources(&file, environment, &[])).ok().map(|config| s3_of(config).credentials)
     };
     let role = [("AWS_WEB_IDENTITY_TOKEN_FILE", "/token"), ("AWS_ROLE_ARN", "role")];
     let agent = [

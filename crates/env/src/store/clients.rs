@@ -1,0 +1,327 @@
+//! The clients of the three clouds, each with only the configured source of credentials.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_types::Secret;
+use futures_util::future::BoxFuture;
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key, Checksum};
+use object_store::azure::{AzureConfigKey, MicrosoftAzure, MicrosoftAzureBuilder};
+use object_store::client::{HttpClient, HttpConnector, ReqwestConnector};
+use object_store::gcp::{GoogleCloudStorage, GoogleCloudStorageBuilder};
+use object_store::list::PaginatedListStore;
+use object_store::{ClientConfigKey, ClientOptions, RetryConfig};
+use rustls::ClientConfig;
+use ureq::http::Uri;
+
+use super::real::other;
+use super::{AwsKey, AzureCredentials, Bucket, Credentials, S3, Service, StoreError, causes};
+use crate::{Disk as _, RealDisk};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Enough for an object of 16 MiB on a slow connection. Callers have shorter deadlines.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
+/// This machine and the services of credentials are never reached through a proxy.
+const DIRECT_HOSTS: &str = "localhost,127.0.0.0/8,::1,169.254.0.0/16,fd00:ec2::/32";
+const ALL_HOSTS: &str = "*,0.0.0.0/0,::/0";
+
+type Variables<'v> = &'v dyn Fn(&str) -> Option<String>;
+
+/// The client of a bucket.
+pub(super) trait Client: object_store::ObjectStore + PaginatedListStore {
+    /// Fills the cache of credentials.
+    fn log_in(&self) -> BoxFuture<'_, object_store::Result<()>>;
+}
+
+macro_rules! clients {
+    ($($client:ty),+) => {$(
+        impl Client for $client {
+            fn log_in(&self) -> BoxFuture<'_, object_store::Result<()>> {
+                Box::pin(async { self.credentials().get_credential().await.map(drop) })
+            }
+        }
+    )+};
+}
+
+clients!(AmazonS3, MicrosoftAzure, GoogleCloudStorage);
+
+/// The URL of the server of a bucket.
+pub(super) fn server(bucket: &Bucket) -> String {
+    bucket.endpoint.clone().unwrap_or_else(|| match &bucket.service {
+        Service::S3(S3 { region, .. }) => {
+            format!(
+                "https://s3.{region}.amazonaws.com{}",
+                if region.starts_with("cn-") { ".cn" } else { "" }
+            )
+        }
+        Service::Azure { account, .. } => format!("https://{account}.blob.core.windows.net"),
+        Service::Google { .. } => "https://storage.googleapis.com".to_owned(),
+    })
+}
+
+fn invalid(error: &object_store::Error) -> StoreError {
+    other(causes::one_line(&causes::innermost(error)))
+}
+
+/// The client of a bucket, and the name of its source of credentials. Sends no request.
+pub(super) fn build(
+    bucket: &Bucket,
+    tls: Option<Arc<ClientConfig>>,
+    variables: Variables<'_>,
+) -> Result<(Box<dyn Client>, &'static str), StoreError> {
+    let server = server(bucket);
+    if !server.parse::<Uri>().is_ok_and(|url| url.host().is_some_and(|host| !host.is_empty())) {
+        return Err(other(format!("the endpoint {server} is not a valid URL")));
+    }
+    let is_http = server.starts_with("http://");
+    let exchanges_token = matches!(
+        bucket.service,
+        Service::S3(S3 { credentials: Credentials::WebIdentity { .. }, .. })
+            | Service::Azure { credentials: AzureCredentials::Workload { .. }, .. }
+    );
+    // Otherwise a machine without certificates could not use HTTP either.
+    let options =
+        options(is_http, variables)?.with_no_system_certificates(is_http && !exchanges_token);
+    let (connector, retry) =
+        (Connector(tls), RetryConfig { max_retries: 0, ..RetryConfig::default() });
+    let built: (object_store::Result<Box<dyn Client>>, _) = match &bucket.service {
+        Service::S3(s3) => {
+            let builder = AmazonS3Builder::new()
+                .with_client_options(options)
+                .with_http_connector(connector)
+                .with_retry(retry);
+            let (builder, source) =
+                with_credentials(with_bucket(builder, &bucket.name, &server, s3), &s3.credentials);
+            (builder.build().map(|client| Box::new(client) as _), source)
+        }
+        Service::Azure { account, credentials } => {
+            let builder = MicrosoftAzureBuilder::new()
+                .with_client_options(options)
+                .with_http_connector(connector)
+                .with_retry(retry);
+            let builder = builder
+                .with_account(account)
+                .with_container_name(&bucket.name)
+                .with_endpoint(server);
+            let (builder, source) = with_azure_credentials(builder, credentials);
+            (builder.build().map(|client| Box::new(client) as _), source)
+        }
+        Service::Google { key_file } => {
+            let builder = GoogleCloudStorageBuilder::new()
+                .with_client_options(options)
+                .with_http_connector(connector)
+                .with_retry(retry);
+            let builder = builder
+                .with_bucket_name(&bucket.name)
+                .with_base_url(&server)
+                .with_disable_bulk_delete(true);
+            let (builder, source) =
+                with_google_credentials(builder, key_file.as_deref(), variables)?;
+            (builder.build().map(|client| Box::new(client) as _), source)
+        }
+    };
+    Ok((built.0.map_err(|error| invalid(&error))?, built.1))
+}
+
+pub(super) async fn aws_key(region: &str, credentials: &Credentials) -> Result<AwsKey, StoreError> {
+    let needs_tls = matches!(credentials, Credentials::WebIdentity { .. });
+    let options = options(false, &crate::env_var)?.with_no_system_certificates(!needs_tls);
+    let builder = AmazonS3Builder::new()
+        .with_client_options(options)
+        .with_region(region)
+        .with_bucket_name("unused");
+    let (builder, source) = with_credentials(
+        builder.with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() }),
+        credentials,
+    );
+    let client = builder.build().map_err(|error| invalid(&error))?;
+    let key = client
+        .credentials()
+        .get_credential()
+        .await
+        .map_err(|error| causes::of_login(&error, source))?;
+    Ok(AwsKey {
+        id: key.key_id.clone(),
+        secret: Secret::new(&key.secret_key),
+        session_token: key.token.as_ref().map(Secret::new),
+    })
+}
+
+fn options(is_http: bool, variables: Variables<'_>) -> Result<ClientOptions, StoreError> {
+    with_proxy(
+        ClientOptions::new().with_timeout(REQUEST_TIMEOUT).with_allow_http(is_http),
+        is_http,
+        variables,
+    )
+}
+
+/// Creates HTTP clients with the TLS settings of the operator. Those of the library do not accept the certificate of an
+/// authority as that of a server, which is what `openssl req -x509` writes.
+#[derive(Debug)]
+struct Connector(Option<Arc<ClientConfig>>);
+
+impl HttpConnector for Connector {
+    fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
+        let Some(tls) = &self.0 else { return ReqwestConnector::default().connect(options) };
+        let value = |key| options.get_config_value(&key).unwrap_or_default();
+        let client = reqwest::Proxy::all(value(ClientConfigKey::ProxyUrl)).and_then(|proxy| {
+            reqwest::Client::builder()
+                .proxy(proxy.no_proxy(reqwest::NoProxy::from_string(&value(
+                    ClientConfigKey::ProxyExcludes,
+                ))))
+                .tls_backend_preconfigured(ClientConfig::clone(tls))
+                .https_only(value(ClientConfigKey::AllowHttp) != "true")
+                .http1_only()
+                .connect_timeout(CONNECT_TIMEOUT)
+                .timeout(REQUEST_TIMEOUT)
+                .build()
+        });
+        client
+            .map(HttpClient::new)
+            .map_err(|error| object_store::Error::Generic { store: "HTTP", source: error.into() })
+    }
+}
+
+fn with_bucket(builder: AmazonS3Builder, name: &str, server: &str, s3: &S3) -> AmazonS3Builder {
+    let builder = builder
+        // Ceph signs the colon after a tenant with its escape.
+        .with_bucket_name(name.replace(':', "%3A"))
+        .with_region(&s3.region)
+        .with_virtual_hosted_style_request(s3.is_virtual_hosted)
+        .with_endpoint(if s3.is_virtual_hosted {
+            server.replacen("://", &format!("://{name}."), 1)
+        } else {
+            server.to_owned()
+        })
+        // Some servers lack DeleteObjects, and its errors are inside a successful response.
+        .with_disable_bulk_delete(true);
+    let builder =
+        if s3.has_checksums { builder.with_checksum_algorithm(Checksum::SHA256) } else { builder };
+    s3.kms_key.iter().fold(builder, AmazonS3Builder::with_sse_kms_encryption)
+}
+
+fn with_azure_credentials(
+    builder: MicrosoftAzureBuilder,
+    credentials: &AzureCredentials,
+) -> (MicrosoftAzureBuilder, &'static str) {
+    match credentials {
+        AzureCredentials::Key(key) => (
+            builder.with_credential_type("access_key").with_access_key(key.expose()),
+            "the configuration",
+        ),
+        AzureCredentials::Signature(token) => (
+            builder
+                .with_credential_type("sas_token")
+                .with_config(AzureConfigKey::SasKey, token.expose()),
+            "the configuration",
+        ),
+        AzureCredentials::Workload { token_file, client, tenant, authority } => {
+            let builder = builder
+                .with_credential_type("workload_identity")
+                .with_federated_token_file(token_file);
+            let builder = builder.with_client_id(client).with_tenant_id(tenant);
+            (
+                authority.iter().fold(builder, MicrosoftAzureBuilder::with_authority_host),
+                "Microsoft Entra ID",
+            )
+        }
+        AzureCredentials::Instance { client, endpoint } => {
+            let builder = client.iter().fold(
+                builder.with_credential_type("managed_identity"),
+                MicrosoftAzureBuilder::with_client_id,
+            );
+            (
+                endpoint.iter().fold(builder, MicrosoftAzureBuilder::with_msi_endpoint),
+                "the instance metadata service",
+            )
+        }
+    }
+}
+
+fn with_google_credentials(
+    builder: GoogleCloudStorageBuilder,
+    key_file: Option<&str>,
+    variables: Variables<'_>,
+) -> Result<(GoogleCloudStorageBuilder, &'static str), StoreError> {
+    if let Some(path) = key_file {
+        let key = RealDisk
+            .read(path.as_ref(), 1 << 20)
+            .map_err(|error| other(format!("cannot read {path}: {error}")))?;
+        return Ok((
+            builder.with_service_account_key(String::from_utf8_lossy(&key)),
+            "the key of the service account",
+        ));
+    }
+    // The library would prefer it to the metadata server.
+    let login = variables("HOME")
+        .map(|home| format!("{home}/.config/gcloud/application_default_credentials.json"));
+    match login.filter(|path| RealDisk.exists(path.as_ref())) {
+        Some(path) => Err(other(format!(
+            "the login in {path} would replace that of the instance; remove it, or set remote.log.storage.key.file"
+        ))),
+        None => Ok((builder, "the metadata server")),
+    }
+}
+
+/// Always sets a proxy, because otherwise the client selects one itself, even for credentials.
+fn with_proxy(
+    options: ClientOptions,
+    is_http: bool,
+    variables: Variables<'_>,
+) -> Result<ClientOptions, StoreError> {
+    let read = |name: &str| {
+        [name.to_owned(), name.to_uppercase()].into_iter().find_map(|name| {
+            let value = variables(&name)?.trim().to_owned();
+            (!value.is_empty()).then_some((name, value))
+        })
+    };
+    let exceptions = read("no_proxy").map(|(_, list)| list).unwrap_or_default();
+    let proxy = read(if is_http { "http_proxy" } else { "https_proxy" });
+    let Some((name, url)) = proxy.or_else(|| read("all_proxy")).filter(|_| exceptions != "*")
+    else {
+        return Ok(options.with_proxy_url("http://unused.invalid").with_proxy_excludes(ALL_HOSTS));
+    };
+    if ureq::Proxy::new(&url).is_err() {
+        // The value can contain a password.
+        return Err(other(format!(
+            "the variable {name} is not the URL of a proxy; write http://[USER:PASSWORD@]HOST:PORT"
+        )));
+    }
+    Ok(options.with_proxy_url(url).with_proxy_excludes(format!("{DIRECT_HOSTS},{exceptions}")))
+}
+
+fn with_credentials(
+    builder: AmazonS3Builder,
+    credentials: &Credentials,
+) -> (AmazonS3Builder, &'static str) {
+    match credentials {
+        Credentials::Static(AwsKey { id, secret, session_token }) => {
+            let builder = builder.with_access_key_id(id).with_secret_access_key(secret.expose());
+            (
+                session_token.iter().map(Secret::expose).fold(builder, AmazonS3Builder::with_token),
+                "the configuration",
+            )
+        }
+        Credentials::WebIdentity { token_file, role, session } => (
+            builder
+                .with_config(Key::WebIdentityTokenFile, token_file)
+                .with_config(Key::RoleArn, role)
+                .with_config(Key::RoleSessionName, session),
+            "the token service of AWS (STS)",
+        ),
+        Credentials::ContainerPath { path } => (
+            builder.with_config(Key::ContainerCredentialsRelativeUri, path),
+            "the agent of the container",
+        ),
+        Credentials::ContainerUrl { url, token_file } => (
+            builder
+                .with_config(Key::ContainerCredentialsFullUri, url)
+                .with_config(Key::ContainerAuthorizationTokenFile, token_file),
+            "the agent of the container",
+        ),
+        Credentials::Instance { endpoint } => (
+            endpoint.iter().fold(builder, AmazonS3Builder::with_metadata_endpoint),
+            "the instance metadata service",
+        ),
+    }
+}
