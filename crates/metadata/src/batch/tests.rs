@@ -171,6 +171,22 @@ fn level_10_matches_its_golden_file() {
     let broker = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
     let disk = BrokerDisk { broker, full: false, stalled: true };
     check_batch(10, "record 23", Change::BrokerDisk(disk), vec![]);
+    let restored = vec![TierObject { generation: 4, end: 5, is_list: true, ..Default::default() }];
+    let pointer = TierPointer {
+        first_generation: 1,
+        open_transactions: 2,
+        copied_ms: 3,
+        restored,
+        ..Default::default()
+    };
+    check_batch(10, "record 30", Change::TierPointer(Box::new(pointer)), vec![]);
+    let restore = Some(TierRestore { skips_missing: true, ..Default::default() });
+    check_batch(
+        10,
+        "record 33",
+        Change::TierState(Box::new(TierState { restore, ..Default::default() })),
+        vec![],
+    );
 }
 
 #[test]
@@ -348,11 +364,18 @@ fn level_8_matches_its_golden_file() {
         oldest: Some(object),
         newest: Some(object),
         is_restoring: true,
+        ..Default::default()
     };
     let catalog = TierCatalog { number: 1, time_ms: 2, random: 3 };
     let taken_over = vec![TakenOver { cluster_id: id(1), catalog: 2 }];
-    let restore =
-        TierRestore { cluster_id: id(1), catalog, state: 1, settled_shards: vec![4], taken_over };
+    let restore = TierRestore {
+        cluster_id: id(1),
+        catalog,
+        state: 1,
+        settled_shards: vec![4],
+        taken_over,
+        skips_missing: false,
+    };
     let state = TierState { first_catalog: 1, claimed: 2, restore: Some(restore) };
     for (sample, change) in [
         ("record 30", Change::TierPointer(Box::new(pointer))),

@@ -6,6 +6,7 @@ use chronik_types::{PartitionId, TopicId, TopicPartition};
 use imbl::OrdMap;
 
 use super::MetadataImage;
+use crate::record::TierObject;
 use crate::record::{RestoreState, TierCatalog, TierKind, TierPointer, TierRestore, TierState};
 
 /// Cloning is O(1).
@@ -28,6 +29,28 @@ impl TierPointer {
     #[must_use]
     pub fn tp(&self) -> TopicPartition {
         TopicPartition { topic_id: self.topic_id.into(), partition: self.partition }
+    }
+
+    /// Objects of a lower generation are from before the tier began, and can have other records at the same offsets.
+    #[must_use]
+    pub fn lowest_generation(&self) -> u64 {
+        match self.first_generation {
+            0 => self.oldest.map_or(0, |oldest| oldest.generation),
+            first => first,
+        }
+    }
+
+    /// One entry for all its objects.
+    #[must_use]
+    pub fn list(&self) -> Option<TierObject> {
+        let (first, bytes, max_timestamp) = (self.log_start, self.bytes, self.max_timestamp);
+        self.newest.map(|newest| TierObject {
+            first,
+            bytes,
+            max_timestamp,
+            is_list: true,
+            ..newest
+        })
     }
 
     /// The pointer of a partition without objects.

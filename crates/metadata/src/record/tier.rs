@@ -94,9 +94,21 @@ pub struct TierPointer {
     /// The last object, whose trailer lists the others.
     #[prost(message, optional, tag = "12")]
     pub newest: Option<TierObject>,
-    /// Whether a restore has yet to load the objects of a backup into the log.
+    /// Whether a restore has yet to load the objects of a backup into the log, or to append the markers of a tier.
     #[prost(bool, tag = "13")]
     pub is_restoring: bool,
+    /// The lowest generation of its objects, if `oldest` can have a higher one after a repair; otherwise 0.
+    #[prost(uint64, tag = "14")]
+    pub first_generation: u64,
+    /// The number of transactions with records in the objects and a marker after them. The last trailer has them.
+    #[prost(uint32, tag = "15")]
+    pub open_transactions: u32,
+    /// The time at which a backup has last begun at the start of its log; 0 if it is unknown.
+    #[prost(int64, tag = "16")]
+    pub copied_ms: i64,
+    /// The list of all objects at each restore. It leads to the objects of an earlier cluster if later lists are lost.
+    #[prost(message, repeated, tag = "17")]
+    pub restored: Vec<TierObject>,
 }
 
 /// Turns the pointers of a topic off, and starts their next generation.
@@ -159,12 +171,16 @@ pub struct TierRestore {
     /// [`RestoreState`].
     #[prost(enumeration = "RestoreState", tag = "3")]
     pub state: i32,
-    /// While it is loading, the partitions of `__consumer_offsets` whose groups are within the restored ends.
+    /// While it is loading, the partitions of `__consumer_offsets` whose groups are within the restored ends. Those of
+    /// `__share_group_state` continue their numbers.
     #[prost(int32, repeated, tag = "4")]
     pub settled_shards: Vec<i32>,
     /// The earlier clusters whose objects this one deletes.
     #[prost(message, repeated, tag = "5")]
     pub taken_over: Vec<TakenOver>,
+    /// Whether the offsets of missing and damaged objects are left out of the backups that it loads.
+    #[prost(bool, tag = "6")]
+    pub skips_missing: bool,
 }
 
 /// A cluster that a restore has taken over.

@@ -22,7 +22,8 @@ messages! {
     }
 
     /// Addresses, TLS and login of the source. Certificates and keys are DER; without trusted certificates, those of the
-    /// operating system apply. The mechanism is empty without a login.
+    /// operating system apply. The mechanism is empty without a login. With `token_url` or `aws_region`, the user and
+    /// the password are those with which tokens are requested or signed.
     struct MirrorSource<'a> {
         bootstrap: Vec<Cow<'a, str>>;
         uses_tls: bool;
@@ -32,6 +33,12 @@ messages! {
         mechanism: Cow<'a, str>;
         user: Cow<'a, str>;
         password: Cow<'a, str>;
+        token_url: Cow<'a, str>, tag 0;
+        token_scope: Cow<'a, str>, tag 1;
+        token_extensions: Cow<'a, str>, tag 2;
+        aws_region: Cow<'a, str>, tag 3;
+        aws_credentials: Cow<'a, str>, tag 4;
+        aws_session_token: Cow<'a, str>, tag 5;
     }
 
     /// A private key with its certificates.

@@ -1,4 +1,4 @@
-//! AlterTier API (private): restores a cluster from the object store, claims the store, and verifies its objects.
+//! AlterTier API (private): restores a cluster from the object store, claims the store, verifies its objects, and gives up lost ones.
 
 use std::borrow::Cow;
 
@@ -19,11 +19,12 @@ messages! {
         partition: i32;
         from: i64;
         is_deep: bool;
+        to: i64, tag 0;
     }
 
     /// For a restore, the catalog and its content; `empty_topics` have no records in the store, because they were neither
     /// tiered nor backed up. For a verification, the checked objects, their faults, and the offset for the next request,
-    /// which is -1 at the end.
+    /// which is -1 at the end. The faults of a restore are the objects that it needs and cannot read.
     struct AlterTierResponse<'a> {
         throttle_time_ms: i32;
         error_code: i16;
@@ -48,4 +49,9 @@ impl AlterTierRequest<'_> {
     /// Checks the objects of `topic` and `partition` from the offset `from` on, for a few seconds: their trailers, and with
     /// `is_deep` all their bytes.
     pub const VERIFY: i8 = 3;
+    /// Lets consumers skip those offsets of `topic` and `partition` from `from` to before `to` whose objects are missing or
+    /// damaged, and that the leader's disk lacks. With `validate_only`, returns all such offsets as faults. Needs the leader.
+    pub const GIVE_UP: i8 = 4;
+    /// As [`Self::RESTORE`], without the records of missing and damaged objects.
+    pub const RESTORE_REST: i8 = 5;
 }

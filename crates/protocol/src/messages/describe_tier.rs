@@ -31,13 +31,15 @@ messages! {
         catalogs: Vec<DescribedCatalog<'a>>;
     }
 
-    /// A fault. The topic is empty and the partition -1 if it concerns the whole broker.
+    /// A fault. The topic is empty and the partition -1 if it concerns the whole broker. Lost records have their offsets.
     struct TierCause<'a> {
         kind: Cow<'a, str>;
         topic: Cow<'a, str>;
         partition: i32, default -1;
         text: Cow<'a, str>;
         remedy: Cow<'a, str>;
+        first_offset: i64, tag 0, default -1;
+        end_offset: i64, tag 1, default -1;
     }
 
     /// A restore, whose state is `creating`, `loading` or `done`, with the partitions of the whole cluster that are not
