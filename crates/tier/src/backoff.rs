@@ -21,7 +21,9 @@ impl Backoff {
     /// The wait before an attempt, which are numbered from 0.
     #[must_use]
     pub fn wait(&self, now: Monotonic, attempt: u32) -> Duration {
-        self.until.since(now).max(PAUSE_MIN * attempt * attempt)
+        self.until
+            .since(now)
+            .max(PAUSE_MIN.saturating_mul(attempt.saturating_mul(attempt)).min(PAUSE_MAX))
     }
 
     /// Doubles the pause, once for all requests that were sent before it.

@@ -38,7 +38,7 @@ impl CauseKind {
             Self::NoCatalog => (
                 "no_catalog",
                 "Give all nodes the remote.log.storage.url that the cluster has used so far; a directory must be shared. \
-                 If its content is lost, run `chronik tier claim`.",
+                 If it is mounted and its content is lost, run `chronik tier claim`, which uploads the records on the disks again.",
             ),
             Self::ForeignCatalog => (
                 "foreign_catalog",
@@ -47,8 +47,9 @@ impl CauseKind {
             ),
             Self::DamagedObject => (
                 "damaged_object",
-                "Put the object back, for example from an earlier version in the bucket, or give up the records before its \
-                 end with DeleteRecords. `chronik tier verify --deep` checks all objects.",
+                "Records that the leader has on disk are uploaded again. For the others, put the object back, for example from \
+                 an earlier version in the bucket, or run `chronik tier give-up TOPIC`. `chronik tier verify --deep` checks all \
+                 objects.",
             ),
             Self::Gap => (
                 "gap",

@@ -1,19 +1,38 @@
-//! The lists in trailers, with which any object of a tier is two trailers away from its pointer.
+//! The lists in trailers, with which any object of a tier is two trailers away from its pointer, or one more after a repair.
+//!
+//! **Invariant:** an entry stands for its own offsets only. Its object or list can have more.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use chronik_metadata::record::{TierObject, TierPointer};
 
 use crate::object::{Sizes, Trailer};
 
 /// One entry for `objects`, which end with `last`.
-fn list(objects: &[TierObject], last: &TierObject) -> TierObject {
+pub(crate) fn list(objects: &[TierObject], last: &TierObject) -> TierObject {
     objects.iter().fold(TierObject { is_list: true, ..*last }, |sum, object| TierObject {
         first: sum.first.min(object.first),
         bytes: sum.bytes.saturating_add(object.bytes),
         max_timestamp: sum.max_timestamp.max(object.max_timestamp),
         ..sum
     })
+}
+
+/// The entry for those of its offsets that are in a range, if there are any.
+#[must_use]
+pub fn clip(entry: &TierObject, offsets: Range<i64>) -> Option<TierObject> {
+    let (first, end) = (entry.first.max(offsets.start), entry.end.min(offsets.end));
+    (first < end).then_some(TierObject { first, end, ..*entry })
+}
+
+/// The same, with an estimate of their size.
+#[must_use]
+pub fn slice(entry: &TierObject, offsets: Range<i64>) -> Option<TierObject> {
+    let part = clip(entry, offsets)?;
+    let length = |of: &TierObject| u128::from(of.end.abs_diff(of.first));
+    let bytes = u128::from(entry.bytes) * length(&part) / length(entry);
+    Some(TierObject { bytes: u64::try_from(bytes).unwrap_or(entry.bytes), ..part })
 }
 
 /// The list for the trailer of the object after `last`, which has `trailer`. It omits objects that end before `start`.
@@ -24,11 +43,14 @@ pub fn earlier_after(
     start: i64,
     sizes: Sizes,
 ) -> Vec<TierObject> {
-    let kept = trailer.earlier.iter().filter(|object| object.end > start).copied();
-    let (mut earlier, singles): (Vec<_>, Vec<_>) = kept.partition(|object| object.is_list);
-    match singles.len() < sizes.list_len {
-        true => earlier.extend(singles.into_iter().chain([*last])),
-        false => earlier.push(list(&singles, last)),
+    let mut earlier: Vec<_> =
+        trailer.earlier.iter().filter(|object| object.end > start).copied().collect();
+    let lists = earlier.iter().take_while(|object| object.is_list).count();
+    if earlier.len() - lists < sizes.list_len {
+        earlier.extend((last.first < last.end).then_some(*last));
+    } else {
+        let full = earlier.split_off(lists);
+        earlier.push(list(&full, last));
     }
     earlier
 }
@@ -38,8 +60,8 @@ pub fn earlier_after(
 pub struct Objects {
     from: i64,
     entries: VecDeque<TierObject>,
-    /// The first entry is the newest object, and stands for the whole tier.
-    is_root: bool,
+    newest: Option<TierObject>,
+    restored: Vec<TierObject>,
 }
 
 impl Objects {
@@ -48,16 +70,10 @@ impl Objects {
     pub fn new(pointer: &TierPointer, from: i64) -> Self {
         let from = from.max(pointer.log_start);
         let newest = pointer.newest.filter(|newest| newest.end > from);
-        let is_root = newest.is_some_and(|newest| newest.first > from);
-        let whole = |newest| TierObject {
-            first: from,
-            bytes: pointer.bytes,
-            max_timestamp: pointer.max_timestamp,
-            is_list: true,
-            ..newest
-        };
-        let entries = newest.map(|newest| if is_root { whole(newest) } else { newest });
-        Self { from, entries: entries.into_iter().collect(), is_root }
+        let entry = newest.and_then(|it| if it.first > from { pointer.list() } else { newest });
+        let is_current = |list: &&TierObject| list.generation >= pointer.lowest_generation();
+        let restored = pointer.restored.iter().filter(is_current).copied().collect();
+        Self { from, entries: entry.into_iter().collect(), newest, restored }
     }
 
     /// The remaining objects and lists.
@@ -76,25 +92,83 @@ impl Objects {
         self.entries.pop_front();
     }
 
+    fn replace_first(&mut self, parts: impl DoubleEndedIterator<Item = TierObject>) {
+        self.skip();
+        for part in parts.rev().filter(|part| part.end > self.from) {
+            self.entries.push_front(part);
+        }
+    }
+
     /// Replaces the first entry, which is a list and has this trailer, by its parts.
     pub fn expand(&mut self, trailer: &Trailer) {
-        let Some(list) = self.entries.pop_front() else { return };
-        self.entries.push_front(TierObject {
-            first: trailer.blocks.first().map_or(list.first, |block| block.first),
-            bytes: list.trailer_position,
-            max_timestamp: trailer
-                .blocks
-                .iter()
-                .map(|block| block.max_timestamp)
-                .max()
-                .unwrap_or(-1),
-            is_list: false,
-            ..list
-        });
-        let is_root = std::mem::take(&mut self.is_root);
-        let parts = trailer.earlier.iter().rev().filter(|part| is_root || !part.is_list);
-        parts
-            .take_while(|part| part.end > self.from)
-            .for_each(|part| self.entries.push_front(*part));
+        let Some(list) = self.first() else { return };
+        self.replace_first(
+            trailer.parts(&list).filter_map(|part| clip(&part, list.first..list.end)),
+        );
     }
+
+    /// Replaces a part of the first entry, which is a list without a readable trailer, by what else is known about it.
+    /// `survivors` are the lists in the trailers of other objects, up to its generation. The offsets for which none is
+    /// found remain a part of the list, so they are readable again when it is put back.
+    pub fn recover(&mut self, survivors: &[TierObject]) -> Recovered {
+        let Some(list) = self.first() else { return Recovered::Nothing };
+        let is_list = |newest: &TierObject| newest.random == list.random && newest.first < list.end;
+        if let Some(newest) = self.newest.filter(is_list) {
+            let parts =
+                [slice(&list, list.first..newest.first), clip(&newest, list.first..list.end)];
+            self.replace_first(parts.into_iter().flatten());
+            return Recovered::Newest;
+        }
+        // After a repair, the objects of the last generation can be anywhere in the tier.
+        let has_records = list.trailer_position > 0;
+        let is_exact = |one: &TierObject| has_records && one.end == list.end;
+        let is_earlier = |one: &&TierObject| match one.cluster_id == list.cluster_id {
+            true => one.generation < list.generation || one.end <= list.end,
+            // The cluster of a restored catalog can have continued with other records. Only a restore before level 10
+            // has not recorded where they begin.
+            false => {
+                self.restored.is_empty() && one.generation < list.generation && one.end == list.end
+            }
+        };
+        let restored = self.restored.iter().filter(|one| one.generation < list.generation);
+        let earlier = survivors.iter().filter(is_earlier).chain(restored);
+        // A later upload shows that its pointer was not committed, or has been replaced.
+        let is_replaced = |one: &TierObject| {
+            has_records
+                && earlier
+                    .clone()
+                    .any(|later| later.generation > one.generation && later.first <= one.first)
+        };
+        let useful = earlier.clone().filter(|one| {
+            clip(one, list.first.max(self.from)..list.end).is_some()
+                && (is_exact(one) || !is_replaced(one))
+        });
+        let Some(best) = useful.max_by_key(|one| (is_exact(one), one.generation, one.end)) else {
+            return Recovered::Nothing;
+        };
+        let parts = [
+            slice(&list, list.first..best.first),
+            slice(best, list.first..list.end),
+            slice(&list, best.end..list.end),
+        ];
+        self.replace_first(parts.into_iter().flatten());
+        Recovered::Generation(best.generation)
+    }
+
+    /// Treats the first entry, which is a list of which nothing is known, as one object.
+    pub fn flatten(&mut self) {
+        self.entries.front_mut().into_iter().for_each(|list| list.is_list = false);
+    }
+}
+
+/// The result of [`Objects::recover`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recovered {
+    /// The entry is unchanged.
+    Nothing,
+    /// The pointer has told the offsets of the object itself.
+    Newest,
+    /// A survivor of this generation has told a part. Earlier generations in its list were committed. Its own one can be
+    /// that of a failed upload, whose objects the collector deletes.
+    Generation(u64),
 }

@@ -8,7 +8,7 @@
 //! **Invariants**
 //! - The objects of a pointer have all offsets from its log start to its end, each once.
 //! - An object can enter a tier only with the pointer of its generation, and no name is used twice.
-//! - No byte of the store is used before a checksum has confirmed it.
+//! - No byte of the store is used before a checksum has confirmed it, except the trailer that replaces a lost one.
 //!
 //! **Not here:** the records (`chronik-metadata`), their fencing (`chronik-controller`), requests to the store
 //! (`chronik-features`). `docs/formats/tier.md` describes the formats.
@@ -21,6 +21,7 @@ mod mutations;
 pub mod names;
 mod object;
 mod ownership;
+mod pacing;
 mod pointer;
 mod retention;
 #[cfg(test)]
@@ -29,9 +30,12 @@ mod upload;
 
 pub use backoff::Backoff;
 pub use cause::{Cause, CauseKind};
-pub use index::{Objects, earlier_after};
-pub use object::{Aborted, Block, Damage, ObjectBuilder, Sizes, Trailer};
+pub use index::{Objects, Recovered, clip, earlier_after, slice};
+pub use object::{
+    Aborted, Block, Damage, ObjectBuilder, OpenTransaction, Sizes, Trailer, lost_markers,
+};
 pub use ownership::Listing;
+pub use pacing::{ReadPace, Window};
 pub use pointer::{LocalLog, continues, has_gap, must_copy_again, with_object, with_start};
 pub use retention::{Retention, Trimmed};
-pub use upload::{Pending, SeenEnds, Upload};
+pub use upload::{Pending, SeenEnds, Upload, UploadTimes};

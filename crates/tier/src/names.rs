@@ -26,8 +26,8 @@ impl ObjectName {
     /// The whole name.
     #[must_use]
     pub fn under(&self, cluster: Uuid) -> String {
-        let Self { tp: TopicPartition { topic_id, partition }, generation, catalog, random } = self;
-        format!("{}/{topic_id}/{partition}/{generation}-{catalog}-{random:016x}", data(cluster))
+        let Self { tp, generation, catalog, random } = self;
+        format!("{}/{generation}-{catalog}-{random:016x}", partition(cluster, *tp))
     }
 
     /// `None` for a name that no broker writes under this cluster.
@@ -58,6 +58,12 @@ pub fn object(tp: TopicPartition, object: &TierObject) -> String {
 #[must_use]
 pub fn data(cluster: Uuid) -> String {
     format!("{cluster}/data")
+}
+
+/// The folder of the objects of a partition.
+#[must_use]
+pub fn partition(cluster: Uuid, tp: TopicPartition) -> String {
+    format!("{}/{}/{}", data(cluster), tp.topic_id, tp.partition)
 }
 
 /// The folder of the catalogs.

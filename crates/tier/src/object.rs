@@ -1,5 +1,6 @@
 //! Objects with records: blocks of whole batches, and a trailer.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::{BufMut as _, Bytes};
@@ -11,7 +12,8 @@ use prost::Message as _;
 use crate::mutations;
 
 const MAGIC: [u8; 7] = *b"CHRTIER";
-const FORMAT: u8 = 1;
+/// Format 2 has open transactions, objects without blocks, and lists in lists.
+const FORMAT: u8 = 2;
 /// The length of the message, the magic and the format.
 const FOOTER_BYTES: usize = 12;
 /// The minimum number of blocks in one download.
@@ -102,6 +104,44 @@ pub struct Aborted {
     pub last: i64,
 }
 
+/// A transaction with records up to the end of an object, and a marker after it.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct OpenTransaction {
+    /// The producer.
+    #[prost(int64, tag = "1")]
+    pub producer_id: i64,
+    /// Its epoch.
+    #[prost(int32, tag = "2")]
+    pub epoch: i32,
+    /// The offset of its last record so far.
+    #[prost(int64, tag = "3")]
+    pub last: i64,
+    /// Its result.
+    #[prost(bool, tag = "4")]
+    pub is_aborted: bool,
+}
+
+/// The markers that stand for those among lost offsets, by offset. `open` are the transactions that are open before them.
+///
+/// A consumer skips the records of a producer up to the marker of an abort, so that keeps its offset. The offset of a
+/// commit is unknown, but an early or a second one changes nothing.
+#[must_use]
+pub fn lost_markers(
+    lost: Range<i64>,
+    open: &[OpenTransaction],
+    aborted: &[Aborted],
+) -> BTreeMap<i64, OpenTransaction> {
+    let abort = |&Aborted { producer_id, last, .. }: &Aborted| {
+        let epoch =
+            open.iter().find(|one| one.producer_id == producer_id).map_or(0, |one| one.epoch);
+        (last, OpenTransaction { producer_id, epoch, last, is_aborted: true })
+    };
+    let aborts: BTreeMap<_, _> =
+        aborted.iter().filter(|one| lost.contains(&one.last)).map(abort).collect();
+    let free = lost.filter(|offset| !aborts.contains_key(offset));
+    free.zip(open.iter().filter(|one| !one.is_aborted).copied()).chain(aborts.clone()).collect()
+}
+
 /// The end of an object.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct Trailer {
@@ -111,9 +151,12 @@ pub struct Trailer {
     /// The aborted transactions that overlap the object, also if their marker follows later.
     #[prost(message, repeated, tag = "2")]
     pub aborted: Vec<Aborted>,
-    /// The earlier objects of the tier without gaps: lists first, then single objects.
+    /// The earlier objects of the tier and lists of them, in order and without gaps.
     #[prost(message, repeated, tag = "3")]
     pub earlier: Vec<TierObject>,
+    /// The transactions for which a restore that ends here must append a marker, by producer.
+    #[prost(message, repeated, tag = "4")]
+    pub open: Vec<OpenTransaction>,
 }
 
 impl Trailer {
@@ -136,14 +179,77 @@ impl Trailer {
             bytes.split_last_chunk::<FOOTER_BYTES>().ok_or(Damage::Malformed)?;
         NewerFormat::check("the object", (*format).into(), FORMAT.into())?;
         let trailer = Self::decode(message).map_err(|_| Damage::Malformed)?;
-        let is_whole = trailer.blocks.last().is_some_and(|last| last.end == object.end);
+        let is_whole = trailer.end().is_some_and(|end| end >= object.end);
         if is_whole { Ok(trailer) } else { Err(Damage::Malformed) }
     }
 
-    /// The blocks in the groups in which they are downloaded.
-    pub fn ranges(&self) -> impl Iterator<Item = &[Block]> {
+    /// The offset after the last record that it has or lists.
+    fn end(&self) -> Option<i64> {
+        self.blocks.last().map(|last| last.end).or(self.earlier.last().map(|last| last.end))
+    }
+
+    /// The positions of the footer in an object of this size.
+    #[must_use]
+    pub fn footer(size: u64) -> Range<u64> {
+        size.saturating_sub(FOOTER_BYTES as u64)..size
+    }
+
+    /// The positions of the trailer in an object of this size, for which no entry is known.
+    ///
+    /// # Errors
+    /// If these are not the bytes of its footer.
+    pub fn locate(size: u64, footer: &[u8]) -> Result<Range<u64>, Damage> {
+        let (length, rest) = footer.split_first_chunk().ok_or(Damage::Short)?;
+        let start = Self::footer(size).start.checked_sub(u32::from_le_bytes(*length).into());
+        start.filter(|_| rest.starts_with(&MAGIC)).map(|start| start..size).ok_or(Damage::Malformed)
+    }
+
+    /// The list of all that the trailer at `position` has or lists, under the name in `named`.
+    ///
+    /// # Errors
+    /// If the bytes are no trailer. They have no checksum, so only a second read confirms them.
+    pub fn identify(named: TierObject, position: u64, bytes: &[u8]) -> Result<TierObject, Damage> {
+        let (trailer_bytes, trailer_crc) = (
+            u32::try_from(bytes.len()).map_err(|_| Damage::Malformed)?,
+            crc_fast::crc32_iscsi(bytes),
+        );
+        let named =
+            TierObject { trailer_position: position, trailer_bytes, trailer_crc, end: 0, ..named };
+        let parts: Vec<_> = Self::read(&named, bytes)?.parts(&named).collect();
+        let is_whole = parts.is_sorted_by(|a, b| a.end == b.first);
+        let last = parts.last().filter(|_| is_whole).ok_or(Damage::Malformed)?;
+        Ok(crate::index::list(
+            &parts,
+            &TierObject { first: last.end, end: last.end, bytes: 0, max_timestamp: -1, ..named },
+        ))
+    }
+
+    /// Its earlier objects and lists, and then its own records as a single object with the name of `object`.
+    pub(crate) fn parts(
+        &self,
+        object: &TierObject,
+    ) -> impl DoubleEndedIterator<Item = TierObject> + use<'_> {
+        let own = self.blocks.first().zip(self.blocks.last()).map(|(first, last)| TierObject {
+            first: first.first,
+            end: last.end,
+            bytes: object.trailer_position,
+            max_timestamp: self.blocks.iter().map(|block| block.max_timestamp).max().unwrap_or(-1),
+            is_list: false,
+            ..*object
+        });
+        self.earlier.iter().copied().chain(own)
+    }
+
+    /// The blocks with some of these offsets, in the groups in which they are downloaded.
+    pub fn ranges(&self, offsets: Range<i64>) -> impl Iterator<Item = &[Block]> {
         // Blocks are a little below their limit, so a full object has one or two more than fit into four ranges.
-        self.blocks.chunks(RANGE_BLOCKS.max(self.blocks.len().div_ceil(4)))
+        let groups = self.blocks.chunks(RANGE_BLOCKS.max(self.blocks.len().div_ceil(4)));
+        groups.filter_map(move |blocks| {
+            let from = blocks.partition_point(|block| block.end <= offsets.start);
+            blocks
+                .get(from..blocks.partition_point(|block| block.first < offsets.end))
+                .filter(|found| !found.is_empty())
+        })
     }
 }
 
@@ -153,13 +259,20 @@ pub struct ObjectBuilder {
     chunks: Vec<Bytes>,
     blocks: Vec<Block>,
     offsets: Range<i64>,
+    /// The last batch of each transactional producer; `None` if it is a marker.
+    transactions: BTreeMap<i64, Option<OpenTransaction>>,
 }
 
 impl ObjectBuilder {
     /// An object that begins at this offset.
     #[must_use]
     pub fn new(first: i64) -> Self {
-        Self { chunks: Vec::new(), blocks: Vec::new(), offsets: first..first }
+        Self {
+            chunks: Vec::new(),
+            blocks: Vec::new(),
+            offsets: first..first,
+            transactions: BTreeMap::new(),
+        }
     }
 
     /// The offsets of the blocks so far.
@@ -180,6 +293,17 @@ impl ObjectBuilder {
         for (header, _) in batches(&block).flatten() {
             self.offsets.end = header.next_offset().0;
             max_timestamp = max_timestamp.max(header.max_record_timestamp());
+            if header.attributes.is_transactional() {
+                let (producer_id, epoch) = (header.producer_id.0, header.producer_epoch.0.into());
+                let open = OpenTransaction {
+                    producer_id,
+                    epoch,
+                    last: header.last_offset().0,
+                    is_aborted: false,
+                };
+                self.transactions
+                    .insert(producer_id, (!header.attributes.is_control()).then_some(open));
+            }
         }
         let (position, bytes, crc) =
             (self.bytes(), block.len() as u64, crc_fast::crc32_iscsi(&block));
@@ -194,22 +318,43 @@ impl ObjectBuilder {
         self.chunks.push(block);
     }
 
+    /// The transactions that are open after the blocks so far, if `before` were open before them.
+    #[must_use]
+    pub fn open(&self, before: Vec<OpenTransaction>, aborted: &[Aborted]) -> Vec<OpenTransaction> {
+        let unchanged =
+            before.into_iter().filter(|one| !self.transactions.contains_key(&one.producer_id));
+        let new = self.transactions.values().flatten().map(|one| {
+            let is_aborted = aborted.iter().any(|it| {
+                it.producer_id == one.producer_id && it.first <= one.last && one.last < it.last
+            });
+            OpenTransaction { is_aborted, ..*one }
+        });
+        let mut open: Vec<_> = unchanged.chain(new).collect();
+        open.sort_unstable_by_key(|one| one.producer_id);
+        open
+    }
+
     /// Completes an object with the name in `named`. Returns its description, its trailer and all its bytes.
+    /// `open` has the transactions that are open before the object; without it, the object has format 1.
     #[must_use]
     pub fn finish(
         mut self,
         named: TierObject,
         mut aborted: Vec<Aborted>,
         earlier: Vec<TierObject>,
+        open: Option<Vec<OpenTransaction>>,
     ) -> (TierObject, Trailer, Vec<Bytes>) {
         let (Range { start: first, end }, bytes) = (self.offsets(), self.bytes());
+        let format = if open.is_some() { FORMAT } else { 1 };
+        let open = open.map(|before| self.open(before, &aborted));
         aborted.retain(|one| one.last < end || !mutations::only_aborted_with_marker());
         let max_timestamp = self.blocks.iter().map(|block| block.max_timestamp).max().unwrap_or(-1);
-        let trailer = Trailer { blocks: self.blocks, aborted, earlier };
+        let trailer =
+            Trailer { blocks: self.blocks, aborted, earlier, open: open.unwrap_or_default() };
         let mut encoded = trailer.encode_to_vec();
         encoded.put_u32_le(u32::try_from(encoded.len()).unwrap_or(u32::MAX));
         encoded.put_slice(&MAGIC);
-        encoded.put_u8(FORMAT);
+        encoded.put_u8(format);
         let object = TierObject {
             trailer_position: bytes,
             trailer_bytes: u32::try_from(encoded.len()).unwrap_or(u32::MAX),

@@ -1,5 +1,7 @@
 //! Tests of the formats and decisions, and of the mutations that they detect.
 
+mod repairs;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -28,7 +30,7 @@ fn object(offset: i64, time: i64, earlier: Vec<TierObject>) -> (TierObject, Trai
     let named =
         TierObject { cluster_id: CLUSTER.into(), random: offset as u64, ..Default::default() };
     let aborted = vec![Aborted { producer_id: 5, first: offset, last: offset + 9 }];
-    let (object, trailer, chunks) = builder.finish(named, aborted, earlier);
+    let (object, trailer, chunks) = builder.finish(named, aborted, earlier, None);
     (object, trailer, chunks.concat().into())
 }
 
@@ -174,14 +176,51 @@ fn an_upload_is_due_when_records_fill_an_object_or_have_waited() {
         (tier_and_log(), Sizes { object_bytes: 100, block_bytes: 10, list_len: 3 });
     let takes_all = |records: i64, bytes, waited_ms| {
         let (pending, now) = (
-            Pending { end: Offset(pointer.end + records), bytes },
+            Pending { end: Offset(pointer.end + records), bytes, is_damaged: false },
             Timestamp(pointer.uploaded_ms + waited_ms),
         );
-        Upload::due(&pointer, &local, pending, (now, Duration::from_secs(1)), sizes)
-            .map(|it| it.takes_all)
+        Upload::due(
+            &pointer,
+            &local,
+            pending,
+            UploadTimes { now, interval: Duration::from_secs(1), removal: None },
+            sizes,
+        )
+        .map(|it| it.takes_all)
     };
     assert_eq!([takes_all(0, 0, 1_000), takes_all(1, 99, 999)], [None, None]);
     assert_eq!([takes_all(1, 100, 999), takes_all(1, 1, 1_000)], [Some(false), Some(true)]);
+}
+
+#[test]
+fn a_backup_follows_a_removal_after_one_interval_for_each_object_or_at_the_limit() {
+    let (pointer, log) = tier_and_log();
+    let copies_again = |(stored, local, seconds): (u64, u64, i64)| {
+        let pointer =
+            TierPointer { kind: TierKind::Backup.into(), bytes: stored, ..pointer.clone() };
+        let pending = Pending { end: Offset(pointer.end), bytes: 0, is_damaged: false };
+        let times = UploadTimes {
+            now: Timestamp(seconds * 1_000),
+            interval: Duration::from_secs(1),
+            removal: Some(Duration::from_secs(9)),
+        };
+        let upload = Upload::due(
+            &pointer,
+            &LocalLog { start: 0, bytes: local, ..log },
+            pending,
+            times,
+            SIZES,
+        );
+        upload.is_some_and(|it| it.base.newest.is_none() && it.base.copied_ms == times.now.0)
+    };
+    assert_eq!(
+        [(500, 499, 1), (2_500, 2_499, 3), (50_000, 49_999, 9)].map(copies_again),
+        [true; 3]
+    );
+    assert_eq!(
+        [(500, 500, 99), (2_500, 2_499, 2), (50_000, 49_999, 8)].map(copies_again),
+        [false; 3]
+    );
 }
 
 #[test]

@@ -19,6 +19,19 @@ pub struct Pending {
     pub end: Offset,
     /// The size of the batches from the tier end to `end`.
     pub bytes: u64,
+    /// Whether an object is damaged, and no repair can replace it alone.
+    pub is_damaged: bool,
+}
+
+/// The time, and the intervals of uploads.
+#[derive(Clone, Copy, Debug)]
+pub struct UploadTimes {
+    /// The time.
+    pub now: Timestamp,
+    /// The longest wait of a record.
+    pub interval: Duration,
+    /// The longest time for which a backup keeps records that its log has removed; `None` for no limit.
+    pub removal: Option<Duration>,
 }
 
 /// An upload that is due.
@@ -38,21 +51,36 @@ impl Upload {
     pub fn due(
         old: &TierPointer,
         local: &LocalLog,
-        Pending { end, bytes }: Pending,
-        (now, interval): (Timestamp, Duration),
+        Pending { end, bytes, is_damaged }: Pending,
+        UploadTimes { now, interval, removal }: UploadTimes,
         sizes: Sizes,
     ) -> Option<Self> {
         let is_backup = old.kind() == TierKind::Backup;
-        let base = match is_backup {
-            true if must_copy_again(old, local, sizes) => {
-                TierPointer::empty(old.tp(), old.kind(), old.generation, local.start)
-            }
+        let since = |time_ms: i64| Duration::from_millis(now.0.abs_diff(time_ms));
+        // A new copy costs about one more request for each interval.
+        let objects =
+            u32::try_from(local.bytes / sizes.object_bytes as u64 + 1).unwrap_or(u32::MAX);
+        let has_removed = is_backup
+            && old.bytes > local.bytes.saturating_sub(bytes)
+            && removal.is_some_and(|limit| {
+                since(old.copied_ms) >= interval.saturating_mul(objects).min(limit)
+            });
+        let is_replaced =
+            has_removed || (is_damaged && (is_backup || local.start <= old.log_start));
+        let empty = |start| TierPointer::empty(old.tp(), old.kind(), old.generation, start);
+        let mut base = match is_backup {
+            true if is_replaced || must_copy_again(old, local, sizes) => empty(local.start),
             true => with_start(old, local.start),
+            false if is_replaced => empty(old.log_start),
             false => old.clone(),
         };
-        let waited = Duration::from_millis(now.0.abs_diff(old.uploaded_ms));
-        let has_waited = waited >= interval && (end.0 > base.end || base.newest != old.newest);
-        let is_urgent = has_waited || has_gap(&base, local);
+        if is_backup && base.newest.is_none() && removal.is_some() {
+            base.copied_ms = now.0;
+        }
+        let has_changed = (base.newest, base.log_start) != (old.newest, old.log_start);
+        let has_waited = since(old.uploaded_ms) >= interval
+            && (end.0 > base.end || (has_changed && old.newest.is_some()));
+        let is_urgent = has_waited || is_replaced || has_gap(&base, local);
         (is_urgent || bytes >= sizes.object_bytes as u64).then_some(Self {
             base,
             end,
