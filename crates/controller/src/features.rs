@@ -1,7 +1,7 @@
 //! Features of a cluster: the levels that this version supports, and changes of a level.
 
 use chronik_metadata::record::{Change, Config, FeatureLevel};
-use chronik_metadata::{ConfigResource, FeatureRange, GroupFeature};
+use chronik_metadata::{ConfigResource, FeatureRange, GroupFeature, MetadataImage};
 
 use crate::config_rules::MIN_INSYNC_REPLICAS;
 use crate::metadata_update::MetadataUpdate;
@@ -32,9 +32,23 @@ pub const MIRRORS_LEVEL: i16 = 7;
 pub const TIER_LEVEL: i16 = 8;
 /// The level of [`RECORD_VERSION`] from which changes of many partitions share a record.
 pub const PACKED_LEVEL: i16 = 9;
-/// The level of [`RECORD_VERSION`] from which all nodes report their logs and stalled disks, and help other nodes whose
-/// links fail.
+/// The level of [`RECORD_VERSION`] from which all nodes report their logs and stalled disks, help other nodes whose
+/// links fail, and read objects of format 2.
 pub const RECOVERY_LEVEL: i16 = 10;
+
+/// Checks that all nodes have the release with [`RECOVERY_LEVEL`].
+///
+/// # Errors
+/// The message, which begins with `what`.
+pub fn check_recovery_level(image: &MetadataImage, what: &str) -> Result<(), String> {
+    if image.feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL) {
+        return Ok(());
+    }
+    Err(format!(
+        "{what} requires {RECORD_VERSION} {RECOVERY_LEVEL}; upgrade all nodes, and run \
+         `chronik cluster finish-upgrade`."
+    ))
+}
 
 /// The lowest version of the protocol between nodes that fits the highest levels that the features have had.
 #[must_use]

@@ -44,6 +44,7 @@ pub use alter_partition_reassignments::{
 pub use alter_scram_credentials::{AlterScramCredentials, ScramChange};
 pub use alter_tier::{
     AlterTier, PointerChange, PointerUpdate, RestoredPartitions, TierChange, check_empty,
+    restored_shards,
 };
 pub use bootstrap::Bootstrap;
 pub use broker_heartbeat::{BrokerHeartbeat, BrokerHeartbeatReply};

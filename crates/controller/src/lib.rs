@@ -93,7 +93,8 @@ pub use error::ApiError;
 pub use features::{
     ADDRESS_RANGES_LEVEL, CLUSTER_RANGE_LEVEL, FEATURES, JOURNAL_2_LEVEL, MIRRORS_LEVEL,
     OPERATIONS_LEVEL, PACKED_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, SCHEMAS_LEVEL,
-    SupportedFeature, TIER_LEVEL, initial_features, protocol_version, supported_features,
+    SupportedFeature, TIER_LEVEL, check_recovery_level, initial_features, protocol_version,
+    supported_features,
 };
 pub use handlers::*;
 pub use internal_topics::{
@@ -108,5 +109,5 @@ pub use quorum_recovery::{RecoveredImage, recover_image};
 pub use request::{Context, Request, Response};
 pub use request_bytes::REQUEST_BYTES_MAX;
 pub use schema_topic::{GIVE_BACK, check_schemas_level, is_managed, is_managed_by};
-pub use tiers::check_tier_level;
+pub use tiers::{check_tier_level, is_compacted};
 pub use topic_name::{InvalidTopicName, validate_topic_name};

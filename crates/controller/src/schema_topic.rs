@@ -5,13 +5,15 @@
 //!
 //! **Not here:** requests for records, and adoption (the broker).
 
-use chronik_config_keys::{ConfigMap, SCHEMA_REGISTRY_MANAGED, is_schema_key, split_list};
+use chronik_config_keys::{
+    ConfigMap, SCHEMA_FIRST_ID, SCHEMA_REGISTRY_MANAGED, is_schema_key, split_list,
+};
 use chronik_metadata::{MetadataImage, Topic};
 use chronik_types::ErrorCode;
 use chronik_types::internal_topics::SCHEMAS;
 
 use crate::error::ApiError;
-use crate::features::{RECORD_VERSION, SCHEMAS_LEVEL};
+use crate::features::{RECORD_VERSION, SCHEMAS_LEVEL, check_recovery_level};
 
 /// The remedy in errors about a managed topic.
 pub const GIVE_BACK: &str = "To give the topic back to clients, which makes the registry read-only, set \
@@ -68,7 +70,9 @@ pub(crate) fn check_configs(
     let current = image.topic_named(name);
     for (key, value) in configs.iter().filter(|(key, _)| is_schema_key(key)) {
         if current.and_then(|topic| topic.configs.get(key)) != Some(value) {
-            check_schemas_level(image, key).map_err(invalid)?;
+            let check =
+                if key == SCHEMA_FIRST_ID { check_recovery_level } else { check_schemas_level };
+            check(image, key).map_err(invalid)?;
         }
     }
     let value = |key| configs.get(key).map(String::as_str);

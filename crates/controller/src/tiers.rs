@@ -1,6 +1,7 @@
 //! Effects of tiered storage on the requests of clients: the settings of topics, and their creation during a restore.
 //!
-//! **Invariant:** a topic loses its tier only by an explicit request to delete the objects.
+//! **Invariant:** a topic loses its tier only by an explicit request to delete the objects, or if its leaders have all
+//! records on their disks.
 //!
 //! **Not here:** pointers and the restore itself (`handlers::alter_tier`).
 
@@ -11,7 +12,7 @@ use chronik_types::ErrorCode;
 use chronik_types::internal_topics::is_internal_log;
 
 use crate::error::ApiError;
-use crate::features::{RECORD_VERSION, TIER_LEVEL};
+use crate::features::{RECORD_VERSION, TIER_LEVEL, check_recovery_level};
 use crate::internal_topics::is_internal;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
@@ -37,7 +38,9 @@ fn is_enabled(configs: &ConfigMap) -> Option<bool> {
     configs.get(ENABLE).map(|value| value.trim().eq_ignore_ascii_case("true"))
 }
 
-fn is_compacted(configs: &ConfigMap) -> bool {
+/// Whether the own settings of a topic make it compacted.
+#[must_use]
+pub fn is_compacted(configs: &ConfigMap) -> bool {
     configs
         .get("cleanup.policy")
         .is_some_and(|list| split_list(list).iter().any(|policy| policy == "compact"))
@@ -81,6 +84,26 @@ pub(crate) fn check_new_topic(
     check_enabled(image, name, configs)
 }
 
+/// Checks a new value of `remote.log.backup.enable`.
+fn check_backup(
+    options: &Options,
+    image: &MetadataImage,
+    resource: &ConfigResource,
+    configs: &ConfigMap,
+) -> Result<(), ApiError> {
+    const KEY: &str = "remote.log.backup.enable";
+    if configs.get(KEY).is_none_or(|new| image.configs(resource).get(KEY) == Some(new)) {
+        return Ok(());
+    }
+    check_recovery_level(image, &format!("A dynamic value of {KEY}")).map_err(invalid)?;
+    match options.static_config.contains_key("remote.log.storage.url") {
+        true => Ok(()),
+        false => Err(invalid(format!(
+            "{KEY} needs an object store. Set remote.log.storage.url on all nodes, including controllers."
+        ))),
+    }
+}
+
 /// Checks the new configuration of a resource, and gives up the objects of a topic if it requests that.
 pub(crate) fn change_configs(
     options: &Options,
@@ -88,7 +111,9 @@ pub(crate) fn change_configs(
     resource: &ConfigResource,
     configs: &ConfigMap,
 ) -> Result<(), ApiError> {
-    let (image, ConfigResource::Topic(name)) = (update.image(), resource) else { return Ok(()) };
+    let (image, ConfigResource::Topic(name)) = (update.image(), resource) else {
+        return check_backup(options, update.image(), resource, configs);
+    };
     let Some(topic) = image.topic_named(name) else { return Ok(()) };
     check_enabled(image, name, configs)?;
     let (has_tier, was_enabled) =

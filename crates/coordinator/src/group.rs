@@ -50,7 +50,9 @@ pub use consumer::{
 };
 pub use error::GroupError;
 pub use group_type::GroupType;
-pub use mirrored_offsets::{CopiedOffset, CopyOffsets, LowerOffsets, OffsetsChanged};
+pub use mirrored_offsets::{
+    CopiedOffset, Copies, CopyOffsets, ListCopies, LowerOffsets, OffsetsChanged,
+};
 pub use offset_commit::TransactionalOffsetCommit;
 pub use offset_fetch::OffsetFetch;
 pub use pattern::{PatternError, TopicPattern};

@@ -18,6 +18,7 @@ mod messages;
 mod operations;
 mod pruning;
 mod record;
+mod restore;
 mod shard;
 mod state;
 #[cfg(test)]
@@ -30,5 +31,6 @@ pub use messages::{
 };
 pub use operations::{Outcomes, StateRequests};
 pub use pruning::RequiredOffset;
+pub use restore::{IsLowered, LowerStates};
 pub use shard::ShareStateShard;
 pub use state::{StateChange, StateEpoch, StoredDelivery, StoredRange, StoredState};

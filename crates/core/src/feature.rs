@@ -94,6 +94,9 @@ pub struct ClusterRight {
 
 /// The authorized client of such an API.
 pub trait Caller: Sync {
+    /// Adds a change that has not passed the controller to the audit log.
+    fn audit_change(&self, action: &str);
+
     /// Sends a change to the active controller in the name of the client, unless its rights have changed.
     fn change(
         &self,

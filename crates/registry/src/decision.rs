@@ -45,11 +45,13 @@ pub struct Limits {
     pub batch_bytes: usize,
     /// `schema.registry.max.bytes`, the limit of [`crate::Counts::bytes`].
     pub total_bytes: u64,
+    /// `schema.registry.first.id`, the lowest ID of a new schema.
+    pub first_id: i32,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { batch_bytes: 1_048_588, total_bytes: 256 << 20 }
+        Self { batch_bytes: 1_048_588, total_bytes: 256 << 20, first_id: 1 }
     }
 }
 

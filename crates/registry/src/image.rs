@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 
+pub use self::ids::LOST_IDS;
 use self::spellings::Spellings;
 use crate::StoredSchema;
 use crate::api::{Association, Config, Mode, SchemaBody};

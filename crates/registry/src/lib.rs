@@ -25,7 +25,7 @@ mod tests;
 
 pub use cache::SchemaCache;
 pub use decision::{Change, Decision, Environment, Limits, decide};
-pub use image::{Counts, SchemaImage};
+pub use image::{Counts, LOST_IDS, SchemaImage};
 pub use record::Record;
 pub use request::{REQUEST_BYTES_MAX, Request};
 pub use response::{Error, Response, code};

@@ -18,13 +18,13 @@ use chronik_metadata::record::{
 use chronik_tier::{catalog, with_start};
 use chronik_types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId, TopicPartition};
 
-pub use self::restore::{RestoredPartitions, check_empty};
+pub use self::restore::{RestoredPartitions, check_empty, restored_shards};
 use crate::broker_lifecycle::check_epoch;
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutations;
 use crate::options::Options;
-use crate::tiers::{allows_tier, check_tier_level};
+use crate::tiers::{allows_tier, check_tier_level, is_compacted};
 
 /// A change by a broker.
 #[derive(Clone, Debug)]
@@ -54,7 +54,7 @@ pub enum TierChange {
     Restore(Vec<RestoredPartitions>),
     /// All topics of the catalog exist.
     EndCreation,
-    /// The groups in these partitions of `__consumer_offsets` are within the restored ends.
+    /// The groups in these shards are within the restored ends; see [`restored_shards`].
     Settle(Vec<PartitionId>),
 }
 
@@ -151,6 +151,13 @@ fn changed_pointer(
         }
         (PointerChange::Replace(new), Some(old)) if new.kind() == TierKind::Tiered => {
             with_start(&new, old.log_start)
+        }
+        // A mirror has made the topic compacted, and the leader has all its records.
+        (PointerChange::Replace(new), Some(_))
+            if new.kind() == TierKind::Backup
+                && is_compacted(&image.topic(tp.topic_id)?.configs) =>
+        {
+            *new
         }
         (PointerChange::Replace(_), Some(_)) => return None,
         (PointerChange::Replace(new), None) => *new,

@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use chronik_coordinator::Request;
+use chronik_coordinator::group::ListCopies;
 use chronik_coordinator::group::{
     GroupAction, GroupPosition, GroupShard, GroupType, OffsetsChanged,
 };
 use chronik_coordinator::share_state::SharePartitionKey;
 use chronik_metadata::MetadataImage;
 use chronik_protocol::validate::ValidBatch;
+use chronik_types::TopicPartition;
 use chronik_types::{ErrorCode, Offset, PartitionId};
 
 use crate::Coordinators;
@@ -56,6 +58,16 @@ impl GroupCoordinator {
         }
         keys.sort();
         keys
+    }
+
+    /// The offsets in a shard that a mirror has copied.
+    pub async fn copies(
+        &self,
+        runtime: &Arc<Coordinators>,
+        shard: PartitionId,
+        request: ListCopies<'_>,
+    ) -> Result<Vec<(Arc<str>, TopicPartition)>, ErrorCode> {
+        self.submit_to(runtime, internal_client(), shard, &request).await?.response().await?.0
     }
 
     /// Repeats a request of a mirror or a restore until the shard has handled and replicated all of it.

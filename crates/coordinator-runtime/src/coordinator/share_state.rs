@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_coordinator::share_state::{
-    Outcome, RequiredOffset, ShareStateShard, StateRequest, StateRequests,
+    LowerStates, Outcome, RequiredOffset, ShareStateShard, StateRequest, StateRequests,
 };
 use chronik_core::control::{self, kind};
 use chronik_peer::Message;
@@ -61,6 +61,14 @@ impl ShareCoordinator {
             }
         }
         outcomes
+    }
+
+    /// Lowers the state in a shard during a restore. Returns whether all of it is lowered and replicated.
+    pub async fn lower(&self, runtime: &Arc<Coordinators>, shard: PartitionId) -> bool {
+        match self.submit_to(runtime, internal_client(), shard, &LowerStates).await {
+            Ok(pending) => pending.response().await.is_ok_and(|lowered| lowered.0),
+            Err(_) => false,
+        }
     }
 
     /// Calls [`ShareCoordinator::prune`] regularly.

@@ -26,7 +26,7 @@ pub struct CopiedOffset {
     pub group: Arc<str>,
     /// The local partition.
     pub tp: TopicPartition,
-    /// The offset.
+    /// The offset; -1 if the source has deleted it.
     pub offset: i64,
     /// The string that the client has stored.
     pub metadata: Arc<str>,
@@ -35,6 +35,16 @@ pub struct CopiedOffset {
 /// Stores offsets of the source in the groups of a shard.
 #[derive(Clone, Copy, Debug)]
 pub struct CopyOffsets<'r>(pub &'r [CopiedOffset]);
+
+/// Lists the copied offsets of a shard in these topics.
+#[derive(Clone, Copy, Debug)]
+pub struct ListCopies<'r>(pub &'r BTreeSet<TopicId>);
+
+/// The group and the partition of each copied offset.
+#[derive(Debug)]
+pub struct Copies(pub Result<Vec<(Arc<str>, TopicPartition)>, ErrorCode>);
+
+impl Response for Copies {}
 
 /// Lowers all offsets in these topics that are above the final offset of their partition.
 #[derive(Clone, Copy, Debug)]
@@ -70,9 +80,9 @@ impl Changes {
         call: &mut Call<'_>,
         group: &mut Group,
         key: (&str, PartitionId),
-        offset: &CommittedOffset,
+        offset: Option<&CommittedOffset>,
     ) {
-        let record = record::encode_offset(&group.id, key.0, key.1, Some(offset));
+        let record = record::encode_offset(&group.id, key.0, key.1, offset);
         self.bytes += record.key.len() + record.value.as_ref().map_or(0, |value| value.len());
         self.response.has_more = self.bytes >= CALL_BYTES;
         call.append_offset(group, record);
@@ -85,6 +95,15 @@ impl Changes {
         let Some(topic) = topic.filter(|topic| topic.partitions.get(tp.partition).is_some()) else {
             return;
         };
+        if *offset < 0 {
+            let is_copy = |group: &Group| {
+                group.offsets.get(&topic.name, tp.partition).is_some_and(|old| old.is_copied)
+            };
+            if let Some(group) = groups.get_mut(id).filter(|group| is_copy(group)) {
+                self.store(call, group, (&topic.name, tp.partition), None);
+            }
+            return;
+        }
         let limit = final_offset(call, *tp).filter(|limit| offset > limit);
         let new = CommittedOffset {
             record: call.next_offset(),
@@ -116,7 +135,7 @@ impl Changes {
             return;
         }
         let Some(group) = groups.get_mut(id) else { return };
-        self.store(call, group, (&topic.name, tp.partition), &new);
+        self.store(call, group, (&topic.name, tp.partition), Some(&new));
         if limit.is_some() {
             *self.response.lowered.entry(tp.topic_id).or_default() += 1;
         }
@@ -143,7 +162,7 @@ impl Changes {
             let Some(group) = groups.get_mut(&id).filter(|_| !self.response.has_more) else {
                 return;
             };
-            self.store(call, group, (&topic, partition), &new);
+            self.store(call, group, (&topic, partition), Some(&new));
             *self.response.lowered.entry(new.topic_id).or_default() += 1;
         }
     }
@@ -183,6 +202,36 @@ impl Request<GroupShard> for CopyOffsets<'_> {
 
     fn error_response(&self, code: ErrorCode, _: i16) -> OffsetsChanged {
         OffsetsChanged { error: Some(code), ..OffsetsChanged::default() }
+    }
+}
+
+impl Request<GroupShard> for ListCopies<'_> {
+    type Response = Copies;
+
+    fn handle(
+        &self,
+        shard: &mut GroupShard,
+        ctx: CallContext<'_>,
+        id: RequestId<Copies>,
+        _: &ClientInfo<'_>,
+    ) -> Effects {
+        shard.call(ctx, |call, groups| {
+            let mut copies = Vec::new();
+            for group in groups.values() {
+                let offsets = group
+                    .offsets
+                    .iter()
+                    .filter(|(.., it)| it.is_copied && self.0.contains(&it.topic_id));
+                copies.extend(offsets.map(|(_, partition, it)| {
+                    (Arc::clone(&group.id), TopicPartition { topic_id: it.topic_id, partition })
+                }));
+            }
+            call.respond(id, Copies(Ok(copies)));
+        })
+    }
+
+    fn error_response(&self, code: ErrorCode, _: i16) -> Copies {
+        Copies(Err(code))
     }
 }
 

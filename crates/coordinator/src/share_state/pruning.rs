@@ -14,7 +14,7 @@ pub(super) const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(60);
 /// The wait after the records of a timer were not appended.
 pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The size at which the batch of a timer is complete. The timer then continues in another call.
-const BATCH_BYTES: usize = 1 << 20;
+pub(super) const BATCH_BYTES: usize = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Timer {

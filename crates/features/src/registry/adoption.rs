@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_config_keys::SCHEMA_REGISTRY_MANAGED;
+use chronik_config_keys::{ConfigMap, SCHEMA_FIRST_ID, SCHEMA_REGISTRY_MANAGED};
 use chronik_controller::{
     ConfigChange, IncrementalAlterConfigs, Request, ResourceName, Response as ControllerResponse,
     check_schemas_level, is_managed,
 };
 use chronik_core::audit::Kind;
 use chronik_core::controller::forwarding::AuthorizedRequest;
-use chronik_registry::{Error, Operation, Response, Right, code};
+use chronik_registry::{Error, LOST_IDS, Operation, Response, Right, code};
 use chronik_types::Offset;
 use chronik_types::internal_topics::SCHEMAS;
 use serde::Serialize;
@@ -23,6 +23,13 @@ use crate::registry::Registry;
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Kafka's resource type for topics.
 const TOPIC: i8 = 2;
+/// The settings of an adopted topic.
+const MANAGED: [(&str, &str); 4] = [
+    (SCHEMA_REGISTRY_MANAGED, "true"),
+    ("cleanup.policy", "compact"),
+    ("unclean.leader.election.enable", "false"),
+    ("write.caching", "false"),
+];
 
 /// The result of an adoption, and the body of its response.
 #[derive(Debug, Serialize)]
@@ -96,25 +103,49 @@ pub(crate) async fn adopt(
         ));
     }
     if !is_dry_run {
-        set_managed(registry, author).await?;
+        let mut changes = MANAGED.map(|(key, value)| (key, value.to_owned())).to_vec();
+        let is_failover = topic.mirror.as_ref().is_some_and(|mirror| mirror.record.is_failover);
+        if is_failover && registry.core.has_recovery_level() {
+            let first = replayed.image.first_unused_id(first_id_after_loss(&topic.configs));
+            changes.push((SCHEMA_FIRST_ID, first.to_string()));
+        }
+        configure(registry, changes, author).await?;
     }
     Ok(Adoption { managed: !is_dry_run, subjects, versions, warnings })
 }
 
-async fn set_managed(registry: &Registry, author: Option<Arc<str>>) -> Result<(), Error> {
-    let set = |(name, value): (&str, &str)| ConfigChange {
+fn first_id(configs: &ConfigMap) -> i32 {
+    configs.get(SCHEMA_FIRST_ID).and_then(|value| value.trim().parse().ok()).unwrap_or(1)
+}
+
+/// The first ID in a copy of the topic that can lack the last schemas, without regard to its records.
+pub(crate) fn first_id_after_loss(configs: &ConfigMap) -> i32 {
+    first_id(configs).saturating_add(LOST_IDS)
+}
+
+/// Raises the first ID of a restored topic well above the IDs in its records. A repetition changes nothing.
+pub(crate) async fn skip_lost_ids(registry: &Registry) -> Result<(), Error> {
+    let image = registry.core.image();
+    let topic =
+        image.topic_named(SCHEMAS).filter(|topic| topic.configs.contains_key(SCHEMA_FIRST_ID));
+    let Some(topic) = topic else { return Ok(()) };
+    let replayed = catch_up(registry).await.ok_or_else(|| not_current(registry))?;
+    let first = replayed.image.first_unused_id(first_id(&topic.configs));
+    configure(registry, vec![(SCHEMA_FIRST_ID, first.to_string())], None).await
+}
+
+async fn configure(
+    registry: &Registry,
+    changes: Vec<(&str, String)>,
+    author: Option<Arc<str>>,
+) -> Result<(), Error> {
+    let set = |(name, value): (&str, String)| ConfigChange {
         name: name.to_owned(),
         operation: 0,
-        value: Some(value.to_owned()),
+        value: Some(value),
     };
-    let changes = [
-        (SCHEMA_REGISTRY_MANAGED, "true"),
-        ("cleanup.policy", "compact"),
-        ("unclean.leader.election.enable", "false"),
-        ("write.caching", "false"),
-    ];
     let resource = ResourceName { resource_type: TOPIC, name: SCHEMAS.to_owned() };
-    let resources = vec![(resource, changes.map(set).into())];
+    let resources = vec![(resource, changes.into_iter().map(set).collect())];
     let request = Request::IncrementalAlterConfigs(IncrementalAlterConfigs {
         resources,
         validate_only: false,

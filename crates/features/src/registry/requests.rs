@@ -179,5 +179,9 @@ fn limits(registry: &Registry) -> Limits {
     let options = registry.core.options.controller();
     let config = options.with_layers(&image, configs, |layers| TopicConfig::resolve(&layers));
     let batch_bytes = usize::try_from(config.max_message_bytes).unwrap_or(0);
-    Limits { batch_bytes, total_bytes: bytes_max(registry) }
+    Limits {
+        batch_bytes,
+        total_bytes: bytes_max(registry),
+        first_id: config.schema_registry_first_id,
+    }
 }

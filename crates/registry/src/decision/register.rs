@@ -117,8 +117,9 @@ impl Decider<'_> {
         subject: &str,
         schema: Arc<StoredSchema>,
     ) -> Result<(i32, Arc<StoredSchema>), Error> {
+        let first = self.environment.limits.first_id;
         let Some(context) = self.image.context(subject::context_of(subject)) else {
-            return Ok((1, schema));
+            return Ok((first, schema));
         };
         let own = self.image.newest_first(subject, true).map(|it| (it.id, &it.schema));
         let others = context.ids_of(schema.guid()).filter_map(|id| Some((id, context.schema(id)?)));
@@ -126,7 +127,7 @@ impl Decider<'_> {
             return Ok((id, stored.clone()));
         }
         let message = "The context has used its last ID. Register the schema in another context.";
-        let id = context.highest_id().checked_add(1);
+        let id = context.highest_id().checked_add(1).map(|id| id.max(first));
         Ok((id.ok_or_else(|| Error::new(code::NOT_PERMITTED, message))?, schema))
     }
 

@@ -9,6 +9,9 @@ use super::{SchemaImage, Version};
 use crate::StoredSchema;
 use crate::subject::{self, Name};
 
+/// The number of IDs that are left out when schemas can have been lost. At least half of them follow the highest known ID.
+pub const LOST_IDS: i32 = 100_000;
+
 /// The IDs of a context.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Context {
@@ -57,6 +60,16 @@ impl Context {
 }
 
 impl SchemaImage {
+    /// `first`, or a higher ID if schemas that were registered after those of this image can have reached it.
+    #[must_use]
+    pub fn first_unused_id(&self, first: i32) -> i32 {
+        let highest = self.contexts.values().map(Context::highest_id).max().unwrap_or(0);
+        match highest.saturating_add(LOST_IDS / 2) < first {
+            true => first,
+            false => (highest / LOST_IDS + 2).saturating_mul(LOST_IDS).saturating_add(1),
+        }
+    }
+
     /// The schema with this GUID, or with this ID in the context of `subject` (`""` is the default
     /// context). The schema that [belongs to](Self::belongs_to) the subject takes precedence. Rights
     /// are not checked.

@@ -9,13 +9,16 @@ use std::collections::BTreeSet;
 use chronik_metadata::record::{
     Change, RestoreState, TierKind, TierPointer, TierRestore, Topic as TopicRecord,
 };
-use chronik_metadata::{ConfigResource, MetadataImage};
-use chronik_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE, is_internal_log};
+use chronik_metadata::{ConfigResource, MetadataImage, Topic};
+use chronik_types::internal_topics::{
+    CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE, is_internal_log,
+};
 use chronik_types::{ErrorCode, PartitionId, TopicId};
 
 use super::change_state;
 use crate::config_rules::MIN_INSYNC_REPLICAS;
 use crate::error::ApiError;
+use crate::features::{RECORD_VERSION, RECOVERY_LEVEL};
 use crate::handlers::config_record;
 use crate::internal_topics::{expected_brokers, is_internal};
 use crate::metadata_update::MetadataUpdate;
@@ -70,6 +73,8 @@ pub(super) fn begin(update: &mut MetadataUpdate, new: TierRestore) -> Result<(),
         check_empty(update.image())?;
         let state = RestoreState::Creating.into();
         change_state(update, |all| all.restore = Some(TierRestore { state, ..new }));
+    } else if new.skips_missing {
+        change(update, |restore| restore.skips_missing = true);
     }
     Ok(())
 }
@@ -140,11 +145,15 @@ fn create_part(
         part.first,
         part.leader_epoch.saturating_add(LEADER_EPOCH_STEP),
     ));
-    for pointer in part.pointers {
+    for mut pointer in part.pointers {
         if update.image().partition(pointer.tp()).is_some()
             && TierKind::try_from(pointer.kind).is_ok()
         {
-            let is_restoring = pointer.kind() == TierKind::Backup;
+            let is_restoring = pointer.kind() == TierKind::Backup || pointer.open_transactions > 0;
+            if update.image().feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL) {
+                pointer.restored.extend(pointer.list());
+                pointer.restored.retain(|list| list.end > pointer.log_start);
+            }
             update.push(Change::TierPointer(Box::new(TierPointer { is_restoring, ..pointer })));
         }
     }
@@ -155,6 +164,17 @@ pub(super) fn end_creation(update: &mut MetadataUpdate) {
     if is_in(update.image(), RestoreState::Creating) {
         change(update, |restore| restore.set_state(RestoreState::Loading));
     }
+}
+
+/// The partitions of coordinators whose positions a restore lowers. Their place in this list is their number.
+pub fn restored_shards(image: &MetadataImage) -> impl Iterator<Item = (&Topic, PartitionId)> {
+    let share_state =
+        (image.feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL)).then_some(SHARE_GROUP_STATE);
+    let topics = [CONSUMER_OFFSETS]
+        .into_iter()
+        .chain(share_state)
+        .filter_map(|name| image.topic_named(name));
+    topics.flat_map(|topic| topic.partitions.iter().map(move |(index, _)| (&**topic, index)))
 }
 
 pub(super) fn settle(update: &mut MetadataUpdate, shards: &[PartitionId]) {
@@ -173,8 +193,7 @@ pub(super) fn end_if_complete(update: &mut MetadataUpdate) {
     else {
         return;
     };
-    let shards = image.topic_named(CONSUMER_OFFSETS).map_or(0, |topic| topic.partitions.len());
-    if restore.settled_shards.len() >= shards
+    if restore.settled_shards.len() >= restored_shards(image).count()
         && !image.pointers().any(|pointer| pointer.is_restoring)
     {
         change(update, |restore| {
