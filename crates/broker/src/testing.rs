@@ -320,10 +320,15 @@ impl Cluster {
 
     /// Simulates a power failure of a node.
     pub async fn power_cut(&mut self, id: i32) {
+        self.crash(id, CrashKind::PowerCut).await;
+    }
+
+    /// Stops a node at once.
+    pub async fn crash(&mut self, id: i32, kind: CrashKind) {
         let node = self.nodes.get_mut(&id).unwrap();
         let running = node.running.take().expect("the node is running");
         running.stop.send_replace(true);
-        node.disk.crash(CrashKind::PowerCut);
+        node.disk.crash(kind);
         for task in running.tasks.into_iter().chain([running.listening]) {
             task.abort();
             let _ = task.await;

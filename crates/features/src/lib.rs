@@ -56,7 +56,7 @@ impl Features {
         let registry = Arc::new(Registry::new(core));
         let queues = Arc::new(Queues::new(coordinators));
         let mirrors = Arc::new(Mirrors::new(coordinators, &registry));
-        let tier = Arc::new(Tier::new(coordinators, options.tier));
+        let tier = Arc::new(Tier::new(coordinators, &registry, options.tier));
         // The write mode of a restore replaces that of a mirror.
         core.features.set(&[
             Arc::clone(&repairs) as _,

@@ -19,6 +19,10 @@ chronik_types::define_mutations! {
     remove_acls_after_error;
     /// A pointer is committed without waiting for the upload of its objects.
     commit_pointer_before_upload;
+    /// An upload counts although the store can be an empty mount point.
+    trust_any_store;
+    /// Local retention deletes records without a check of their objects.
+    delete_local_unchecked;
     /// Records of open transactions are uploaded.
     upload_above_last_stable;
     /// Local retention deletes records that no committed pointer has.

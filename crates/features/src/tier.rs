@@ -2,7 +2,7 @@
 //!
 //! | owner | task | module |
 //! |---|---|---|
-//! | each partition leader | uploads, retention; the load of a backup | `leader`, `upload`, `commits`; `load` |
+//! | each partition leader | uploads, retention; checks and repairs; the load of a backup | `leader`, `upload`, `commits`; `verify`, `repair`; `load` |
 //! | each replica | reads below its local start | `cache`, `lookup` |
 //! | each broker | the check that this cluster owns its ID in the store | `catalogs` |
 //! | the active broker with the lowest ID | catalogs, all deletions; the topics of a restore | `catalogs`, `collector`; `restore` |
@@ -10,6 +10,7 @@
 //! **Invariants**
 //! - Startup, elections, produce requests and reads of local records never wait for the store.
 //! - No error of the store deletes a record or resets a consumer.
+//! - An upload counts, and a local record is deleted, only after its object was read from the store with the catalogs.
 //!
 //! **Not here:** formats and decisions (`chronik-tier`), the fencing of pointers (`chronik-controller`).
 
@@ -21,15 +22,19 @@ mod commits;
 mod leader;
 mod load;
 pub(crate) mod lookup;
+mod markers;
 mod metrics;
 mod objects;
 pub mod partition;
 pub(crate) mod problems;
+pub mod repair;
 pub mod report;
 pub(crate) mod restore;
 pub mod store;
+mod takeover;
 pub mod upload;
 pub(crate) mod verify;
+mod writer;
 
 use std::fmt;
 use std::sync::Arc;
@@ -49,7 +54,7 @@ use chronik_env::store::ObjectStore;
 use chronik_metadata::record::TierKind;
 use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
 use chronik_tier::{Cause, Listing, Sizes};
-use chronik_types::{Monotonic, TopicPartition};
+use chronik_types::{ErrorCode, Monotonic, TopicPartition};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use prometheus_client::encoding::DescriptorEncoder;
@@ -60,10 +65,11 @@ use self::commits::Commits;
 use self::leader::LeaderTier;
 use self::objects::RemoteObjects;
 use self::store::Store;
+use crate::registry::Registry;
 use crate::tier::partition::StoredRecords;
 
-/// The memory for uploads, in objects.
-const UPLOADS_MAX: usize = 4;
+/// The number of partitions whose objects are checked at the same time.
+const CHECKS_MAX: usize = 8;
 /// The time limit of a request to the controller.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -82,6 +88,10 @@ pub struct TierOptions {
     pub delete_delay: Duration,
     /// `remote.log.catalog.interval.ms`.
     pub catalog_interval: Duration,
+    /// `remote.log.check.interval.ms`.
+    pub check_interval: Duration,
+    /// `memory.remote.upload.bytes`.
+    pub upload_bytes: usize,
     /// `memory.remote.bytes`.
     pub cache_bytes: usize,
     /// The sizes of objects, and time limits.
@@ -122,6 +132,7 @@ impl TierLimits {
 pub struct Tier {
     core: Arc<Core>,
     coordinators: Arc<Coordinators>,
+    registry: Arc<Registry>,
     options: TierOptions,
     sizes: Sizes,
     pub store: Arc<Store>,
@@ -129,6 +140,7 @@ pub struct Tier {
     pub cache: Arc<Cache>,
     pub commits: Commits,
     upload_memory: Arc<Semaphore>,
+    checks: Arc<Semaphore>,
     /// The partitions with a tier or a backup that this broker leads, and that have a log.
     led: LedPartitions<LeaderTier>,
     /// The last search for such partitions that are not open.
@@ -140,7 +152,11 @@ pub struct Tier {
 }
 
 impl Tier {
-    pub fn new(coordinators: &Arc<Coordinators>, options: TierOptions) -> Self {
+    pub fn new(
+        coordinators: &Arc<Coordinators>,
+        registry: &Arc<Registry>,
+        options: TierOptions,
+    ) -> Self {
         let (core, sizes) = (Arc::clone(&coordinators.core), options.limits.sizes);
         let store = Arc::new(Store::new(&options, Arc::clone(&core.env.clock)));
         let trailer_bytes = options.cache_bytes / 8;
@@ -150,7 +166,11 @@ impl Tier {
             store,
             objects,
             commits: Commits::default(),
-            upload_memory: Arc::new(Semaphore::new(UPLOADS_MAX * sizes.object_bytes)),
+            upload_memory: Arc::new(Semaphore::new(
+                options.upload_bytes.clamp(sizes.object_bytes, Semaphore::MAX_PERMITS),
+            )),
+            checks: Arc::new(Semaphore::new(CHECKS_MAX)),
+            registry: Arc::clone(registry),
             led: LedPartitions::default(),
             scanned_at: Mutex::default(),
             listing: Mutex::default(),
@@ -161,6 +181,11 @@ impl Tier {
             options,
             sizes,
         }
+    }
+
+    /// Whether the task of a led partition has begun.
+    pub fn maintains(&self, tp: TopicPartition) -> bool {
+        self.led.get(tp).is_some_and(|led| !led.partition.has_ended())
     }
 }
 
@@ -193,6 +218,10 @@ fn tick(tier: &Tier) -> Duration {
     } else {
         interval.clamp(Duration::from_millis(10), Duration::from_secs(1))
     }
+}
+
+fn store_error(cause: Cause) -> ApiError {
+    ApiError::new(ErrorCode::KafkaStorageError, cause.text)
 }
 
 /// The request of this broker for a change.

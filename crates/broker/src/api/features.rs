@@ -49,6 +49,10 @@ feature_apis! {
 }
 
 impl Caller for RequestContext {
+    fn audit_change(&self, action: &str) {
+        self.audit(chronik_core::audit::Kind::Change, action);
+    }
+
     fn change(
         &self,
         request: Request,

@@ -68,6 +68,8 @@ fn mutations_of_tiered_storage_are_detected() {
     assert_detected(&[
         ("commit_pointer_before_upload", outage),
         ("delete_local_before_commit", outage),
+        ("delete_local_unchecked", tests::losses::local_records_stay_until_their_objects_are_read),
+        ("trust_any_store", tests::losses::uploads_to_an_empty_mount_point_do_not_count),
         ("store_error_as_out_of_range", outage),
         ("upload_above_last_stable", tests::a_transaction_is_uploaded_when_it_is_decided),
         ("report_local_start", tests::each_replica_reads_old_records_from_the_tier),

@@ -1,10 +1,14 @@
 //! Tests of uploads, reads, retention and the collector with a simulated store. Restores need a second cluster ID; the
 //! simulator and the tests of the server have them.
 
+pub(crate) mod losses;
+
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{FeatureUpdate, RECORD_VERSION, Request, TIER_LEVEL, UpdateFeatures};
+use chronik_controller::{
+    FeatureUpdate, RECORD_VERSION, RECOVERY_LEVEL, Request, TIER_LEVEL, UpdateFeatures,
+};
 use chronik_env::store::{SimStore, StoreErrorKind, StoreFaults};
 use chronik_features::tier::store::Operation;
 use chronik_features::tier::{TierLimits, TierOptions, catalogs, report};
@@ -37,6 +41,15 @@ struct Test {
 impl Test {
     /// A tiered topic on all nodes. Catalogs are written, and garbage is deleted, after `delay`.
     async fn start(replicas: &[i32], delay: Duration, configs: &[(&str, &str)]) -> Self {
+        Self::at_level(RECOVERY_LEVEL, replicas, delay, configs).await
+    }
+
+    async fn at_level(
+        level: i16,
+        replicas: &[i32],
+        delay: Duration,
+        configs: &[(&str, &str)],
+    ) -> Self {
         let store = SimStore::new(1);
         let tier = TierOptions {
             limits: TierLimits { memory_timeout: Duration::from_millis(50), ..TierLimits::SMALL },
@@ -46,6 +59,8 @@ impl Test {
             local_delete_delay: OFTEN,
             delete_delay: delay,
             catalog_interval: delay,
+            check_interval: delay,
+            upload_bytes: 16 << 10,
             cache_bytes: 16 << 10,
         };
         let cluster = Cluster::configured(replicas.len() as i32, move |options, features| {
@@ -55,8 +70,7 @@ impl Test {
                 Arc::new([("remote.log.backup.enable".into(), "true".into())].into());
         })
         .await;
-        let updates =
-            vec![FeatureUpdate { name: RECORD_VERSION.into(), level: TIER_LEVEL, upgrade_type: 1 }];
+        let updates = vec![FeatureUpdate { name: RECORD_VERSION.into(), level, upgrade_type: 1 }];
         cluster
             .controller
             .handle(Request::UpdateFeatures(UpdateFeatures { updates, validate_only: false }));
@@ -334,10 +348,18 @@ async fn a_damaged_segment_of_a_sole_replica_is_repaired_from_the_tier() {
 
 #[tokio::test]
 pub(crate) async fn the_collector_deletes_only_what_the_base_proves_to_be_garbage() {
-    let mut test = Test::start(&[1], 5 * OFTEN, &[("retention.bytes", "10000")]).await;
+    // At this level, no repair replaces the lost list.
+    let mut test = Test::at_level(
+        TIER_LEVEL,
+        &[1],
+        5 * OFTEN,
+        &[("retention.bytes", "10000"), NO_LOCAL_RECORDS],
+    )
+    .await;
     test.upload().await;
     let end = test.upload().await;
-    eventually("retention", || test.pointer().bytes < 10_000 + 4_096).await;
+    eventually("retention", || test.pointer().bytes < 10_000 + 4_096 && test.local_start(1) == end)
+        .await;
     test.collect().await;
     let (pointer, kept) = (test.pointer(), test.objects());
     let sizes = kept.iter().map(|name| test.store.object(name).unwrap().len() as u64);

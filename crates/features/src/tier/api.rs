@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use chronik_config_keys::ConfigMap;
-use chronik_controller::{ApiError, TierChange, check_tier_level, is_internal};
+use chronik_controller::{
+    ApiError, TierChange, check_recovery_level, check_tier_level, is_internal,
+};
 use chronik_core::feature::{Caller, ClusterRight};
 use chronik_env::store::StoreErrorKind;
 use chronik_metadata::record::{RestoreState, TierCatalog, TierKind, TierRestore};
@@ -15,16 +17,17 @@ use chronik_protocol::messages::{
     TierProbe,
 };
 use chronik_security::acl;
-use chronik_tier::Cause;
+use chronik_tier::{Cause, CauseKind};
 use chronik_types::{ErrorCode, TopicPartition, Uuid};
 
 use crate::tier::partition::{TierSettings, pointer_for};
 use crate::tier::store::Operation;
-use crate::tier::{self, Tier, catalogs, report, restore, verify};
+use crate::tier::verify::Depth;
+use crate::tier::{self, Tier, catalogs, repair, report, restore, store_error, takeover, verify};
 
 pub const ALTER: ClusterRight = ClusterRight {
     operation: acl::Operation::Alter,
-    denial: "Restore, claim and verify require the right Alter on the cluster.",
+    denial: "Restore, claim, verify and give-up require the right Alter on the cluster.",
 };
 pub const DESCRIBE: ClusterRight = ClusterRight {
     operation: acl::Operation::Describe,
@@ -33,6 +36,8 @@ pub const DESCRIBE: ClusterRight = ClusterRight {
 
 /// The time limit of each request to the controller.
 const TIMEOUT_MS: i32 = 15_000;
+/// Limit of the faults in the response to a restore.
+const FAULTS_MAX: usize = 1_000;
 
 fn signed(number: impl TryInto<i64>) -> i64 {
     number.try_into().unwrap_or(i64::MAX)
@@ -40,10 +45,6 @@ fn signed(number: impl TryInto<i64>) -> i64 {
 
 fn count(number: usize) -> i32 {
     i32::try_from(number).unwrap_or(i32::MAX)
-}
-
-fn store_error(cause: Cause) -> ApiError {
-    ApiError::new(ErrorCode::KafkaStorageError, cause.text)
 }
 
 fn cluster_id(text: &str) -> Result<Uuid, ApiError> {
@@ -73,6 +74,7 @@ fn wire_cause(
         partition: tp.map_or(-1, |tp| tp.partition),
         text: cause.text.into(),
         remedy: remedy.into(),
+        ..Default::default()
     }
 }
 
@@ -243,20 +245,19 @@ pub async fn alter(
         return Err(ApiError::new(ErrorCode::InvalidConfig, message));
     }
     match request.action {
-        AlterTierRequest::RESTORE => begin_restore(tier, caller, request, &image).await,
+        AlterTierRequest::GIVE_UP => give_up(tier, caller, request, &image).await,
+        AlterTierRequest::RESTORE | AlterTierRequest::RESTORE_REST => {
+            begin_restore(tier, caller, request, &image).await
+        }
         AlterTierRequest::CLAIM if request.validate_only => Ok(AlterTierResponse::default()),
         AlterTierRequest::CLAIM => catalogs::claim(tier, |change| send(tier, caller, change))
             .await
             .map(|()| AlterTierResponse::default()),
         AlterTierRequest::VERIFY => {
-            let tp = image
-                .topic_named(&request.topic)
-                .map(|topic| TopicPartition { topic_id: topic.id, partition: request.partition });
-            let unknown =
-                || ApiError::new(ErrorCode::UnknownTopicOrPartition, "There is no such partition.");
-            let tp = tp.filter(|tp| image.partition(*tp).is_some()).ok_or_else(unknown)?;
+            let tp = partition_of(&image, request)?;
             let Some(pointer) = image.pointer(tp) else { return Ok(AlterTierResponse::default()) };
-            let verified = verify::objects(tier, pointer, request.from, request.is_deep)
+            let depth = if request.is_deep { Depth::Blocks } else { Depth::Trailers };
+            let verified = verify::objects(tier, pointer, request.from..i64::MAX, depth, true)
                 .await
                 .map_err(store_error)?;
             Ok(AlterTierResponse {
@@ -278,6 +279,65 @@ pub async fn alter(
     }
 }
 
+fn partition_of(
+    image: &MetadataImage,
+    request: &AlterTierRequest<'_>,
+) -> Result<TopicPartition, ApiError> {
+    let tp = image
+        .topic_named(&request.topic)
+        .map(|topic| TopicPartition { topic_id: topic.id, partition: request.partition });
+    let unknown =
+        || ApiError::new(ErrorCode::UnknownTopicOrPartition, "There is no such partition.");
+    tp.filter(|tp| image.partition(*tp).is_some()).ok_or_else(unknown)
+}
+
+/// The faults are the lost offsets that remain.
+async fn give_up(
+    tier: &Tier,
+    caller: &dyn Caller,
+    request: &AlterTierRequest<'_>,
+    image: &MetadataImage,
+) -> Result<AlterTierResponse<'static>, ApiError> {
+    check_recovery_level(image, "Giving up records")
+        .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
+    let tp = partition_of(image, request)?;
+    if image.pointer(tp).is_none_or(|pointer| pointer.kind() != TierKind::Tiered) {
+        return Ok(AlterTierResponse::default());
+    }
+    if image.running_restore().is_some() || !tier.maintains(tp) {
+        return Err(ApiError::new(
+            ErrorCode::NotLeaderOrFollower,
+            "This broker does not maintain the partition at the moment. Try again.",
+        ));
+    }
+    let AlterTierRequest { topic, partition, from, to, .. } = request;
+    let lost = if request.validate_only {
+        repair::lost(tier, tp).await
+    } else if (0..*to).contains(from) {
+        caller
+            .audit_change(&format!("give up offsets {from} to {} of {topic}-{partition}", to - 1));
+        repair::give_up(tier, tp, *from..*to).await
+    } else {
+        return Err(ApiError::new(ErrorCode::InvalidRequest, "The range has no offsets."));
+    };
+    let faults = lost
+        .map_err(|reason| ApiError::new(ErrorCode::KafkaStorageError, reason))?
+        .into_iter()
+        .map(|lost| {
+            let text = format!(
+                "Neither the store nor the leader has the offsets {} to {}.",
+                lost.start,
+                lost.end - 1
+            );
+            TierCause {
+                first_offset: lost.start,
+                end_offset: lost.end,
+                ..wire_cause(image, Some(tp), CauseKind::DamagedObject.because(text))
+            }
+        });
+    Ok(AlterTierResponse { faults: faults.collect(), ..Default::default() })
+}
+
 async fn begin_restore(
     tier: &Tier,
     caller: &dyn Caller,
@@ -289,21 +349,56 @@ async fn begin_restore(
         if request.at_ms < 0 { i64::MAX } else { request.at_ms },
     );
     let mut selected = restore::select(tier, cluster, at_ms).await?;
-    match &image.tier_state().restore {
-        Some(begun) if request.takes_over && begun.taken_over.is_empty() => {
-            let message = "This cluster was restored without --take-over. Restore into a new one to take over.";
-            return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+    let (begun, skips) =
+        (image.tier_state().restore.as_ref(), request.action == AlterTierRequest::RESTORE_REST);
+    if skips {
+        check_recovery_level(image, "--skip-missing")
+            .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
+    }
+    if request.takes_over && begun.is_some_and(|begun| begun.taken_over.is_empty()) {
+        let message =
+            "This cluster was restored without --take-over. Restore into a new one to take over.";
+        return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+    }
+    if request.takes_over && begun.is_none() && request.validate_only {
+        takeover::check(tier, cluster).await?;
+    }
+    let faults = match begun {
+        None if request.validate_only && skips => {
+            selected.faults(tier, true).await.unwrap_or_default()
         }
-        None if !request.validate_only => {
-            if request.takes_over {
-                selected.take_over(tier).await?;
-            }
-            send(tier, caller, TierChange::BeginRestore(Box::new(selected.restore.clone())))
-                .await?;
+        None if !skips => selected.faults(tier, request.validate_only).await?,
+        _ => Vec::new(),
+    };
+    if let Some((_, cause)) = faults.first().filter(|_| !request.validate_only) {
+        let message = format!(
+            "{} Put it back, restore an earlier catalog with --at, or restore the rest with --skip-missing.",
+            cause.text
+        );
+        return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+    }
+    if !request.validate_only && (begun.is_none() || skips) {
+        if request.takes_over && begun.is_none() {
+            selected.take_over(tier).await?;
         }
-        _ => {}
+        let restore = TierRestore { skips_missing: skips, ..selected.restore.clone() };
+        send(tier, caller, TierChange::BeginRestore(Box::new(restore))).await?;
     }
     let old = &selected.content.image;
+    let fault = |(tp, cause): (TopicPartition, Cause)| {
+        let remedy = match old
+            .pointer(tp)
+            .is_some_and(|it| it.kind() == TierKind::Backup || it.open_transactions > 0)
+        {
+            true => {
+                "Put the object back, restore an earlier catalog with --at, or restore the rest with --skip-missing."
+            }
+            false => {
+                "The restore does not need it. Put it back, or run `chronik tier give-up TOPIC` afterwards."
+            }
+        };
+        TierCause { remedy: remedy.into(), ..wire_cause(old, Some(tp), cause) }
+    };
     let topics = || restore::restored_topics(old).filter(|topic| !is_internal(&topic.name));
     let is_empty = |topic: &&Arc<Topic>| {
         let mut pointers = topic.partitions.iter().filter_map(|(partition, _)| {
@@ -313,6 +408,7 @@ async fn begin_restore(
     };
     Ok(AlterTierResponse {
         catalog: Some(wire_catalog(cluster, &selected.restore.catalog)),
+        faults: faults.into_iter().take(FAULTS_MAX).map(fault).collect(),
         topics: count(topics().count()),
         partitions: count(topics().map(|topic| topic.partitions.len()).sum()),
         empty_topics: topics()

@@ -23,19 +23,8 @@ const RETRY_TICKS_MAX: u32 = 10;
 
 /// The catalogs of a cluster, in order.
 pub(crate) async fn list(tier: &Tier, cluster: Uuid) -> Result<Vec<TierCatalog>, Cause> {
-    let (store, folder) = (&tier.store, names::catalogs(cluster));
-    let (mut catalogs, mut token) = (Vec::new(), None);
-    loop {
-        let page = store
-            .list(&folder, token.as_deref())
-            .await
-            .map_err(|error| store.cause(Operation::List, &error))?;
-        catalogs.extend(page.names.iter().filter_map(|name| names::parse_catalog(cluster, name)));
-        token = page.next;
-        if token.is_none() {
-            return Ok(catalogs);
-        }
-    }
+    let names = tier.store.names(&names::catalogs(cluster)).await?;
+    Ok(names.iter().filter_map(|name| names::parse_catalog(cluster, name)).collect())
 }
 
 /// The content of a catalog, and its bytes.
@@ -87,9 +76,11 @@ pub(super) async fn refresh(tier: &Tier) -> Result<(), Cause> {
     let image = committed.borrow().image.clone();
     let own = tier.listing.lock().update(&image, listed, tier.core.now());
     let must_read = !tier.listing.lock().has_read || store.failure().is_some();
-    if let Some(own) = own.filter(|_| must_read) {
-        let read = store.get(&names::catalog(tier.core.cluster_id, &own), Some(0..8)).await;
-        read.map_err(|error| store.cause(Operation::Get, &error))?;
+    if let Some(own) = own {
+        *store.identity.lock() = Some(names::catalog(tier.core.cluster_id, &own));
+    }
+    if own.is_some() && must_read {
+        store.confirm().await?;
         tier.listing.lock().has_read = true;
     }
     Ok(())
@@ -119,7 +110,8 @@ pub(super) async fn run(tier: &Arc<Tier>) {
             listed_at = Some(now);
             result = refresh(tier).await;
             if writes && result.is_ok() && tier.listing.lock().may_write(&tier.core.image()) {
-                result = write(tier, &mut unstored).await;
+                let is_new = tier.listing.lock().without_own_since.is_some();
+                result = write(tier, &mut unstored, is_new).await;
                 is_outdated &= result.is_err();
             }
             result = result.and_then(|()| check(tier));
@@ -142,7 +134,12 @@ fn check(tier: &Tier) -> Result<(), Cause> {
 }
 
 /// Commits and stores a catalog. One that is `unstored` is stored instead, so that the image does not grow meanwhile.
-async fn write(tier: &Tier, unstored: &mut Option<(TierCatalog, Vec<Bytes>)>) -> Result<(), Cause> {
+/// Unless the store `is_new`, it must still have the previous one afterwards.
+async fn write(
+    tier: &Tier,
+    unstored: &mut Option<(TierCatalog, Vec<Bytes>)>,
+    is_new: bool,
+) -> Result<(), Cause> {
     let image = tier.core.image();
     let (catalog, chunks) = match unstored
         .take()
@@ -151,12 +148,19 @@ async fn write(tier: &Tier, unstored: &mut Option<(TierCatalog, Vec<Bytes>)>) ->
         Some(earlier) => earlier,
         None => commit(tier, next_number(&image)).await?,
     };
-    let store = &tier.store;
-    if let Err(error) =
-        store.put(&names::catalog(tier.core.cluster_id, &catalog), chunks.clone()).await
-    {
+    let (store, name) = (&tier.store, names::catalog(tier.core.cluster_id, &catalog));
+    let mut stored =
+        store.put(&name, chunks.clone()).await.map_err(|error| store.cause(Operation::Put, &error));
+    if stored.is_ok() && !is_new {
+        stored = store.confirm().await;
+    }
+    if let Err(cause) = stored {
+        if cause.kind == CauseKind::NoCatalog {
+            // With it, an empty mount point would pass for the store.
+            let _ = store.delete(&name).await;
+        }
         *unstored = Some((catalog, chunks));
-        return Err(store.cause(Operation::Put, &error));
+        return Err(cause);
     }
     refresh(tier).await
 }
@@ -189,12 +193,18 @@ where
 {
     let failed = |cause: Cause| ApiError::new(ErrorCode::KafkaStorageError, cause.text);
     let listed = list(tier, tier.core.cluster_id).await.map_err(failed)?;
-    let last =
-        listed.iter().chain(&tier.listing.lock().catalogs).map(|catalog| catalog.number).max();
+    // With the own catalogs, each claim has a higher number, at which all leaders check their objects.
+    let image = tier.core.image();
+    let last = listed
+        .iter()
+        .chain(&tier.listing.lock().catalogs)
+        .chain(image.catalogs())
+        .map(|catalog| catalog.number)
+        .max();
     send(TierChange::Claim(last.unwrap_or(0))).await?;
     // The claim also lets the usual writer continue, which can take the same number first.
-    match write(tier, &mut None).await {
+    match write(tier, &mut None, true).await {
         Ok(()) => Ok(()),
-        Err(_) => write(tier, &mut None).await.map_err(failed),
+        Err(_) => write(tier, &mut None, true).await.map_err(failed),
     }
 }

@@ -15,8 +15,8 @@ use chronik_tier::{Cause, CauseKind, Objects};
 use chronik_types::{TopicPartition, Uuid};
 use futures_util::future::try_join_all;
 
-use super::catalogs;
 use super::store::Operation;
+use super::{catalogs, verify};
 use crate::mutations;
 use crate::tier::Tier;
 
@@ -47,7 +47,11 @@ pub(super) async fn run(tier: &Tier) {
     let check_damaged = async {
         loop {
             tokio::time::sleep(interval).await;
-            tier.objects.check_damaged().await;
+            // An operator can have put objects back, and a leader can have replaced them.
+            for pointer in tier.objects.damaged(&tier.core.image()) {
+                // The failed request is a cause of its own.
+                let _ = verify::check(tier, &pointer).await;
+            }
         }
     };
     tokio::join!(tier.core.once_per_cluster(collect_regularly, || ()), check_damaged);
@@ -150,8 +154,13 @@ async fn reached(
     let mut names = BTreeSet::new();
     if let Some(pointer) = base.pointer(tp) {
         let mut objects = Objects::new(pointer, pointer.log_start);
-        while let Some(object) = tier.objects.next(tp, &mut objects, |_| true).await? {
+        // What other objects tell about a lost list can be incomplete, so it does not count here.
+        while let Some(object) = objects.first() {
             names.insert(ObjectName::of(tp, &object));
+            match object.is_list {
+                true => objects.expand(&*tier.objects.trailer(tp, object).await?),
+                false => objects.skip(),
+            }
         }
     }
     Ok(names)

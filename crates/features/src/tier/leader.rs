@@ -4,6 +4,7 @@
 //! - A partition has one round at a time, which starts from the committed pointer. A failed round leaves no state.
 //! - The log start offset is committed before a record below it is deleted.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -19,9 +20,11 @@ use chronik_metadata::record::{RestoreState, TierKind, TierPointer};
 use chronik_tier::{Cause, Objects, Retention, SeenEnds, Trimmed, with_start};
 use chronik_types::{Monotonic, Offset, TopicPartition};
 use parking_lot::Mutex;
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::store::Operation;
-use super::{catalogs, load, upload};
+use super::verify::{self, Depth};
+use super::{catalogs, load, repair, upload};
 use crate::mutations;
 use crate::tier::Tier;
 use crate::tier::partition::{TierSettings, pointer_for, pointer_of};
@@ -33,6 +36,8 @@ const RETRY_TICKS: u32 = 5;
 pub struct LeaderTier {
     pub partition: Arc<Partition>,
     pub(super) state: Mutex<LeaderTierState>,
+    /// Held during each round, and while an operator gives up records.
+    pub(super) round: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
@@ -43,14 +48,22 @@ pub(super) struct LeaderTierState {
     /// The last gap, or the reason why a backup is not loaded, with its time.
     pub cause: Option<(Cause, Monotonic)>,
     ends: SeenEnds,
+    check_at: Monotonic,
+    /// The last claim before the last check of the objects. A later one can have followed their loss.
+    pub checked_claim: u64,
+    /// The damaged offsets that the last repair could not replace.
+    pub unrepaired: Vec<Range<i64>>,
 }
 
 /// The work of one round.
 enum Round {
     Load(Arc<TierPointer>),
-    /// Local retention can pass the offset.
     Maintain {
+        /// The offset that local retention can pass.
         retention: Option<Offset>,
+        /// A turn to check the objects.
+        check: Option<OwnedSemaphorePermit>,
+        repairs: bool,
         uploads: bool,
     },
 }
@@ -94,8 +107,19 @@ impl PartitionTask for Tier {
         selected
     }
 
-    fn begin(&self, _: &MetadataImage, partition: Arc<Partition>) -> Option<LeaderTier> {
-        Some(LeaderTier { partition, state: Mutex::default() })
+    fn begin(&self, image: &MetadataImage, partition: Arc<Partition>) -> Option<LeaderTier> {
+        let check_at =
+            self.core.now().after(self.options.check_interval.min(self.options.catalog_interval));
+        let state = LeaderTierState {
+            check_at,
+            checked_claim: image.tier_state().claimed,
+            ..LeaderTierState::default()
+        };
+        Some(LeaderTier {
+            partition,
+            state: Mutex::new(state),
+            round: tokio::sync::Mutex::default(),
+        })
     }
 
     async fn run(self: Arc<Self>, led: Arc<LeaderTier>) {
@@ -160,22 +184,38 @@ fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
         let has_new_start = partition.has_older_records()
             && partition.wanted_start().max(partition.log_start())
                 > partition.log_start().min(partition.log.start());
-        let is_due = now >= state.retention_at || has_new_start;
-        let uploads = is_owner && upload::is_due(tier, partition);
+        let leaves = settings.is_leaving && partition.older_offsets().is_some();
+        let is_due = now >= state.retention_at || has_new_start || leaves;
         if is_due {
             state.retention_at = now.after(tier.core.options.retention_check);
         }
-
-        (is_due || uploads)
-            .then_some(Round::Maintain { retention: is_due.then_some(limit), uploads })?
+        let must_check = is_owner
+            && (now >= state.check_at || state.checked_claim != image.tier_state().claimed);
+        let check = must_check.then(|| Arc::clone(&tier.checks).try_acquire_owned().ok()).flatten();
+        let repairs = is_owner && repair::is_due(tier, partition, &state.unrepaired);
+        let uploads = is_owner && upload::is_due(tier, partition);
+        (is_due || check.is_some() || repairs || uploads).then_some(Round::Maintain {
+            retention: is_due.then_some(limit),
+            check,
+            repairs,
+            uploads,
+        })?
     })
 }
 
 async fn run_round(tier: &Arc<Tier>, led: &LeaderTier, round: Round) -> Result<(), String> {
-    let (retention, uploads) = match round {
+    let _round = led.round.lock().await;
+    let (retention, check, repairs, uploads) = match round {
         Round::Load(pointer) => return load::run(tier, led, &pointer).await,
-        Round::Maintain { retention, uploads } => (retention, uploads),
+        Round::Maintain { retention, check, repairs, uploads } => {
+            (retention, check, repairs, uploads)
+        }
     };
+    let checked = match check {
+        Some(_turn) => check_objects(tier, led).await,
+        None => Ok(()),
+    };
+    let repaired = if repairs { repair::run(tier, led, 0..0).await } else { Ok(()) };
     let retained = match retention {
         Some(limit) => retain(tier, &led.partition, limit).await,
         None => Ok(()),
@@ -183,7 +223,43 @@ async fn run_round(tier: &Arc<Tier>, led: &LeaderTier, round: Round) -> Result<(
     if retained.is_err() {
         led.state.lock().retention_at = Monotonic::default();
     }
-    retained.and(if uploads { upload::run(tier, led).await } else { Ok(()) })
+    repaired.and(checked).and(retained).and(if uploads {
+        upload::run(tier, led).await
+    } else {
+        Ok(())
+    })
+}
+
+async fn check_objects(tier: &Tier, led: &LeaderTier) -> Result<(), String> {
+    let claim = tier.core.committed.borrow().image.tier_state().claimed;
+    if let Some(pointer) = pointer_of(&led.partition) {
+        verify::check(tier, &pointer).await.map_err(|cause| cause.text)?;
+    }
+    let mut state = led.state.lock();
+    (state.check_at, state.checked_claim) =
+        (tier.core.now().after(tier.options.check_interval), claim);
+    Ok(())
+}
+
+/// Whether the store has the records up to `end`, so that they can leave the disk.
+async fn is_stored(tier: &Tier, partition: &Partition, end: Offset) -> Result<bool, String> {
+    let Some(pointer) = pointer_of(partition).filter(|_| {
+        !mutations::delete_local_unchecked() && !mutations::delete_local_before_commit()
+    }) else {
+        return Ok(true);
+    };
+    let offsets = partition.log.start().0..end.0;
+    let is_damaged = tier
+        .objects
+        .damage_of(&pointer)
+        .iter()
+        .any(|part| part.offsets.start < offsets.end && offsets.start < part.offsets.end);
+    // A store that hangs must not delay the total retention.
+    if is_damaged || tier.store.failure().is_some() {
+        return Ok(false);
+    }
+    let verified = verify::objects(tier, &pointer, offsets, Depth::Trailers, false).await;
+    Ok(verified.map_err(|cause| cause.text)?.faults.is_empty())
 }
 
 /// Commits a pointer as the generation after its own.
@@ -202,8 +278,19 @@ pub(super) async fn replace(
 /// Applies the total retention, and the local one up to `limit`. Gives up a backup that is no longer wanted.
 async fn retain(tier: &Arc<Tier>, partition: &Arc<Partition>, limit: Offset) -> Result<(), String> {
     let (settings, log) = (partition.settings(), &partition.log);
-    let TierSettings { kind, expires, .. } =
-        TierSettings::new(&tier.core.image(), &partition.topic, &settings);
+    let TierSettings { kind, expires, is_leaving, .. } = TierSettings::of(tier, partition);
+    if is_leaving {
+        let Some(old) = pointer_of(partition).filter(|old| old.kind() == TierKind::Tiered) else {
+            return Ok(());
+        };
+        partition.delete_before(Offset(old.log_start)).map_err(|code| code.to_string())?;
+        return replace(
+            tier,
+            partition,
+            TierPointer { kind: TierKind::Backup.into(), ..TierPointer::clone(&old) },
+        )
+        .await;
+    }
     if kind != TierKind::Tiered {
         let backup = pointer_of(partition)
             .filter(|old| old.kind() == TierKind::Backup && kind == TierKind::Off);
@@ -231,10 +318,14 @@ async fn retain(tier: &Arc<Tier>, partition: &Arc<Partition>, limit: Offset) -> 
     };
     let (config, commits) = (&settings.config, &tier.commits);
     let limit = if mutations::delete_local_before_commit() { Offset(i64::MAX) } else { limit };
+    let mut stored = Ok(true);
     if let Some(start) =
         by_retention((config.local_retention_ms, config.local_retention_bytes), limit).await?
     {
-        partition.delete_before(start).map_err(|code| code.to_string())?;
+        stored = is_stored(tier, partition, start).await;
+        if stored == Ok(true) {
+            partition.delete_before(start).map_err(|code| code.to_string())?;
+        }
     }
     let start = partition.wanted_start().max(partition.log_start());
     commits.delete_before(partition, start).await.map_err(|code| code.to_string())?;
@@ -250,11 +341,11 @@ async fn retain(tier: &Arc<Tier>, partition: &Arc<Partition>, limit: Offset) -> 
     {
         new = with_start(&new, start.0);
     }
-    if new == old {
-        return Ok(());
+    if new != old {
+        replace(tier, partition, new).await?;
+        partition.delete_before(partition.log_start()).map_err(|code| code.to_string())?;
     }
-    replace(tier, partition, new).await?;
-    partition.delete_before(partition.log_start()).map_err(|code| code.to_string())
+    stored.map(drop)
 }
 
 async fn trim(
@@ -272,9 +363,7 @@ async fn trim(
     loop {
         match retention.trim(pointer, &mut objects) {
             Trimmed::Done(trimmed) => return Ok(*trimmed),
-            Trimmed::Expand(list) => {
-                objects.expand(&*tier.objects.trailer(pointer.tp(), list).await?)
-            }
+            Trimmed::Expand(_) => tier.objects.expand(pointer, &mut objects).await?,
         }
     }
 }

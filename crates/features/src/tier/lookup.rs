@@ -20,14 +20,14 @@ pub(super) async fn find(
     let wanted =
         |first: i64, max_timestamp: i64| first.max(start) < end.0 && max_timestamp >= time.0;
     while let Some(object) = remote
-        .next(tp, &mut objects, |one| wanted(one.first, one.max_timestamp))
+        .next(pointer, &mut objects, |one| wanted(one.first, one.max_timestamp))
         .await
         .map_err(read_error)?
     {
         let trailer = remote.trailer(tp, object).await.map_err(read_error)?;
         for block in &trailer.blocks {
-            let mut from = Offset(block.first.max(start));
-            while from.0 < block.end && wanted(block.first, block.max_timestamp) {
+            let mut from = Offset(block.first.max(start).max(object.first));
+            while from.0 < block.end.min(object.end) && wanted(block.first, block.max_timestamp) {
                 let limit = ReadLimit {
                     max_bytes: block_bytes,
                     end: Offset(block.end),

@@ -1,13 +1,18 @@
-//! Checked reads of objects, the cache of their trailers, and the objects that are known to be damaged.
+//! Checked reads of objects, the cache of their trailers, the damage that they find, and the way around a lost list.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_metadata::MetadataImage;
-use chronik_metadata::record::TierObject;
-use chronik_tier::{Block, Cause, CauseKind, Objects, Trailer, names};
-use chronik_types::TopicPartition;
+use chronik_metadata::record::{TierObject, TierPointer};
+use chronik_tier::names::{self, ObjectName};
+use chronik_tier::{Block, Cause, CauseKind, Damage, Objects, Recovered, Trailer};
+use chronik_types::{Monotonic, TopicPartition, Uuid};
+use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
@@ -17,8 +22,28 @@ use super::store::Store;
 type Key = (TopicPartition, u64);
 /// The first read fills it, and concurrent ones wait for that.
 type Cell = Arc<OnceCell<Arc<Trailer>>>;
-/// Limit of the damaged parts that are remembered.
-const DAMAGED_MAX: usize = 1_000;
+/// Limit of the damaged trailers of a partition that are remembered, and of its other damaged parts. The check after their
+/// repair finds the next trailers.
+const DAMAGED_MAX: usize = 256;
+/// The search for the trailer that replaces a lost one ends with the generation in which it has read this many.
+const SURVIVORS_MIN: usize = 32;
+/// The time for which its result is used.
+const SURVIVORS_TIME: Duration = Duration::from_secs(30);
+
+/// A part of an object that could not be read.
+#[derive(Clone)]
+pub(super) struct Damaged {
+    pub object: TierObject,
+    /// The offsets of the blocks, or all of the entry if its trailer is unreadable.
+    pub offsets: Range<i64>,
+    pub is_trailer: bool,
+    pub cause: Cause,
+    /// The number of its last read among all failed ones.
+    number: u64,
+}
+
+/// The result of a search for survivors, with its time.
+type Survivors = (Monotonic, Arc<OnceCell<Arc<[TierObject]>>>);
 
 #[derive(Default)]
 struct Trailers {
@@ -33,13 +58,21 @@ pub(super) struct RemoteObjects {
     pub store: Arc<Store>,
     trailers: Mutex<Trailers>,
     trailer_bytes_max: usize,
-    /// By object and position.
-    damaged: Mutex<BTreeMap<(Key, u64), (TierObject, Cause)>>,
+    damaged: Mutex<BTreeMap<TopicPartition, Vec<Damaged>>>,
+    failed_reads: AtomicU64,
+    survivors: Mutex<BTreeMap<Key, Survivors>>,
 }
 
 impl RemoteObjects {
     pub fn new(store: Arc<Store>, trailer_bytes_max: usize) -> Self {
-        Self { store, trailers: Mutex::default(), trailer_bytes_max, damaged: Mutex::default() }
+        Self {
+            store,
+            trailers: Mutex::default(),
+            trailer_bytes_max,
+            damaged: Mutex::default(),
+            failed_reads: AtomicU64::new(0),
+            survivors: Mutex::default(),
+        }
     }
 
     /// The place of a trailer in the cache. At the limit, the half that was used least recently is dropped.
@@ -88,7 +121,7 @@ impl RemoteObjects {
             .store
             .get_checked(&names::object(tp, &object), Some(Trailer::span(&object)), check)
             .await;
-        self.note(tp, object, object.trailer_position, read.map(Arc::new))
+        self.note(tp, object, None, read.map(Arc::new))
     }
 
     /// The bytes of each of these consecutive blocks.
@@ -98,70 +131,179 @@ impl RemoteObjects {
         object: TierObject,
         blocks: &[Block],
     ) -> Result<Vec<Bytes>, Cause> {
-        let (span, blocks) = (Block::span(blocks), blocks.to_vec());
+        let (offsets, span, blocks) = (offsets_of(blocks), Block::span(blocks), blocks.to_vec());
         let check = move |bytes| Block::split(&blocks, bytes).map_err(|damage| damage.to_string());
-        let read =
-            self.store.get_checked(&names::object(tp, &object), Some(span.clone()), check).await;
-        self.note(tp, object, span.start, read)
+        let read = self.store.get_checked(&names::object(tp, &object), Some(span), check).await;
+        self.note(tp, object, Some(offsets), read)
     }
 
+    /// Remembers a damaged part: these blocks, or else the trailer.
     fn note<T>(
         &self,
         tp: TopicPartition,
         object: TierObject,
-        position: u64,
+        blocks: Option<Range<i64>>,
         read: Result<T, Cause>,
     ) -> Result<T, Cause> {
-        let (key, mut damaged) = (((tp, object.random), position), self.damaged.lock());
-        match read {
-            Err(cause) if cause.kind == CauseKind::DamagedObject => {
-                let cause = cause
-                    .kind
-                    .because(format!("{} It ends before offset {}.", cause.text, object.end));
-                if damaged.len() < DAMAGED_MAX
-                    && damaged.insert(key, (object, cause.clone())).is_none()
-                {
-                    tracing::error!(%tp, "{}", cause.text);
-                }
-                Err(cause)
-            }
-            other => other.inspect(|_| drop(damaged.remove(&key))),
-        }
-    }
-
-    /// The damage in the objects that still belong to a tier.
-    pub fn damaged(&self, image: &MetadataImage) -> Vec<(TopicPartition, Cause)> {
-        let mut damaged = self.damaged.lock();
-        damaged.retain(|((tp, _), _), (object, _)| {
-            image.pointer(*tp).is_some_and(|pointer| {
-                object.end > pointer.log_start
-                    && pointer.oldest.is_some_and(|oldest| oldest.generation <= object.generation)
-            })
+        let cause = match read {
+            Err(cause) if cause.kind == CauseKind::DamagedObject => cause,
+            other => return other,
+        };
+        let is_trailer = blocks.is_none();
+        let offsets = blocks.map_or(object.first..object.end, |of| {
+            of.start.max(object.first)..of.end.min(object.end)
         });
-        damaged.iter().map(|(((tp, _), _), (_, cause))| (*tp, cause.clone())).collect()
+        let what = if object.is_list { "It lists objects with" } else { "This affects" };
+        let cause = cause.kind.because(format!(
+            "{} {what} the offsets {} to {}.",
+            cause.text,
+            offsets.start,
+            offsets.end - 1
+        ));
+        let number = self.failed_reads.fetch_add(1, Ordering::Relaxed);
+        let new = Damaged { object, offsets, is_trailer, cause: cause.clone(), number };
+        let mut damaged = self.damaged.lock();
+        let parts = damaged.entry(tp).or_default();
+        if !parts.iter().any(|old| old.object.random == object.random) {
+            tracing::error!(%tp, "{}", cause.text);
+        }
+        insert(parts, new);
+        Err(cause)
     }
 
-    /// Reads the damaged parts again, because an operator can have put their objects back.
-    pub async fn check_damaged(&self) {
-        let known: Vec<_> = self
-            .damaged
-            .lock()
-            .iter()
-            .map(|(((tp, _), at), (object, _))| (*tp, *object, *at))
-            .collect();
-        for (tp, object, position) in known {
-            let Ok(trailer) = self.read_trailer(tp, object).await else { continue };
-            let blocks = trailer.ranges().find(|blocks| Block::span(blocks).start == position);
-            if let Some(blocks) = blocks {
-                let _ = self.read_blocks(tp, object, blocks).await;
-            }
+    /// The known damage in the objects of a pointer, by offset.
+    pub fn damage_of(&self, pointer: &TierPointer) -> Vec<Damaged> {
+        let damaged = self.damaged.lock();
+        let parts = damaged.get(&pointer.tp()).into_iter().flatten();
+        let belongs = |part: &&Damaged| {
+            pointer.newest.is_some()
+                && part.offsets.end > pointer.log_start
+                && part.object.generation >= pointer.lowest_generation()
+        };
+        parts.filter(belongs).cloned().collect()
+    }
+
+    /// The pointers with known damage.
+    pub fn damaged(&self, image: &MetadataImage) -> Vec<Arc<TierPointer>> {
+        let mut damaged = self.damaged.lock();
+        damaged.retain(|tp, parts| !parts.is_empty() && image.pointer(*tp).is_some());
+        damaged.keys().filter_map(|tp| image.pointer(*tp).cloned()).collect()
+    }
+
+    /// Runs a check that reads all known damage of a partition again, and forgets what it does not find.
+    pub async fn renew_damage(
+        &self,
+        tp: TopicPartition,
+        check: impl Future<Output = Result<(), Cause>>,
+    ) -> Result<(), Cause> {
+        let first = self.failed_reads.load(Ordering::Relaxed);
+        check.await?;
+        self.damaged.lock().entry(tp).and_modify(|parts| parts.retain(|part| part.number >= first));
+        Ok(())
+    }
+
+    /// The objects that the store lists for a partition under these clusters, of which only the names are known.
+    pub async fn listed(
+        &self,
+        tp: TopicPartition,
+        clusters: impl IntoIterator<Item = TierObject>,
+    ) -> Result<Vec<TierObject>, Cause> {
+        let mut listed = Vec::new();
+        for cluster in
+            clusters.into_iter().map(|of| Uuid::from(of.cluster_id)).collect::<BTreeSet<_>>()
+        {
+            let all = self.store.names(&names::partition(cluster, tp)).await?;
+            listed.extend(all.iter().filter_map(|name| ObjectName::parse(cluster, name)).map(
+                |ObjectName { generation, catalog, random, .. }| TierObject {
+                    cluster_id: cluster.into(),
+                    generation,
+                    catalog,
+                    random,
+                    ..TierObject::default()
+                },
+            ));
         }
+        Ok(listed)
+    }
+
+    /// The lists in the trailers of the last objects up to the generation of a lost one.
+    pub async fn survivors(
+        &self,
+        pointer: &TierPointer,
+        lost: TierObject,
+    ) -> Result<Arc<[TierObject]>, Cause> {
+        let (tp, now) = (pointer.tp(), self.store.clock.monotonic());
+        let cell = {
+            let mut all = self.survivors.lock();
+            all.retain(|_, (at, _)| now.since(*at) < SURVIVORS_TIME);
+            Arc::clone(&all.entry((tp, lost.random)).or_insert((now, Arc::default())).1)
+        };
+        let search = async || {
+            let mut listed = self.listed(tp, pointer.oldest.into_iter().chain([lost])).await?;
+            listed.retain(|one| {
+                one.random != lost.random
+                    && (pointer.lowest_generation()..=lost.generation).contains(&one.generation)
+            });
+            listed.sort_by_key(|one| std::cmp::Reverse(one.generation));
+            let mut found = Vec::new();
+            for generation in listed.chunk_by(|a, b| a.generation == b.generation) {
+                if found.len() < SURVIVORS_MIN {
+                    let reads: Vec<_> =
+                        generation.iter().map(|one| self.identify(tp, *one)).collect();
+                    found.extend(try_join_all(reads).await?.into_iter().flatten());
+                }
+            }
+            Ok(found.into())
+        };
+        cell.get_or_try_init(search).await.cloned()
+    }
+
+    /// The list in the trailer of an object; `None` if that is damaged.
+    async fn identify(
+        &self,
+        tp: TopicPartition,
+        named: TierObject,
+    ) -> Result<Option<TierObject>, Cause> {
+        let (store, name, text) =
+            (&self.store, names::object(tp, &named), |damage: Damage| damage.to_string());
+        let Some(size) = store.size(&name).await? else { return Ok(None) };
+        let read = async {
+            let locate = move |footer: Bytes| Trailer::locate(size, &footer).map_err(text);
+            let span = store.get_checked(&name, Some(Trailer::footer(size)), locate).await?;
+            let identify =
+                move |bytes: Bytes| Trailer::identify(named, span.start, &bytes).map_err(text);
+            let list = store.get_checked(&name, Some(span.start..size), identify).await?;
+            let confirm =
+                move |bytes: Bytes| Trailer::read(&list, &bytes).map(|_| list).map_err(text);
+            store.get_checked(&name, Some(span.start..size), confirm).await
+        };
+        unless_damaged(read.await)
+    }
+
+    /// Replaces the first entry of `objects`, which is a list without a readable trailer, by what other objects tell about
+    /// it, or else treats it as one object.
+    pub async fn recover(&self, pointer: &TierPointer, objects: &mut Objects) -> Result<(), Cause> {
+        let Some(list) = objects.first() else { return Ok(()) };
+        if objects.recover(&self.survivors(pointer, list).await?) == Recovered::Nothing {
+            objects.flatten();
+        }
+        Ok(())
+    }
+
+    /// Replaces the first entry of `objects`, which is a list, by its parts.
+    pub async fn expand(&self, pointer: &TierPointer, objects: &mut Objects) -> Result<(), Cause> {
+        let Some(list) = objects.first() else { return Ok(()) };
+        match unless_damaged(self.trailer(pointer.tp(), list).await)? {
+            Some(trailer) => objects.expand(&trailer),
+            None => self.recover(pointer, objects).await?,
+        }
+        Ok(())
     }
 
     /// Removes the next single object from `objects`. Objects and lists that are not `wanted` are skipped.
     pub async fn next(
         &self,
-        tp: TopicPartition,
+        pointer: &TierPointer,
         objects: &mut Objects,
         wanted: impl Fn(&TierObject) -> bool,
     ) -> Result<Option<TierObject>, Cause> {
@@ -169,12 +311,61 @@ impl RemoteObjects {
             if !wanted(&first) {
                 objects.skip();
             } else if first.is_list {
-                objects.expand(&*self.trailer(tp, first).await?);
+                self.expand(pointer, objects).await?;
             } else {
                 objects.skip();
                 return Ok(Some(first));
             }
         }
         Ok(None)
+    }
+}
+
+/// Adds a part to those of a partition. At the limit it replaces the lowest one, which is the least likely to be on the disk.
+fn insert(parts: &mut Vec<Damaged>, new: Damaged) {
+    parts.retain(|old| (old.object.random, &old.offsets) != (new.object.random, &new.offsets));
+    let alike = || parts.iter().enumerate().filter(|(_, part)| part.is_trailer == new.is_trailer);
+    if let Some((lowest, _)) = alike().next().filter(|_| alike().count() >= DAMAGED_MAX) {
+        parts.remove(lowest);
+    }
+    parts.push(new);
+    parts.sort_by_key(|part| (part.offsets.start, part.offsets.end));
+}
+
+/// `None` if the read has found damage; an error if the store has failed.
+pub(super) fn unless_damaged<T>(read: Result<T, Cause>) -> Result<Option<T>, Cause> {
+    match read {
+        Err(cause) if cause.kind == CauseKind::DamagedObject => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+pub(super) fn offsets_of(blocks: &[Block]) -> Range<i64> {
+    blocks.first().map_or(0, |block| block.first)..blocks.last().map_or(0, |block| block.end)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_lost_old_objects_hide_neither_a_new_one_nor_wrong_bytes() {
+        let mut parts = Vec::new();
+        for offset in (0..1_000).chain([7]) {
+            let object = TierObject { random: offset as u64, ..TierObject::default() };
+            let cause = CauseKind::DamagedObject.because("test");
+            insert(
+                &mut parts,
+                Damaged {
+                    object,
+                    offsets: offset..offset + 1,
+                    is_trailer: offset != 3,
+                    cause,
+                    number: 0,
+                },
+            );
+        }
+        let known: Vec<_> = parts.iter().map(|part| part.offsets.start).collect();
+        assert_eq!(known, Vec::from_iter([3, 7].into_iter().chain(745..1_000)));
     }
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use chronik_config_keys::TopicConfig;
-use chronik_controller::{check_tier_level, is_internal};
+use chronik_controller::{check_tier_level, is_compacted, is_internal};
 use chronik_core::partition::Partition;
 use chronik_core::partition::topic_settings::TopicSettings;
 use chronik_core::reader::remote::{OlderError, OlderRead, OlderRecords};
@@ -29,6 +29,8 @@ pub struct TierSettings {
     pub uploads: bool,
     /// Whether `retention.ms` and `retention.bytes` apply to the tier.
     pub expires: bool,
+    /// Whether a mirror has made the topic compacted, and the disk has all records of this partition, which ends its tier.
+    pub is_leaving: bool,
 }
 
 /// The kind of a topic that has no tier yet.
@@ -58,12 +60,23 @@ impl TierSettings {
         let uploads = kind != TierKind::Off
             && config.remote_storage_enable
             && !config.remote_log_copy_disable;
-        Self { kind, uploads, expires: config.cleanup_policy.delete && !mode.is_copy }
+        Self {
+            kind,
+            uploads,
+            expires: config.cleanup_policy.delete && !mode.is_copy,
+            is_leaving: false,
+        }
     }
 
     pub fn of(tier: &Tier, partition: &Partition) -> Self {
         let settings = partition.settings();
-        Self::new(&tier.core.committed.borrow().image, &partition.topic, &settings)
+        let is_whole = partition.log.start() <= partition.log_start();
+        let image = &tier.core.committed.borrow().image;
+        let own = Self::new(image, &partition.topic, &settings);
+        let is_leaving = own.kind == TierKind::Tiered
+            && is_whole
+            && image.topic(partition.tp.topic_id).is_some_and(|topic| is_compacted(&topic.configs));
+        Self { is_leaving, uploads: own.uploads && !is_leaving, ..own }
     }
 }
 

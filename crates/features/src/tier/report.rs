@@ -35,9 +35,23 @@ fn all_led(tier: &Tier) -> Vec<Arc<LeaderTier>> {
 pub fn sizes(tier: &Tier, partition: &Partition) -> Sizes {
     let (settings, log) = (TierSettings::of(tier, partition), &partition.log);
     let pointer = pointer_for(partition, settings.kind);
-    let pending_bytes =
-        if settings.uploads { log.bytes_between(Offset(pointer.end), log.end()) } else { 0 };
     let led = tier.led.get(partition.tp);
+    let claim = tier.core.committed.borrow().image.tier_state().claimed;
+    // Records wait for their upload again if their objects are damaged, or can have been lost before a claim.
+    let damaged = tier
+        .objects
+        .damage_of(&pointer)
+        .into_iter()
+        .map(|part| log.bytes_between(Offset(part.offsets.start), Offset(part.offsets.end)));
+    let again = match led.as_ref().is_some_and(|led| led.state.lock().checked_claim != claim) {
+        true => u64::MAX,
+        false => damaged.fold(0, u64::saturating_add),
+    };
+    let (stored, new) = (
+        log.bytes_between(Offset::ZERO, Offset(pointer.end)),
+        log.bytes_between(Offset(pointer.end), log.end()),
+    );
+    let pending_bytes = if settings.uploads { new + again.min(stored) } else { 0 };
     let since = led.and_then(|led| led.state.lock().waiting_since).filter(|_| pending_bytes > 0);
     let pending_time = since.map(|since| tier.core.now().since(since)).unwrap_or_default();
     Sizes { remote_bytes: pointer.bytes, pending_bytes, pending_time }
@@ -69,7 +83,14 @@ pub fn causes(tier: &Tier, image: &MetadataImage) -> Vec<(Option<TopicPartition>
     };
     let restore = tier.restore_failure.lock().clone().filter(|_| image.running_restore().is_some());
     let own = [failure, catalogs::obstacle(tier, image), restore].into_iter().flatten();
-    let mut partitions = tier.objects.damaged(image);
+    let mut partitions = Vec::new();
+    for pointer in tier.objects.damaged(image) {
+        let mut damage = tier.objects.damage_of(&pointer);
+        // One cause for each object, with the fewest offsets.
+        damage.sort_by_key(|part| (part.object.random, part.offsets.end - part.offsets.start));
+        damage.dedup_by_key(|part| part.object.random);
+        partitions.extend(damage.into_iter().map(|part| (pointer.tp(), part.cause)));
+    }
     let wait_max = tier.options.upload_interval * 2 + Duration::from_secs(60);
     for led in led {
         let (partition, known) = (&led.partition, led.state.lock().cause.clone());

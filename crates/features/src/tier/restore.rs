@@ -6,31 +6,37 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_config_keys::{ConfigMap, TopicConfig};
+use chronik_config_keys::{ConfigMap, SCHEMA_FIRST_ID, TopicConfig};
 use chronik_controller::{
     AlterClientQuotas, AlterScramCredentials, ApiError, ConfigChange, CreateAcls,
-    IncrementalAlterConfigs, QuotaChanges, Request, ResourceName, Response, RestoredPartitions,
-    ScramChange, TierChange, check_empty,
+    IncrementalAlterConfigs, QuotaChanges, RECORD_VERSION, RECOVERY_LEVEL, Request, ResourceName,
+    Response, RestoredPartitions, ScramChange, TierChange, check_empty, check_recovery_level,
+    is_managed, restored_shards,
 };
 use chronik_coordinator::group::LowerOffsets;
 use chronik_core::controller::client::{ITEMS_PER_REQUEST, split_by_weight};
-use chronik_metadata::record::{RestoreState, TakenOver, TierCatalog, TierRestore};
+use chronik_metadata::record::{RestoreState, TakenOver, TierKind, TierPointer, TierRestore};
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_mirror::{SourceSetting, settings_to_copy};
 use chronik_tier::catalog::Catalog;
-use chronik_tier::{Cause, CauseKind, names};
+use chronik_tier::{Cause, CauseKind};
 use chronik_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE, is_internal_log};
 use chronik_types::{ErrorCode, TopicPartition, Uuid};
 use futures_util::future::join_all;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::store::Operation;
-use super::{CONTROLLER_TIMEOUT, catalogs};
+use super::verify::{self, Depth};
+use super::{CONTROLLER_TIMEOUT, catalogs, store_error, takeover};
+use crate::registry::adoption::first_id_after_loss;
 use crate::tier::Tier;
 
-/// The distance of the catalog of a takeover from the last one, which the old cluster can be writing at that moment.
-const TAKEOVER_STEP: u64 = 1_000;
+const BACKUP: &str = "remote.log.backup.enable";
+/// The number of partitions whose objects are read at the same time before a restore, and the time limit for all.
+const CHECKS_AT_ONCE: usize = 64;
+const CHECK_TIME: Duration = Duration::from_secs(40);
 /// Limit of the rights or settings in one request.
 const RIGHTS_PER_REQUEST: usize = 25;
 
@@ -39,7 +45,6 @@ pub(crate) struct Selected {
     pub restore: TierRestore,
     pub content: Catalog,
     bytes: Bytes,
-    last_number: u64,
 }
 
 /// The topics that a restore creates. The coordinator of transactions and the logs of the cluster start empty.
@@ -47,10 +52,6 @@ pub(crate) fn restored_topics(image: &MetadataImage) -> impl Iterator<Item = &Ar
     image
         .topics_by_name()
         .filter(|topic| !is_internal_log(&topic.name) && *topic.name != *TRANSACTION_STATE)
-}
-
-fn store_error(cause: Cause) -> ApiError {
-    ApiError::new(ErrorCode::KafkaStorageError, cause.text)
 }
 
 /// Reads the newest catalog of `cluster` up to a time. A repetition selects the catalog of the running restore.
@@ -89,31 +90,56 @@ pub(crate) async fn select(tier: &Tier, cluster: Uuid, at_ms: i64) -> Result<Sel
                 .because(format!("{} With --at, an earlier catalog can be restored.", cause.text)),
         )
     })?;
+    if content.image.feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL) {
+        check_recovery_level(&image, "This catalog")
+            .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
+    }
     let restore = TierRestore { cluster_id: cluster.into(), catalog, ..TierRestore::default() };
-    Ok(Selected {
-        restore,
-        content,
-        bytes,
-        last_number: listed.last().map_or(0, |last| last.number),
-    })
+    Ok(Selected { restore, content, bytes })
 }
 
 impl Selected {
     /// Stores the catalog once more under the old ID, which stops a surviving cluster.
     pub async fn take_over(&mut self, tier: &Tier) -> Result<(), ApiError> {
-        let (number, store) = (self.last_number.saturating_add(TAKEOVER_STEP), &tier.store);
         let TierRestore { cluster_id, catalog, taken_over, .. } = &mut self.restore;
-        let name = names::catalog(
-            (*cluster_id).into(),
-            &TierCatalog { number, random: tier.core.env.rng.u64(), ..*catalog },
-        );
-        let stored = store.put(&name, vec![self.bytes.clone()]).await;
-        stored.map_err(|error| store_error(store.cause(Operation::Put, &error)))?;
+        let number =
+            takeover::run(tier, (*cluster_id).into(), *catalog, self.bytes.clone()).await?;
         taken_over.extend(
             self.content.image.tier_state().restore.iter().flat_map(|earlier| &earlier.taken_over),
         );
         taken_over.push(TakenOver { cluster_id: *cluster_id, catalog: number });
         Ok(())
+    }
+
+    /// The objects that the restore must read, and cannot. With `all`, also the last object of each tier.
+    pub async fn faults(
+        &self,
+        tier: &Tier,
+        all: bool,
+    ) -> Result<Vec<(TopicPartition, Cause)>, ApiError> {
+        let check = async |pointer: Arc<TierPointer>| {
+            let none = BTreeSet::new();
+            let (from, depth) = match pointer.kind() {
+                TierKind::Backup => (0, Depth::Trailers),
+                _ => (pointer.end - 1, Depth::Unlisted(&none)),
+            };
+            let verified = verify::objects(tier, &pointer, from..i64::MAX, depth, false).await?;
+            Ok(verified.faults.into_iter().map(|cause| (pointer.tp(), cause)).collect::<Vec<_>>())
+        };
+        let pointers = self
+            .content
+            .image
+            .pointers()
+            .filter(|it| all || it.kind() == TierKind::Backup || it.open_transactions > 0);
+        let checks: Vec<_> = pointers.cloned().map(check).collect();
+        let checked = stream::iter(checks).buffered(CHECKS_AT_ONCE).try_concat();
+        let late = || {
+            CauseKind::StoreFailed.because("The store is too slow for a check of the objects. --skip-missing restores without one.")
+        };
+        tokio::time::timeout(CHECK_TIME, checked)
+            .await
+            .unwrap_or_else(|_| Err(late()))
+            .map_err(store_error)
     }
 }
 
@@ -143,7 +169,7 @@ async fn create(tier: &Tier, restore: &TierRestore) -> Result<(), String> {
         .map_err(|cause| cause.text)?;
     let own = tier.core.image();
     let requests: Vec<Request> =
-        settings(&content.image).chain(rights(tier, &content.image, &own)).collect();
+        settings(tier, &content).chain(rights(tier, &content.image, &own)).collect();
     for request in requests {
         let deadline = tier.core.after(CONTROLLER_TIMEOUT);
         let response = tier.core.controller.send(request, deadline).await;
@@ -166,6 +192,9 @@ async fn create(tier: &Tier, restore: &TierRestore) -> Result<(), String> {
                 }
                 _ => Vec::new(),
             };
+        if let Some(error) = refusals.iter().find(|error| error.to_string().contains(BACKUP)) {
+            return Err(format!("The backup cannot continue: {error}"));
+        }
         refusals.iter().for_each(|error| tracing::warn!(%error, "the restore omits a setting"));
     }
     let own = tier.core.image();
@@ -184,15 +213,35 @@ async fn create(tier: &Tier, restore: &TierRestore) -> Result<(), String> {
 }
 
 /// The dynamic settings of the whole cluster and of groups. Each key of the cluster succeeds or fails alone.
-fn settings(image: &MetadataImage) -> impl Iterator<Item = Request> {
-    let mut resources = Vec::new();
+/// The backup continues, unless the configuration of this node decides that.
+fn settings(tier: &Tier, catalog: &Catalog) -> impl Iterator<Item = Request> + use<> {
+    let (image, mut resources) = (&catalog.image, Vec::new());
+    let had_backup = catalog
+        .defaults
+        .get("remote.storage.enable")
+        .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
+    if had_backup
+        && tier.core.has_recovery_level()
+        && !tier.core.options.static_configs.contains_key(BACKUP)
+    {
+        let all = ResourceName {
+            resource_type: ConfigResource::DefaultBroker.wire_type(),
+            name: String::new(),
+        };
+        resources.push(vec![(
+            all,
+            vec![ConfigChange {
+                name: BACKUP.to_owned(),
+                operation: 0,
+                value: Some("true".to_owned()),
+            }],
+        )]);
+    }
     let mut groups = Vec::new();
     for (resource, configs) in image.configured_resources() {
         let name = ResourceName { resource_type: resource.wire_type(), name: resource.wire_name() };
-        let changes = configs.iter().map(|(name, value)| ConfigChange {
-            name: name.clone(),
-            operation: 0,
-            value: Some(value.clone()),
+        let changes = configs.iter().filter(|(name, _)| *name != BACKUP).map(|(name, value)| {
+            ConfigChange { name: name.clone(), operation: 0, value: Some(value.clone()) }
         });
         match resource {
             ConfigResource::DefaultBroker => {
@@ -272,6 +321,9 @@ fn partitions(
     if catalog.image.has_tier(topic.id) && !is_enabled {
         configs.insert("remote.storage.enable".to_owned(), "true".to_owned());
     }
+    if is_managed(topic) && tier.core.has_recovery_level() {
+        configs.insert(SCHEMA_FIRST_ID.to_owned(), first_id_after_loss(&configs).to_string());
+    }
     let all: Vec<_> = topic.partitions.iter().collect();
     let replicas = all.iter().map(|(_, state)| state.replicas.len()).min().unwrap_or(1);
     let part = |part: &[(i32, &chronik_metadata::Partition)]| RestoredPartitions {
@@ -300,37 +352,31 @@ async fn settle(
     image: &MetadataImage,
     restore: &TierRestore,
 ) -> Result<(), String> {
-    let mut shards = Vec::new();
-    if let Some(topic) = image.topic_named(CONSUMER_OFFSETS) {
-        for (partition, _) in
-            topic.partitions.iter().filter(|(_, state)| state.leader == tier.core.options.node_id)
-        {
-            let pointer = image.pointer(TopicPartition { topic_id: topic.id, partition });
-            if !restore.settled_shards.contains(&partition)
-                && pointer.is_none_or(|pointer| !pointer.is_restoring)
-            {
-                shards.push(partition);
-            }
-        }
+    let (coordinators, topics) =
+        (&tier.coordinators, &image.topics().map(|topic| topic.id).collect::<BTreeSet<_>>());
+    let mut calls = Vec::new();
+    for ((topic, partition), number) in restored_shards(image).zip(0..) {
+        let tp = TopicPartition { topic_id: topic.id, partition };
+        let is_loaded =
+            image.partition(tp).is_some_and(|state| state.leader == tier.core.options.node_id)
+                && image.pointer(tp).is_none_or(|pointer| !pointer.is_restoring);
+        let has_groups = *topic.name == *CONSUMER_OFFSETS;
+        calls.extend((is_loaded && !restore.settled_shards.contains(&number)).then_some(
+            async move {
+                let is_lowered = match has_groups {
+                    true => coordinators
+                        .groups
+                        .change_offsets(coordinators, partition, LowerOffsets(topics))
+                        .await
+                        .error
+                        .is_none(),
+                    false => coordinators.share_state.lower(coordinators, partition).await,
+                };
+                is_lowered.then_some(number)
+            },
+        ));
     }
-    let topics: BTreeSet<_> = image.topics().map(|topic| topic.id).collect();
-    let calls: Vec<_> = shards
-        .iter()
-        .map(|shard| {
-            tier.coordinators.groups.change_offsets(
-                &tier.coordinators,
-                *shard,
-                LowerOffsets(&topics),
-            )
-        })
-        .collect();
-    let changed = join_all(calls).await;
-    let settled: Vec<_> = shards
-        .into_iter()
-        .zip(changed)
-        .filter(|(_, changed)| changed.error.is_none())
-        .map(|(shard, _)| shard)
-        .collect();
+    let settled: Vec<_> = join_all(calls).await.into_iter().flatten().collect();
     if settled.is_empty() && !tier.core.is_manager(image) {
         return Ok(());
     }

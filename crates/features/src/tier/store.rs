@@ -1,23 +1,24 @@
-//! Requests to the object store: deadlines, retries, rates, counters and the last failures.
+//! Requests to the object store: deadlines, retries, rates, counters, the last failures, and its identity.
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_env::Clock;
 use chronik_env::store::{ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture};
-use chronik_tier::{Backoff, Cause, CauseKind};
+use chronik_tier::{Backoff, Cause, CauseKind, Window};
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 
 use crate::tier::{TierLimits, TierOptions};
 
 /// The time limit for the download of a range, a listing or a deletion.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Limit of the concurrent requests of each type.
-const REQUESTS_MAX: usize = 64;
+const REQUESTS_MAX: usize = 128;
 /// A failure that no later request of its type confirms or ends is reported for this time.
 const FAILURE_AGE_MAX: Duration = Duration::from_secs(300);
 
@@ -58,6 +59,35 @@ pub struct Requests {
 struct Lane {
     slots: Semaphore,
     requests: Mutex<Requests>,
+    window: Mutex<Window>,
+    /// Its holder is the next one to enter the window.
+    turn: tokio::sync::Mutex<()>,
+    ended: Notify,
+}
+
+/// A place in the window of a lane.
+struct Transfer<'l> {
+    lane: &'l Lane,
+    bytes: u64,
+    time: Option<(Duration, Duration)>,
+}
+
+impl Lane {
+    /// Waits for room in the window. Requests without a size do not wait.
+    async fn begin(&self, bytes: u64) -> Option<Transfer<'_>> {
+        let _turn = (bytes > 0).then(|| self.turn.lock())?.await;
+        while !self.window.lock().try_begin(bytes) {
+            self.ended.notified().await;
+        }
+        Some(Transfer { lane: self, bytes, time: None })
+    }
+}
+
+impl Drop for Transfer<'_> {
+    fn drop(&mut self) {
+        self.lane.window.lock().end(self.bytes, self.time);
+        self.lane.ended.notify_one();
+    }
 }
 
 /// See the module.
@@ -68,12 +98,24 @@ pub struct Store {
     pub clock: Arc<dyn Clock>,
     backoff: Mutex<Backoff>,
     lanes: [Lane; 4],
+    /// The name of the newest catalog of this cluster that this broker has listed. Another store does not have it.
+    pub(super) identity: Mutex<Option<String>>,
+    /// The number of reads of it that have begun; the number and the result of the last one that has ended.
+    confirmations: (AtomicU64, tokio::sync::Mutex<(u64, Result<(), Cause>)>),
 }
 
 impl Store {
     pub(super) fn new(options: &TierOptions, clock: Arc<dyn Clock>) -> Self {
-        let lanes = Operation::ALL
-            .map(|_| Lane { slots: Semaphore::new(REQUESTS_MAX), requests: Mutex::default() });
+        let lanes = Operation::ALL.map(|operation| Lane {
+            slots: Semaphore::new(REQUESTS_MAX),
+            requests: Mutex::default(),
+            window: Mutex::new(Window::new(
+                options.limits.sizes.object_bytes as u64
+                    * if operation == Operation::Put { 4 } else { 1 },
+            )),
+            turn: tokio::sync::Mutex::default(),
+            ended: Notify::new(),
+        });
         Self {
             inner: options.store.clone(),
             url: options.url.clone(),
@@ -81,6 +123,8 @@ impl Store {
             clock,
             backoff: Mutex::default(),
             lanes,
+            identity: Mutex::default(),
+            confirmations: (AtomicU64::new(0), tokio::sync::Mutex::new((0, Ok(())))),
         }
     }
 
@@ -150,7 +194,7 @@ impl Store {
     async fn call<'s, T>(
         &'s self,
         operation: Operation,
-        timeout: Duration,
+        (bytes, timeout): (u64, Duration),
         request: impl Fn(&'s dyn ObjectStore) -> StoreFuture<'s, T>,
     ) -> Result<T, StoreError> {
         let other = |message: String| StoreError { kind: StoreErrorKind::Other, message };
@@ -160,13 +204,26 @@ impl Store {
             .ok_or_else(|| other("This node has no remote.log.storage.url.".into()))?;
         let (lane, mut attempt) = (self.lane(operation), 0);
         let _slot = lane.slots.acquire().await;
+        let first_at = self.clock.monotonic();
         loop {
             let wait = self.backoff.lock().wait(self.clock.monotonic(), attempt);
             if !wait.is_zero() {
                 tokio::time::sleep(wait).await;
             }
+            let mut transfer = lane.begin(bytes).await;
+            // On a very slow link, even a single transfer needs more time.
+            let timeout = if bytes > 0 && operation == Operation::Get {
+                timeout * (attempt + 1)
+            } else {
+                timeout
+            };
+            let began = self.clock.monotonic();
             let result = tokio::time::timeout(timeout, request(inner)).await;
             let (is_late, now) = (result.is_err(), self.clock.monotonic());
+            if let Some(transfer) = transfer.as_mut().filter(|_| !matches!(result, Ok(Err(_)))) {
+                transfer.time = Some((if is_late { timeout } else { now.since(began) }, timeout));
+            }
+            drop(transfer);
             let result = result.unwrap_or_else(|_| {
                 Err(other(format!("no response within {} s", timeout.as_secs())))
             });
@@ -190,32 +247,106 @@ impl Store {
                     tracing::warn!("{}", cause.text);
                 }
             }
-            if is_last {
+            // The later objects of an upload are of no use without this one.
+            let is_awaited = operation == Operation::Put
+                && bytes > 0
+                && error.kind == StoreErrorKind::Throttled
+                && now.since(first_at) < timeout / 4;
+            if is_last && !is_awaited {
                 return Err(error);
             }
         }
     }
 
     pub async fn put(&self, name: &str, chunks: Vec<Bytes>) -> Result<(), StoreError> {
+        self.put_within(name, chunks, false).await
+    }
+
+    /// As [`Store::put`], within the rate and the window for uploads.
+    pub(super) async fn put_records(&self, name: &str, chunks: Vec<Bytes>) -> Result<(), Cause> {
+        self.put_within(name, chunks, true)
+            .await
+            .map_err(|error| self.cause(Operation::Put, &error))
+    }
+
+    async fn put_within(
+        &self,
+        name: &str,
+        chunks: Vec<Bytes>,
+        is_limited: bool,
+    ) -> Result<(), StoreError> {
         let bytes: u64 = chunks.iter().map(|chunk| chunk.len() as u64).sum();
-        self.call(Operation::Put, self.limits.object_timeout, |store| {
-            store.put(name, chunks.clone())
-        })
-        .await?;
+        if is_limited {
+            self.pace(Operation::Put, bytes).await;
+        }
+        let limits = (if is_limited { bytes } else { 0 }, self.limits.object_timeout);
+        self.call(Operation::Put, limits, |store| store.put(name, chunks.clone())).await?;
         self.lane(Operation::Put).requests.lock().bytes += bytes;
         Ok(())
     }
 
-    /// As [`Store::put`], within the rate for uploads.
-    pub(super) async fn put_records(&self, name: &str, chunks: Vec<Bytes>) -> Result<(), Cause> {
-        self.pace(Operation::Put, chunks.iter().map(|chunk| chunk.len() as u64).sum()).await;
-        self.put(name, chunks).await.map_err(|error| self.cause(Operation::Put, &error))
+    /// Checks with a request that begins after this call that the store is the one with the catalogs, and not an empty
+    /// mount point, for example. Concurrent calls share requests.
+    pub(super) async fn confirm(&self) -> Result<(), Cause> {
+        let (begun, last) = &self.confirmations;
+        let earlier = begun.load(Ordering::SeqCst);
+        let mut last = last.lock().await;
+        if last.0 <= earlier {
+            let (number, name) =
+                (begun.fetch_add(1, Ordering::SeqCst) + 1, self.identity.lock().clone());
+            let Some(name) = name else { return Ok(()) };
+            let result =
+                self.get(&name, Some(0..8)).await.map(drop).map_err(|error| match error.kind {
+                    StoreErrorKind::NotFound => {
+                        let cause = CauseKind::NoCatalog.because(format!(
+                            "{} lacks the catalog {name}. Uploads and local retention are stopped.",
+                            self.url
+                        ));
+                        self.lane(Operation::Get).requests.lock().failure =
+                            Some((cause.clone(), self.clock.monotonic()));
+                        cause
+                    }
+                    _ => self.cause(Operation::Get, &error),
+                });
+            *last = (number, result);
+        }
+        last.1.clone()
+    }
+
+    /// The size of an object; `None` if it is missing.
+    pub(super) async fn size(&self, name: &str) -> Result<Option<u64>, Cause> {
+        match self.call(Operation::Get, (0, TIMEOUT), |store| store.size(name)).await {
+            Err(error) if error.kind == StoreErrorKind::NotFound => Ok(None),
+            size => size.map(Some).map_err(|error| self.cause(Operation::Get, &error)),
+        }
+    }
+
+    /// All names in a folder.
+    pub(super) async fn names(&self, folder: &str) -> Result<Vec<String>, Cause> {
+        let (mut names, mut token) = (Vec::new(), None);
+        loop {
+            let page = self
+                .list(folder, token.as_deref())
+                .await
+                .map_err(|error| self.cause(Operation::List, &error))?;
+            names.extend(page.names);
+            token = page.next;
+            if token.is_none() {
+                return Ok(names);
+            }
+        }
     }
 
     pub async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
-        let timeout = if range.is_some() { TIMEOUT } else { self.limits.object_timeout };
+        let limits = match range.as_ref().map(|range| range.end.saturating_sub(range.start)) {
+            // Trailers do not wait behind records.
+            Some(bytes) => {
+                (if bytes > self.limits.sizes.block_bytes as u64 / 8 { bytes } else { 0 }, TIMEOUT)
+            }
+            None => (0, self.limits.object_timeout),
+        };
         let bytes =
-            self.call(Operation::Get, timeout, |store| store.get(name, range.clone())).await?;
+            self.call(Operation::Get, limits, |store| store.get(name, range.clone())).await?;
         self.lane(Operation::Get).requests.lock().bytes += bytes.len() as u64;
         Ok(bytes)
     }
@@ -236,7 +367,10 @@ impl Store {
         for _ in 0..Backoff::ATTEMPTS {
             let (check, bytes) = match self.get(name, range.clone()).await {
                 Ok(bytes) => (check.clone(), bytes),
-                Err(error) if error.kind == StoreErrorKind::NotFound => break,
+                Err(error) if error.kind == StoreErrorKind::NotFound => {
+                    self.confirm().await?;
+                    break;
+                }
                 Err(error) => return Err(self.cause(Operation::Get, &error)),
             };
             match chronik_env::blocking(move || check(bytes)).await {
@@ -251,14 +385,14 @@ impl Store {
     }
 
     pub async fn list(&self, folder: &str, token: Option<&str>) -> Result<Page, StoreError> {
-        self.call(Operation::List, TIMEOUT, |store| store.list(folder, token)).await
+        self.call(Operation::List, (0, TIMEOUT), |store| store.list(folder, token)).await
     }
 
     pub async fn folders(&self) -> Result<Vec<String>, StoreError> {
-        self.call(Operation::List, TIMEOUT, |store| store.folders()).await
+        self.call(Operation::List, (0, TIMEOUT), |store| store.folders()).await
     }
 
     pub async fn delete(&self, name: &str) -> Result<(), StoreError> {
-        self.call(Operation::Delete, TIMEOUT, |store| store.delete(name)).await
+        self.call(Operation::Delete, (0, TIMEOUT), |store| store.delete(name)).await
     }
 }

@@ -1,5 +1,6 @@
 //! Uploads: the decided and durable records after the tier end become objects, and then one pointer adds them.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
@@ -10,18 +11,17 @@ use chronik_log::{ReadLimit, Visibility};
 use chronik_metadata::record::{TierKind, TierObject, TierPointer};
 use chronik_protocol::batch::placeholder;
 use chronik_tier::{
-    Aborted, CauseKind, ObjectBuilder, Pending, Trailer, Upload, earlier_after, names, with_object,
+    Aborted, CauseKind, ObjectBuilder, Pending, Trailer, Upload, UploadTimes, earlier_after,
+    with_object,
 };
 use chronik_types::{LeaderEpoch, Offset};
-use tokio::task::JoinSet;
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::leader::{LeaderTier, replace};
+use super::writer::{Content, OBJECTS_PER_POINTER, Writer};
 use crate::mutations;
 use crate::tier::Tier;
 use crate::tier::partition::{TierSettings, local_log, pointer_for, pointer_of};
-
-/// Limit of the objects that one pointer adds to a tier. A backup is consistent only as a whole, and has none.
-const OBJECTS_PER_POINTER: usize = 16;
 
 fn plan(tier: &Tier, partition: &Partition, stable: Offset) -> Option<Upload> {
     let TierSettings { kind, uploads, .. } = TierSettings::of(tier, partition);
@@ -31,9 +31,16 @@ fn plan(tier: &Tier, partition: &Partition, stable: Offset) -> Option<Upload> {
     let (old, log) = (pointer_for(partition, kind), &partition.log);
     let end = if mutations::upload_above_last_stable() { log.high_watermark() } else { stable }
         .min(log.durable_end());
-    let pending = Pending { end, bytes: log.bytes_between(Offset(old.end), end) };
-    let time = (tier.core.env.clock.wall(), tier.options.upload_interval);
-    Upload::due(&old, &local_log(log, &old), pending, time, tier.sizes)
+    let has_level = tier.core.has_recovery_level();
+    let is_damaged =
+        (kind == TierKind::Backup || !has_level) && !tier.objects.damage_of(&old).is_empty();
+    let pending = Pending { end, bytes: log.bytes_between(Offset(old.end), end), is_damaged };
+    let times = UploadTimes {
+        now: tier.core.env.clock.wall(),
+        interval: tier.options.upload_interval,
+        removal: has_level.then_some(tier.options.delete_delay),
+    };
+    Upload::due(&old, &local_log(log, &old), pending, times, tier.sizes)
 }
 
 /// Whether an upload can be due. The last stable offset is not read from disk for this.
@@ -50,93 +57,59 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String
         .readable_end(&tier.core, log)
         .await
         .map_err(|code| code.to_string())?;
-    let Some(Upload { base: mut pointer, end, mut takes_all }) = plan(tier, partition, stable)
-    else {
+    let Some(Upload { base: mut pointer, end, takes_all }) = plan(tier, partition, stable) else {
         return Ok(());
     };
     let (tp, is_backup) = (partition.tp, pointer.kind() == TierKind::Backup);
     let mut last: Option<(TierObject, Arc<Trailer>)> = None;
     if let Some(newest) = pointer.newest {
-        match tier.objects.trailer(tp, newest).await {
-            Ok(trailer) => last = Some((newest, trailer)),
-            // The log has all records, so new objects can replace the damaged ones.
-            Err(cause)
-                if cause.kind == CauseKind::DamagedObject && log.start().0 <= pointer.log_start =>
-            {
-                (pointer, takes_all) = (
-                    TierPointer::empty(tp, pointer.kind(), pointer.generation, pointer.log_start),
-                    true,
-                );
-            }
-            Err(cause) => return Err(cause.text),
-        }
+        // If it is damaged, the next round replaces it.
+        last = Some((newest, tier.objects.trailer(tp, newest).await.map_err(|cause| cause.text)?));
     }
     let (from, gap) = (Offset(pointer.end), pointer.end..log.start().0);
-    let catalog = tier
-        .core
-        .committed
-        .borrow()
-        .image
-        .catalogs()
-        .next_back()
-        .map_or(0, |catalog| catalog.number);
-    let (mut puts, mut count) = (JoinSet::new(), 0);
-    while pointer.end < end.0 && (is_backup || count < OBJECTS_PER_POINTER) {
-        let waiting =
-            usize::try_from(log.bytes_between(Offset(pointer.end), end)).unwrap_or(usize::MAX);
-        if waiting < tier.sizes.object_bytes && !takes_all {
+    // The pointer after each new object.
+    let (mut writer, mut steps) = (Writer::new(tier, &pointer), Vec::new());
+    while pointer.end < end.0 && (is_backup || writer.count() < OBJECTS_PER_POINTER) {
+        let waiting = log.bytes_between(Offset(pointer.end), end);
+        if waiting < tier.sizes.object_bytes as u64 && !takes_all {
             break;
         }
-        let bytes =
-            waiting.saturating_mul(2).clamp(tier.sizes.block_bytes, tier.sizes.object_bytes);
-        let memory = Arc::clone(&tier.upload_memory).acquire_many_owned(bytes as u32);
-        let memory = if is_backup {
-            Ok(memory.await)
-        } else {
-            tokio::time::timeout(tier.options.limits.memory_timeout, memory).await
+        let memory = Writer::reserve(tier, waiting.saturating_mul(2));
+        let memory = match is_backup {
+            true => memory.await,
+            false => tokio::time::timeout(tier.options.limits.memory_timeout, memory)
+                .await
+                .ok()
+                .flatten(),
         };
         // The objects so far are committed. Otherwise a slow store would receive them again and again.
-        let Ok(memory) = memory else { break };
-        while let Some(put) = puts.try_join_next() {
-            put.map_err(|error: tokio::task::JoinError| error.to_string())??;
-        }
+        let Some(memory) = memory.filter(|_| !writer.has_failed()) else { break };
         let mut builder = ObjectBuilder::new(pointer.end);
-        if count == 0 && !gap.is_empty() {
+        if steps.is_empty() && !gap.is_empty() {
             builder.push(placeholders(gap.clone(), LeaderEpoch(pointer.last_epoch.max(0))));
         }
-        let Some((builder, aborted)) = read(tier, partition, builder, end, bytes).await? else {
-            break;
-        };
-        let random = tier.core.env.rng.u64();
-        let named = TierObject {
-            cluster_id: tier.core.cluster_id.into(),
-            generation: pointer.generation + 1,
-            catalog,
-            random,
-            ..Default::default()
-        };
-        let earlier = last.map(|(object, trailer)| {
-            earlier_after(&object, &trailer, pointer.log_start, tier.sizes)
+        let Some(content) = read(tier, partition, builder, end, memory).await? else { break };
+        let (earlier, mut open) = last.map_or_else(Default::default, |(object, trailer)| {
+            (earlier_after(&object, &trailer, pointer.log_start, tier.sizes), trailer.open.clone())
         });
-        let (object, trailer, chunks) = builder.finish(named, aborted, earlier.unwrap_or_default());
-        let store = Arc::clone(&tier.store);
-        puts.spawn(async move {
-            let _memory = memory;
-            store.put_records(&names::object(tp, &object), chunks).await.map_err(|cause| cause.text)
-        });
+        open.retain(|one| one.last >= pointer.log_start);
+        let (object, trailer) =
+            writer.put(content, earlier, tier.core.has_recovery_level().then_some(open));
         pointer = with_object(&pointer, object, log.epoch_at(Offset(object.end - 1)).0);
-        (last, count) = (Some((object, Arc::new(trailer))), count + 1);
+        pointer.open_transactions = u32::try_from(trailer.open.len()).unwrap_or(u32::MAX);
+        steps.push(pointer.clone());
+        last = Some((object, Arc::new(trailer)));
     }
-    while !mutations::commit_pointer_before_upload()
-        && let Some(put) = puts.join_next().await
-    {
-        put.map_err(|error| error.to_string())??;
+    let failure = writer.finish().await.err();
+    if let Some((stored, reason)) = &failure {
+        steps.truncate(if is_backup { 0 } else { *stored });
+        (pointer, last) = (steps.last().cloned().ok_or(reason)?, None);
     }
     // A compaction that began before the hold can have removed tombstones and markers meanwhile.
     if is_backup && log.position().purged.end > purged_end.max(from) {
         return Err("the log was compacted during the upload".to_owned());
     }
-    if count == 0 && pointer.end < end.0 {
+    if steps.is_empty() && pointer.end < end.0 {
         return Err("no memory, or no whole batch below the last stable offset".to_owned());
     }
     last.into_iter().for_each(|(object, trailer)| tier.objects.remember(tp, &object, trailer));
@@ -157,17 +130,18 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), String
     {
         report_gap(tier, led, gap);
     }
-    Ok(())
+    failure.map_or(Ok(()), |(_, reason)| Err(reason))
 }
 
-/// Adds blocks of about `bytes` in total. Also returns the aborted transactions; `None` for an empty object.
-async fn read(
+/// Adds the blocks up to `end` that fit into the memory; `None` for an empty object.
+pub(super) async fn read(
     tier: &Tier,
     partition: &Partition,
     mut builder: ObjectBuilder,
     end: Offset,
-    bytes: usize,
-) -> Result<Option<(ObjectBuilder, Vec<Aborted>)>, String> {
+    memory: OwnedSemaphorePermit,
+) -> Result<Option<Content>, String> {
+    let bytes = memory.num_permits();
     let (log, first) = (&partition.log, Offset(builder.offsets().end));
     let visibility = if mutations::upload_above_last_stable() {
         Visibility::Replicated
@@ -200,14 +174,22 @@ async fn read(
         };
         builder = tier.core.reader.run(add).await;
     }
-    // A transaction can span blocks. If a compaction has removed its first records meanwhile, the earlier start counts.
+    Ok((builder.bytes() > 0).then(|| Content {
+        builder,
+        aborted: each_once(aborted),
+        memory: Some(memory),
+    }))
+}
+
+/// A transaction can span blocks. If a compaction has removed its first records meanwhile, the earlier start counts.
+fn each_once(mut aborted: Vec<Aborted>) -> Vec<Aborted> {
     aborted.sort_unstable_by_key(|one| (one.last, one.first));
     aborted.dedup_by_key(|one| one.last);
     aborted.sort_unstable_by_key(|one| (one.first, one.last));
-    Ok((builder.bytes() > 0).then_some((builder, aborted)))
+    aborted
 }
 
-fn placeholders(offsets: std::ops::Range<i64>, epoch: LeaderEpoch) -> Bytes {
+pub(super) fn placeholders(offsets: Range<i64>, epoch: LeaderEpoch) -> Bytes {
     let mut block = BytesMut::new();
     for first in offsets.clone().step_by(1 << 31) {
         let delta = i32::try_from(offsets.end - first - 1).unwrap_or(i32::MAX);
@@ -216,7 +198,7 @@ fn placeholders(offsets: std::ops::Range<i64>, epoch: LeaderEpoch) -> Bytes {
     block.freeze()
 }
 
-fn report_gap(tier: &Tier, led: &LeaderTier, gap: std::ops::Range<i64>) {
+fn report_gap(tier: &Tier, led: &LeaderTier, gap: Range<i64>) {
     let Partition { topic, tp, .. } = &*led.partition;
     let text = format!(
         "The offsets {} to {} of {topic}-{} were not uploaded, and its leader does not have them.",

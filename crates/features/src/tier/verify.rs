@@ -1,5 +1,7 @@
-//! Checks for operators: of the objects of a partition, and of the permissions of this broker.
+//! Checks: of the objects of a partition, and of the permissions of this broker.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -26,46 +28,113 @@ pub(crate) struct Verified {
     pub next: Option<i64>,
 }
 
-/// Reads the trailers of the objects from an offset on, and if it `is_deep` their blocks, without the caches.
+/// What a verification reads, beside the trailers of lists.
+#[derive(Clone, Copy)]
+pub(crate) enum Depth<'l> {
+    /// The trailers of the objects that are not among these, by the random part of their names.
+    Unlisted(&'l BTreeSet<u64>),
+    Trailers,
+    Blocks,
+}
+
+/// Reads the objects with these offsets, without the caches. If it `pauses`, it ends after a few seconds.
 ///
 /// # Errors
 /// If the store fails, which says nothing about the objects.
 pub(crate) async fn objects(
     tier: &Tier,
     pointer: &TierPointer,
-    from: i64,
-    is_deep: bool,
+    offsets: Range<i64>,
+    depth: Depth<'_>,
+    pauses: bool,
 ) -> Result<Verified, Cause> {
-    let (tp, remote, clock) = (pointer.tp(), &tier.objects, &tier.core.env.clock);
-    let (mut objects, mut verified, began) =
-        (Objects::new(pointer, from), Verified::default(), clock.monotonic());
-    while let Some(object) = objects.first() {
-        let check = async {
+    let (tp, remote, began) = (pointer.tp(), &tier.objects, tier.core.now());
+    let (mut objects, mut verified) = (Objects::new(pointer, offsets.start), Verified::default());
+    // An object has one fault, although it is read as a list, in parts, and for its own records.
+    let mut faults = BTreeMap::new();
+    while let Some(object) = objects.first().filter(|object| object.first < offsets.end) {
+        let read = async {
+            if !object.is_list
+                && matches!(depth, Depth::Unlisted(listed) if listed.contains(&object.random))
+            {
+                return Ok(None);
+            }
             let trailer = remote.read_trailer(tp, object).await?;
-            let ranges: Vec<_> = trailer.ranges().filter(|_| is_deep && !object.is_list).collect();
+            let wanted = object.first.max(offsets.start)..object.end.min(offsets.end);
+            let ranges: Vec<_> = trailer
+                .ranges(wanted)
+                .filter(|_| matches!(depth, Depth::Blocks) && !object.is_list)
+                .collect();
+            let mut damage = None;
             for blocks in ranges {
-                remote.read_blocks(tp, object, blocks).await?;
+                match remote.read_blocks(tp, object, blocks).await {
+                    Err(cause) if cause.kind == CauseKind::DamagedObject => {
+                        damage = damage.or(Some(cause))
+                    }
+                    other => drop(other?),
+                }
             }
-            Ok::<_, Cause>(trailer)
+            damage.map_or(Ok(Some(trailer)), Err)
         };
-        match check.await {
-            Ok(trailer) if object.is_list => {
-                objects.expand(&trailer);
-                continue;
+        match read.await {
+            Ok(Some(trailer)) if object.is_list => objects.expand(&trailer),
+            Ok(_) => objects.skip(),
+            Err(cause) if cause.kind == CauseKind::DamagedObject => {
+                faults.insert((object.generation, object.random), cause);
+                if object.is_list {
+                    remote.recover(pointer, &mut objects).await?
+                } else {
+                    objects.skip()
+                }
             }
-            Ok(_) => {}
-            Err(cause) if cause.kind == CauseKind::DamagedObject => verified.faults.push(cause),
             Err(cause) => return Err(cause),
         }
-        objects.skip();
+        if object.is_list {
+            continue;
+        }
         (verified.objects, verified.bytes) =
             (verified.objects + 1, verified.bytes.saturating_add(object.bytes));
-        if clock.monotonic().since(began) >= TIME_MAX || verified.faults.len() >= FAULTS_MAX {
+        if faults.len() >= FAULTS_MAX || (pauses && tier.core.now().since(began) >= TIME_MAX) {
             verified.next = objects.first().map(|_| object.end);
             break;
         }
     }
-    Ok(verified)
+    Ok(Verified { faults: faults.into_values().collect(), ..verified })
+}
+
+/// Finds the missing objects of a pointer with a listing, and reads its known damage again.
+///
+/// # Errors
+/// If the store fails.
+pub(super) async fn check(tier: &Tier, pointer: &TierPointer) -> Result<(), Cause> {
+    let (tp, remote) = (pointer.tp(), &tier.objects);
+    let check = async {
+        let known = remote.damage_of(pointer);
+        let listed = remote
+            .listed(
+                tp,
+                pointer
+                    .oldest
+                    .into_iter()
+                    .chain(pointer.newest)
+                    .chain(pointer.restored.iter().copied()),
+            )
+            .await?;
+        let mut listed: BTreeSet<_> = listed.iter().map(|object| object.random).collect();
+        for part in &known {
+            listed.remove(&part.object.random);
+        }
+        let mut next = Some(0);
+        while let Some(from) = next {
+            next =
+                objects(tier, pointer, from..i64::MAX, Depth::Unlisted(&listed), false).await?.next;
+        }
+        for part in known.into_iter().filter(|part| !part.is_trailer) {
+            objects(tier, pointer, part.offsets, Depth::Blocks, false).await?;
+        }
+        Ok(())
+    };
+    remote.renew_damage(tp, check).await
 }
 
 /// Tries each type of request. A read is not tried after a failed write.
