@@ -29,6 +29,8 @@ const OF_LIBRDKAFKA: &[&str] = &[
 ];
 const OF_JAVA: &[&str] = &["sasl.jaas.config", "ssl.truststore.location"];
 
+const LOGIN_HANDLERS: &[&str] = &[".OAuthBearerLoginCallbackHandler", ".IAMClientCallbackHandler"];
+
 /// Prefixes of client properties in the files of applications. The first one that has a property applies.
 const PREFIXES: &[&str] = &[
     "",
@@ -138,6 +140,10 @@ fn select(entries: &[(String, String)], properties: &mut Properties) -> Result<V
             Some((_, name)) if value.is_empty() && !name.ends_with(".algorithm") => {}
             Some((rank, name)) => known.push((rank, name, value)),
             None if value.is_empty() => {}
+            // The command line does what these classes do.
+            None if LOGIN_HANDLERS.iter().any(|class| value.ends_with(class)) => {
+                unused.push(name.clone())
+            }
             None => {
                 check_unused(name)?;
                 unused.push(name.clone());
@@ -156,9 +162,7 @@ fn check_unused(name: &str) -> Result<()> {
         .filter_map(|prefix| name.strip_prefix(prefix))
         .min_by_key(|rest| rest.len());
     let bare = bare.unwrap_or(name).to_lowercase().replace(['_', '-'], ".");
-    if bare == "sasl.oauthbearer.token.endpoint.url" {
-        return Err(invalid(format!("{name} is not supported")).help(security::TOKEN_HELP));
-    }
+
     let is_plugin = security::needs_protocol(&bare) && bare.ends_with(".class");
     if is_plugin || ["ssl.crl.location", "ssl.engine.location"].contains(&bare.as_str()) {
         return Err(invalid(format!("{name} is not supported"))
@@ -253,6 +257,17 @@ mod tests {
     }
 
     #[test]
+    fn the_client_credentials_of_a_java_file_are_imported() {
+        let text = "sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=https://p\n\
+            sasl.login.callback.handler.class=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler\n\
+            sasl.jaas.config=a.OAuthBearerLoginModule required clientId=app clientSecret=s scope=k extension_pool=p;";
+        assert_eq!(
+            import(&format!("{LOGIN}{text}")).unwrap(),
+            "a:1 OAUTHBEARER app s pool=p k https://p SASL_PLAINTEXT"
+        );
+    }
+
+    #[test]
     fn the_registry_is_imported_if_it_can_be_used() {
         let file = |url: &str, login: &str| {
             format!(
@@ -284,7 +299,11 @@ mod tests {
             (login("sasl.mechanism=GSSAPI"), "not supported"),
             (login("sasl.username=a\nsasl.password={{ SECRET }}"), "placeholder"),
             (login("sasl.login.callback.handler.class=a.B"), "not supported"),
-            (login("sasl.oauthbearer.token.endpoint.url=https://a"), "does not request tokens"),
+            (login("sasl.oauthbearer.token.endpoint.url=https://a"), "without sasl.mechanism"),
+            (
+                login("sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=https://a"),
+                "secret of the OAuth client",
+            ),
             (login("security.protocol=SSL\nssl.ca.location=/missing.pem"), "/missing.pem"),
             (jaas("PlainLoginModule required\n username=a password=b;"), "sasl.jaas.config"),
             (jaas("PlainLoginModule required username=a password=\"${env:P}\";"), "placeholder"),

@@ -27,6 +27,8 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("brokers", BOOTSTRAP),
     ("socket.timeout.ms", TIMEOUT),
     ("sasl.mechanisms", "sasl.mechanism"),
+    ("sasl.oauthbearer.client.credentials.client.id", security::tokens::CLIENT_ID),
+    ("sasl.oauthbearer.client.credentials.client.secret", security::tokens::CLIENT_SECRET),
     ("ssl.ca.location", "ssl.truststore.location"),
     ("ssl.ca.pem", "ssl.truststore.certificates"),
     ("ssl.certificate.pem", "ssl.keystore.certificate.chain"),

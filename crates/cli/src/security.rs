@@ -1,8 +1,10 @@
 //! Kafka's client properties for TLS and SASL.
 
-use std::{io, path::Path};
+pub(crate) mod tokens;
 
-use chronik_client::{ClientTls, Security, TlsSettings};
+use std::{io, path::Path, sync::Arc};
+
+use chronik_client::{ClientTls, Security, TlsSettings, Tokens};
 use chronik_env::Env;
 use chronik_security::{
     jaas,
@@ -24,6 +26,13 @@ pub(crate) const PROPERTIES: &[&str] = &[
     "sasl.jaas.config",
     "sasl.username",
     "sasl.password",
+    tokens::URL,
+    tokens::CLIENT_ID,
+    tokens::CLIENT_SECRET,
+    tokens::SCOPE,
+    tokens::EXTENSIONS,
+    tokens::AWS_REGION,
+    tokens::AWS_CREDENTIALS,
     "ssl.truststore.location",
     "ssl.truststore.password",
     "ssl.truststore.type",
@@ -50,8 +59,7 @@ const KEY_SOURCES: &[&str] = &[
 ];
 
 pub(crate) const PROTOCOL: &str = "security.protocol";
-pub(crate) const TOKEN_HELP: &str =
-    "The command line does not request tokens. With OAUTHBEARER, sasl.password is the token.";
+pub(crate) const TOKEN_HELP: &str = "With OAUTHBEARER, set sasl.oauthbearer.token.endpoint.url, .client.id and .client.secret, or sasl.password to a token.";
 
 fn invalid(message: impl Into<String>) -> Failure {
     Failure::new(Exit::Configuration, message)
@@ -84,10 +92,20 @@ pub(crate) fn resolve(env: &Env, properties: &Properties) -> Result<Security> {
                 .help("Use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."));
         }
     };
-    Ok(Security {
-        tls: tls.then(|| resolve_tls(env, properties)).transpose()?,
-        login: sasl.then(|| resolve_login(properties)).transpose()?,
-    })
+    let tls = tls.then(|| resolve_tls(env, properties)).transpose()?;
+    if let Some(source) = sasl.then(|| tokens::resolve(properties)).transpose()?.flatten() {
+        let login = ClientCredentials {
+            mechanism: Mechanism::OAuthBearer,
+            user: String::new(),
+            password: Secret::new(""),
+        };
+        return Ok(Security {
+            tls,
+            login: Some(login),
+            tokens: Some(Arc::new(Tokens::new(source))),
+        });
+    }
+    Ok(Security { tls, login: sasl.then(|| resolve_login(properties)).transpose()?, tokens: None })
 }
 
 pub(crate) fn resolve_tls(env: &Env, properties: &Properties) -> Result<ClientTls> {
@@ -170,6 +188,25 @@ pub(crate) fn expand_login_module(properties: &mut Properties) -> Result<Option<
             "username" | "password" => {
                 properties.insert(format!("sasl.{name}"), value.expose().to_owned());
             }
+            "clientId" | "clientSecret" | "scope" => {
+                let key = match name.as_str() {
+                    "clientId" => tokens::CLIENT_ID,
+                    "clientSecret" => tokens::CLIENT_SECRET,
+                    _ => tokens::SCOPE,
+                };
+                properties.entry(key.to_owned()).or_insert_with(|| value.expose().to_owned());
+            }
+            "awsProfileName" | "awsRoleArn" => {
+                return Err(invalid(format!("sasl.jaas.config: {name} is not supported"))
+                    .help(format!("Remove it, and set {}.", tokens::AWS_CREDENTIALS)));
+            }
+            _ if name.starts_with("extension_") => {
+                let all = properties.entry(tokens::EXTENSIONS.to_owned()).or_default();
+                *all =
+                    format!("{all},{}={}", name.trim_start_matches("extension_"), value.expose())
+                        .trim_start_matches(',')
+                        .to_owned();
+            }
             "tokenauth" if value.expose().eq_ignore_ascii_case("true") => {
                 return Err(invalid("sasl.jaas.config: delegation tokens are not supported"));
             }
@@ -183,7 +220,8 @@ fn resolve_login(properties: &Properties) -> Result<ClientCredentials> {
     let name = properties.get("sasl.mechanism").map_or("PLAIN", String::as_str);
     let mechanism = Mechanism::from_name(&name.to_ascii_uppercase()).ok_or_else(|| {
         let known = Mechanism::ALL.map(Mechanism::name).join(", ");
-        invalid(format!("sasl.mechanism {name} is not supported")).help(format!("Use {known}."))
+        invalid(format!("sasl.mechanism {name} is not supported"))
+            .help(format!("Use {known}, or AWS_MSK_IAM."))
     })?;
     let mut properties = properties.clone();
     expand_login_module(&mut properties)?;

@@ -37,6 +37,7 @@ use crate::{
     race::first_success,
     socket::{IN_FLIGHT_MAX, NewSocket, Outgoing, Session, drive},
     tls::ClientTls,
+    tokens::Tokens,
 };
 
 /// Settings of connections.
@@ -75,6 +76,8 @@ pub struct Security {
     pub tls: Option<ClientTls>,
     /// `None` for listeners without SASL.
     pub login: Option<ClientCredentials>,
+    /// The tokens that replace the password of the login.
+    pub tokens: Option<Arc<Tokens>>,
 }
 
 /// A connection to a broker. Clones share the connection, which is closed with the last one.
@@ -280,8 +283,9 @@ impl Inner {
         let mut session = None;
         if let Some(credentials) = &options.security.login {
             let (client_id, credentials) = (options.client_id.clone(), credentials.clone());
-            let renew = handshake.log_in(&credentials).await?;
-            session = renew.map(|renew| Session { client_id, credentials, renew });
+            let tokens = options.security.tokens.clone();
+            let renew = handshake.log_in(&credentials, tokens.as_deref()).await?;
+            session = renew.map(|renew| Session { client_id, credentials, tokens, renew });
         }
         if let Some(expected) = &options.cluster_id {
             handshake.check_cluster(expected, &supported).await?;

@@ -16,6 +16,7 @@ use chronik_security::sasl::{ClientCredentials, ClientExchange, NONCE_BYTES};
 use chronik_types::ErrorCode;
 
 use crate::error::{ConnectFailure, Rejection};
+use crate::tokens::Tokens;
 
 /// Versions of ApiVersions, in the order of the attempts. Version 3 transmits the name of the client;
 /// brokers before Kafka 2.4 do not support it.
@@ -71,7 +72,12 @@ impl<T: Transport> Handshake<'_, T> {
     pub async fn log_in(
         &mut self,
         credentials: &ClientCredentials,
+        tokens: Option<&Tokens>,
     ) -> Result<Option<Duration>, ConnectFailure> {
+        let mut credentials = credentials.clone();
+        if let Some(tokens) = tokens {
+            credentials.password = tokens.get().await.map_err(ConnectFailure::Login)?;
+        }
         let malformed = |error: DecodeError| ConnectFailure::NotKafka(error.to_string());
         let mechanism = credentials.mechanism.name();
         let handshake = SaslHandshakeRequest { mechanism: mechanism.into() };
@@ -88,7 +94,7 @@ impl<T: Transport> Handshake<'_, T> {
         }
         let mut nonce = [0; NONCE_BYTES];
         aws_lc_rs::rand::fill(&mut nonce).map_err(io::Error::other)?;
-        let (mut exchange, mut message) = ClientExchange::begin(credentials, nonce);
+        let (mut exchange, mut message) = ClientExchange::begin(&credentials, nonce);
         loop {
             let request = SaslAuthenticateRequest { auth_bytes: message.into() };
             let frame = self.exchange(AUTHENTICATE_VERSION, &request).await?;

@@ -57,6 +57,7 @@ mod socket;
 mod source;
 mod tasks;
 mod tls;
+mod tokens;
 
 pub use client::{Client, Options, Topics};
 pub use connection::{
@@ -80,3 +81,4 @@ pub use routing::Results;
 pub use share::{Confirmations, Delivery, Outcome, ShareConsumer, ShareOptions};
 pub use source::InvalidSource;
 pub use tls::{ClientTls, InvalidTls, TlsSettings};
+pub use tokens::{AwsLogin, TokenSource, Tokens};

@@ -16,6 +16,7 @@ use tokio::{
 use crate::{
     error::ConnectFailure,
     handshake::{Handshake, Transport},
+    tokens::Tokens,
 };
 
 /// Size limit of a response.
@@ -39,6 +40,7 @@ pub(crate) struct Outgoing {
 pub(crate) struct Session {
     pub client_id: String,
     pub credentials: ClientCredentials,
+    pub tokens: Option<Arc<Tokens>>,
     /// The time after which the next request needs a new login.
     pub renew: Duration,
 }
@@ -117,7 +119,7 @@ async fn write_requests(
         // An idle connection needs no session.
         let Some(request) = outgoing.recv().await else { return Ok(()) };
         let mut handshake = Handshake { transport: &mut writer, client_id: &current.client_id };
-        let renew = handshake.log_in(&current.credentials).await?;
+        let renew = handshake.log_in(&current.credentials, current.tokens.as_deref()).await?;
         session = renew.map(|renew| Session { renew, ..current });
         writer.write(request).await?;
     }

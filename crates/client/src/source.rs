@@ -1,7 +1,9 @@
 //! Options of a client as the source of a mirror: keys and certificates instead of the paths of their files.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
+use chronik_env::store::AwsKey;
 use chronik_protocol::messages::{MirrorKey, MirrorSource};
 use chronik_security::{
     key_store::{KeyEntry, StoreContents},
@@ -10,7 +12,10 @@ use chronik_security::{
 use chronik_types::{HostPort, Secret};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use crate::{ClientTls, ConnectionOptions, InvalidTls, Options, Security, TlsSettings};
+use crate::{
+    AwsLogin, ClientTls, ConnectionOptions, InvalidTls, Options, Security, TlsSettings,
+    TokenSource, Tokens,
+};
 
 /// The source of a mirror cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -50,6 +55,23 @@ impl Options {
             source.mechanism = login.mechanism.name().into();
             (source.user, source.password) = ((&login.user).into(), login.password.expose().into());
         }
+        match self.connection.security.tokens.as_ref().map(|tokens| &tokens.source) {
+            Some(TokenSource::Provider { url, client_id, secret, scope, extensions }) => {
+                (source.user, source.password) = (client_id.into(), secret.expose().into());
+                (source.token_url, source.token_scope, source.token_extensions) =
+                    (url.into(), scope.into(), extensions.into());
+            }
+            Some(TokenSource::Msk { region, login: AwsLogin::Key(key) }) => {
+                (source.aws_region, source.user, source.password) =
+                    (region.into(), (&key.id).into(), key.secret.expose().into());
+                source.aws_session_token =
+                    key.session_token.as_ref().map_or("", Secret::expose).into();
+            }
+            Some(TokenSource::Msk { region, login: AwsLogin::Role(role) }) => {
+                (source.aws_region, source.aws_credentials) = (region.into(), role.into())
+            }
+            None => {}
+        }
         source
     }
 
@@ -66,10 +88,29 @@ impl Options {
         let security = Security {
             tls: source.uses_tls.then(|| tls(source)).transpose()?,
             login: (!source.mechanism.is_empty()).then(|| login(source)).transpose()?,
+            tokens: token_source(source).map(Tokens::new).map(Arc::new),
         };
         let connection = ConnectionOptions { security, ..connection };
         Ok(Self { bootstrap: bootstrap.ok_or(InvalidSource::Address)?, connection })
     }
+}
+
+fn token_source(source: &MirrorSource<'_>) -> Option<TokenSource> {
+    let (id, secret) = (source.user.to_string(), Secret::new(&*source.password));
+    if !source.token_url.is_empty() {
+        let [url, scope, extensions] =
+            [&source.token_url, &source.token_scope, &source.token_extensions]
+                .map(ToString::to_string);
+        return Some(TokenSource::Provider { url, client_id: id, secret, scope, extensions });
+    }
+    let session_token =
+        (!source.aws_session_token.is_empty()).then(|| Secret::new(&*source.aws_session_token));
+    let login = match &*source.aws_credentials {
+        "" => AwsLogin::Key(AwsKey { id, secret, session_token }),
+        role => AwsLogin::Role(role.to_owned()),
+    };
+    (!source.aws_region.is_empty())
+        .then(|| TokenSource::Msk { region: source.aws_region.to_string(), login })
 }
 
 fn login(source: &MirrorSource<'_>) -> Result<ClientCredentials, InvalidSource> {

@@ -164,6 +164,13 @@ impl IdentityProvider {
         if (id, decode(secret).as_str()) != (CLIENT_ID, CLIENT_SECRET) {
             return Err("invalid_client");
         }
+        if form["grant_type"] == "client_credentials" {
+            *self.issued.lock().unwrap() += 1;
+            let Behavior { lifetime, .. } = self.behavior.lock().unwrap().clone();
+            return Ok(
+                json!({ "access_token": self.sign(&form["scope"], ""), "expires_in": lifetime.as_secs() }),
+            );
+        }
         let is_first = form["grant_type"] == "authorization_code";
         let grant = &form[if is_first { "code" } else { "refresh_token" }];
         let login = self.grants.lock().unwrap().remove(grant).ok_or("invalid_grant")?;

@@ -1,0 +1,145 @@
+//! Tokens for OAUTHBEARER that the client gets by itself, and renews: from an identity provider, or signed for Amazon MSK.
+
+mod aws;
+
+use std::fmt;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use chronik_env::store::{AwsKey, Credentials, aws_key};
+use chronik_env::{Clock as _, RealClock, env_var, http};
+use chronik_types::{Monotonic, Secret};
+use serde_json::Value;
+use tokio::sync::Mutex;
+
+/// The lifetime of a token whose provider states none.
+const LIFETIME_DEFAULT: Duration = Duration::from_secs(120);
+const LIFETIME_MAX: Duration = Duration::from_secs(86_400);
+
+/// The origin of tokens.
+#[derive(Clone)]
+pub enum TokenSource {
+    /// The grant `client_credentials` of OAuth 2.0.
+    Provider {
+        /// The token endpoint.
+        url: String,
+        /// The ID of the client.
+        client_id: String,
+        /// Its secret.
+        secret: Secret,
+        /// Empty for the default scope.
+        scope: String,
+        /// The SASL extensions of each login: `NAME=VALUE`, separated by commas.
+        extensions: String,
+    },
+    /// IAM of Amazon MSK: a signed URL.
+    Msk {
+        /// The region of the cluster.
+        region: String,
+        /// The key that signs.
+        login: AwsLogin,
+    },
+}
+
+/// The origin of a key of AWS.
+#[derive(Clone)]
+pub enum AwsLogin {
+    /// This key.
+    Key(AwsKey),
+    /// The role of the process that logs in: `web-identity`, `container` or `instance`.
+    Role(String),
+}
+
+/// The tokens of one source, which all connections of a client share.
+pub struct Tokens {
+    pub(crate) source: TokenSource,
+    clock: RealClock,
+    /// The last token, and the time at which half of its life has passed. A session is renewed later than that.
+    current: Mutex<Option<(Secret, Monotonic)>>,
+}
+
+impl fmt::Debug for Tokens {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Tokens")
+    }
+}
+
+impl Tokens {
+    /// Requests no token yet.
+    #[must_use]
+    pub fn new(source: TokenSource) -> Self {
+        Self { source, clock: RealClock::new(), current: Mutex::default() }
+    }
+
+    /// The token for a login, followed by its extensions.
+    pub(crate) async fn get(&self) -> Result<Secret, String> {
+        let mut current = self.current.lock().await;
+        let now = self.clock.monotonic();
+        if let Some((token, _)) = current.as_ref().filter(|(_, until)| now < *until) {
+            return Ok(token.clone());
+        }
+        let (token, lifetime) = match self.source.clone() {
+            TokenSource::Provider { url, client_id, secret, scope, extensions } => {
+                let request = move || {
+                    request(&url, (&client_id, &secret), &scope)
+                        .map_err(|reason| format!("no token from {url}: {reason}"))
+                };
+                let (token, lifetime) = chronik_env::blocking(request).await?;
+                let extensions =
+                    extensions.split(',').map(str::trim).filter(|pair| !pair.is_empty());
+                (
+                    Secret::new(
+                        Vec::from_iter([token.expose()].into_iter().chain(extensions))
+                            .join("\u{1}"),
+                    ),
+                    lifetime,
+                )
+            }
+            TokenSource::Msk { region, login } => {
+                let key = match login {
+                    AwsLogin::Key(key) => key,
+                    AwsLogin::Role(source) => {
+                        let role = Credentials::of_role(&source, &|name| {
+                            env_var(name).filter(|value| !value.is_empty())
+                        })?;
+                        aws_key(&region, &role).await.map_err(|error| error.message)?
+                    }
+                };
+                // The key of a role can end before the signature.
+                (aws::msk_token(&region, &key, self.clock.wall()), LIFETIME_DEFAULT)
+            }
+        };
+        *current = Some((token.clone(), now.after(lifetime.min(LIFETIME_MAX) / 2)));
+        Ok(token)
+    }
+}
+
+/// A new token of a provider, and its lifetime. Blocks.
+fn request(
+    url: &str,
+    (id, secret): (&str, &Secret),
+    scope: &str,
+) -> Result<(Secret, Duration), String> {
+    // As Kafka's Java client and librdkafka, without the escapes of a form.
+    let authorization =
+        Secret::new(format!("Basic {}", STANDARD.encode(format!("{id}:{}", secret.expose()))));
+    let fields = [("grant_type", "client_credentials"), ("scope", scope)];
+    let form = http::encode_form(&Vec::from_iter(
+        fields.into_iter().filter(|(_, value)| !value.is_empty()),
+    ));
+    let response = http::post_form(url, Some(authorization.expose()), &form)?;
+    let response: Value =
+        serde_json::from_slice(&response).map_err(|_| "the response is not JSON")?;
+    let token = response
+        .get("access_token")
+        .and_then(Value::as_str)
+        .filter(|token| !token.is_empty() && token.chars().all(|c| c.is_ascii_graphic()));
+    let lifetime = response
+        .get("expires_in")
+        .and_then(|value| value.as_u64().or_else(|| value.as_str()?.parse().ok()));
+    Ok((
+        Secret::new(token.ok_or("the response has no access_token")?),
+        lifetime.map_or(LIFETIME_DEFAULT, Duration::from_secs),
+    ))
+}
