@@ -14,6 +14,7 @@ mod lag;
 mod mutations;
 mod partition;
 mod promotion;
+mod rate;
 mod selection;
 mod settings;
 #[cfg(test)]
@@ -24,6 +25,7 @@ pub use cause::{Cause, CauseKind};
 pub use lag::CatchUp;
 pub use partition::{Action, Fetched, LocalLog, PartitionCopy, Step};
 pub use promotion::{PartitionEnds, prevents_promotion};
+pub use rate::rate_share;
 pub use selection::{InvalidPattern, Selection, is_broker_topic, is_same_topic};
 pub use settings::{
     COPIED_KEYS, SourceSetting, is_valid_setting, is_write_fence, settings_to_copy,

@@ -28,6 +28,9 @@ const SLOW_RETRY: Duration = Duration::from_secs(5);
 /// Transient causes are reported after this time without a response.
 const TRANSIENT_TIME: Duration = Duration::from_secs(5);
 
+/// A source that refuses the next offset this often in a row has lost it, even if its epochs do not show that.
+const REFUSALS_MAX: u32 = 25;
+
 /// The state of the local log.
 #[derive(Clone, Copy, Debug)]
 pub struct LocalLog {
@@ -112,6 +115,8 @@ pub struct PartitionCopy {
     retry_at: Monotonic,
     cause: Option<Cause>,
     skipped: Option<Cause>,
+    /// The number of times in a row that the source has refused an offset after its log start.
+    refusals: u32,
 }
 
 impl PartitionCopy {
@@ -130,6 +135,7 @@ impl PartitionCopy {
             retry_at: now,
             cause: None,
             skipped: None,
+            refusals: 0,
         }
     }
 
@@ -208,8 +214,17 @@ impl PartitionCopy {
     ) {
         let from = local.end.max(self.source_start);
         if start <= from {
-            let text = format!("The source has lost records: its log ends before offset {from}.");
-            return self.stop(now, CauseKind::Diverged.because(text));
+            // A new leader can respond so for a moment. The comparison of the epochs shows a real loss at once.
+            self.refusals += 1;
+            let cause = match self.refusals {
+                1 => return self.phase = Phase::Validate,
+                REFUSALS_MAX.. => CauseKind::Diverged.because(format!(
+                    "The source has lost records: its log ends before offset {from}."
+                )),
+                _ => CauseKind::SourcePartition
+                    .because(format!("The source refuses offset {from} as out of range.")),
+            };
+            return self.stop(now, cause);
         }
         if has_open_transaction && !mutations::continue_stale_partition() {
             let text = format!(
@@ -235,7 +250,7 @@ impl PartitionCopy {
         if let Some(source) = self.source {
             self.watermarks.add(source.end, at);
         }
-        (self.responded_at, self.cause) = (at, None);
+        (self.responded_at, self.cause, self.refusals) = (at, None, 0);
     }
 
     /// Handles the response to [`Step::Fetch`], which shows the state of the source at the time `at` or later.

@@ -19,6 +19,7 @@ pub const COPIED_KEYS: &[&str] = &[
     "min.compaction.lag.ms",
     "retention.bytes",
     "retention.ms",
+    "schema.registry.first.id",
     "segment.bytes",
     "segment.jitter.ms",
     "segment.ms",

@@ -113,9 +113,7 @@ fn a_changed_history_stops_the_copy_for_good() {
 
 #[test]
 fn a_start_beyond_the_copy_is_followed_unless_a_transaction_is_open() {
-    for (is_open, start, step) in
-        [(false, 30, Step::Fetch(Offset(30))), (true, 30, Step::Wait), (false, 10, Step::Wait)]
-    {
+    for (is_open, start, step) in [(false, 30, Step::Fetch(Offset(30))), (true, 30, Step::Wait)] {
         let mut copy = validated((3, 10));
         copy.on_out_of_range();
         copy.on_start(at(1), &local(), is_open, Offset(start));
@@ -123,6 +121,22 @@ fn a_start_beyond_the_copy_is_followed_unless_a_transaction_is_open() {
         let new_start = (step != Step::Wait).then_some(Offset(10));
         assert_eq!(copy.observe(at(100), &local()), new_start);
     }
+}
+
+#[test]
+fn only_an_offset_that_stays_out_of_range_is_lost() {
+    let refuse = |copy: &mut PartitionCopy| {
+        copy.on_out_of_range();
+        copy.on_start(at(1), &local(), false, Offset(0));
+        copy.step(at(100), Offset(10))
+    };
+    let mut copy = validated((3, 10));
+    for _ in 0..30 {
+        assert_eq!(refuse(&mut copy), Step::Validate);
+        copy.on_unchanged(at(1));
+    }
+    assert_eq!((0..30).position(|_| refuse(&mut copy) == Step::Wait), Some(24));
+    assert_eq!(copy.final_cause().unwrap().kind, CauseKind::Diverged);
 }
 
 #[test]

@@ -11,6 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use crate::identity_provider::{CLIENT_ID, CLIENT_SECRET, IdentityProvider};
 use crate::program::{Directory, Node, Output, SETTINGS, free_port};
 
 const TIMEOUT: Duration = Duration::from_secs(40);
@@ -25,7 +26,7 @@ const SMALL: [&str; 5] = [
 
 /// A node with an authorizer and a schema registry, in a directory of its own. Its log output is in the file `log`.
 pub struct Site {
-    node: Node,
+    pub node: Node,
     pub directory: Directory,
 }
 
@@ -128,6 +129,18 @@ fn verify_finds_no_difference_in_a_copy_and_names_each_one_that_is_made() {
     local.wait_for("consume prices --all", "4");
     local.expect("mirror verify old", 0, "No difference");
 
+    // What the source deletes leaves the copy.
+    local.run("mirror pause old");
+    source.run("acl revoke bob read --on topic:orders --yes && chronik group delete billing --yes");
+    local.expect("mirror verify old", 10, "only it has the ACL `allow User:bob");
+    local.expect(
+        "mirror verify old orders",
+        0,
+        "Only in this cluster: the offset of group billing",
+    );
+    local.run("mirror resume old");
+    local.wait_for("mirror verify old -f json", "\"only_here\": []");
+
     // The same offsets with other records.
     local.run("mirror pause old");
     source.run("topic delete orders prices --yes");
@@ -185,4 +198,45 @@ fn a_mirror_is_changed_copies_a_topic_again_and_is_deleted() {
     local.expect("mirror status old", 8, "`chronik mirror list`");
     local.expect("topic describe orders", 8, "does not exist");
     source.expect("consume orders --all", 0, "new");
+}
+
+#[test]
+fn a_mirror_and_the_command_line_request_and_renew_their_tokens() {
+    let (provider, address) = (IdentityProvider::start(), format!("127.0.0.1:{}", free_port()));
+    provider.change(|behavior| behavior.lifetime = Duration::from_secs(3));
+    let issuer = &provider.issuer;
+    let source = Site::start(
+        "tokens-source",
+        &[
+            &format!("listeners=SASL_PLAINTEXT://{address},PLAINTEXT://127.0.0.1:0"),
+            "sasl.enabled.mechanisms=OAUTHBEARER",
+            &format!("sasl.oauthbearer.jwks.endpoint.url={issuer}/keys"),
+            &format!("sasl.oauthbearer.expected.issuer={issuer}"),
+            "sasl.oauthbearer.expected.audience=kafka",
+            "sasl.oauthbearer.clock.skew.seconds=0",
+            "super.users=User:ANONYMOUS;User:alice",
+        ],
+    );
+    let local = Site::start("tokens", &[]);
+    local.run(&format!(
+        "profile set source -b {address} --set security.protocol=SASL_PLAINTEXT --set sasl.mechanism=OAUTHBEARER \
+         --set sasl.oauthbearer.token.endpoint.url={issuer}/token --set sasl.oauthbearer.scope=kafka \
+         --set sasl.oauthbearer.client.id={CLIENT_ID} --set 'sasl.oauthbearer.client.secret={CLIENT_SECRET}' \
+         --set sasl.oauthbearer.extensions=pool=a"
+    ));
+    local.wait_for("-P source produce orders first", "offset 0");
+    local.expect(
+        "-P source -X sasl.oauthbearer.client.secret=wrong topic list",
+        7,
+        "invalid_client",
+    );
+    assert!(!local.run("mirror create old --from source").contains("cannot renew"));
+    let (issued, started) = (provider.issued(), Instant::now());
+    // By then the first token has expired.
+    while provider.issued() < issued + 3 {
+        assert!(started.elapsed() < TIMEOUT, "no new token");
+        sleep(Duration::from_millis(100));
+    }
+    source.run("produce orders second");
+    local.wait_for("consume orders --all", "first\nsecond");
 }

@@ -42,6 +42,8 @@ pub struct Verification {
     pub quotas: usize,
     /// The groups that are further in this cluster than in the source, as they are after their consumers have moved.
     pub moved_groups: Vec<String>,
+    /// The offsets of groups, the ACLs and the quotas that the source does not have.
+    pub only_here: Vec<String>,
 }
 
 /// One of the two clusters.

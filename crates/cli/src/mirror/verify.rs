@@ -103,6 +103,9 @@ fn text(mirror: &Mirror, result: &Verification) -> String {
             line(&listed(&result.moved_groups))
         );
     }
+    if !result.only_here.is_empty() {
+        text += &format!("Only in this cluster: {}.\n", line(&listed(&result.only_here)));
+    }
     if mirror.causes.iter().any(|cause| cause.is_fault()) {
         text += &format!(
             "The mirror has a fault; `chronik mirror status {}` shows it.\n",

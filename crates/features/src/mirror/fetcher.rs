@@ -78,6 +78,8 @@ pub(super) struct Shared {
     pub needs_metadata: Notify,
     pub has_report: Notify,
     pub has_other_copies: Notify,
+    /// The part of the maximum rate that this broker can use.
+    pub rate_share: Mutex<f64>,
     /// The time from which the maximum rate allows the next fetch.
     next_fetch: Mutex<Monotonic>,
 }
@@ -292,10 +294,8 @@ impl Fetcher {
 
     /// This broker's share of the maximum rate, in bytes per second.
     fn rate(&self) -> Option<f64> {
-        let brokers =
-            || self.ctx.image().brokers().filter(|broker| broker.is_active()).count().max(1);
         let total = self.ctx.definition.max_bytes_per_second;
-        (total > 0).then(|| total as f64 / brokers() as f64)
+        (total > 0).then(|| total as f64 * *self.shared.rate_share.lock())
     }
 
     async fn fetch(

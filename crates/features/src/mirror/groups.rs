@@ -4,9 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_client::{GroupType, Topics};
+use chronik_client::{
+    Client, GroupOffsets, GroupType, PartitionName, Results, StableOffsets, Topics,
+};
 use chronik_controller::MirrorChange;
-use chronik_coordinator::group::{CopiedOffset, CopyOffsets, LowerOffsets, OffsetsChanged};
+use chronik_coordinator::group::{
+    CopiedOffset, CopyOffsets, ListCopies, LowerOffsets, OffsetsChanged,
+};
 use chronik_coordinator::partition_of;
 use chronik_core::controller::auto_create::create_internal_topic;
 use chronik_core::controller::client::ITEMS_PER_REQUEST;
@@ -22,6 +26,8 @@ use super::source::{cause, original, rejected};
 use super::state::Task;
 
 const INTERVAL: Duration = Duration::from_secs(5);
+/// The time for which the copy can fail before that is a fault.
+const STALE_TIME: Duration = Duration::from_secs(30);
 /// The interval of attempts during a cutover.
 const RETRY: Duration = Duration::from_millis(200);
 const GROUPS_PER_REQUEST: usize = 500;
@@ -70,28 +76,56 @@ async fn image_with_topics(
 }
 
 pub(super) async fn copy(ctx: Arc<Context>) {
+    let mut failing_since = None;
     loop {
         let is_copying =
             |_: &MetadataImage, topic: &Topic| topic.mirror_state() == Some(MirrorState::Copying);
         let (image, topics) = image_with_topics(&ctx, Task::Groups, is_copying).await;
-        let causes = copy_offsets(&ctx, &image, &topics, &mut Lowered::new())
-            .await
-            .unwrap_or_else(|cause| vec![cause]);
-        // Elections and open transactions delay single groups all the time.
-        let lasting = causes
-            .into_iter()
-            .filter(|cause| !cause.kind.is_transient() && cause.kind != CauseKind::OpenTransaction);
-        ctx.state.set_causes(Task::Groups, lasting.collect());
+        let began = ctx.core.now();
+        let causes =
+            copy_offsets(&ctx, &image, &topics, None).await.unwrap_or_else(|cause| vec![cause]);
+        // Elections delay single groups all the time.
+        let (transient, mut lasting): (Vec<_>, Vec<_>) =
+            causes.into_iter().partition(|cause| cause.kind.is_transient());
+        failing_since = failing_since.or(Some(began)).filter(|_| !transient.is_empty());
+        if let Some(cause) = transient.first().filter(|_| {
+            failing_since.is_some_and(|since| ctx.core.now().since(since) >= STALE_TIME)
+        }) {
+            lasting.push(match cause.kind {
+                CauseKind::LocalPartition => cause.clone(),
+                _ => CauseKind::GroupOffsets
+                    .because(format!("The offsets of groups are not copied. {}", cause.text)),
+            });
+        }
+        ctx.state.set_causes(Task::Groups, lasting);
         tokio::time::sleep(INTERVAL).await;
     }
 }
 
-/// Copies the offsets in `topics` for the groups of this broker. Returns the causes for those that it has left out.
+/// The offsets of groups in the source. Only the last copy waits for those of open transactions, which are `None`:
+/// an application can have one open nearly all the time.
+async fn source_offsets(
+    client: &Client,
+    groups: &[String],
+    is_last: bool,
+) -> Result<Results<String, StableOffsets>, Cause> {
+    if is_last {
+        return client.stable_offsets(groups).await.map_err(cause);
+    }
+    let known = |offsets: GroupOffsets| {
+        offsets.into_iter().map(|(name, offset)| (name, Some(offset))).collect()
+    };
+    let found = client.committed_offsets(groups).await.map_err(cause)?;
+    Ok(found.into_iter().map(|(group, offsets)| (group, offsets.map(known))).collect())
+}
+
+/// Copies the offsets in `topics` for the groups of this broker, and removes the copies of deleted ones. Returns the
+/// causes for those that it has left out. The last copy counts the `lowered` offsets.
 async fn copy_offsets(
     ctx: &Context,
     image: &MetadataImage,
     topics: &[Arc<Topic>],
-    lowered: &mut Lowered,
+    lowered: Option<&mut Lowered>,
 ) -> Result<Vec<Cause>, Cause> {
     let own: BTreeSet<_> = own_shards(ctx, image).into_iter().map(|(index, _)| index).collect();
     let count = image
@@ -105,65 +139,104 @@ async fn copy_offsets(
     let groups = groups.filter(|group| {
         group.kind != GroupType::Share && own.contains(&partition_of(&group.id, count))
     });
-    let groups: Vec<_> = groups.map(|group| group.id).collect();
+    let (coordinators, ids) =
+        (&ctx.mirrors.coordinators, topics.iter().map(|topic| topic.id).collect::<BTreeSet<_>>());
+    let (mut causes, mut copies) = (Vec::new(), BTreeMap::<String, Vec<TopicPartition>>::new());
+    for shard in &own {
+        match coordinators.groups.copies(coordinators, *shard, ListCopies(&ids)).await {
+            Ok(found) => found
+                .into_iter()
+                .for_each(|(group, tp)| copies.entry(group.to_string()).or_default().push(tp)),
+            Err(code) => causes.push(not_stored(code)),
+        }
+    }
+    // A list can lack the groups of a failed broker, so only its coordinator can tell that a group is deleted.
+    let groups: BTreeSet<_> = groups.map(|group| group.id).chain(copies.keys().cloned()).collect();
     let mut found = Vec::new();
-    for part in groups.chunks(GROUPS_PER_REQUEST) {
-        found.extend(client.stable_offsets(part).await.map_err(cause)?);
+    for part in Vec::from_iter(groups).chunks(GROUPS_PER_REQUEST) {
+        found.extend(source_offsets(client, part, lowered.is_some()).await?);
     }
     if found.is_empty() {
-        return Ok(Vec::new());
+        return Ok(causes);
     }
     // After the offsets, so that none of them belongs to a later topic with the same name.
     let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
     let metadata = client.metadata(Topics::Named(&names)).await.map_err(cause)?;
-    let topics = topics.iter().filter(|topic| original(&metadata, topic).is_ok());
+    let topics = topics.iter().filter(|topic| {
+        let failure = original(&metadata, topic).err();
+        causes.extend(failure.clone().filter(|cause| cause.kind != CauseKind::SourceTopicDeleted));
+        failure.is_none()
+    });
     let topics: BTreeMap<&str, _> = topics.map(|topic| (&*topic.name, topic)).collect();
+    // The offsets of a diverged source belong to other records.
+    let followed = |name: &str, partition| {
+        let topic = topics.get(name).filter(|topic| {
+            topic.mirror.as_ref().is_none_or(|mirror| mirror.halt(partition).is_none())
+        })?;
+        Some(TopicPartition { topic_id: topic.id, partition })
+    };
 
-    let (mut causes, mut by_shard) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+    let mut by_shard = BTreeMap::<_, Vec<_>>::new();
     for (group, offsets) in found {
         let offsets = match offsets {
             Ok(offsets) => offsets,
-            Err(rejection) if rejection.code == ErrorCode::GroupIdNotFound => continue,
+            Err(rejection) if rejection.code == ErrorCode::GroupIdNotFound => {
+                StableOffsets::default()
+            }
             Err(rejection) => {
                 causes.push(rejected(&format!("read the offsets of the group {group}"), rejection));
                 continue;
             }
         };
-        let (shard, group) = (partition_of(&group, count), Arc::<str>::from(group));
+        let deleted = copies.remove(&group).unwrap_or_default().into_iter().filter(|tp| {
+            image.topic(tp.topic_id).is_some_and(|topic| {
+                followed(&topic.name, tp.partition).is_some()
+                    && !offsets
+                        .contains_key(&PartitionName::new(Arc::clone(&topic.name), tp.partition))
+            })
+        });
+        let mut changes: Vec<_> = deleted.map(|tp| (tp, -1, String::new())).collect();
         for (name, committed) in offsets {
-            let Some(topic) = topics.get(&*name.topic) else { continue };
-            // The offsets of a diverged source belong to other records.
-            if topic.mirror.as_ref().is_some_and(|mirror| mirror.halt(name.partition).is_some()) {
-                continue;
+            match (followed(&name.topic, name.partition), committed) {
+                (None, _) => {}
+                (Some(tp), Some(committed)) => {
+                    changes.push((tp, committed.offset, committed.metadata))
+                }
+                (Some(_), None) => {
+                    let text =
+                        format!("An open transaction commits an offset of the group {group}.");
+                    causes.push(
+                        CauseKind::OpenTransaction
+                            .because(text)
+                            .of_partition(&name.topic, name.partition),
+                    );
+                }
             }
-            let Some(committed) = committed else {
-                let text = format!("An open transaction commits an offset of the group {group}.");
-                causes.push(
-                    CauseKind::OpenTransaction
-                        .because(text)
-                        .of_partition(&name.topic, name.partition),
-                );
-                continue;
-            };
-            let tp = TopicPartition { topic_id: topic.id, partition: name.partition };
-            let (offset, metadata) = (committed.offset, committed.metadata.into());
+        }
+        let (shard, group) = (partition_of(&group, count), Arc::<str>::from(group));
+        for (tp, offset, metadata) in changes {
             by_shard.entry(shard).or_default().push(CopiedOffset {
                 group: Arc::clone(&group),
                 tp,
                 offset,
-                metadata,
+                metadata: metadata.into(),
             });
         }
     }
-    let coordinators = &ctx.mirrors.coordinators;
     let calls: Vec<_> = by_shard
         .iter()
         .map(|(shard, offsets)| {
             coordinators.groups.change_offsets(coordinators, *shard, CopyOffsets(offsets))
         })
         .collect();
+    let mut uncounted = Lowered::new();
+    let lowered = lowered.unwrap_or(&mut uncounted);
     causes.extend(join_all(calls).await.into_iter().filter_map(|changed| add_up(changed, lowered)));
     Ok(causes)
+}
+
+fn not_stored(code: ErrorCode) -> Cause {
+    CauseKind::LocalPartition.because(format!("A group coordinator cannot store offsets: {code}."))
 }
 
 /// Counts the lowered offsets. Returns the cause of an error.
@@ -174,8 +247,7 @@ fn add_up(changed: OffsetsChanged, lowered: &mut Lowered) -> Option<Cause> {
     Some(match changed.error? {
         ErrorCode::PolicyViolation => CauseKind::NotCreated
             .because("This cluster has as many groups as group.max.count allows."),
-        code => CauseKind::LocalPartition
-            .because(format!("A group coordinator cannot store offsets: {code}.")),
+        code => not_stored(code),
     })
 }
 
@@ -202,7 +274,7 @@ pub(super) async fn settle(ctx: Arc<Context>) {
             if topics.iter().any(is_failover) {
                 topics.retain(is_failover);
             } else if let Some(cause) =
-                copy_offsets(&ctx, &image, &topics, &mut lowered).await?.pop()
+                copy_offsets(&ctx, &image, &topics, Some(&mut lowered)).await?.pop()
             {
                 return Err(cause);
             }

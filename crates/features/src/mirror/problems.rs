@@ -27,6 +27,9 @@ pub(super) fn of(mirrors: &Mirrors) -> Vec<Problem> {
             let topic = Some(cause.topic.as_str()).filter(|topic| !topic.is_empty());
             topics.entry(cause.kind).or_default().extend(topic);
         }
+        if topics.contains_key(&CauseKind::SourceUnreachable) {
+            topics.remove(&CauseKind::GroupOffsets);
+        }
         for (cause, topics) in topics {
             let (kind, text) = match cause {
                 CauseKind::Skipped => continue,

@@ -13,13 +13,14 @@ use chronik_core::tasks::Backoff;
 use chronik_core::tasks::led_partitions::{self, LedPartitions, PartitionTask};
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::Halt;
-use chronik_mirror::{Cause, CauseKind};
+use chronik_mirror::{Cause, CauseKind, rate_share};
 use chronik_types::{HostPort, Monotonic, TopicPartition};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::fetcher::{Assigned, Fetcher, Shared};
 use super::led_copy::{LedCopy, local_error};
+use super::report::Reports;
 use super::source::{cause, original};
 use super::state::Task;
 use super::{Context, is_copying};
@@ -34,6 +35,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// The minimum age of the metadata of the source at which an error renews it.
 const METADATA_AGE_MIN: Duration = Duration::from_millis(200);
 const METADATA_AGE_MAX: Duration = Duration::from_secs(5);
+/// The interval at which the brokers divide the maximum rate again.
+const RATE_INTERVAL: Duration = Duration::from_secs(2);
 /// The maximum interval of the reports from which the next leader knows for how long it has been behind.
 const CAUGHT_UP_INTERVAL: Duration = Duration::from_secs(600);
 
@@ -59,7 +62,22 @@ pub(super) async fn run(ctx: Arc<Context>) {
     };
     let copies = Arc::new(Copies { ctx: Arc::clone(&ctx), shared: Arc::clone(&shared) });
     let open = led_partitions::run(&ctx.core, copies, (PAUSE, INTERVAL));
-    tokio::join!(open, follow, distribute(&ctx, &shared, receiver), report);
+    // The share is set before the first fetcher begins.
+    tokio::join!(biased; share_rate(&ctx, &shared), open, follow, distribute(&ctx, &shared, receiver), report);
+}
+
+/// Keeps the share of the maximum rate current. Only a broker with lag asks the others what they leave unused.
+async fn share_rate(ctx: &Context, shared: &Shared) {
+    let total = ctx.definition.max_bytes_per_second.unsigned_abs();
+    *shared.rate_share.lock() =
+        1.0 / ctx.image().brokers().filter(|broker| broker.is_active()).count().max(1) as f64;
+    while ctx.definition.max_bytes_per_second > 0 {
+        tokio::time::sleep(RATE_INTERVAL).await;
+        if ctx.state.totals(ctx.core.now()).lag_records > 0 {
+            let reports = Reports::collect(&ctx.mirrors, &ctx.image(), ctx.name(), false).await;
+            *shared.rate_share.lock() = rate_share(total, &reports.loads);
+        }
+    }
 }
 
 /// Keeps the metadata of the source current.

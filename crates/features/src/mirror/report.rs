@@ -162,6 +162,8 @@ async fn report_of(
 pub(super) struct Reports {
     pub partitions: BTreeMap<TopicPartition, PartitionStatus>,
     pub causes: BTreeSet<Cause>,
+    /// The rate of each broker that has no lag; `None` for the others.
+    pub loads: Vec<Option<u64>>,
     bytes_per_second: u64,
     remaining_ms: Option<i64>,
 }
@@ -180,10 +182,19 @@ impl Reports {
         let mut all = Self {
             partitions: BTreeMap::new(),
             causes: BTreeSet::new(),
+            loads: Vec::new(),
             bytes_per_second: 0,
             remaining_ms: Some(0),
         };
         for (node, report) in nodes.iter().zip(join_all(calls).await) {
+            let has_lag =
+                |status: &PartitionStatus| status.source_end.is_none_or(|end| end > status.log_end);
+            all.loads.push(
+                report
+                    .as_ref()
+                    .filter(|it| !it.partitions.iter().any(has_lag))
+                    .map(|it| it.bytes_per_second),
+            );
             let Some(report) = report else {
                 all.causes.insert(
                     CauseKind::LocalPartition.because(format!("Node {node} does not respond.")),

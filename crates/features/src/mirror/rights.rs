@@ -108,7 +108,10 @@ async fn copy_acls(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
 }
 
 async fn copy_quotas(ctx: &Context, client: &Client) -> Result<Refusals, Cause> {
-    let reply = client.call(&DescribeClientQuotasRequest::default()).await.map_err(cause)?;
+    let reply = match client.call(&DescribeClientQuotasRequest::default()).await {
+        Err(chronik_client::Error::Unsupported { .. }) => return Ok(Refusals::new()),
+        reply => reply.map_err(cause)?,
+    };
     let response = reply.decode().map_err(cause)?;
     Rejection::check(response.error_code, response.error_message.as_deref())
         .map_err(|rejection| rejected("list the quotas", rejection))?;

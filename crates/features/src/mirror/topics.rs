@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use chronik_client::{Client, LeaderEpochs, Metadata, Rejection, Topic, Topics};
 use chronik_config_keys::ConfigMap;
-use chronik_controller::{CopiedTopic, MirrorChange};
+use chronik_controller::{CopiedTopic, MirrorChange, is_compacted};
 use chronik_core::controller::client::split_by_weight;
 use chronik_metadata::record::MirrorState;
 use chronik_metadata::{MetadataImage, Mirror, TopicMirror};
@@ -85,6 +85,14 @@ async fn copy(ctx: &Context) -> Result<Vec<Cause>, Cause> {
             None => topics.push(topic),
         }
     }
+    // Leaders that have all records on their disks end the tier of such a topic within a second.
+    let is_stuck = |topic: &chronik_metadata::Topic| {
+        topic.written_by().is_some() && is_compacted(&topic.configs) && image.has_tier(topic.id)
+    };
+    causes.extend(image.mirrored_topics(ctx.name()).filter(|(topic, _)| is_stuck(topic)).map(|(topic, _)| {
+        let text = "The source now compacts the topic, but older records of the copy are only in the object store, where deleted keys would remain.";
+        CauseKind::Stale.because(text).of_topic(&topic.name)
+    }));
     // The leaders report a topic that the source no longer has.
     let copies = image.mirrored_topics(ctx.name()).filter(|(_, mirror)| is_copying(mirror));
     topics.extend(copies.filter_map(|(topic, _)| original(&metadata, topic).ok()));

@@ -66,8 +66,10 @@ fn a_promotion_waits_for_the_clients_of_the_source_and_then_everything_continues
 fn a_failover_aborts_the_open_transaction_and_lowers_offsets() {
     let (source, local) = start_pair("failover");
     source.run("topic create orders && chronik produce orders committed");
+    source.run(r#"schema register copied <(echo '"string"') --type avro"#);
     begin(&source.node, "payments", 0);
     local.run("mirror create old --from source");
+    local.wait_for("schema list", "copied");
     local.wait_for("consume orders --all", "uncommitted");
     local.wait_for("mirror promote old --dry-run", "A transaction is open from offset 1");
 
@@ -81,7 +83,7 @@ fn a_failover_aborts_the_open_transaction_and_lowers_offsets() {
     drop(source);
 
     local.expect("mirror failover old", 2, "Records that are not copied are lost");
-    let report = local.expect("mirror failover old --yes", 0, "Failed over 1 topic");
+    let report = local.expect("mirror failover old --yes", 0, "Failed over 2 topics");
     let row: Vec<_> = report
         .lines()
         .find(|line| line.starts_with("orders"))
@@ -89,6 +91,11 @@ fn a_failover_aborts_the_open_transaction_and_lowers_offsets() {
         .split_whitespace()
         .collect();
     assert_eq!(row[2..], ["1", "1"], "{report}");
+    // The source can have given the next IDs to schemas that were not copied.
+    local.wait_for(
+        r#"schema register new <(echo '"int"') --type avro; chronik schema show new -f json"#,
+        "\"id\": 100001",
+    );
     local.run("produce orders after");
     let read = local.expect("consume orders --all --committed", 0, "after");
     assert!(read.starts_with("committed\n") && !read.contains("uncommitted"));

@@ -109,6 +109,9 @@ pub(super) async fn quotas(check: &mut Check<'_>) -> Result<()> {
     }
     match quotas::read(check.source).await {
         Ok(quotas) if quotas.is_empty() => {}
+        Err(crate::Error::Unsupported { .. }) => {
+            check.ok("the source has no API for quotas, so none are copied".to_owned())
+        }
         Ok(quotas) => check.ok(format!("{} can be read", plural(quotas.len(), "quota"))),
         Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => check.error(
             "the login may not list the quotas",
@@ -120,8 +123,11 @@ pub(super) async fn quotas(check: &mut Check<'_>) -> Result<()> {
 }
 
 pub(super) async fn logins(check: &mut Check<'_>) -> Result<()> {
-    if check.plan.source.options.to_source().mechanism == "OAUTHBEARER" {
-        let help = "Use SCRAM or a certificate, or pass each new token with `chronik mirror alter --from`.";
+    let options = check.plan.source.options;
+    if options.to_source().mechanism == "OAUTHBEARER"
+        && options.connection.security.tokens.is_none()
+    {
+        let help = "Set sasl.oauthbearer.token.endpoint.url with a client ID and secret, or pass each new token with `chronik mirror alter --from`.";
         check.warning("the mirror cannot renew the token of its login", help);
     }
     let (mut own_users, mut own_settings) = (users::Users::new(), Vec::new());

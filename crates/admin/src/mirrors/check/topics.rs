@@ -57,7 +57,7 @@ pub(super) async fn settings(check: &mut Check<'_>, retentions: &mut Vec<Retenti
     check.each(Level::Error, "the login may not read the settings of topics", denied, TOPIC_RIGHTS);
     let help = "The copies get the local default instead. Change these values in the source.";
     check.each(Level::Warning, "Chronik does not accept settings", invalid, help);
-    let help = "Set those that you need on the copies with `chronik config set`. Chronik has no tiered storage.";
+    let help = "Set those that you need on the copies with `chronik config set`.";
     check.each(Level::Warning, "topics have settings that are not copied", local_keys, help);
     Ok(())
 }

@@ -60,7 +60,8 @@ impl fmt::Display for Item {
 
 type Values = BTreeMap<Item, String>;
 
-/// Items that only this cluster has are its own, and no difference.
+/// Offsets and rights that only this cluster has can be its own. They are a difference if the mirror has copied more
+/// rights than the source has.
 pub(super) async fn compare(
     source: Side<'_>,
     local: Side<'_>,
@@ -75,6 +76,7 @@ pub(super) async fn compare(
     result.group_offsets = count(|item| matches!(item, Item::Offset { .. }));
     result.acls = count(|item| matches!(item, Item::Acl(_)));
     result.quotas = count(|item| matches!(item, Item::Quota { .. }));
+    let mut extra = only_here(&different, &first);
     different.retain(|item, theirs| first.get(item) != Some(theirs));
 
     let mut moved = BTreeSet::new();
@@ -89,17 +91,48 @@ pub(super) async fn compare(
 
     let clock = &local.client.env().clock;
     let (begin, is_paused) = (clock.monotonic(), scope.mirror.state == State::Paused);
-    while !different.is_empty() && !is_paused && clock.monotonic().since(begin) < COPY_TIME {
+    let has_stale_copies = |extra: &[Item], mirror: &Mirror| {
+        let has = |is_kind: fn(&Item) -> bool| extra.iter().find(|item| is_kind(item)).cloned();
+        let exceeds = |copied: i32, theirs: usize| {
+            usize::try_from(copied).is_ok_and(|copied| copied > theirs)
+        };
+        let acl = has(|item| matches!(item, Item::Acl(_)))
+            .filter(|_| exceeds(mirror.copied_acls, result.acls));
+        acl.or(has(|item| matches!(item, Item::Quota { .. }))
+            .filter(|_| exceeds(mirror.copied_quotas, result.quotas)))
+    };
+    let mut stale = has_stale_copies(&extra, scope.mirror);
+    while (!different.is_empty() || stale.is_some())
+        && !is_paused
+        && clock.monotonic().since(begin) < COPY_TIME
+    {
         tokio::time::sleep(INTERVAL).await;
-        keep_lasting(&mut different, &first, &read(source).await?, &read(local).await?);
+        let (theirs, own) = (read(source).await?, read(local).await?);
+        keep_lasting(&mut different, &first, &theirs, &own);
+        let now = only_here(&theirs, &own);
+        // The copy follows if one of them has disappeared.
+        stale = stale.filter(|_| extra.iter().all(|item| now.contains(item)));
+        extra = now;
     }
+    result.only_here = extra.iter().map(ToString::to_string).collect();
     result.difference = different.first_key_value().map(|(item, theirs)| {
         format!(
             "{item} is {theirs} in the source, and {} here",
             first.get(item).map_or("missing", String::as_str)
         )
     });
+    let deleted = stale.map(|item| {
+        format!("this cluster has copies of rights that the source has deleted; only it has {item}")
+    });
+    result.difference = result.difference.take().or(deleted);
     Ok(())
+}
+
+fn only_here(theirs: &Values, own: &Values) -> Vec<Item> {
+    let items = own
+        .keys()
+        .filter(|item| matches!(item, Item::Offset { .. } | Item::Acl(_) | Item::Quota { .. }));
+    items.filter(|item| !theirs.contains_key(item)).cloned().collect()
 }
 
 /// A value that changes all the time is never equal in both clusters. It follows if the local one has changed.
@@ -173,13 +206,13 @@ async fn add_offsets(client: &Client, topics: &BTreeSet<&str>, values: &mut Valu
     let groups =
         client.list_groups().await?.into_iter().filter(|group| group.kind != GroupType::Share);
     for part in groups.map(|group| group.id).collect::<Vec<_>>().chunks(NAMES_PER_REQUEST) {
-        for (group, offsets) in client.stable_offsets(part).await? {
+        for (group, offsets) in client.committed_offsets(part).await? {
             let offsets = match offsets {
                 Err(rejection) if rejection.code == ErrorCode::GroupIdNotFound => continue,
                 other => other.map_err(|rejection| rejection.about(format!("group {group}")))?,
             };
             for (partition, committed) in offsets {
-                if let Some(committed) = committed.filter(|_| topics.contains(&*partition.topic)) {
+                if topics.contains(&*partition.topic) {
                     values.insert(
                         Item::Offset { group: group.clone(), partition },
                         committed.offset.to_string(),
@@ -198,8 +231,11 @@ async fn add_rights(client: &Client, values: &mut Values) -> Result<()> {
     };
     let copied = acls.iter().filter(|acl| !is_write_fence(acl));
     values.extend(copied.map(|acl| (Item::Acl(Entry::from(acl).text()), "present".to_owned())));
-    let known =
-        quotas::read(client).await?.into_iter().filter(|one| Quota::from_key(&one.key).is_some());
+    let quotas = match quotas::read(client).await {
+        Err(crate::Error::Unsupported { .. }) => Vec::new(),
+        other => other?,
+    };
+    let known = quotas.into_iter().filter(|one| Quota::from_key(&one.key).is_some());
     values.extend(
         known.map(|one| (Item::Quota { entity: one.entity, key: one.key }, one.value.to_string())),
     );
