@@ -167,6 +167,34 @@ pub struct RestorePlan {
     pub partitions: i32,
     /// The topics without records in the store.
     pub empty_topics: Vec<String>,
+    /// Missing and damaged objects among those of backups and the last ones of tiers.
+    pub faults: Vec<Cause>,
+}
+
+/// The options of a restore.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RestoreOptions {
+    /// The newest catalog up to this time is restored; without one, the newest of all.
+    pub at: Option<Timestamp>,
+    /// Whether this cluster stops the old one, and deletes its objects.
+    pub takes_over: bool,
+    /// Whether the records of missing and damaged objects are left out.
+    pub skips_missing: bool,
+    /// Whether nothing is changed.
+    pub validate_only: bool,
+}
+
+/// Offsets that neither the store nor the leader of their partition has.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct LostOffsets {
+    /// The topic.
+    pub topic: String,
+    /// The partition index.
+    pub partition: i32,
+    /// The first offset.
+    pub first: i64,
+    /// The last one.
+    pub last: i64,
 }
 
 /// The result of a verification.
@@ -398,6 +426,9 @@ pub async fn verify(
     let mut result = Verification::default();
     for topic in topics {
         for partition in (0..).take(topic.partition_count) {
+            // The leader repairs the damage that it has found.
+            let leader =
+                topic.partitions.iter().find(|one| one.index == partition).map(|one| one.leader);
             let mut from = 0;
             while from >= 0 {
                 progress(result.partitions, total);
@@ -415,7 +446,7 @@ pub async fn verify(
                     result.faults.extend(response.faults.iter().map(|one| Cause::new(None, one)));
                     response.next
                 };
-                from = alter(client, &request, read).await?;
+                from = alter(client, leader, &request, read).await?;
             }
             result.partitions += 1;
         }
@@ -430,12 +461,15 @@ pub async fn verify(
 pub async fn restore(
     client: &Client,
     cluster_id: &str,
-    at: Option<Timestamp>,
-    takes_over: bool,
-    validate_only: bool,
+    options: RestoreOptions,
 ) -> Result<RestorePlan> {
+    let RestoreOptions { at, takes_over, skips_missing, validate_only } = options;
     let request = AlterTierRequest {
-        action: AlterTierRequest::RESTORE,
+        action: if skips_missing {
+            AlterTierRequest::RESTORE_REST
+        } else {
+            AlterTierRequest::RESTORE
+        },
         validate_only,
         cluster_id: cluster_id.into(),
         // A negative time would select the newest catalog.
@@ -448,8 +482,63 @@ pub async fn restore(
         topics: response.topics,
         partitions: response.partitions,
         empty_topics: response.empty_topics.iter().map(ToString::to_string).collect(),
+        faults: response.faults.iter().map(|one| Cause::new(None, one)).collect(),
     };
-    alter(client, &request, read).await
+    alter(client, None, &request, read).await
+}
+
+/// The lost offsets of a tiered topic: those of missing objects, and of damaged ones that its leaders have found.
+///
+/// # Errors
+/// As [`status`]; also if a partition has no leader.
+pub async fn lost(client: &Client, topic: &Topic) -> Result<Vec<LostOffsets>> {
+    let mut lost = Vec::new();
+    for partition in (0..).take(topic.partition_count) {
+        let request = AlterTierRequest { validate_only: true, partition, ..Default::default() };
+        lost.extend(send_give_up(client, topic, request).await?);
+    }
+    Ok(lost)
+}
+
+/// Lets consumers skip these offsets of the topic, as far as they are still lost.
+///
+/// # Errors
+/// As [`lost`].
+pub async fn give_up(client: &Client, topic: &Topic, lost: &LostOffsets) -> Result<()> {
+    let request = AlterTierRequest {
+        partition: lost.partition,
+        from: lost.first,
+        to: lost.last + 1,
+        ..Default::default()
+    };
+    send_give_up(client, topic, request).await.map(drop)
+}
+
+async fn send_give_up(
+    client: &Client,
+    topic: &Topic,
+    request: AlterTierRequest<'_>,
+) -> Result<Vec<LostOffsets>> {
+    let (name, partition) = (&topic.name, request.partition);
+    let leader = topic.partitions.iter().find(|one| one.index == partition).map(|one| one.leader);
+    let leader = leader.ok_or_else(|| {
+        Rejection::from(ErrorCode::LeaderNotAvailable).about(format!("{name}-{partition}"))
+    })?;
+    let read = |response: &AlterTierResponse<'_>| {
+        let lost = |one: &TierCause<'_>| LostOffsets {
+            topic: name.clone(),
+            partition,
+            first: one.first_offset,
+            last: one.end_offset - 1,
+        };
+        response.faults.iter().map(lost).collect()
+    };
+    let request = AlterTierRequest {
+        action: AlterTierRequest::GIVE_UP,
+        topic: name.clone().into(),
+        ..request
+    };
+    alter(client, Some(leader), &request, read).await
 }
 
 /// Makes the cluster the owner of all objects under its ID.
@@ -458,7 +547,7 @@ pub async fn restore(
 /// As [`status`].
 pub async fn claim(client: &Client) -> Result<()> {
     let request = AlterTierRequest { action: AlterTierRequest::CLAIM, ..Default::default() };
-    alter(client, &request, |_| ()).await
+    alter(client, None, &request, |_| ()).await
 }
 
 async fn describe<T>(
@@ -477,10 +566,14 @@ async fn describe<T>(
 
 async fn alter<T>(
     client: &Client,
+    node: Option<i32>,
     request: &AlterTierRequest<'_>,
     read: impl FnOnce(&AlterTierResponse<'_>) -> T,
 ) -> Result<T> {
-    let broker = client.any().await?;
+    let broker = match node {
+        Some(node) => client.broker(node).await?,
+        None => client.any().await?,
+    };
     require_support(&broker).await?;
     let reply = broker.call_up_to(i16::MAX, request, WAIT).await?;
     let response = reply.decode()?;

@@ -7,7 +7,7 @@ mod status;
 
 use std::fmt::Write as _;
 
-use chronik_admin::tier::{self, Cause, Status};
+use chronik_admin::tier::{self, Cause, LostOffsets, Status};
 use chronik_client::{Client, Topics};
 use clap::{Args, Subcommand};
 use clap_complete::ArgValueCandidates;
@@ -45,6 +45,18 @@ pub enum TierCommand {
     },
     /// Fill this empty cluster with the topics, groups, schemas and rights of another one in the store
     Restore(restore::RestoreArgs),
+    /// Let consumers skip exactly the offsets of a topic whose objects are lost, and that the disks do not have
+    GiveUp {
+        /// The topic
+        #[arg(add = ArgValueCandidates::new(completion::topics))]
+        topic: String,
+        /// Only show the lost offsets
+        #[arg(long)]
+        dry_run: bool,
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
+    },
     /// Make this cluster the owner of all objects under its ID; it then deletes those that it does not know
     Claim {
         /// Do not ask for confirmation
@@ -89,6 +101,9 @@ pub(crate) async fn run(context: &Context, command: &TierCommand) -> Result<()> 
         }
         TierCommand::Verify { selection, deep } => verify(context, client, selection, *deep).await,
         TierCommand::Restore(args) => restore::run(context, client, args).await,
+        TierCommand::GiveUp { topic, dry_run, yes } => {
+            give_up(context, client, topic, *dry_run, *yes).await
+        }
         TierCommand::Claim { yes } => claim(context, client, *yes).await,
     };
     result.map_err(|failure| Failure { message: plain(&failure.message), ..failure })
@@ -123,6 +138,43 @@ async fn verify(
     }
 }
 
+async fn give_up(
+    context: &Context,
+    client: &Client,
+    name: &str,
+    is_dry_run: bool,
+    is_confirmed: bool,
+) -> Result<()> {
+    let status = Selection { topics: vec![name.to_owned()] }.read(client).await?;
+    let Some(topic) = status.topics.first() else { return Ok(()) };
+    let lost = tier::lost(client, topic).await?;
+    if lost.is_empty() {
+        let text = "No lost offsets are known. `chronik tier verify --deep` also finds wrong bytes inside objects.\n";
+        return context.output.object(&lost, || text.to_owned());
+    }
+    let mut list = String::new();
+    for LostOffsets { topic, partition, first, last } in &lost {
+        let _ = writeln!(list, "{topic}-{partition}: offsets {first} to {last}");
+    }
+    let effect = format!(
+        "{list}Consumers will skip these offsets. Their objects cannot be put back afterwards."
+    );
+    if is_dry_run {
+        return context.output.object(&lost, || format!("{effect}\nNothing was changed.\n"));
+    }
+    context.confirm_loss(&effect, "give up", is_confirmed)?;
+    for part in &lost {
+        tier::give_up(client, topic, part).await?;
+    }
+    context.output.object(&lost, || format!("{list}Gave up these offsets.\n"))?;
+    match tier::lost(client, topic).await?.len() {
+        0 => Ok(()),
+        _ => {
+            Err(Failure::new(Exit::Partial, "more offsets are lost").help("Run the command again."))
+        }
+    }
+}
+
 async fn claim(context: &Context, client: &Client, is_confirmed: bool) -> Result<()> {
     let status = tier::status(client, Some(&[])).await?;
     let (url, id) = (line(require_store(&status)?), own_id(client).await?);
@@ -136,7 +188,8 @@ async fn claim(context: &Context, client: &Client, is_confirmed: bool) -> Result
     context.confirm_loss(&effect, "claim", is_confirmed)?;
     tier::claim(client).await?;
     context.output.message(&format!(
-        "This cluster owns the objects under {id} in {url}, and will delete those that it does not know.\n"
+        "This cluster owns the objects under {id} in {url}, and will delete those that it does not know.\n\
+         Records on the disks that the store lacks are uploaded again; `chronik tier status` shows the progress.\n"
     ))
 }
 

@@ -136,7 +136,7 @@ fn model_of_a_transactional_topic() {
     check_model("transactional", "", |tools, round| {
         for (number, commit) in [false, true, false].into_iter().enumerate() {
             let record = ("transactional", &*format!("{round}-{number}-{commit}"));
-            transact(tools.node, "model", record, 0, Some(commit));
+            transact(tools.node, "model", record, 0, || Some(commit));
         }
         tools.expect("chronik consume transactional --all", &format!("{round}-1-true"));
     });

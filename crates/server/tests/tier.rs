@@ -1,5 +1,7 @@
 //! Tiered storage and backup in a directory, with `chronik tier`. `tests/tier` has those with S3 and several nodes.
 
+mod restored;
+
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -170,11 +172,12 @@ fn the_console_shows_the_sizes_and_searches_the_store() {
 fn verify_names_a_damaged_and_a_missing_object() {
     let store = Store::new("verify");
     let site = store.start("verify", &[]);
-    site.run("topic create orders -c remote.storage.enable=true");
+    site.run("topic create orders -c remote.storage.enable=true -c local.retention.ms=1");
     for value in ["first", "second", "third"] {
         site.run(&format!("produce orders {value}"));
         wait_for_uploads(&site);
     }
+    wait_for_status(&site, |status| status["topics"][0]["partitions"][0]["local_start"] == 3);
     assert!(site.expect("tier verify --deep", 0, "No fault").contains("of 3 objects"));
     let objects = store.objects();
     let name = |index: usize| objects[index].file_name().unwrap().to_str().unwrap();
@@ -189,7 +192,29 @@ fn verify_names_a_damaged_and_a_missing_object() {
     fs::remove_file(&objects[0]).unwrap();
     assert!(site.expect("tier verify", 1, name(0)).contains("has 1 fault"));
     site.expect("tier verify --deep -f json 2> /dev/null | grep -c damaged_object", 0, "2");
-    site.expect("consume orders --all", 0, "first\nsecond\nthird\n");
+    site.expect("tier give-up orders --dry-run", 0, "orders-0: offsets 0 to 1\n");
+    site.expect("tier give-up orders", 2, "cannot be put back");
+    site.expect("tier give-up orders --yes", 0, "Gave up");
+    assert_eq!(site.run("consume orders --all -q -f '%o %s\\n'"), "2 third\n");
+    site.expect("tier verify --deep", 0, "No fault");
+    site.expect("tier give-up orders --yes", 0, "No lost offsets");
+    wait_for_status(&site, |status| status["causes"] == Value::Array(Vec::new()));
+}
+
+#[test]
+fn a_damaged_object_whose_records_are_on_disk_is_uploaded_again() {
+    let store = Store::new("again");
+    let site = store.start("again", &[]);
+    site.run("topic create orders -c remote.storage.enable=true && chronik produce orders first");
+    wait_for_uploads(&site);
+    let mut bytes = fs::read(&store.objects()[0]).unwrap();
+    bytes[70] ^= 1;
+    fs::write(&store.objects()[0], bytes).unwrap();
+    site.expect("tier verify --deep", 1, "are uploaded again");
+    site.run("topic alter orders -c local.retention.ms=1");
+    wait_for_status(&site, |status| status["topics"][0]["partitions"][0]["local_start"] == 1);
+    site.expect("consume orders --all", 0, "first");
+    site.expect("tier verify --deep", 0, "No fault");
 }
 
 #[test]

@@ -33,16 +33,16 @@ pub async fn until_accepted<T>(attempt: impl AsyncFn() -> (i16, T)) -> T {
 
 /// Leaves a transaction open in `orders-0`, with a record of this age in minutes.
 pub fn begin(node: &Node, id: &str, age: i64) {
-    transact(node, id, ("orders", "uncommitted"), age, None);
+    transact(node, id, ("orders", "uncommitted"), age, || None);
 }
 
-/// Writes a record to partition 0 of a topic, and commits it, aborts it or leaves its transaction open.
+/// Writes a record to partition 0 of a topic, and then commits it, aborts it or leaves its transaction open.
 pub fn transact(
     node: &Node,
     id: &str,
     (name, value): (&str, &str),
     age: i64,
-    commit: Option<bool>,
+    decide: impl FnOnce() -> Option<bool> + Send,
 ) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
@@ -90,7 +90,10 @@ pub fn transact(
             (reply.decode().unwrap().responses[0].partition_responses[0].error_code, ())
         })
         .await;
-        let Some(committed) = commit else { return };
+        let Some(committed) = std::thread::scope(|scope| scope.spawn(decide).join().unwrap())
+        else {
+            return;
+        };
         let (transactional_id, producer_epoch) = (id.into(), epoch);
         let end = EndTxnRequest { transactional_id, producer_id, producer_epoch, committed };
         until_accepted(async || {

@@ -64,7 +64,7 @@ fn fault(broker: i32, Probe { url, failures }: &Probe) -> Option<(String, &'stat
         .map(|(_, permission)| *permission)
         .collect();
     let first = denied.chain(failures).next()?;
-    if !is_directory && !permissions.is_empty() {
+    if url.starts_with("s3:") && !permissions.is_empty() {
         let finding = format!("broker {broker} lacks {} for {url}", permissions.join(", "));
         let help = match permissions.len() == failures.len() && first.operation != "put" {
             true => {
@@ -77,9 +77,16 @@ fn fault(broker: i32, Probe { url, failures }: &Probe) -> Option<(String, &'stat
         return Some((format!("{finding}: {}", first.error), help));
     }
     let operations: Vec<_> = failures.iter().map(|failure| failure.operation.as_str()).collect();
-    let help = match is_directory {
-        true => "Check that the directory is mounted, and that the node may read and write it.",
-        false => "Check that the bucket exists, and remote.log.storage.url, .endpoint and .region.",
+    let help = match (is_directory, first.is_denied) {
+        (true, _) => {
+            "Check that the directory is mounted, and that the node may read and write it."
+        }
+        (false, true) => {
+            "Check the credentials. Azure needs the role Storage Blob Data Contributor, and Google Storage Object User."
+        }
+        (false, false) => {
+            "Check that the bucket exists, and remote.log.storage.url, .endpoint and .region."
+        }
     };
     Some((
         format!("broker {broker} cannot {} in {url}: {}", operations.join(", "), first.error),

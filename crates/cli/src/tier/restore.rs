@@ -5,7 +5,7 @@ use std::time::Duration;
 use chronik_admin::{
     Error,
     mirrors::check::listed,
-    tier::{self, RestorePlan},
+    tier::{self, RestoreOptions, RestorePlan},
 };
 use chronik_client::Client;
 use chronik_types::Timestamp;
@@ -41,6 +41,9 @@ pub struct RestoreArgs {
     /// Stop the uploads of the old cluster, and delete its objects when this cluster does not need them
     #[arg(long)]
     take_over: bool,
+    /// Leave out the records of missing and damaged objects; deleted keys and older offsets of groups can return
+    #[arg(long)]
+    skip_missing: bool,
     /// Only show what would be restored
     #[arg(long)]
     dry_run: bool,
@@ -52,10 +55,22 @@ pub struct RestoreArgs {
 pub(super) async fn run(context: &Context, client: &Client, args: &RestoreArgs) -> Result<()> {
     let RestoreArgs { cluster_id, take_over, .. } = args;
     let at = args.at.as_ref().map(|moment| moment.resolve(context.now()));
-    let plan = tier::restore(client, cluster_id, at, *take_over, true).await?;
+    let options = RestoreOptions {
+        at,
+        takes_over: *take_over,
+        skips_missing: args.skip_missing,
+        validate_only: true,
+    };
+    let plan = tier::restore(client, cluster_id, options).await?;
     let effect = effect(context, &plan, *take_over);
     if args.dry_run {
-        return context.output.object(&plan, || format!("{effect}\nNothing was changed.\n"));
+        context.output.object(&plan, || format!("{effect}\nNothing was changed.\n"))?;
+        return match plan.faults.len() {
+            faults @ 1.. if !args.skip_missing => {
+                Err(Failure::other(format!("the store has {}", plural(faults, "fault"))))
+            }
+            _ => Ok(()),
+        };
     }
     context.confirm_loss(&effect, "restore", args.yes)?;
     if args.yes {
@@ -63,7 +78,8 @@ pub(super) async fn run(context: &Context, client: &Client, args: &RestoreArgs) 
     }
     // An old cluster that still runs can have written a newer catalog than the confirmed one.
     let at = Some(Timestamp(plan.catalog.time_ms));
-    let plan = tier::restore(client, cluster_id, at, *take_over, false).await?;
+    tier::restore(client, cluster_id, RestoreOptions { at, validate_only: false, ..options })
+        .await?;
     let result = tokio::select! {
         result = wait(context, client, &plan) => result,
         _ = tokio::signal::ctrl_c() => Err(Failure::other("interrupted")),
@@ -88,6 +104,7 @@ fn effect(context: &Context, plan: &RestorePlan, takes_over: bool) -> String {
             format!("Without records in the store, and thus empty: {}.\n", line(&listed(topics)))
         }
     };
+    let faults = causes(&plan.faults, CAUSES_MAX);
     let ownership = match takes_over {
         true => {
             "--take-over stops the uploads of the old cluster if it still runs. After remote.log.delete.delay.ms, this\n\
@@ -100,7 +117,7 @@ fn effect(context: &Context, plan: &RestorePlan, takes_over: bool) -> String {
         }
     };
     format!(
-        "Restore {size} from {catalog}, which is {age} old.\n{empty}\
+        "Restore {size} from {catalog}, which is {age} old.\n{empty}{faults}\
          Everything after the catalog is lost, and so are records and group offsets that were not uploaded before it\n\
          (up to remote.log.upload.interval.ms, 15 min by default). A transaction at the cut can be incomplete.\n\
          Mirrors are not restored.\n{ownership}"

@@ -7,7 +7,7 @@ use chronik_admin::{
     history::{History, MinuteSummary},
     measurements::ApiLatency,
     schemas::import::Summary,
-    tier::{Cause, Restore, RestorePlan, Status, Verification},
+    tier::{Cause, LostOffsets, Restore, RestorePlan, Status, Verification},
     transactions::{Transaction, hanging::HangingTransaction},
 };
 use chronik_client::{Group, GroupMember, PartitionName, StreamsMember, Subtopology, Topology};
@@ -134,7 +134,7 @@ const AFTER_FAILURE: &[Sample] = &[
 /// Commands whose subcommands have the same fields.
 const WITH_COMMON_FIELDS: [&str; 2] = ["bench", "why"];
 
-/// Commands that are not run: they print no JSON or only the `message` of `topic delete`, except `dev`, `tier restore` and `transaction describe`.
+/// Commands that are not run: they print no JSON or only the `message` of `topic delete`, except `dev`, `tier give-up`, `tier restore` and `transaction describe`.
 const NOT_RUN: &str = "\
     acl grant, acl revoke, cluster drain, cluster finish-upgrade, cluster remove, \
     cluster voters add, cluster voters remove, completion, config set, config unset, console, \
@@ -142,7 +142,7 @@ const NOT_RUN: &str = "\
     mirror delete, mirror resume, mirror resync, partition elect, \
     partition move-dir, quorum inspect, quorum recover, \
     partition move, profile delete, profile import, profile set, profile use, \
-    quota set, quota unset, schema delete, schema import, start, tier restore, top, topic alter, topic trim, user create, \
+    quota set, quota unset, schema delete, schema import, start, tier give-up, tier restore, top, topic alter, topic trim, user create, \
     transaction abort, transaction describe, user delete, user password, version";
 
 /// Objects whose keys are data.
@@ -211,9 +211,11 @@ fn of_tier(cluster: &Cluster) -> Entries {
     let (restore, faults) = (Some(Restore::default()), vec![Cause::default()]);
     let status = Status { restore, causes: faults.clone(), ..Status::default() };
     add_fields("json tier status ", &json!(status), &mut entries);
+    let plan = RestorePlan { faults: faults.clone(), ..RestorePlan::default() };
     let verification = Verification { faults, ..Verification::default() };
     add_fields("json tier verify ", &json!(verification), &mut entries);
-    add_fields("json tier restore ", &json!(RestorePlan::default()), &mut entries);
+    add_fields("json tier restore ", &json!(plan), &mut entries);
+    add_fields("json tier give-up ", &json!([LostOffsets::default()]), &mut entries);
     entries
 }
 
