@@ -132,6 +132,8 @@ table! {
     promote_before_groups: "a topic accepts writes before all groups have their final offsets";
     remove_acls_after_error: "copied ACLs are removed when the source does not list them because of an error";
     commit_pointer_before_upload: "a pointer is committed before its objects are stored";
+    trust_any_store: "an upload counts although the store can be an empty mount point";
+    delete_local_unchecked: "local retention deletes records without a check of their objects";
     upload_above_last_stable: "records above the last stable offset are uploaded";
     report_local_start: "clients get the local start as the log start offset";
     delete_local_before_commit: "local retention removes records whose pointer is not committed";

@@ -206,6 +206,7 @@ impl Machine {
             config.tier.local_delete_delay = times.local_delete_delay;
             config.tier.delete_delay = times.delete_delay;
             config.tier.catalog_interval = times.catalog_interval;
+            config.tier.check_interval = times.delete_delay;
         }
         config
     }

@@ -206,5 +206,7 @@ fn store_faults(rng: &Rng) -> StoreFaults {
         late_put_rate: rate(),
         omission_rate: rate(),
         corruption_rate: rate(),
+        loss_rate: if rng.chance(0.3) { rate() } else { 0.0 },
+        is_unmounted: rng.chance(0.04),
     }
 }

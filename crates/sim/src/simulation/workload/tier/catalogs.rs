@@ -93,6 +93,7 @@ fn check_pointer(tier: &Tier, pointer: &TierPointer, found: &mut BTreeSet<String
         let trailer = || Trailer::read(&object, rest).map_err(|damage| format!("{name}: {damage}"));
         if object.is_list {
             objects.expand(&trailer()?);
+            found.insert(name);
             continue;
         }
         if object.first > next || (object.first < next && next > pointer.log_start) {

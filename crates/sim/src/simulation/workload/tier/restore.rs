@@ -65,9 +65,9 @@ pub async fn run(tier: &Tier, rng: &Rng, copy: Option<SimStore>, originals: &Log
         let topic = cluster.topics[&tp.topic_id.0].name.clone();
         let mut log = read_to_end(tier, &mut cluster, (tp, None), 0).await;
         let original = originals.get(&tp).map(|(_, log)| log);
+        ends.insert(tp, log.next);
         let checked = compare(tier, (tp, &topic), &mut log, original, is_complete);
         trace::check(checked.map_err(|what| format!("restored {topic} {tp}: {what}")));
-        ends.insert(tp, log.next);
     }
     if let Some(tp) = originals.keys().find(|tp| is_complete && !ends.contains_key(*tp)) {
         trace::violation(format_args!("the restore has lost {tp}"));
@@ -153,6 +153,15 @@ fn compare(
         log.entries.retain(|_, entry| matches!(entry.content, Content::Record(_)));
     } else {
         has_no_gaps(log)?;
+        // The restore appends the markers that followed the end of the tier.
+        while !is_complete
+            && log
+                .entries
+                .last_key_value()
+                .is_some_and(|(_, last)| matches!(last.content, Content::Marker(_)))
+        {
+            log.next = log.entries.pop_last().map_or(log.next, |(offset, _)| offset);
+        }
     }
     tier.observe("the restored cluster", tp, log, i64::MAX);
     let Some(original) = original else { return Ok(()) };
