@@ -148,7 +148,11 @@ const SOAK: Lane = &[
     Stage::new("transactions-long", 120, "tests/transactions/run --long").needs(&["clients"]),
     Stage::new("groups-long", 60, "tests/groups/run --long").needs(&["clients"]).isolated(),
     suite("mirror-long", "tests/mirror/run --long", &["clients", "kafka3"]),
-    suite("tier-long", "tests/tier/run --long", &["clients", "minio", "faketime"]),
+    suite(
+        "tier-long",
+        "tests/tier/run --long",
+        &["clients", "minio", "faketime", "azurite", "programs"],
+    ),
     suite("schemas-long", "tests/schemas/run --long", &["programs", "schemas"]),
     Stage::new("wheel", 60, "tests/packages/run wheel").needs(&["programs"]),
     Stage::new("cargo-install", 60, "tests/packages/run cargo").needs(&["programs"]),
