@@ -134,7 +134,7 @@ pub(crate) fn change_configs(
     }
     if has_tier && disables {
         update.push(Change::ClearTier(ClearTier { topic_id: topic.id.into() }));
-    } else if has_tier && is_compacted(configs) {
+    } else if has_tier && is_compacted(configs) && !is_compacted(&topic.configs) {
         return Err(invalid(format!(
             "The topic {name} has records in the object store, which cannot be compacted. To keep only the local records, \
              set remote.storage.enable=false and remote.log.delete.on.disable=true first."

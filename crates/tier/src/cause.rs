@@ -48,7 +48,7 @@ impl CauseKind {
             Self::DamagedObject => (
                 "damaged_object",
                 "Records that the leader has on disk are uploaded again. For the others, put the object back, for example from \
-                 an earlier version in the bucket, or run `chronik tier give-up TOPIC`. `chronik tier verify --deep` checks all \
+                 an earlier version in the bucket, or, if its topic is tiered, run `chronik tier give-up TOPIC`. `chronik tier verify --deep` checks all \
                  objects.",
             ),
             Self::Gap => (

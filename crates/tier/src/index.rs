@@ -120,35 +120,22 @@ impl Objects {
             return Recovered::Newest;
         }
         // After a repair, the objects of the last generation can be anywhere in the tier.
-        let has_records = list.trailer_position > 0;
-        let is_exact = |one: &TierObject| has_records && one.end == list.end;
-        let is_earlier = |one: &&TierObject| match one.cluster_id == list.cluster_id {
-            true => one.generation < list.generation || one.end <= list.end,
-            // The cluster of a restored catalog can have continued with other records. Only a restore before level 10
-            // has not recorded where they begin.
-            false => {
-                self.restored.is_empty() && one.generation < list.generation && one.end == list.end
-            }
-        };
+        let is_earlier =
+            |one: &&TierObject| one.generation < list.generation || one.end <= list.end;
+        // The cluster of a restored catalog can have continued with other records.
+        let own =
+            survivors.iter().filter(|one| one.cluster_id == list.cluster_id).filter(is_earlier);
         let restored = self.restored.iter().filter(|one| one.generation < list.generation);
-        let earlier = survivors.iter().filter(is_earlier).chain(restored);
-        // A later upload shows that its pointer was not committed, or has been replaced.
-        let is_replaced = |one: &TierObject| {
-            has_records
-                && earlier
-                    .clone()
-                    .any(|later| later.generation > one.generation && later.first <= one.first)
-        };
-        let useful = earlier.clone().filter(|one| {
-            clip(one, list.first.max(self.from)..list.end).is_some()
-                && (is_exact(one) || !is_replaced(one))
-        });
-        let Some(best) = useful.max_by_key(|one| (is_exact(one), one.generation, one.end)) else {
+        let useful = own
+            .chain(restored)
+            .filter(|one| clip(one, list.first.max(self.from)..list.end).is_some());
+        let Some(&best) = useful.max_by_key(|one| (one.generation, one.end == list.end, one.end))
+        else {
             return Recovered::Nothing;
         };
         let parts = [
             slice(&list, list.first..best.first),
-            slice(best, list.first..list.end),
+            slice(&best, list.first..list.end),
             slice(&list, best.end..list.end),
         ];
         self.replace_first(parts.into_iter().flatten());
@@ -166,9 +153,9 @@ impl Objects {
 pub enum Recovered {
     /// The entry is unchanged.
     Nothing,
-    /// The pointer has told the offsets of the object itself.
+    /// The pointer has the offsets of the object itself.
     Newest,
-    /// A survivor of this generation has told a part. Earlier generations in its list were committed. Its own one can be
+    /// A survivor of this generation lists a part. Earlier generations in its list were committed. Its own one can be
     /// that of a failed upload, whose objects the collector deletes.
     Generation(u64),
 }

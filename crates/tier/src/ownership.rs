@@ -18,6 +18,8 @@ pub struct Listing {
     pub has_read: bool,
     /// The time of the first of the latest listings that had no own catalog.
     pub without_own_since: Option<Monotonic>,
+    /// How often a listing lacked the newest own catalog of the one before. The store can then have lost other objects too.
+    pub setbacks: u64,
 }
 
 impl Listing {
@@ -28,6 +30,7 @@ impl Listing {
         mut listed: Vec<TierCatalog>,
         now: Monotonic,
     ) -> Option<TierCatalog> {
+        self.setbacks += u64::from(self.newest(image).is_some_and(|last| !listed.contains(&last)));
         listed.extend(foreign(image, &self.catalogs));
         listed.sort_unstable();
         listed.dedup();

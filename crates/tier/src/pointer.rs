@@ -16,6 +16,8 @@ pub struct LocalLog {
     pub epoch_before_tier_end: i32,
     /// Compaction can have removed tombstones and markers below this offset.
     pub purged_end: i64,
+    /// The log is compacted up to this offset.
+    pub compacted_end: i64,
     /// The size of the batches.
     pub bytes: u64,
 }

@@ -119,7 +119,17 @@ fn only_names_that_brokers_write_are_parsed() {
 fn tier_and_log() -> (TierPointer, LocalLog) {
     let pointer =
         with_object(&TierPointer::empty(TP, TierKind::Tiered, 1, 0), object(9, 2, Vec::new()).0, 4);
-    (pointer, LocalLog { start: 5, end: 12, epoch_before_tier_end: 4, purged_end: 10, bytes: 0 })
+    (
+        pointer,
+        LocalLog {
+            start: 5,
+            end: 12,
+            epoch_before_tier_end: 4,
+            purged_end: 10,
+            compacted_end: 0,
+            bytes: 0,
+        },
+    )
 }
 
 #[test]
@@ -195,7 +205,7 @@ fn an_upload_is_due_when_records_fill_an_object_or_have_waited() {
 #[test]
 fn a_backup_follows_a_removal_after_one_interval_for_each_object_or_at_the_limit() {
     let (pointer, log) = tier_and_log();
-    let copies_again = |(stored, local, seconds): (u64, u64, i64)| {
+    let copies_again = |compacted_end: i64, (stored, local, seconds): (u64, u64, i64)| {
         let pointer =
             TierPointer { kind: TierKind::Backup.into(), bytes: stored, ..pointer.clone() };
         let pending = Pending { end: Offset(pointer.end), bytes: 0, is_damaged: false };
@@ -206,7 +216,7 @@ fn a_backup_follows_a_removal_after_one_interval_for_each_object_or_at_the_limit
         };
         let upload = Upload::due(
             &pointer,
-            &LocalLog { start: 0, bytes: local, ..log },
+            &LocalLog { start: 0, bytes: local, compacted_end, ..log },
             pending,
             times,
             SIZES,
@@ -214,13 +224,14 @@ fn a_backup_follows_a_removal_after_one_interval_for_each_object_or_at_the_limit
         upload.is_some_and(|it| it.base.newest.is_none() && it.base.copied_ms == times.now.0)
     };
     assert_eq!(
-        [(500, 499, 1), (2_500, 2_499, 3), (50_000, 49_999, 9)].map(copies_again),
+        [(500, 499, 1), (2_500, 2_499, 3), (50_000, 49_999, 9)].map(|case| copies_again(0, case)),
         [true; 3]
     );
     assert_eq!(
-        [(500, 500, 99), (2_500, 2_499, 2), (50_000, 49_999, 8)].map(copies_again),
+        [(500, 500, 99), (2_500, 2_499, 2), (50_000, 49_999, 8)].map(|case| copies_again(0, case)),
         [false; 3]
     );
+    assert!(copies_again(9, (500, 501, 1)) && !copies_again(9, (500, 501, 0)));
 }
 
 #[test]

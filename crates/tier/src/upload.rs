@@ -60,8 +60,10 @@ impl Upload {
         // A new copy costs about one more request for each interval.
         let objects =
             u32::try_from(local.bytes / sizes.object_bytes as u64 + 1).unwrap_or(u32::MAX);
+        // A compaction can make a compressed batch larger.
+        let is_compacted = old.newest.is_some() && local.compacted_end > old.compacted_end;
         let has_removed = is_backup
-            && old.bytes > local.bytes.saturating_sub(bytes)
+            && (is_compacted || old.bytes > local.bytes.saturating_sub(bytes))
             && removal.is_some_and(|limit| {
                 since(old.copied_ms) >= interval.saturating_mul(objects).min(limit)
             });
@@ -75,7 +77,7 @@ impl Upload {
             false => old.clone(),
         };
         if is_backup && base.newest.is_none() && removal.is_some() {
-            base.copied_ms = now.0;
+            (base.copied_ms, base.compacted_end) = (now.0, local.compacted_end);
         }
         let has_changed = (base.newest, base.log_start) != (old.newest, old.log_start);
         let has_waited = since(old.uploaded_ms) >= interval

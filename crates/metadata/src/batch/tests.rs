@@ -176,6 +176,7 @@ fn level_10_matches_its_golden_file() {
         first_generation: 1,
         open_transactions: 2,
         copied_ms: 3,
+        compacted_end: 6,
         restored,
         ..Default::default()
     };

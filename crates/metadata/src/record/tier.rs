@@ -109,6 +109,9 @@ pub struct TierPointer {
     /// The list of all objects at each restore. It leads to the objects of an earlier cluster if later lists are lost.
     #[prost(message, repeated, tag = "17")]
     pub restored: Vec<TierObject>,
+    /// The offset up to which the log of a backup was compacted at `copied_ms`.
+    #[prost(int64, tag = "18")]
+    pub compacted_end: i64,
 }
 
 /// Turns the pointers of a topic off, and starts their next generation.

@@ -187,3 +187,13 @@ fn after_a_restore_the_records_of_the_old_cluster_end_with_its_catalog() {
     tier.pointer = with_object(&tier.pointer, newest, 0);
     assert_eq!(tier.read(0), [(0, 0), (1, 1)].into());
 }
+
+#[test]
+fn the_object_of_a_repair_is_found_without_any_list() {
+    let mut tier = Tier::new(&[1, 1, 1, 1, 1]);
+    let (new, trailer, bytes) = object(1, 1, vec![tier.objects[&0].0]);
+    tier.objects.insert(77, (TierObject { generation: 6, random: 77, ..new }, trailer, bytes));
+    tier.objects.remove(&1);
+    tier.pointer = with_object(&tier.pointer, tier.next(7, 5).0, 0);
+    assert_eq!(tier.read(0), [(0, 0), (1, 77), (2, 2), (3, 3), (4, 4)].into());
+}
