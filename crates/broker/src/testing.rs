@@ -320,15 +320,10 @@ impl Cluster {
 
     /// Simulates a power failure of a node.
     pub async fn power_cut(&mut self, id: i32) {
-        self.crash(id, CrashKind::PowerCut).await;
-    }
-
-    /// Stops a node at once.
-    pub async fn crash(&mut self, id: i32, kind: CrashKind) {
         let node = self.nodes.get_mut(&id).unwrap();
         let running = node.running.take().expect("the node is running");
         running.stop.send_replace(true);
-        node.disk.crash(kind);
+        node.disk.crash(CrashKind::PowerCut);
         for task in running.tasks.into_iter().chain([running.listening]) {
             task.abort();
             let _ = task.await;

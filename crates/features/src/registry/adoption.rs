@@ -126,8 +126,9 @@ pub(crate) fn first_id_after_loss(configs: &ConfigMap) -> i32 {
 /// Raises the first ID of a restored topic well above the IDs in its records. A repetition changes nothing.
 pub(crate) async fn skip_lost_ids(registry: &Registry) -> Result<(), Error> {
     let image = registry.core.image();
-    let topic =
-        image.topic_named(SCHEMAS).filter(|topic| topic.configs.contains_key(SCHEMA_FIRST_ID));
+    let topic = image
+        .topic_named(SCHEMAS)
+        .filter(|topic| is_managed(topic) && topic.configs.contains_key(SCHEMA_FIRST_ID));
     let Some(topic) = topic else { return Ok(()) };
     let replayed = catch_up(registry).await.ok_or_else(|| not_current(registry))?;
     let first = replayed.image.first_unused_id(first_id(&topic.configs));

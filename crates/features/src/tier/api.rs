@@ -363,9 +363,14 @@ async fn begin_restore(
     if request.takes_over && begun.is_none() && request.validate_only {
         takeover::check(tier, cluster).await?;
     }
+    let mut unchecked = None;
     let faults = match begun {
         None if request.validate_only && skips => {
-            selected.faults(tier, true).await.unwrap_or_default()
+            selected.faults(tier, true).await.unwrap_or_else(|error| {
+                let text = format!("It is unknown which objects are missing. {error}");
+                unchecked = Some(wire_cause(image, None, CauseKind::StoreFailed.because(text)));
+                Vec::new()
+            })
         }
         None if !skips => selected.faults(tier, request.validate_only).await?,
         _ => Vec::new(),
@@ -408,7 +413,7 @@ async fn begin_restore(
     };
     Ok(AlterTierResponse {
         catalog: Some(wire_catalog(cluster, &selected.restore.catalog)),
-        faults: faults.into_iter().take(FAULTS_MAX).map(fault).collect(),
+        faults: faults.into_iter().take(FAULTS_MAX).map(fault).chain(unchecked).collect(),
         topics: count(topics().count()),
         partitions: count(topics().map(|topic| topic.partitions.len()).sum()),
         empty_topics: topics()

@@ -42,6 +42,11 @@ pub fn newest(tier: &Tier, image: &MetadataImage) -> Option<TierCatalog> {
     tier.listing.lock().newest(image)
 }
 
+/// Increases when the store can have lost objects: at a claim, and when it is set back. All leaders then check theirs.
+pub(super) fn losses(tier: &Tier, image: &MetadataImage) -> u64 {
+    image.tier_state().claimed + tier.listing.lock().setbacks
+}
+
 /// Whether this broker may upload and delete.
 pub fn is_owner(tier: &Tier, image: &MetadataImage) -> bool {
     tier.listing.lock().is_owner(image)

@@ -16,7 +16,7 @@ use chronik_core::tasks::Backoff;
 use chronik_core::tasks::led_partitions::{LedPartitions, PartitionTask};
 use chronik_log::LogConfig;
 use chronik_metadata::MetadataImage;
-use chronik_metadata::record::{RestoreState, TierKind, TierPointer};
+use chronik_metadata::record::{RestoreState, TierKind, TierPointer, TierState};
 use chronik_tier::{Cause, Objects, Retention, SeenEnds, Trimmed, with_start};
 use chronik_types::{Monotonic, Offset, TopicPartition};
 use parking_lot::Mutex;
@@ -49,8 +49,8 @@ pub(super) struct LeaderTierState {
     pub cause: Option<(Cause, Monotonic)>,
     ends: SeenEnds,
     check_at: Monotonic,
-    /// The last claim before the last check of the objects. A later one can have followed their loss.
-    pub checked_claim: u64,
+    /// The value of [`catalogs::losses`] before the last check of the objects.
+    pub checked_losses: u64,
     /// The damaged offsets that the last repair could not replace.
     pub unrepaired: Vec<Range<i64>>,
 }
@@ -110,9 +110,12 @@ impl PartitionTask for Tier {
     fn begin(&self, image: &MetadataImage, partition: Arc<Partition>) -> Option<LeaderTier> {
         let check_at =
             self.core.now().after(self.options.check_interval.min(self.options.catalog_interval));
+        // The previous leader may not have finished its uploads after a claim, while the image has the catalog of that.
+        let TierState { claimed, first_catalog, .. } = image.tier_state();
+        let is_recent = *claimed > 0 && *first_catalog <= claimed + 1;
         let state = LeaderTierState {
             check_at,
-            checked_claim: image.tier_state().claimed,
+            checked_losses: if is_recent { 0 } else { catalogs::losses(self, image) },
             ..LeaderTierState::default()
         };
         Some(LeaderTier {
@@ -190,7 +193,7 @@ fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
             state.retention_at = now.after(tier.core.options.retention_check);
         }
         let must_check = is_owner
-            && (now >= state.check_at || state.checked_claim != image.tier_state().claimed);
+            && (now >= state.check_at || state.checked_losses != catalogs::losses(tier, &image));
         let check = must_check.then(|| Arc::clone(&tier.checks).try_acquire_owned().ok()).flatten();
         let repairs = is_owner && repair::is_due(tier, partition, &state.unrepaired);
         let uploads = is_owner && upload::is_due(tier, partition);
@@ -231,13 +234,13 @@ async fn run_round(tier: &Arc<Tier>, led: &LeaderTier, round: Round) -> Result<(
 }
 
 async fn check_objects(tier: &Tier, led: &LeaderTier) -> Result<(), String> {
-    let claim = tier.core.committed.borrow().image.tier_state().claimed;
+    let losses = catalogs::losses(tier, &tier.core.image());
     if let Some(pointer) = pointer_of(&led.partition) {
         verify::check(tier, &pointer).await.map_err(|cause| cause.text)?;
     }
     let mut state = led.state.lock();
-    (state.check_at, state.checked_claim) =
-        (tier.core.now().after(tier.options.check_interval), claim);
+    (state.check_at, state.checked_losses) =
+        (tier.core.now().after(tier.options.check_interval), losses);
     Ok(())
 }
 

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_core::event::{Event, Severity};
 use chronik_core::partition::Partition;
 use chronik_core::reader::remote::wait_for;
 use chronik_log::ReadLimit;
@@ -17,7 +18,7 @@ use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{LeaderEpoch, Offset, Timestamp};
 
 use super::leader::{LeaderTier, replace};
-use super::markers::marker;
+use super::markers::{Transactions, marker};
 use crate::registry::adoption::skip_lost_ids;
 use crate::tier::Tier;
 
@@ -74,7 +75,19 @@ async fn load(
                         .into_iter()
                         .filter(|part| part.offsets.contains(&next.0));
                     let end = Offset(damage.map(|part| part.offsets.end).min().ok_or(&cause.text)?);
-                    tracing::warn!(topic = &*partition.topic, partition = partition.tp.partition, from = %next, %end, "the restore skips offsets: {}", cause.text);
+                    let Partition { topic, tp, .. } = &**partition;
+                    let text = format!(
+                        "The restore skips the offsets {next} to {} of {topic}-{}. {}",
+                        end.0 - 1,
+                        tp.partition,
+                        cause.text
+                    );
+                    tracing::warn!("{text}");
+                    tier.core.add_event(Event {
+                        about: vec![format!("topic/{topic}")],
+                        severity: Severity::Bad,
+                        text,
+                    });
                     end_transactions(tier, partition, pointer, Some(end)).await?;
                     continue;
                 }
@@ -162,14 +175,21 @@ async fn end_transactions(
 /// Appends the markers that followed the end of a tier. Without them, a copy of the log would have open transactions.
 async fn end_tier(tier: &Tier, partition: &Partition, pointer: &TierPointer) -> Result<(), String> {
     let (log, Some(newest)) = (&partition.log, pointer.newest) else { return Ok(()) };
-    let trailer = match tier.objects.trailer(partition.tp, newest).await {
-        Ok(trailer) => trailer,
-        Err(cause) => return check_skips(tier, &cause),
+    let open = match tier.objects.trailer(partition.tp, newest).await {
+        Ok(trailer) => trailer.open.clone(),
+        Err(cause) => {
+            check_skips(tier, &cause)?;
+            // Only the transactions that began before the lost object have readable records.
+            Transactions::at(&tier.objects, pointer, newest.first)
+                .await
+                .map_err(|cause| cause.text)?
+                .open
+        }
     };
     let appended = usize::try_from(log.end().0 - pointer.end)
         .map_err(|_| "The log does not continue its tier yet.")?;
     let mut appends = Appends::after(log.end(), LeaderEpoch(pointer.last_epoch));
-    for open in trailer.open.iter().skip(appended) {
+    for open in open.iter().skip(appended) {
         push_marker(&mut appends, pointer, open, 0)?;
     }
     append(tier, partition, appends).await

@@ -239,7 +239,7 @@ impl RemoteObjects {
             Arc::clone(&all.entry((tp, lost.random)).or_insert((now, Arc::default())).1)
         };
         let search = async || {
-            let mut listed = self.listed(tp, pointer.oldest.into_iter().chain([lost])).await?;
+            let mut listed = self.listed(tp, [lost]).await?;
             listed.retain(|one| {
                 one.random != lost.random
                     && (pointer.lowest_generation()..=lost.generation).contains(&one.generation)

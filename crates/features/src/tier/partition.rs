@@ -71,12 +71,17 @@ impl TierSettings {
     pub fn of(tier: &Tier, partition: &Partition) -> Self {
         let settings = partition.settings();
         let is_whole = partition.log.start() <= partition.log_start();
+        let is_tiered = pointer_of(partition).is_some_and(|it| it.kind() == TierKind::Tiered);
         let image = &tier.core.committed.borrow().image;
         let own = Self::new(image, &partition.topic, &settings);
-        let is_leaving = own.kind == TierKind::Tiered
-            && is_whole
+        let must_leave = own.kind == TierKind::Tiered
             && image.topic(partition.tp.topic_id).is_some_and(|topic| is_compacted(&topic.configs));
-        Self { is_leaving, uploads: own.uploads && !is_leaving, ..own }
+        match (must_leave, is_tiered) {
+            // Another partition keeps the tier of the topic.
+            (true, false) => Self { kind: TierKind::Backup, ..own },
+            (true, true) if is_whole => Self { is_leaving: true, uploads: false, ..own },
+            _ => own,
+        }
     }
 }
 
@@ -157,6 +162,7 @@ pub(super) fn local_log(log: &Log, pointer: &TierPointer) -> LocalLog {
         end: position.end.0,
         epoch_before_tier_end: log.epoch_at(Offset(pointer.end - 1)).0,
         purged_end: position.purged.end.0,
+        compacted_end: position.compacted_end.0,
         bytes: log.size_bytes(),
     }
 }

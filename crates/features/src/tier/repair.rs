@@ -2,7 +2,8 @@
 //!
 //! **Invariants**
 //! - Offsets that the disk lacks keep their entry, so their object can be put back, until an operator gives them up.
-//! - An object that only its own generation lists is copied, because it can be one of a failed upload.
+//! - An object that only its own generation lists is uploaded again, because it can be one of a failed upload.
+//! - Each new object lists all earlier ones, as after an upload. The collector deletes the list without records.
 //!
 //! **Not here:** backups, which are copied again as a whole (`upload`).
 
@@ -124,6 +125,9 @@ impl Repair<'_> {
             objects.skip();
             match (is_damaged, is_unproven) {
                 (true, _) => self.replace(entry).await?,
+                (false, true) if entry.first >= self.partition.log.start().0 => {
+                    self.upload(entry, usize::MAX).await?
+                }
                 (false, true) => self.copy(entry, false).await?,
                 (false, false) => self.entries.push(entry),
             }
@@ -150,9 +154,8 @@ impl Repair<'_> {
 
     /// Uploads what the disk has of a damaged entry.
     async fn replace(&mut self, entry: TierObject) -> Result<(), String> {
-        let log = &self.partition.log;
-        let mut next = log.start().0.clamp(entry.first, entry.end);
-        match slice(&entry, entry.first..next) {
+        let start = self.partition.log.start().0;
+        match slice(&entry, entry.first..start) {
             Some(lost) if !self.given_up.is_empty() => {
                 let Range { start, end } = self.given_up;
                 self.entries.extend(slice(&lost, lost.first..start));
@@ -163,7 +166,16 @@ impl Repair<'_> {
             }
             lost => self.entries.extend(lost),
         }
-        while next < entry.end && self.writer.count() < OBJECTS_PER_POINTER {
+        match slice(&entry, start..entry.end) {
+            Some(local) => self.upload(local, OBJECTS_PER_POINTER).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Uploads the offsets of an entry from the disk, until the repair has this many new objects.
+    async fn upload(&mut self, entry: TierObject, objects_max: usize) -> Result<(), String> {
+        let (log, mut next) = (&self.partition.log, entry.first);
+        while next < entry.end && self.writer.count() < objects_max {
             self.go_to(next).await?;
             let memory =
                 Writer::reserve(self.tier, 2 * log.bytes_between(Offset(next), Offset(entry.end)))
@@ -232,8 +244,11 @@ impl Repair<'_> {
 
     /// Adds an object with offsets of `entry`. Returns its end.
     fn put(&mut self, content: Content, entry: &TierObject) -> i64 {
-        let (object, trailer) =
-            self.writer.put(content, Vec::new(), Some(std::mem::take(&mut self.transactions.open)));
+        let (object, trailer) = self.writer.put(
+            content,
+            self.entries.clone(),
+            Some(std::mem::take(&mut self.transactions.open)),
+        );
         self.entries.extend(clip(&object, entry.first..entry.end));
         self.transactions =
             Transactions { offset: object.end, open: trailer.open, aborted: trailer.aborted };

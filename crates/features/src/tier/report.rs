@@ -36,14 +36,14 @@ pub fn sizes(tier: &Tier, partition: &Partition) -> Sizes {
     let (settings, log) = (TierSettings::of(tier, partition), &partition.log);
     let pointer = pointer_for(partition, settings.kind);
     let led = tier.led.get(partition.tp);
-    let claim = tier.core.committed.borrow().image.tier_state().claimed;
-    // Records wait for their upload again if their objects are damaged, or can have been lost before a claim.
+    let losses = catalogs::losses(tier, &tier.core.image());
+    // Records wait for their upload again if their objects are damaged, or can have been lost since their last check.
     let damaged = tier
         .objects
         .damage_of(&pointer)
         .into_iter()
         .map(|part| log.bytes_between(Offset(part.offsets.start), Offset(part.offsets.end)));
-    let again = match led.as_ref().is_some_and(|led| led.state.lock().checked_claim != claim) {
+    let again = match led.as_ref().is_some_and(|led| led.state.lock().checked_losses != losses) {
         true => u64::MAX,
         false => damaged.fold(0, u64::saturating_add),
     };

@@ -14,7 +14,7 @@ use chronik_controller::{
     AlterClientQuotas, AlterScramCredentials, ApiError, ConfigChange, CreateAcls,
     IncrementalAlterConfigs, QuotaChanges, RECORD_VERSION, RECOVERY_LEVEL, Request, ResourceName,
     Response, RestoredPartitions, ScramChange, TierChange, check_empty, check_recovery_level,
-    is_managed, restored_shards,
+    restored_shards,
 };
 use chronik_coordinator::group::LowerOffsets;
 use chronik_core::controller::client::{ITEMS_PER_REQUEST, split_by_weight};
@@ -23,7 +23,9 @@ use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_mirror::{SourceSetting, settings_to_copy};
 use chronik_tier::catalog::Catalog;
 use chronik_tier::{Cause, CauseKind};
-use chronik_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE, is_internal_log};
+use chronik_types::internal_topics::{
+    CONSUMER_OFFSETS, SCHEMAS, TRANSACTION_STATE, is_internal_log,
+};
 use chronik_types::{ErrorCode, TopicPartition, Uuid};
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -321,7 +323,7 @@ fn partitions(
     if catalog.image.has_tier(topic.id) && !is_enabled {
         configs.insert("remote.storage.enable".to_owned(), "true".to_owned());
     }
-    if is_managed(topic) && tier.core.has_recovery_level() {
+    if *topic.name == *SCHEMAS && tier.core.has_recovery_level() {
         configs.insert(SCHEMA_FIRST_ID.to_owned(), first_id_after_loss(&configs).to_string());
     }
     let all: Vec<_> = topic.partitions.iter().collect();

@@ -26,13 +26,13 @@ pub(super) async fn check(tier: &Tier, cluster: Uuid) -> Result<Option<TierCatal
     let listed = catalogs::list(tier, cluster).await.map_err(store_error)?;
     let Some(last) = listed.last().copied() else { return Ok(None) };
     let read = unless_damaged(catalogs::read(tier, cluster, &last).await).map_err(store_error)?;
-    // Only the catalog of a takeover has another name than the one in its content.
-    if last.random == own_mark(tier)
-        || read.is_none_or(|(content, _)| is_own(&content.image, &last))
-    {
+    // Only the catalog of a takeover has another name than the one in its content. It can be lost.
+    let is_marked = read.is_some_and(|(content, _)| !is_own(&content.image, &last));
+    let successor = successor(tier, cluster, last.number).await.map_err(store_error)?;
+    if last.random == own_mark(tier) || (!is_marked && successor.is_none()) {
         return Ok(Some(last));
     }
-    let message = match successor(tier, cluster).await.map_err(store_error)? {
+    let message = match successor {
         Some(successor) => format!(
             "The cluster {successor} has taken over {cluster}, and needs its objects. If it is lost too, restore {successor} \
              instead. To only read the old state, leave out --take-over."
@@ -47,8 +47,8 @@ pub(super) async fn check(tier: &Tier, cluster: Uuid) -> Result<Option<TierCatal
     Err(ApiError::new(ErrorCode::PolicyViolation, message))
 }
 
-/// The cluster with the newest catalog among those that have taken over `cluster`.
-async fn successor(tier: &Tier, cluster: Uuid) -> Result<Option<Uuid>, Cause> {
+/// The cluster with the newest catalog among those that have taken over `cluster`, which has written none after `number`.
+async fn successor(tier: &Tier, cluster: Uuid, number: u64) -> Result<Option<Uuid>, Cause> {
     let folders =
         tier.store.folders().await.map_err(|error| tier.store.cause(Operation::List, &error))?;
     let mut found = None;
@@ -60,7 +60,7 @@ async fn successor(tier: &Tier, cluster: Uuid) -> Result<Option<Uuid>, Cause> {
         };
         let mut taken =
             content.image.tier_state().restore.iter().flat_map(|restore| &restore.taken_over);
-        if taken.any(|one| Uuid::from(one.cluster_id) == cluster) {
+        if taken.any(|one| Uuid::from(one.cluster_id) == cluster && one.catalog >= number) {
             found = found.max(Some((last.time_ms, other)));
         }
     }

@@ -10,7 +10,8 @@ use crate::StoredSchema;
 use crate::subject::{self, Name};
 
 /// The number of IDs that are left out when schemas can have been lost. At least half of them follow the highest known ID.
-pub const LOST_IDS: i32 = 100_000;
+/// Imported IDs of Confluent Cloud begin at 100,001, and can all be among the lost ones.
+pub const LOST_IDS: i32 = 1_000_000;
 
 /// The IDs of a context.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

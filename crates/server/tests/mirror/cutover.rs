@@ -94,7 +94,7 @@ fn a_failover_aborts_the_open_transaction_and_lowers_offsets() {
     // The source can have given the next IDs to schemas that were not copied.
     local.wait_for(
         r#"schema register new <(echo '"int"') --type avro; chronik schema show new -f json"#,
-        "\"id\": 100001",
+        "\"id\": 1000001",
     );
     local.run("produce orders after");
     let read = local.expect("consume orders --all --committed", 0, "after");

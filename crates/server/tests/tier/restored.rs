@@ -65,11 +65,15 @@ fn backups_continue_schema_ids_jump_and_a_cluster_is_taken_over_once() {
             &format!("{second_id} has taken over"),
         );
     }
+    // The successor is known also without the catalog that it has stored under the old ID.
+    let catalogs = fs::read_dir(store.0.0.join(&first_id).join("catalogs")).unwrap();
+    fs::remove_file(catalogs.map(|entry| entry.unwrap().path()).max().unwrap()).unwrap();
+    other.expect(&format!("tier restore {first_id} --take-over --yes"), 1, "has taken over");
     drop(other);
-    assert_eq!(register(&second, "b", "long"), 100_001);
+    assert_eq!(register(&second, "b", "long"), 1_000_001);
     let third = restore_last(&store, second, "twice-third");
     assert_eq!(third.records("prices"), expected);
-    assert!(register(&third, "c", "string") > 150_000);
+    assert!(register(&third, "c", "string") > 1_500_000);
     assert_eq!(json(&third, "schema show a")["id"], 1);
 }
 
@@ -160,13 +164,7 @@ fn a_transaction_whose_marker_missed_the_backup_is_complete_in_a_mirror() {
         });
         Some(true)
     });
-    wait_for_status(&old, |status| {
-        status["topics"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .any(|topic| topic["name"] == "orders" && topic["partitions"][0]["tier_end"] == 2)
-    });
+    wait_for_tier_end(&old, 2);
     wait_for_catalog(&old);
     let new = restore_last(&store, old, "markers-new");
     new.expect("produce orders later", 0, "offset 4");
@@ -234,29 +232,55 @@ fn after_two_restores_a_lost_object_costs_only_its_own_records() {
     assert_eq!(site.run("consume orders --all -q"), "1\n2\n");
 }
 
+fn wait_for_tier_end(site: &Site, end: i64) {
+    wait_for_status(site, |status| {
+        let mut topics = status["topics"].as_array().unwrap().iter();
+        topics.any(|topic| topic["name"] == "orders" && topic["partitions"][0]["tier_end"] == end)
+    });
+}
+
+/// Writes `value` and "lost" in two transactions. The first object has only `value`, without its marker.
+fn overlap(site: &Site, (value, commits): (&str, bool), before_commit: impl FnOnce() + Send) {
+    std::thread::scope(|scope| {
+        let (began, wait) = std::sync::mpsc::channel();
+        transact(&site.node, "first", ("orders", value), 0, move || {
+            scope.spawn(move || {
+                transact(&site.node, "second", ("orders", "lost"), 0, move || {
+                    began.send(()).unwrap();
+                    wait_for_tier_end(site, 1);
+                    before_commit();
+                    Some(true)
+                });
+            });
+            wait.recv().unwrap();
+            Some(commits)
+        });
+    });
+}
+
+#[test]
+fn a_restore_without_the_last_object_appends_the_markers_of_the_others() {
+    let store = Store::new("last-lost");
+    let old = store.start("last-lost", &[]);
+    old.run(ONLY_IN_STORE);
+    // The offsets: two records, the first marker, an open transaction, the second marker.
+    overlap(&old, ("committed", true), || begin(&old.node, "open", 0));
+    wait_for_tier_end(&old, 3);
+    wait_for_catalog(&old);
+    let id = cluster_id(&old);
+    drop(old);
+    fs::remove_file(store.objects().pop().unwrap()).unwrap();
+    let new = store.start("last-lost-new", &[]);
+    new.run(&format!("tier restore {id} --skip-missing --yes"));
+    new.expect("produce orders later", 0, "offset 4");
+}
+
 #[test]
 fn the_markers_among_lost_offsets_are_replaced() {
     let store = Store::new("lost-markers");
     let site = store.start("lost-markers", &[]);
     site.run(ONLY_IN_STORE);
-    // The upload ends before the second transaction, and so before the marker of the first one.
-    std::thread::scope(|scope| {
-        let (began, wait) = std::sync::mpsc::channel();
-        let site = &site;
-        transact(&site.node, "first", ("orders", "aborted"), 0, move || {
-            scope.spawn(move || {
-                transact(&site.node, "second", ("orders", "lost"), 0, move || {
-                    began.send(()).unwrap();
-                    wait_for_status(site, |status| {
-                        status["topics"][0]["partitions"][0]["tier_end"] == 1
-                    });
-                    Some(true)
-                });
-            });
-            wait.recv().unwrap();
-            Some(false)
-        });
-    });
+    overlap(&site, ("aborted", false), || ());
     wait_for_tier(&site, 4);
     let lost = store.objects().split_off(1);
     transact(&site.node, "first", ("orders", "committed"), 0, || Some(true));
@@ -283,4 +307,39 @@ fn a_backup_follows_a_trimmed_start() {
     wait_for_catalog(&old);
     wait_for_catalog(&old);
     assert_eq!(restore(&store, old, "trimmed-new").run("consume people --all -q"), "kept\n");
+}
+
+#[test]
+fn a_partition_that_cannot_become_compacted_ends_no_backup() {
+    let (source, store) = (Site::start("tier-mixed-source", &[]), Store::new("mixed"));
+    let local = store.start("mixed", &[BACKUP, "log.local.retention.ms=1"]);
+    source.run("topic create orders -p 2 -c segment.ms=1 && chronik produce orders -p 0 -k a 1");
+    local.run(&format!("mirror create old --from {}", source.node.address));
+    wait_for_tier(&local, 1);
+    source.run("topic alter orders -c cleanup.policy=compact --yes");
+    local.wait_for("mirror status old", "The source now compacts the topic");
+    local.run("mirror failover old --yes && chronik topic alter orders -c retention.ms=9d");
+    local.run("produce orders -p 0 -k b 2 && chronik produce orders -p 1 -k c 3");
+    let new = restore(&store, local, "mixed-new");
+    assert_eq!(new.run("consume orders --all -q | sort"), "1\n2\n3\n");
+}
+
+#[test]
+fn a_store_that_is_set_back_gets_its_objects_again() {
+    let store = Store::new("set-back");
+    let old = store.start("set-back", &[BACKUP]);
+    let (folder, copy) = (store.0.0.join(cluster_id(&old)), store.0.0.join("snapshot"));
+    old.run("produce orders 1");
+    wait_for_backup(&old);
+    old.run(&format!("topic list && cp -r {folder:?} {copy:?}; true"));
+    old.run("produce orders 2 -p 0");
+    wait_for_backup(&old);
+    fs::rename(&folder, store.0.0.join("removed")).unwrap();
+    fs::rename(copy, folder).unwrap();
+    old.run("produce orders 3 -p 0");
+    wait_for_catalog(&old);
+    assert_eq!(
+        restore(&store, old, "set-back-new").run("consume orders --all -q | sort"),
+        "1\n2\n3\n"
+    );
 }

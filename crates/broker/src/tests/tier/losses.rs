@@ -1,7 +1,6 @@
 //! Tests of a store that loses objects.
 
 use chronik_controller::{ConfigChange, IncrementalAlterConfigs, ResourceName};
-use chronik_env::CrashKind;
 use chronik_features::tier::repair;
 
 use super::*;
@@ -38,9 +37,11 @@ impl Test {
         eventually("local retention", || self.local_start(1) == end).await;
     }
 
-    /// Empties the caches. After a power cut, deleted segments could be back.
+    /// Empties the caches. Without the flush, deleted records could be back.
     async fn restart(&mut self) {
-        self.cluster.crash(1, CrashKind::Process).await;
+        let storage = self.cluster.broker(1).storage.clone();
+        chronik_env::blocking(move || storage.flush_all()).await.unwrap();
+        self.cluster.power_cut(1).await;
         self.cluster.start_node(1).await;
         let tier = &self.cluster.broker(1).features.tier;
         eventually("the catalogs", || catalogs::is_owner(tier, &self.cluster.controller.image()))
@@ -88,6 +89,23 @@ async fn a_claim_of_an_emptied_store_uploads_all_local_records_again() {
     test.set_local_retention(end).await;
     test.restart().await;
     test.consume(1, 0, end).await;
+    test.cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_restart_does_not_end_the_uploads_after_a_claim() {
+    let mut test = Test::start(&[1], NEVER, &[]).await;
+    for _ in 0..9 {
+        test.upload().await;
+    }
+    let (tier, end) = (&test.cluster.broker(1).features.tier, test.pointer().end);
+    test.store.names().iter().for_each(|name| test.store.remove(name));
+    catalogs::claim(tier, |change| chronik_features::tier::send(tier, change)).await.unwrap();
+    test.restart().await;
+    eventually("the upload", || {
+        test.by_offset().last().is_some_and(|(_, offsets)| offsets.end == end)
+    })
+    .await;
     test.cluster.stop().await;
 }
 
