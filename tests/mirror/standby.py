@@ -40,7 +40,7 @@ def is_signed(token):
     return (signature, query["Action"], query["X-Amz-Credential"]) == (key.hex(), "kafka-cluster:Connect", f"{KEY_ID}/{scope}")
 
 
-class Front(socketserver.StreamRequestHandler):
+class Gateway(socketserver.StreamRequestHandler):
     """Handles logins itself, and passes the other requests on. A session lasts two seconds."""
 
     def handle(self):
@@ -61,17 +61,17 @@ class Front(socketserver.StreamRequestHandler):
         return struct.pack(">hhiq", 0 if is_accepted else AUTHENTICATION_FAILED, -1, 0, 2000)
 
     def change(self, api, response):
-        front = self.server
+        gateway = self.server
         if api == API_VERSIONS:
             for at in range(7, 7 * response[6], 7):
                 if struct.unpack_from(">h", response, at)[0] == DESCRIBE_QUOTAS:
                     struct.pack_into(">h", response, at, 9999)
-        elif api == LIST_GROUPS and front.fails_groups:
+        elif api == LIST_GROUPS and gateway.fails_groups:
             struct.pack_into(">h", response, 9, COORDINATOR_NOT_AVAILABLE)
-        elif api == FETCH and front.refusals and len(response) > 40:
+        elif api == FETCH and gateway.refusals and len(response) > 40:
             # The error of the first partition.
             struct.pack_into(">h", response, 37, OFFSET_OUT_OF_RANGE)
-            front.refusals -= 1
+            gateway.refusals -= 1
         return response
 
 
@@ -87,35 +87,35 @@ def run(environment):
             super().join(nodes)
             listeners = self.settings["listeners"]
             self.settings |= {
-                "listeners": f"{listeners},FRONT://127.0.0.1:{inner}", "advertised.listeners": f"PLAINTEXT://{self.address},FRONT://127.0.0.1:{port}",
-                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,FRONT:PLAINTEXT,CONTROLLER:PLAINTEXT",
+                "listeners": f"{listeners},GATEWAY://127.0.0.1:{inner}", "advertised.listeners": f"PLAINTEXT://{self.address},GATEWAY://127.0.0.1:{port}",
+                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,GATEWAY:PLAINTEXT,CONTROLLER:PLAINTEXT",
             }
 
-    with socketserver.ThreadingTCPServer(("127.0.0.1", port), Front) as front, sources.running(Broker(Node, 1, SETTINGS), environment) as source:
-        front.target, front.fails_groups, front.refusals, front.daemon_threads = inner, False, 0, True
-        threading.Thread(target=front.serve_forever, args=(0.05,), daemon=True).start()
+    with socketserver.ThreadingTCPServer(("127.0.0.1", port), Gateway) as gateway, sources.running(Broker(Node, 1, SETTINGS), environment) as source:
+        gateway.target, gateway.fails_groups, gateway.refusals, gateway.daemon_threads = inner, False, 0, True
+        threading.Thread(target=gateway.serve_forever, args=(0.05,), daemon=True).start()
         try:
-            check(source, target, front, commands)
+            check(source, target, gateway, commands)
         finally:
-            front.shutdown()
+            gateway.shutdown()
 
 
-def check(source, target, front, commands):
+def check(source, target, gateway, commands):
     clients.create_topics(source.bootstrap, ["orders"], 1)
     writer = records.producer(source)
     records.write(writer, "orders", [(None, b"first")] * 50)
     login = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=AWS_MSK_IAM", f"sasl.aws.region={REGION}", f"sasl.username={KEY_ID}"]
     for profile, secret in ("wrong", "another"), ("msk", SECRET):
         settings = [word for setting in [*login, f"sasl.password={secret}"] for word in ("--set", setting)]
-        commands.run("profile", "set", profile, "-b", f"127.0.0.1:{front.server_address[1]}", *settings)
+        commands.run("profile", "set", profile, "-b", f"127.0.0.1:{gateway.server_address[1]}", *settings)
     commands.refused("create", "--from", "wrong", naming="login failed")
     commands.mirror("create", "--from", "msk")
     records.await_copy(source, target, ["orders"])
 
-    front.refusals = 2
+    gateway.refusals = 2
     records.write(writer, "orders", [(None, b"second")])
     records.await_copy(source, target, ["orders"])
-    if front.refusals:
+    if gateway.refusals:
         raise Failure("the mirror has not received OFFSET_OUT_OF_RANGE")
 
     # The next transaction adds its offset directly after the commit of the last one.
@@ -130,10 +130,10 @@ def check(source, target, front, commands):
     member.close()
     commands.mirror("verify", "--from", "msk")
 
-    front.fails_groups, began = True, time.monotonic()
+    gateway.fails_groups, began = True, time.monotonic()
     commands.await_cause("group_offsets")
     await_state("the problem", lambda: "group_offsets" in commands.attempt("-b", target.bootstrap, "cluster", "health")[1], TIMEOUT_S, 0.5)
     commands.refused("promote", "--dry-run", naming="groups")
     print(f"stale offsets were a problem after {time.monotonic() - began:.0f} s", flush=True)
-    front.fails_groups = False
+    gateway.fails_groups = False
     commands.await_success("promote", "--dry-run")

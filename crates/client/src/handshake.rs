@@ -74,10 +74,20 @@ impl<T: Transport> Handshake<'_, T> {
         credentials: &ClientCredentials,
         tokens: Option<&Tokens>,
     ) -> Result<Option<Duration>, ConnectFailure> {
-        let mut credentials = credentials.clone();
-        if let Some(tokens) = tokens {
-            credentials.password = tokens.get().await.map_err(ConnectFailure::Login)?;
+        let Some(tokens) = tokens else { return self.authenticate(credentials).await };
+        let password = tokens.get().await.map_err(ConnectFailure::Login)?;
+        let result =
+            self.authenticate(&ClientCredentials { password, ..credentials.clone() }).await;
+        if matches!(result, Err(ConnectFailure::Login(_))) {
+            tokens.discard().await;
         }
+        result
+    }
+
+    async fn authenticate(
+        &mut self,
+        credentials: &ClientCredentials,
+    ) -> Result<Option<Duration>, ConnectFailure> {
         let malformed = |error: DecodeError| ConnectFailure::NotKafka(error.to_string());
         let mechanism = credentials.mechanism.name();
         let handshake = SaslHandshakeRequest { mechanism: mechanism.into() };
@@ -94,7 +104,7 @@ impl<T: Transport> Handshake<'_, T> {
         }
         let mut nonce = [0; NONCE_BYTES];
         aws_lc_rs::rand::fill(&mut nonce).map_err(io::Error::other)?;
-        let (mut exchange, mut message) = ClientExchange::begin(&credentials, nonce);
+        let (mut exchange, mut message) = ClientExchange::begin(credentials, nonce);
         loop {
             let request = SaslAuthenticateRequest { auth_bytes: message.into() };
             let frame = self.exchange(AUTHENTICATE_VERSION, &request).await?;

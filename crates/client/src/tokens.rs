@@ -72,6 +72,11 @@ impl Tokens {
         Self { source, clock: RealClock::new(), current: Mutex::default() }
     }
 
+    /// Makes the next login request a new token, because a broker has rejected this one.
+    pub(crate) async fn discard(&self) {
+        *self.current.lock().await = None;
+    }
+
     /// The token for a login, followed by its extensions.
     pub(crate) async fn get(&self) -> Result<Secret, String> {
         let mut current = self.current.lock().await;
