@@ -129,7 +129,10 @@ impl Objects {
         let useful = own
             .chain(restored)
             .filter(|one| clip(one, list.first.max(self.from)..list.end).is_some());
-        let Some(&best) = useful.max_by_key(|one| (one.generation, one.end == list.end, one.end))
+        // A claim gives up a history with the same generations, and lower numbers of catalogs.
+        let catalog = |one: &TierObject| (one.cluster_id == list.cluster_id).then_some(one.catalog);
+        let Some(&best) =
+            useful.max_by_key(|one| (catalog(one), one.generation, one.end == list.end, one.end))
         else {
             return Recovered::Nothing;
         };

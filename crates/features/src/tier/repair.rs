@@ -98,8 +98,11 @@ impl Repair<'_> {
         let (old, remote, tp) = (self.old, &self.tier.objects, self.partition.tp);
         let Some(newest) = old.newest else { return Ok(()) };
         let (mut objects, mut unproven) = (Objects::new(old, old.log_start), BTreeSet::new());
+        let (claimed, local_start) = (self.claimed_catalogs(), self.partition.log.start().0);
         while let Some(entry) = objects.first() {
-            let is_unproven = unproven.contains(&entry.generation);
+            let is_claimed = claimed.contains(&entry.catalog) && entry.end > local_start;
+            let is_unproven =
+                unproven.contains(&entry.generation) || (is_claimed && !unproven.is_empty());
             let affects = |part: &Damaged| {
                 (entry.is_list || part.object.random == entry.random)
                     && clip(&entry, part.offsets.clone()).is_some()
@@ -125,7 +128,7 @@ impl Repair<'_> {
             objects.skip();
             match (is_damaged, is_unproven) {
                 (true, _) => self.replace(entry).await?,
-                (false, true) if entry.first >= self.partition.log.start().0 => {
+                (false, true) if entry.first >= local_start => {
                     self.upload(entry, usize::MAX).await?
                 }
                 (false, true) => self.copy(entry, false).await?,
@@ -141,6 +144,14 @@ impl Repair<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The catalogs during which another cluster with this ID can have uploaded objects that a survivor lists.
+    fn claimed_catalogs(&self) -> Range<u64> {
+        let image = self.tier.core.image();
+        let claimed = image.tier_state().claimed;
+        let last_own = image.catalogs().map(|own| own.number).rfind(|number| *number <= claimed);
+        last_own.map_or(0..0, |number| number..claimed + 1)
     }
 
     /// Prepares a new object that begins at this offset.

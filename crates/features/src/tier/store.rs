@@ -90,6 +90,9 @@ impl Drop for Transfer<'_> {
     }
 }
 
+/// The number and the result of a read of the identity.
+type Confirmation = (u64, Result<(), Cause>);
+
 /// See the module.
 pub struct Store {
     inner: Option<Arc<dyn ObjectStore>>,
@@ -100,8 +103,8 @@ pub struct Store {
     lanes: [Lane; 4],
     /// The name of the newest catalog of this cluster that this broker has listed. Another store does not have it.
     pub(super) identity: Mutex<Option<String>>,
-    /// The number of reads of it that have begun; the number and the result of the last one that has ended.
-    confirmations: (AtomicU64, tokio::sync::Mutex<(u64, Result<(), Cause>)>),
+    /// The number of reads of it that have begun, and the last one that has ended.
+    confirmations: (AtomicU64, tokio::sync::Mutex<Confirmation>),
 }
 
 impl Store {

@@ -48,6 +48,7 @@ impl Tier {
             let named = TierObject {
                 cluster_id: object.cluster_id,
                 generation: object.generation,
+                catalog: object.catalog,
                 random: object.random,
                 ..Default::default()
             };
@@ -196,4 +197,16 @@ fn the_object_of_a_repair_is_found_without_any_list() {
     tier.objects.remove(&1);
     tier.pointer = with_object(&tier.pointer, tier.next(7, 5).0, 0);
     assert_eq!(tier.read(0), [(0, 0), (1, 77), (2, 2), (3, 3), (4, 4)].into());
+}
+
+#[test]
+fn the_history_that_a_claim_has_given_up_does_not_replace_the_own_one() {
+    let mut tier = Tier::new(&[1]);
+    for (catalog, random) in [(5, 77), (9, 1), (5, 78)] {
+        let (new, trailer, bytes) = tier.next(2, random);
+        tier.objects.insert(random, (TierObject { catalog, ..new }, trailer, bytes));
+    }
+    tier.pointer = with_object(&tier.pointer, tier.objects[&1].0, 0);
+    tier.pointer = with_object(&tier.pointer, tier.next(3, 2).0, 0);
+    assert_eq!(tier.read(0), [(0, 0), (1, 1)].into());
 }
