@@ -233,7 +233,7 @@ async fn fetch_offsets_as(
         });
         let offsets = group_offsets(offsets);
         let check = Rejection::check(group.error_code, None);
-        (group.group_id.to_string(), check.map(|()| offsets))
+        (group.group_id.to_string(), check.and(offsets))
     });
     Ok(results.collect())
 }
@@ -258,22 +258,28 @@ async fn fetch_offsets_of_one(
         })
     });
     let offsets = group_offsets(offsets);
-    Ok(Rejection::check(response.error_code, None).map(|()| offsets))
+    Ok(Rejection::check(response.error_code, None).and(offsets))
 }
 
 /// Converts partition, offset with leader epoch and error code, and metadata. Partitions without an offset are left out.
+/// The error of one is that of the group, because a mirror would take its offset for a deleted one.
 fn group_offsets<'r>(
     offsets: impl Iterator<Item = ((&'r str, i32), (i64, i32, i16), Option<&'r str>)>,
-) -> StableOffsets {
-    let unstable = ErrorCode::UnstableOffsetCommit.code();
-    let committed = offsets.filter(|(_, (offset, _, code), _)| *offset >= 0 || *code == unstable);
-    committed
-        .map(|((topic, partition), (offset, leader_epoch, code), metadata)| {
-            let metadata = metadata.unwrap_or_default().to_owned();
-            let committed = Committed { offset, leader_epoch, metadata };
-            (PartitionName::new(topic, partition), (code != unstable).then_some(committed))
-        })
-        .collect()
+) -> Result<StableOffsets, Rejection> {
+    let mut all = StableOffsets::default();
+    for ((topic, partition), (offset, leader_epoch, code), metadata) in offsets {
+        let name = PartitionName::new(topic, partition);
+        if code == ErrorCode::UnstableOffsetCommit.code() {
+            all.insert(name, None);
+            continue;
+        }
+        Rejection::check(code, None)?;
+        let metadata = metadata.unwrap_or_default().to_owned();
+        all.extend(
+            (offset >= 0).then_some((name, Some(Committed { offset, leader_epoch, metadata }))),
+        );
+    }
+    Ok(all)
 }
 
 /// Commits offsets, as a member with this ID and generation, or without members.
@@ -318,4 +324,18 @@ pub(crate) async fn commit(
         }
     }
     Ok(results)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_error_of_a_partition_is_not_the_lack_of_an_offset() {
+        let of =
+            |code: ErrorCode| group_offsets([(("t", 0), (-1, -1, code.code()), None)].into_iter());
+        assert!(of(ErrorCode::None).unwrap().is_empty());
+        assert_eq!(of(ErrorCode::UnstableOffsetCommit).unwrap().len(), 1);
+        of(ErrorCode::UnknownTopicOrPartition).unwrap_err();
+    }
 }

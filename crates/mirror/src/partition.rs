@@ -28,7 +28,7 @@ const SLOW_RETRY: Duration = Duration::from_secs(5);
 /// Transient causes are reported after this time without a response.
 const TRANSIENT_TIME: Duration = Duration::from_secs(5);
 
-/// A source that refuses the next offset this often in a row has lost it, even if its epochs do not show that.
+/// A source that refuses the next offset this often in a row has lost it, unless its epochs show otherwise.
 const REFUSALS_MAX: u32 = 25;
 
 /// The state of the local log.
@@ -117,6 +117,8 @@ pub struct PartitionCopy {
     skipped: Option<Cause>,
     /// The number of times in a row that the source has refused an offset after its log start.
     refusals: u32,
+    /// The end of the epoch of the last copied batch in the source, at the last comparison.
+    epoch_end: Offset,
 }
 
 impl PartitionCopy {
@@ -136,6 +138,7 @@ impl PartitionCopy {
             cause: None,
             skipped: None,
             refusals: 0,
+            epoch_end: Offset::UNKNOWN,
         }
     }
 
@@ -179,6 +182,8 @@ impl PartitionCopy {
         last: Option<&BatchHeader>,
         epoch_end: (LeaderEpoch, Offset),
     ) {
+        self.epoch_end =
+            if epoch_end.0 >= LeaderEpoch::ZERO { epoch_end.1 } else { Offset::UNKNOWN };
         let differs = last.filter(|last| match epoch_end {
             (epoch, end) if epoch >= LeaderEpoch::ZERO => {
                 epoch < last.leader_epoch || end < last.next_offset()
@@ -215,12 +220,12 @@ impl PartitionCopy {
         let from = local.end.max(self.source_start);
         if start <= from {
             // A new leader can respond so for a moment. The comparison of the epochs shows a real loss at once.
-            self.refusals += 1;
+            self.refusals = self.refusals.saturating_add(1);
             let cause = match self.refusals {
                 1 => return self.phase = Phase::Validate,
-                REFUSALS_MAX.. => CauseKind::Diverged.because(format!(
-                    "The source has lost records: its log ends before offset {from}."
-                )),
+                REFUSALS_MAX.. if start.max(self.epoch_end) < from => CauseKind::Diverged.because(
+                    format!("The source has lost records: its log ends before offset {from}."),
+                ),
                 _ => CauseKind::SourcePartition
                     .because(format!("The source refuses offset {from} as out of range.")),
             };

@@ -135,6 +135,11 @@ fn only_an_offset_that_stays_out_of_range_is_lost() {
         assert_eq!(refuse(&mut copy), Step::Validate);
         copy.on_unchanged(at(1));
     }
+    assert!(
+        (0..99).all(|_| refuse(&mut copy) == Step::Validate),
+        "the epochs show that the source has the offset"
+    );
+    let mut copy = validated((-1, -1));
     assert_eq!((0..30).position(|_| refuse(&mut copy) == Step::Wait), Some(24));
     assert_eq!(copy.final_cause().unwrap().kind, CauseKind::Diverged);
 }

@@ -71,7 +71,10 @@ async fn share_rate(ctx: &Context, shared: &Shared) {
     let total = ctx.definition.max_bytes_per_second.unsigned_abs();
     *shared.rate_share.lock() =
         1.0 / ctx.image().brokers().filter(|broker| broker.is_active()).count().max(1) as f64;
-    while ctx.definition.max_bytes_per_second > 0 {
+    if ctx.definition.max_bytes_per_second <= 0 {
+        return;
+    }
+    loop {
         tokio::time::sleep(RATE_INTERVAL).await;
         if ctx.state.totals(ctx.core.now()).lag_records > 0 {
             let reports = Reports::collect(&ctx.mirrors, &ctx.image(), ctx.name(), false).await;
