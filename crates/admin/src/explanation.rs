@@ -52,8 +52,9 @@ pub fn explain(error: Error) -> Explanation {
         | Error::Advertised {
             error: error @ ConnectError { reason: ConnectFailure::Login(_), .. },
             ..
-        } => Explanation::new(Cause::WrongLogin, error.to_string())
-            .help("Check sasl.mechanism, sasl.username and sasl.password."),
+        } => Explanation::new(Cause::WrongLogin, error.to_string()).help(
+            "Check sasl.mechanism, sasl.username and sasl.password, or the source of the tokens.",
+        ),
         Error::Advertised { via, broker, error } => advertised(&via.to_string(), broker, &error),
         Error::Rejected { about, rejection } => rejected(&about, &rejection),
         Error::Unsupported { .. } => Explanation::new(Cause::Other, error.to_string())

@@ -9,7 +9,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_env::store::StoreErrorKind::{Denied, NotFound, Other, Throttled};
 use chronik_env::store::{
-    Bucket, Credentials, ObjectStore, SimStore, StoreFaults, StoreLocation, open,
+    AwsKey, Bucket, Credentials, ObjectStore, S3, Service, SimStore, StoreFaults, StoreLocation,
+    open,
 };
 use chronik_types::Secret;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
@@ -58,11 +59,11 @@ async fn check_contract(store: &dyn ObjectStore) {
 async fn the_simulated_store_and_a_directory_follow_the_contract() {
     check_contract(&SimStore::new(1)).await;
     let root = std::env::temp_dir().join(format!("chronik env store {}", std::process::id()));
-    let store = open(&StoreLocation::Directory(root.clone())).unwrap();
+    let store = open(&StoreLocation::Directory(root.clone()), None).unwrap();
     assert!(!root.exists(), "opening does not touch the store");
     check_contract(&*store).await;
     assert_eq!(root.join("a/data").read_dir().unwrap().count(), 0, "empty folders are removed");
-    let in_file = open(&StoreLocation::Directory(root.join("b/x"))).unwrap();
+    let in_file = open(&StoreLocation::Directory(root.join("b/x")), None).unwrap();
     assert_eq!(in_file.get("a/x", None).await.unwrap_err().kind, Other);
     std::fs::remove_dir_all(root).unwrap();
 }
@@ -135,13 +136,24 @@ impl Mock {
 }
 
 fn key() -> Credentials {
-    Credentials::Static { access_key: "KEY".into(), secret_key: Secret::new("hidden") }
+    Credentials::Static(AwsKey {
+        id: "KEY".into(),
+        secret: Secret::new("hidden"),
+        session_token: None,
+    })
 }
 
 fn bucket(endpoint: &str, credentials: Credentials) -> Arc<dyn ObjectStore> {
     let (name, folder, region) = ("bucket".into(), "pre/fix".into(), "eu-west-1".into());
-    let bucket = Bucket { name, folder, endpoint: Some(endpoint.into()), region, credentials };
-    open(&StoreLocation::Bucket(bucket)).unwrap()
+    let service = Service::S3(S3 {
+        region,
+        credentials,
+        is_virtual_hosted: false,
+        has_checksums: false,
+        kms_key: None,
+    });
+    let bucket = Bucket { name, folder, endpoint: Some(endpoint.into()), service };
+    open(&StoreLocation::Bucket(Box::new(bucket)), None).unwrap()
 }
 
 #[tokio::test]

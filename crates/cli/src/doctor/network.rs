@@ -49,7 +49,9 @@ fn reason_help(reason: &ConnectFailure) -> &'static str {
         }
         ConnectFailure::TimedOut(_) => "Check firewalls between this machine and the broker.",
         ConnectFailure::Tls(_) => "Check that the listener uses TLS, and ssl.truststore.location.",
-        ConnectFailure::Login(_) => "Check sasl.mechanism, sasl.username and sasl.password.",
+        ConnectFailure::Login(_) => {
+            "Check sasl.mechanism, sasl.username and sasl.password, or the source of the tokens."
+        }
         ConnectFailure::OtherCluster { .. } => "Check the address, and advertised.listeners.",
         ConnectFailure::NotKafka(_) => {
             "Another program uses this port, or the listener requires TLS. Check `listeners`."

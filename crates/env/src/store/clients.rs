@@ -120,7 +120,19 @@ pub(super) fn build(
             (builder.build().map(|client| Box::new(client) as _), source)
         }
     };
-    Ok((built.0.map_err(|error| invalid(&error))?, built.1))
+    let key = match &bucket.service {
+        Service::Azure { credentials: AzureCredentials::Key(_), .. } => Some("secret.key"),
+        Service::Azure { credentials: AzureCredentials::Signature(_), .. } => Some("session.token"),
+        Service::Google { key_file: Some(_) } => Some("key.file"),
+        _ => None,
+    };
+    let explain = |error| match key {
+        Some(key) => {
+            other(format!("remote.log.storage.{key} is malformed: {}", invalid(&error).message))
+        }
+        None => invalid(&error),
+    };
+    Ok((built.0.map_err(explain)?, built.1))
 }
 
 pub(super) async fn aws_key(region: &str, credentials: &Credentials) -> Result<AwsKey, StoreError> {
