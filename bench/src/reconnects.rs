@@ -90,7 +90,7 @@ fn security(load: &Load) -> io::Result<Security> {
         user: user.to_owned(),
         password: Secret::new(password),
     };
-    Ok(Security { tls: Some(tls.map_err(io::Error::other)?), login: Some(login) })
+    Ok(Security { tls: Some(tls.map_err(io::Error::other)?), login: Some(login), tokens: None })
 }
 
 /// Tries the nodes in turn after `previous` has ended. Returns the new connection, the time since `begin`, and the
