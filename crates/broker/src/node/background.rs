@@ -196,7 +196,10 @@ async fn apply(broker: &Arc<Broker>, image: &MetadataImage, changes: &MetadataDe
         apply_change(broker, topic, partition, false).await;
         consume_budget().await;
     }
-    broker.replication.leader.idle_additions.check(changes.changed.iter().map(|it| it.new.id));
+    // A follower of a new topic can have subscribed with an image that this task has skipped, and in which it was in sync.
+    let created = changes.created.iter().map(|topic| topic.id);
+    let changed = changes.changed.iter().map(|topic| topic.new.id);
+    broker.replication.leader.idle_additions.check(created.chain(changed));
     for topic in changes.changed.iter().filter(|topic| topic.configs) {
         broker.partitions.reconfigure(image, topic.new.id);
     }

@@ -278,6 +278,29 @@ async fn restarted_replica_rejoins_the_in_sync_sets_of_idle_partitions() {
     cluster.stop().await;
 }
 
+#[tokio::test]
+async fn a_replica_returns_if_its_leader_never_sees_it_fenced() {
+    let cluster = Cluster::start(2, LONG_LAG).await;
+    let [idle, written] =
+        ["idle", "written"].map(|name| first(cluster.create_topic(name, 1, &[1, 2])));
+    eventually("a leader", || cluster.broker(1).partitions.by_id(written).is_ok()).await;
+    let end = append(cluster.broker(1), written, "record").unwrap();
+    replicated(cluster.broker(1), written, end).await;
+    let (runtime, epoch) =
+        (&cluster.broker(1).replication.leader, cluster.state(idle).leader_epoch);
+    eventually("the subscription", || {
+        runtime.session(BrokerId(2)).is_some_and(|it| it.is_idle(idle, epoch))
+    })
+    .await;
+    // On this thread, no task of the leader runs between the two.
+    cluster.fence(2);
+    cluster.unfence(2);
+    for tp in [written, idle] {
+        eventually(&format!("the in-sync set of {tp}"), || isr(&cluster, tp).len() == 2).await;
+    }
+    cluster.stop().await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 pub(crate) async fn the_first_record_waits_for_a_replica_that_was_proposed_before_it() {
     let mut cluster = Cluster::start(2, LONG_LAG).await;
