@@ -137,6 +137,7 @@ impl<'a> Layers<'a> {
             self.broker_chain([(BACKUP, 1)].into_iter())
                 .next()
                 .filter(|set| set.value.trim().eq_ignore_ascii_case("true"))
+                .map(|set| SynonymValue { value: "true", ..set })
         };
         let own = own.or_else(|| (key.name == REMOTE_STORAGE).then(backup).flatten());
         let names = key.synonyms.iter().map(|synonym| (synonym.name, synonym.factor));
