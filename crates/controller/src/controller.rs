@@ -22,7 +22,8 @@ use crate::{balance, broker_lifecycle, disk_faults, mutations, request_bytes};
 
 /// Time between two rounds of leader balancing when one round was not enough.
 const REBALANCE_BACKOFF: Duration = Duration::from_millis(100);
-/// The time in which a controller suspects itself only once. If it is active again so soon, another one did no better.
+/// The time in which a controller suspects itself only once, unless it hears the brokers in between. If it is active
+/// again so soon, another one did no better.
 const SUSPICION_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A response and the condition for sending it.
@@ -237,15 +238,17 @@ impl Controller {
     pub fn suspects_itself(&mut self, now: Monotonic, responding: &[BrokerId]) -> bool {
         self.sessions.observe(now);
         if self.sessions.expired(&self.speculative, now).is_empty()
-            || self.suspected_at.is_some_and(|at| now.since(at) < SUSPICION_INTERVAL)
             || mutations::never_suspect_the_controller()
         {
             return false;
         }
         let unfenced = self.speculative.brokers().filter(|broker| !broker.fenced);
         let others = unfenced.map(|broker| broker.id).filter(|id| *id != self.options.node_id);
-        let (unheard, rest): (Vec<_>, Vec<_>) =
-            others.partition(|id| self.sessions.is_silent(*id, now) && responding.contains(id));
+        let recent = self.suspected_at.filter(|at| now.since(*at) < SUSPICION_INTERVAL);
+        let is_new = |id| recent.is_none_or(|at| self.sessions.has_contact_after(id, at));
+        let (unheard, rest): (Vec<_>, Vec<_>) = others.partition(|id| {
+            self.sessions.is_silent(*id, now) && responding.contains(id) && is_new(*id)
+        });
         let is_suspect = unheard.len() > rest.len();
         if is_suspect {
             self.suspected_at = Some(now);

@@ -293,6 +293,15 @@ pub(crate) fn a_controller_that_hears_no_running_broker_suspects_itself_once() {
 }
 
 #[test]
+fn a_controller_that_has_heard_the_brokers_again_suspects_itself_again() {
+    let mut cluster = Cluster::of(3);
+    assert!(expire_sessions(&mut cluster, &[1], &[2, 3]));
+    cluster.pass(2, &[1, 2, 3]);
+    assert!(expire_sessions(&mut cluster, &[1], &[2, 3]));
+    assert!(cluster.committed.brokers().all(|broker| broker.is_active()));
+}
+
+#[test]
 fn a_single_silent_broker_or_one_that_does_not_respond_is_fenced() {
     for (alive, responding) in [(&[1, 2][..], &[2, 3][..]), (&[1], &[2])] {
         let mut cluster = Cluster::of(3);
