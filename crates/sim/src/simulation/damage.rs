@@ -146,6 +146,14 @@ fn replica(machine: &Machine, dir: &Path) -> Vec<Stored> {
     files(&disk, dir, ".log").into_iter().flat_map(read).collect()
 }
 
+/// Whether a replica has the first offset of `batch` in the same epoch. A compaction can have changed the bytes.
+fn covers(replica: &[Stored], batch: &BatchHeader) -> bool {
+    replica.iter().any(|(_, header, _)| {
+        (header.base_offset..header.next_offset()).contains(&batch.base_offset)
+            && header.leader_epoch == batch.leader_epoch
+    })
+}
+
 impl Damage {
     fn targets(&self) -> Vec<Target> {
         let dir = |name: &str, partition: i32| PathBuf::from(format!("/data/{name}-{partition}"));
@@ -217,8 +225,12 @@ impl Damage {
                 return Ok(());
             }
             self.has_lost_an_end |= loses_end;
+            // A batch that no other replica has was never committed, and is truncated.
+            let others = self.machines.iter().filter(|other| other.id != machine.id);
+            let copies: Vec<_> = others.flat_map(|other| replica(other, &target.dir)).collect();
+            let headers = hit.iter().map(|(_, header, _)| *header);
             let damaged = self.damaged.entry((machine.id, target.dir.clone())).or_default();
-            damaged.extend(hit.iter().map(|(_, header, _)| *header));
+            damaged.extend(headers.filter(|header| covers(&copies, header)));
             trace::count("damaged_segments");
         }
         let what = ["a wrong bit", "a zeroed sector", "truncated", "missing"][how as usize];
@@ -274,11 +286,7 @@ impl Damage {
             let local_start =
                 first.or(Some(Offset(i64::MAX))).filter(|_| self.stage.plan.tier.is_some());
             let is_stored = |damaged: &&BatchHeader| {
-                Some(damaged.base_offset) < local_start
-                    || valid.iter().any(|(_, header, _)| {
-                        (header.base_offset..header.next_offset()).contains(&damaged.base_offset)
-                            && header.leader_epoch == damaged.leader_epoch
-                    })
+                Some(damaged.base_offset) < local_start || covers(&valid, damaged)
             };
             if let Some(header) = entry.get().iter().find(|header| !is_stored(header)) {
                 let offset = header.base_offset;
