@@ -1,5 +1,7 @@
 //! Blocking work: runs code that waits for a disk outside the asynchronous tasks.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 /// Runs `work` on the runtime's blocking pool and returns its result.
 ///
 /// A simulation runs it in place, so that the order of disk calls depends only on the seed, and
@@ -49,3 +51,46 @@ pub async fn background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'st
 /// The same as [`blocking`], because a simulation has no priorities.
 #[cfg(chronik_sim)]
 pub use blocking as background;
+
+/// Calls `work` for each item, on this thread and up to `threads - 1` new ones. Blocks.
+///
+/// # Errors
+///
+/// One of the errors. Items can then have been left out.
+pub fn try_concurrently<T: Sync, E: Send>(
+    threads: usize,
+    items: &[T],
+    work: impl Fn(&T) -> Result<(), E> + Sync,
+) -> Result<(), E> {
+    let next = AtomicUsize::new(0);
+    let run = || {
+        std::iter::from_fn(|| items.get(next.fetch_add(1, Ordering::Relaxed))).try_for_each(&work)
+    };
+    std::thread::scope(|scope| {
+        // If a thread cannot be started, the others do its work.
+        let spawn = |_| std::thread::Builder::new().spawn_scoped(scope, run).ok();
+        let others: Vec<_> = (1..threads.min(items.len())).map_while(spawn).collect();
+        others.into_iter().fold(run(), |result, other| {
+            result.and(other.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Barrier;
+
+    use super::*;
+
+    #[test]
+    fn items_run_at_the_same_time_and_no_error_is_lost() {
+        for failing in 0..5 {
+            let barrier = Barrier::new(4);
+            let result = try_concurrently(4, &[0, 1, 2, 3], |item| {
+                barrier.wait();
+                if *item == failing { Err(*item) } else { Ok(()) }
+            });
+            assert_eq!(result.err(), (failing < 4).then_some(failing));
+        }
+    }
+}

@@ -154,6 +154,12 @@ pub trait Disk: Send + Sync {
     /// The error of the operating system. The state of the unsynced entries is then undefined.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
 
+    /// The number of syncs that should wait for this disk at the same time. A simulated disk has one, so that
+    /// the order of its calls depends only on the seed.
+    fn concurrent_syncs(&self) -> usize {
+        1
+    }
+
     /// Whether a file or directory with this name exists.
     fn exists(&self, path: &Path) -> bool;
 

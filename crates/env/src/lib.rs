@@ -39,7 +39,7 @@ mod timer;
 
 use std::sync::Arc;
 
-pub use blocking::{background, blocking};
+pub use blocking::{background, blocking, try_concurrently};
 pub use child::{Child, ChildKind};
 pub use clock::{Clock, ManualClock, RealClock, SimClock};
 pub use decompression::DecompressionBudget;

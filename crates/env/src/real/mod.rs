@@ -86,6 +86,11 @@ impl Disk for RealDisk {
         platform::current().sync_all(&File::open(path)?)
     }
 
+    fn concurrent_syncs(&self) -> usize {
+        // They share the commits of the filesystem's journal, and the latency of a network disk.
+        16
+    }
+
     fn exists(&self, path: &Path) -> bool {
         path.exists()
     }
