@@ -18,6 +18,9 @@ pub struct Options {
     /// A log with fewer unflushed bytes than this in the oldest journal file is copied to the head
     /// of the journal instead of being flushed.
     pub flush_small_bytes: usize,
+    /// The bytes of batches between two syncs of the indexes, and between two producer snapshots; with 0, each flush
+    /// has them. After a crash, up to this much of a log is scanned.
+    pub checkpoint_bytes: u64,
     /// Minimum size of a direct write: this much of a log is written to segments without the journal.
     /// If it is not `usize::MAX`, the owner must call `Storage::write_directly` when it is needed.
     pub direct_write_bytes: usize,
@@ -41,6 +44,7 @@ impl Options {
             unflushed_bytes_max: 256 << 20,
             cached_bytes_max: 64 << 20,
             flush_small_bytes: 64 << 10,
+            checkpoint_bytes: 2 << 20,
             direct_write_bytes: usize::MAX,
             unsynced_bytes_max: 1 << 20,
             open_files_max: 1_024,

@@ -37,9 +37,8 @@ use crate::storage::{SharedStorage, Storage};
 
 /// Maximum number of logs whose files are synced together.
 const LOGS_PER_BATCH: usize = 64;
-/// Direct writes are frequent, so they write the producer snapshot only after this many bytes. The
-/// producer state is then read from the headers of the later batches.
-const SNAPSHOT_INTERVAL_BYTES: usize = 64 << 20;
+/// The distance between the producer snapshots of direct writes, which few logs have, with large batches.
+const DIRECT_SNAPSHOT_BYTES: u64 = 64 << 20;
 /// Limit for the bytes of batches in one round.
 const ROUND_BYTES_MAX: usize = 256 << 20;
 
@@ -82,8 +81,8 @@ pub(crate) struct FlushPlan {
     skipped: bool,
     /// Whether this flush closes the active segment and creates an empty one.
     pub(crate) closes_segment: bool,
-    /// Whether the producer snapshot and the checkpoint can wait for a later flush, unless this one
-    /// begins a segment.
+    /// Whether the producer snapshot can wait for a later flush, if this one continues a segment. The producer
+    /// state is then read from the headers of the batches after the last snapshot.
     pub(crate) postpones_snapshot: bool,
     /// Set for a direct write: the value of [`WithheldAppends::journaled`] when it was planned.
     withheld: Option<u64>,
@@ -417,10 +416,11 @@ impl Log {
         let producers = ((end > from || closes_segment)
             && (newest_snapshot.is_some() || headers().any(|header| header.is_idempotent())))
         .then(|| written.segments.producer_loader(&self.shared, from, from));
+        let snapshot_bytes =
+            if is_direct { DIRECT_SNAPSHOT_BYTES } else { self.shared.options.checkpoint_bytes };
         // The aborted transactions of a segment result from the producer state.
-        let postpones_snapshot = is_direct
-            && newest_snapshot.is_some() == producers.is_some()
-            && written.flushed_after_snapshot + bytes < SNAPSHOT_INTERVAL_BYTES
+        let postpones_snapshot = newest_snapshot.is_some()
+            && ((written.flushed_after_snapshot + bytes) as u64) < snapshot_bytes
             && !headers().any(|header| header.attributes.is_control());
         // Records below a durable log start offset need no segment, unless the producer state at
         // the end depends on them.

@@ -5,6 +5,9 @@
 //! - A file is truncated to the start of the write first, so that no data of an earlier, longer
 //!   version remains.
 //! - A directory is synced after its files, and its parent after the creation of the directory.
+//! - Most flushes sync only the `.log` file. The indexes are durable up to the last multiple of
+//!   [`Options::checkpoint_bytes`](crate::Options::checkpoint_bytes) in the segment, and completely when it is closed.
+//! - An index is synced whenever it was shortened, so that a crash cannot mix old entries and new ones.
 
 use std::collections::BTreeSet;
 use std::io::IoSlice;
@@ -12,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use chronik_env::{DiskFile, OpenMode};
+use chronik_env::{DiskFile, OpenMode, try_concurrently};
 use chronik_protocol::batch::BatchHeader;
 use chronik_types::Offset;
 
@@ -115,9 +118,11 @@ impl<'s> FlushFiles<'s> {
         };
         written.dir = Some(Arc::clone(&dir));
         let now = self.shared.env.clock.wall().0;
-        let postpones_snapshot = plan.postpones_snapshot && !begins_segment(plan, active.as_ref());
-        let mut tracker =
-            if postpones_snapshot { None } else { ProducerTracker::begin(plan, now)? };
+        let continues = continues_segment(plan, active.as_ref());
+        let mut tracker = match continues && plan.postpones_snapshot {
+            true => None,
+            false => ProducerTracker::begin(plan, now)?,
+        };
         let (writes, active) = layout(plan, active, tracker.as_mut(), written);
         for write in &writes {
             self.write_segment(&dir, write)?;
@@ -130,24 +135,30 @@ impl<'s> FlushFiles<'s> {
         for snapshot in &written.snapshots {
             self.write_snapshot(&dir, snapshot)?;
         }
-        if postpones_snapshot {
+        let epochs = &plan.flush_record.epochs;
+        if continues && epochs.last().is_none_or(|(_, start)| *start < plan.from) {
             return Ok(());
         }
-        let epochs = checkpoint::leader_epochs(&plan.flush_record.epochs);
+        let epochs = checkpoint::leader_epochs(epochs);
         self.write_file(&dir.join(checkpoint::LEADER_EPOCHS), epochs.as_bytes())
     }
 
     /// Syncs everything that was written.
     pub(crate) fn sync(self) -> Result<(), DiskError> {
         self.early_syncs?;
-        for (path, file) in self.files.iter().filter(|_| !mutations::leave_out_segment_sync()) {
-            file.sync_data().map_err(DiskError::io(path))?;
+        let disk = &self.shared.env.disk;
+        if !mutations::leave_out_segment_sync() {
+            try_concurrently(disk.concurrent_syncs(), &self.files, |(path, file)| {
+                file.sync_data().map_err(DiskError::io(path))
+            })?;
         }
-        let dirs = self.dirs.iter().chain(&self.parents);
-        for dir in dirs.filter(|_| !mutations::leave_out_directory_sync()) {
-            self.shared.env.disk.sync_dir(dir).map_err(DiskError::io(dir))?;
+        if mutations::leave_out_directory_sync() {
+            return Ok(());
         }
-        Ok(())
+        let dirs: Vec<_> = self.dirs.iter().chain(&self.parents).collect();
+        try_concurrently(disk.concurrent_syncs(), &dirs, |dir| {
+            disk.sync_dir(dir).map_err(DiskError::io(dir))
+        })
     }
 
     /// The directory of the log and the state of its last segment.
@@ -263,22 +274,41 @@ impl<'s> FlushFiles<'s> {
         if let Some(entry) = write.rewritten_time_entry {
             self.rewrite_time_entry(&path_of(dir, write.base, "timeindex"), write.time_at, entry)?;
         }
+        let syncs_indexes = write.syncs_indexes(self.shared.options.checkpoint_bytes);
+        if syncs_indexes {
+            self.dirs.insert(dir.to_path_buf());
+        }
         for (suffix, at, chunks) in parts {
+            let path = path_of(dir, write.base, suffix);
+            let is_index = matches!(suffix, "index" | "timeindex");
             // An empty segment has a log file only.
             let creates_log = write.created && suffix == "log";
             if chunks.iter().all(Bytes::is_empty) && !creates_log {
-                if write.trim {
-                    self.trim(&path_of(dir, write.base, suffix), at)?;
+                if write.trim || (is_index && syncs_indexes) {
+                    self.trim(&path, at)?;
                 }
-                continue;
+            } else if is_index && !syncs_indexes {
+                self.write_unsynced(&path, at, chunks)?;
+            } else {
+                if at == 0 {
+                    // Index files are created with their first entry.
+                    self.dirs.insert(dir.to_path_buf());
+                }
+                self.write_at(&path, at, chunks)?;
             }
-            if at == 0 {
-                // Index files are created with their first entry.
-                self.dirs.insert(dir.to_path_buf());
-            }
-            self.write_at(&path_of(dir, write.base, suffix), at, chunks)?;
         }
         Ok(())
+    }
+
+    /// Appends index entries that a later flush syncs.
+    fn write_unsynced(&mut self, path: &Path, at: u64, chunks: &[Bytes]) -> Result<(), DiskError> {
+        let file =
+            self.shared.env.disk.open(path, OpenMode::CREATE).map_err(DiskError::io(path))?;
+        if file.len().map_err(DiskError::io(path))? != at {
+            return self.write_at(path, at, chunks);
+        }
+        let slices: Vec<_> = chunks.iter().map(|chunk| IoSlice::new(chunk)).collect();
+        file.write_all_at(&slices, at).map_err(DiskError::io(path))
     }
 
     /// Writes the last entry before `end` again in place, so that it is synced. The bytes do not
@@ -297,7 +327,7 @@ impl<'s> FlushFiles<'s> {
         Ok(())
     }
 
-    /// Truncates a file that this flush does not extend.
+    /// Truncates and syncs a file that this flush does not extend.
     fn trim(&mut self, path: &Path, at: u64) -> Result<(), DiskError> {
         let opened = self.shared.env.disk.open(path, OpenMode::READ_WRITE);
         let file = match opened.map_err(DiskError::io(path)) {
@@ -468,11 +498,11 @@ impl Layout<'_> {
     }
 }
 
-/// Whether the batches of a plan do not fit in the active segment.
-fn begins_segment(plan: &FlushPlan, active: Option<&ActiveSegment>) -> bool {
+/// Whether the batches of a plan fit in the active segment, and a flush has written it since it was loaded.
+fn continues_segment(plan: &FlushPlan, active: Option<&ActiveSegment>) -> bool {
     let mut written = FlushedFiles::default();
-    layout(plan, active.cloned(), None, &mut written);
-    !written.created.is_empty()
+    let (writes, _) = layout(plan, active.cloned(), None, &mut written);
+    written.created.is_empty() && writes.iter().all(|write| !write.trim)
 }
 
 /// Distributes the batches of a plan over segments. Does not access files.

@@ -12,6 +12,8 @@ chronik_types::define_mutations! {
     leave_out_segment_sync;
     /// The directory entry of a new segment is not synced.
     leave_out_directory_sync;
+    /// The indexes of a segment are not synced when it is closed.
+    close_without_index_sync;
     /// Files that a truncation or an aborted flush left behind are not removed.
     keep_stale_files;
     /// A direct write starts before the journaled records of the log are durable.

@@ -445,6 +445,8 @@ pub(super) const JOURNAL_DIR: &str = "journal";
 const JOURNAL_BLOCK_BYTES: u32 = 4096;
 /// The minimum size of a direct write to a segment is this part of a journal file: 256 KiB by default.
 const DIRECT_WRITES_PER_FILE: u32 = 256;
+/// The distance between the syncs of a log's indexes is this part of a journal file: 2 MiB by default.
+const CHECKPOINTS_PER_FILE: u32 = 32;
 
 fn storage_options(
     options: &Options,
@@ -471,6 +473,7 @@ fn storage_options(
     storage.cached_bytes_max = options.cached_bytes_max;
     storage.open_files_max = options.open_files_max;
     storage.producers_per_log_max = options.producers_per_partition_max;
+    storage.checkpoint_bytes = u64::from(options.journal_file_bytes / CHECKPOINTS_PER_FILE);
     // Acknowledgements must not wait for the data directories if the journal has a faster disk.
     if options.journal_dir.is_none() {
         storage.direct_write_bytes = (options.journal_file_bytes / DIRECT_WRITES_PER_FILE) as usize;

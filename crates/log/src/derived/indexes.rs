@@ -26,6 +26,10 @@ struct DerivedIndexes<'a> {
     unmatched: [&'a [u8]; 2],
     /// The position in the last matched entry of the offset index, and that of the last batch.
     positions: (u64, u64),
+    /// The last matched entry of the time index.
+    matched_time: [u8; time_index::ENTRY_BYTES],
+    /// The position from which a power failure can have removed entries, and whether each index is intact before it.
+    unsynced: Option<(u64, [bool; 2])>,
 }
 
 impl<'a> DerivedIndexes<'a> {
@@ -34,7 +38,19 @@ impl<'a> DerivedIndexes<'a> {
         let write = segment.begin_write(true);
         let unmatched = stored.each_ref().map(Vec::as_slice);
         let (end, has_transactions, positions) = (base, false, (0, 0));
-        Self { config, verifies, segment, write, end, has_transactions, unmatched, positions }
+        let (matched_time, unsynced) = (Default::default(), None);
+        Self {
+            config,
+            verifies,
+            segment,
+            write,
+            end,
+            has_transactions,
+            unmatched,
+            positions,
+            matched_time,
+            unsynced,
+        }
     }
 
     /// Reads the further batches of the segment, which has `bytes` and ends at `end`.
@@ -56,8 +72,15 @@ impl<'a> DerivedIndexes<'a> {
             if let Some(rest) = index.strip_prefix(&entry.encode()) {
                 (*index, self.positions.0) = (rest, at);
             }
-            *time = time.strip_prefix(&self.segment.time_entry().encode()).unwrap_or(time);
+            let entry = self.segment.time_entry().encode();
+            if let Some(rest) = time.strip_prefix(&entry) {
+                (*time, self.matched_time) = (rest, entry);
+            }
             self.positions.1 = at;
+            if let Some((from, _)) = self.unsynced.filter(|(from, _)| self.segment.bytes <= *from) {
+                let has_times = self.matched_time.as_slice() >= self.last_time();
+                self.unsynced = Some((from, [self.has_last_positions(), has_times]));
+            }
         }
         self.end = end;
         scan.check_end(end)
@@ -73,13 +96,22 @@ impl<'a> DerivedIndexes<'a> {
 
     /// Whether each stored index has an entry that matches no batch, or ends too early.
     fn damaged(&self, [_, stored_time]: &[Vec<u8>; 2]) -> [bool; 2] {
-        let (indexed, last) = self.positions;
-        let last_time = self.write.time.rchunks(time_index::ENTRY_BYTES).next().unwrap_or_default();
         let [index, time] = self.unmatched;
+        let [has_positions, has_times] = self.unsynced.map_or([false; 2], |(_, intact)| intact);
         [
-            !index.is_empty() || last - indexed > self.config.index_interval_bytes,
-            !time.is_empty() || !stored_time.ends_with(last_time),
+            !has_positions && (!index.is_empty() || !self.has_last_positions()),
+            !has_times && (!time.is_empty() || !stored_time.ends_with(self.last_time())),
         ]
+    }
+
+    fn has_last_positions(&self) -> bool {
+        let (indexed, last) = self.positions;
+        last - indexed <= self.config.index_interval_bytes
+    }
+
+    /// The last derived entry of the time index. Encoded entries have the order of their timestamps.
+    fn last_time(&self) -> &[u8] {
+        self.write.time.rchunks(time_index::ENTRY_BYTES).next().unwrap_or_default()
     }
 }
 
@@ -95,6 +127,10 @@ impl Log {
         let paths = ["index", "timeindex"].map(|suffix| path_of(dir, base, suffix));
         let stored = paths.each_ref().map(|path| shared.read_derived(path));
         let mut derived = DerivedIndexes::new(base, &config, &stored, false);
+        let bytes = viewed.segment.bytes;
+        let unsynced = bytes.checked_rem(shared.options.checkpoint_bytes);
+        derived.unsynced =
+            unsynced.filter(|_| !viewed.is_closed()).map(|unsynced| (bytes - unsynced, [true; 2]));
         derived.extend(self, dir, viewed.segment.bytes, viewed.end)?;
         if derived.finish(viewed.is_closed()) == stored {
             // A reader can have a handle of a file that was replaced.

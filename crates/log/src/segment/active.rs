@@ -17,6 +17,7 @@ use chronik_types::Offset;
 
 use crate::config::LogConfig;
 use crate::error::DiskError;
+use crate::mutations;
 use crate::open_files::OpenFiles;
 use crate::segment::scan::SegmentScan;
 use crate::segment::{Segment, index_entries, offset_index, path_of, time_index, txn_index};
@@ -62,6 +63,20 @@ pub(crate) struct SegmentWrite {
     pub(crate) txn: Vec<u8>,
     /// Whether the files can contain data of an aborted flush behind these positions.
     pub(crate) trim: bool,
+    /// Whether the write completes the segment.
+    closes: bool,
+}
+
+impl SegmentWrite {
+    /// Whether the offset index and the time index must be durable with this write.
+    pub(crate) fn syncs_indexes(&self, checkpoint_bytes: u64) -> bool {
+        let end = self.log_at + self.log.iter().map(|batch| batch.len() as u64).sum::<u64>();
+        let passes_checkpoint =
+            checkpoint_bytes == 0 || self.log_at / checkpoint_bytes != end / checkpoint_bytes;
+        (self.closes && !mutations::close_without_index_sync())
+            || (self.trim && !self.created)
+            || passes_checkpoint
+    }
 }
 
 impl ActiveSegment {
@@ -125,6 +140,7 @@ impl ActiveSegment {
             txn_at: self.txn_entries * txn_index::ENTRY_BYTES as u64,
             txn: Vec::new(),
             trim,
+            closes: false,
         }
     }
 
@@ -200,6 +216,7 @@ impl ActiveSegment {
     /// Completes the segment: the time index gets its maximum timestamp.
     pub(crate) fn finish(&mut self, write: &mut SegmentWrite) {
         self.add_time(write);
+        write.closes = true;
     }
 
     pub(crate) fn segment(&self) -> Segment {

@@ -198,7 +198,9 @@ impl SegmentView {
         let file = self.shared.files.read(&path)?;
         let mut scan = self.scan_before(&file, &path, viewed, from)?;
         let mut fetched = FetchedBatches::empty(from);
-        let next_entry = scan.position().saturating_add(self.index_interval_bytes);
+        // A power failure can have left a gap in the index.
+        let gap = self.index_interval_bytes.saturating_add(self.shared.options.checkpoint_bytes);
+        let next_entry = scan.position().saturating_add(gap);
         let mut is_indexed = true;
         let (at, first) = loop {
             match scan.next()? {

@@ -139,6 +139,7 @@ impl ModelTest {
         options.cached_bytes_max = 8 << 10;
         options.flush_small_bytes = 2 << 10;
         options.direct_write_bytes = 1 << 10;
+        options.checkpoint_bytes = 2 << 10;
         options.open_files_max = 8;
         options
     }
