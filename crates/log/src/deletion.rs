@@ -114,7 +114,7 @@ impl Storage {
             }
             flushed => flushed?,
         };
-        let _maintenance = shared.maintenance.write();
+        let _files = shared.file_locks.all();
         let mut state = log.lock();
         state.closed = true;
         let Some(written) = &mut state.written else {
@@ -200,9 +200,15 @@ impl Storage {
 }
 
 impl SharedStorage {
-    /// Continues all deletions that are not waiting for a durable `DROP` record. The caller holds
-    /// the maintenance lock.
+    /// Continues all deletions that are not waiting for a durable `DROP` record.
     pub(crate) fn continue_deletions(&self) -> Result<(), DiskError> {
+        if self.deletions.lock().is_empty() {
+            return Ok(());
+        }
+        let _files = self.file_locks.all();
+        if self.is_stopped() {
+            return Ok(());
+        }
         let (ready, waiting): (Vec<_>, Vec<_>) =
             std::mem::take(&mut *self.deletions.lock()).into_iter().partition(Deletion::is_ready);
         self.deletions.lock().extend(waiting);

@@ -9,7 +9,7 @@
 //! **Invariants**
 //! - No result depends on a rebuild, which fails on a full disk or with a damaged segment.
 //! - A file is replaced atomically, with content from batches whose checksums are correct.
-//! - Segments are read before the maintenance lock is taken, except for what was flushed meanwhile.
+//! - Segments are read before the files are locked, except for what was flushed meanwhile.
 //!
 //! **Not here:** damaged `.log` files.
 
@@ -25,9 +25,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use chronik_types::{Monotonic, Offset};
-use parking_lot::{Mutex, RwLockWriteGuard};
+use parking_lot::Mutex;
 
 use crate::error::{DiskError, ReadError};
+use crate::file_locks::FileGuard;
 use crate::log::{Log, WrittenLog};
 use crate::segment::view::SegmentView;
 use crate::storage::SharedStorage;
@@ -135,11 +136,11 @@ impl Log {
         state.written.as_deref_mut().filter(|_| is_current).map(action).ok_or(ReadError::Changed)
     }
 
-    /// Takes the maintenance lock, so that files of the segments in `view` can be replaced.
-    fn lock_files(&self, view: &SegmentView) -> Result<RwLockWriteGuard<'_, ()>, ReadError> {
-        let maintenance = self.shared.maintenance.write();
+    /// Locks the files of the log, so that those of the segments in `view` can be replaced.
+    fn lock_viewed_files(&self, view: &SegmentView) -> Result<FileGuard<'_>, ReadError> {
+        let files = self.lock_files();
         let may_write = self.if_unchanged(view, |written| written.truncation_is_durable())?;
-        (may_write && !self.shared.is_stopped()).then_some(maintenance).ok_or(ReadError::Changed)
+        (may_write && !self.shared.is_stopped()).then_some(files).ok_or(ReadError::Changed)
     }
 }
 

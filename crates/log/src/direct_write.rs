@@ -149,9 +149,9 @@ impl Storage {
         let mut report = FlushReport::default();
         let shared = &self.shared;
         while let Some((log, waiting)) = shared.direct_writes.begin() {
-            match shared.maintenance.try_read().filter(|_| waiting < WAITING_LOGS_MAX) {
+            match shared.file_locks.try_of(&log).filter(|_| waiting < WAITING_LOGS_MAX) {
                 _ if shared.is_stopped() => {}
-                Some(_maintenance) => {
+                Some(_files) => {
                     shared.flush_batch(&[Arc::clone(&log)], FlushExtent::Withheld, &mut report);
                 }
                 None => log.journal_withheld(),

@@ -115,7 +115,6 @@ impl Storage {
     /// filling up. Blocks.
     pub fn flush_round(&self) -> FlushReport {
         let mut report = FlushReport::default();
-        let _maintenance = self.shared.maintenance.write();
         if self.shared.is_stopped() {
             return report;
         }
@@ -136,13 +135,10 @@ impl Storage {
     /// The first error. The other logs are flushed anyway.
     pub fn flush_all(&self) -> Result<(), FlushError> {
         let mut report = FlushReport::default();
-        {
-            let _maintenance = self.shared.maintenance.write();
-            if self.shared.is_stopped() {
-                return Err(StorageStopped.into());
-            }
-            self.shared.continue_deletions()?;
-            self.shared.flush(FlushScope::All, &mut report);
+        self.shared.continue_deletions()?;
+        self.shared.flush(FlushScope::All, &mut report);
+        if self.shared.is_stopped() {
+            report.errors.push(StorageStopped.into());
         }
         self.shared.admission.grant_waiting();
         report.errors.into_iter().next().map_or(Ok(()), Err)
@@ -151,7 +147,7 @@ impl Storage {
     /// Flushes the durable records of one log.
     pub(crate) fn flush_log(&self, log: &Arc<Log>) -> Result<(), FlushError> {
         let mut report = FlushReport::default();
-        let _maintenance = self.shared.maintenance.write();
+        let _files = log.lock_files();
         if self.shared.is_stopped() {
             return Err(StorageStopped.into());
         }
@@ -161,7 +157,7 @@ impl Storage {
 }
 
 impl SharedStorage {
-    /// Flushes the logs of `scope`. The caller holds the maintenance lock.
+    /// Flushes the logs of `scope`.
     fn flush(self: &Arc<Self>, scope: FlushScope, report: &mut FlushReport) {
         // Records that arrive during the round belong to the next one. Otherwise producers could
         // extend this round without limit.
@@ -188,9 +184,24 @@ impl SharedStorage {
                     })
                     .map(|(_, log)| log)
                     .collect();
-                self.flush_batch(&selected, FlushExtent::Durable, report);
+                self.lock_and_flush(&selected, FlushExtent::Durable, report);
             }
         }
+    }
+
+    /// Waits for other work on the files of these logs, and flushes them.
+    pub(crate) fn lock_and_flush(
+        self: &Arc<Self>,
+        logs: &[Arc<Log>],
+        extent: FlushExtent,
+        report: &mut FlushReport,
+    ) {
+        let files = self.file_locks.of(logs.iter().map(Arc::as_ref));
+        if !self.is_stopped() {
+            self.flush_batch(logs, extent, report);
+        }
+        drop(files);
+        self.admission.grant_waiting();
     }
 
     /// Whether to flush a log now. A small log that occupies an old journal file is copied to the
@@ -252,8 +263,8 @@ impl SharedStorage {
         memory_is_available && !self.journal_needs_flush()
     }
 
-    /// Writes these logs, syncs their files together and journals the result. The caller holds the
-    /// maintenance lock.
+    /// Writes these logs, syncs their files together and journals the result. The caller has locked
+    /// their files.
     pub(crate) fn flush_batch(
         self: &Arc<Self>,
         logs: &[Arc<Log>],
@@ -321,6 +332,8 @@ impl SharedStorage {
     /// with pending records: replay would read a pending record before the copies of earlier
     /// batches. Returns the number of copied bytes.
     pub(crate) fn copy_forward(&self, log: &Arc<Log>, bytes_max: usize) -> Option<usize> {
+        // The `FLUSHED` record of a running flush would not cover the copies.
+        let _files = self.file_locks.try_of(log)?;
         let mut state = log.lock();
         let flushed_end = state.flushed_end();
         let small_bytes =

@@ -38,6 +38,7 @@ mod direct_write;
 mod dirs;
 mod dirty_logs;
 mod error;
+mod file_locks;
 mod flush;
 mod flush_files;
 mod flush_stall;

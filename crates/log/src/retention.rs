@@ -230,7 +230,7 @@ impl Log {
             .filter(|to| *to > start))
     }
 
-    /// Unlinks segments below a durable log start offset. The caller holds the maintenance lock.
+    /// Unlinks segments below a durable log start offset. The caller has locked the files.
     fn remove_below_start(&self) -> Result<usize, DiskError> {
         self.write_snapshot_before_removal()?;
         let (dir, stale, removed) = {
@@ -321,18 +321,18 @@ impl WrittenLog {
 impl SharedStorage {
     /// Unlinks the segments of a log below its durable start offset.
     fn remove_below_start(&self, log: &Log, report: &mut RetentionReport) {
+        let _files = log.lock_files();
+        // The directory of a closed log can belong to a new log of the same name.
         if log.lock().closed {
             return;
         }
-        // Taken for each log, so that a flush does not wait for the whole round.
-        let _maintenance = self.maintenance.write();
         match log.remove_below_start() {
             Ok(removed) => report.removed_segments += removed,
             Err(error) => report.errors.push(error.into()),
         }
     }
 
-    /// Unlinks files and syncs the directory. The caller holds the maintenance lock.
+    /// Unlinks files and syncs the directory. The caller has locked the files.
     fn remove_files(&self, dir: &Path, names: &BTreeSet<String>) -> Result<(), DiskError> {
         for name in names {
             let path = dir.join(name);

@@ -43,6 +43,7 @@ use crate::direct_write::{DirectWriteQueue, WithheldAppends};
 use crate::dirs::LogDirs;
 use crate::dirty_logs::DirtyLogs;
 use crate::error::{AdmitError, DiskError, LogError, OpenError, StorageStopped};
+use crate::file_locks::FileLocks;
 use crate::flush_stall::FlushStall;
 use crate::leader_epochs::LeaderEpochs;
 use crate::log::{Log, LogListener, LogState, WrittenLog};
@@ -158,9 +159,7 @@ pub(crate) struct SharedStorage {
     pub(crate) journal_has_gaps: bool,
     pub(crate) registry: RwLock<LogRegistry>,
     pub(crate) deletions: Mutex<Vec<Deletion>>,
-    /// Held while files of logs are written or removed: by flushes, retention, deletions and
-    /// truncations below the flushed end offset. Direct writes of different logs share it.
-    pub(crate) maintenance: RwLock<()>,
+    pub(crate) file_locks: FileLocks,
     pub(crate) counters: FlushCounters,
     pub(crate) compactions: CompactionSchedule,
     pub(crate) cleanup_failures: CleanupFailures,
@@ -168,7 +167,7 @@ pub(crate) struct SharedStorage {
     pub(crate) suspects: Suspects,
     /// Limits the warnings about damaged indexes, which each read would repeat.
     pub(crate) damage_log: LogLimit,
-    /// Held while the copy of a moving log is created, written or removed; taken before `maintenance`.
+    /// Held while the copy of a moving log is created, written or removed; taken before `file_locks`.
     pub(crate) moving: Mutex<()>,
     pub(crate) move_requested: Notify,
     /// The last result of [`Storage::full_disk`].
@@ -535,7 +534,7 @@ impl Storage {
     /// Whether files of logs are being written or removed. Other work on the disk must wait for it.
     #[must_use]
     pub fn is_flushing(&self) -> bool {
-        self.shared.maintenance.is_locked()
+        self.shared.file_locks.is_any_held()
     }
 
     /// The number of syncs of the journal, which shows whether clients write.
@@ -615,8 +614,8 @@ impl Storage {
             first
         });
         drop(self.shared.moving.lock());
-        // Waits for a running round to end. Later rounds find that the storage has stopped.
-        drop(self.shared.maintenance.write());
+        // Waits for running flushes to end. Later ones find that the storage has stopped.
+        drop(self.shared.file_locks.all());
         *self.shared.registry.write() = LogRegistry::default();
         self.shared.dirty.clear();
         self.shared.direct_writes.clear();
@@ -680,7 +679,7 @@ impl PreparedStorage {
             journal_has_gaps: recovery.has_gaps,
             registry: RwLock::new(LogRegistry { unopened, ..LogRegistry::default() }),
             deletions: Mutex::new(deletions),
-            maintenance: RwLock::default(),
+            file_locks: FileLocks::default(),
             counters: FlushCounters::default(),
             compactions: CompactionSchedule::default(),
             cleanup_failures: CleanupFailures::default(),

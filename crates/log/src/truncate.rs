@@ -51,7 +51,7 @@ impl Log {
         }
         // Below the flushed end offset, no flush may write while the segments change.
         let shared = Arc::clone(&self.shared);
-        let _maintenance = shared.maintenance.write();
+        let _files = self.lock_files();
         loop {
             let (dir, segment, generation) = {
                 let mut state = self.lock();
@@ -98,7 +98,7 @@ impl Log {
         purged: Purged,
     ) -> Result<(), TruncateError> {
         let shared = Arc::clone(&self.shared);
-        let _maintenance = shared.maintenance.write();
+        let _files = self.lock_files();
         let mut state = self.lock();
         self.check_open(&state)?;
         let written = self.ensure_written(&mut state);

@@ -59,7 +59,7 @@ impl Log {
     /// Removes the files of new segments that replace nothing.
     pub(crate) fn remove_temporary_files(&self, dir: &Path) {
         let shared = &self.shared;
-        let _maintenance = shared.maintenance.write();
+        let _files = self.lock_files();
         // The directory of a closed log can belong to a new log of the same name.
         if shared.is_stopped() || self.lock().closed {
             return;
@@ -134,7 +134,7 @@ impl Candidate {
             return Err(CompactionError::DiskFull { bytes });
         }
         // With this lock, the directory belongs to this log and not to a new one of the same name.
-        let _maintenance = shared.maintenance.write();
+        let _files = self.log.lock_files();
         self.check_current()?;
         Ok(SegmentOutput::create(
             &shared.env,
@@ -153,7 +153,7 @@ impl Candidate {
             return Err(error.into());
         }
         // The deletion of the log renames the directory. A failed sync would stop the storage.
-        let _maintenance = shared.maintenance.write();
+        let _files = self.log.lock_files();
         self.check_current()?;
         Ok(shared.sync_dir(&self.dir)?)
     }
@@ -187,7 +187,7 @@ impl Candidate {
         }
         let log = Arc::clone(&self.log);
         let shared = &log.shared;
-        let _maintenance = shared.maintenance.write();
+        let _files = log.lock_files();
         {
             let mut state = log.lock();
             let written = self.current(&mut state)?;

@@ -105,7 +105,7 @@ impl Log {
         if scope == RepairScope::FromStart && purged_end > self.lock().flushed_end() {
             Storage { shared: Arc::clone(&self.shared) }.flush_log(self)?;
         }
-        let _maintenance = self.shared.maintenance.write();
+        let _files = self.lock_files();
         let flushed = self.flushed()?.ok_or(RepairError::Changed)?;
         let state = self.lock();
         let written = state.written.as_ref().ok_or(RepairError::Changed)?;

@@ -22,7 +22,7 @@ impl Storage {
     /// If a file cannot be written.
     pub fn make_openable(&self, partition: TopicPartition, topic: &str) -> Result<(), DiskError> {
         let shared = &self.shared;
-        let _maintenance = shared.maintenance.write();
+        let _files = shared.file_locks.all();
         let found = shared.registry.read().unopened.get(&partition).and_then(|(_, recovered)| {
             let flushed = recovered.flushed.as_ref()?;
             Some((replay(partition, recovered).ok()?.start, flushed.active_segment?))

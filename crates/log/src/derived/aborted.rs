@@ -145,7 +145,7 @@ impl Log {
         aborted: &[AbortedTransaction],
     ) -> Result<usize, ReadError> {
         let base = viewed.segment.base;
-        let _maintenance = self.lock_files(view)?;
+        let _files = self.lock_viewed_files(view)?;
         let current = self.if_unchanged(view, |written| written.segments.find(base))?;
         let (_, end, is_closed) = current.ok_or(ReadError::Changed)?;
         let (mut aborted, flushed) = (aborted.to_vec(), viewed.end..end);

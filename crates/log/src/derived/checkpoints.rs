@@ -71,7 +71,7 @@ impl Log {
         {
             return Ok(0);
         }
-        let _maintenance = self.lock_files(view)?;
+        let _files = self.lock_viewed_files(view)?;
         let rebuilt = check_partition_metadata(shared, dir, topic)?;
         let (stored, text) = (shared.read_derived(&path), epochs());
         if stored == text.as_bytes() {

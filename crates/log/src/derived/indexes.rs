@@ -141,7 +141,7 @@ impl Log {
         let mut derived = DerivedIndexes::new(base, &config, &stored, true);
         derived.extend(self, dir, viewed.segment.bytes, viewed.end)?;
 
-        let _maintenance = self.lock_files(view)?;
+        let _files = self.lock_viewed_files(view)?;
         let current = self.if_unchanged(view, |written| written.segments.find(base))?;
         let (segment, end, is_closed) = current.ok_or(ReadError::Changed)?;
         derived.extend(self, dir, segment.bytes, end)?;

@@ -41,7 +41,7 @@ impl Log {
         if files.iter().all(|(path, bytes)| shared.read_derived(path) == *bytes) {
             return Ok(0);
         }
-        let _maintenance = self.lock_files(view)?;
+        let _files = self.lock_viewed_files(view)?;
         if !self.if_unchanged(view, |written| written.segments.snapshots.contains(&at))? {
             return Ok(0);
         }

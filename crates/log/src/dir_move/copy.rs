@@ -1,7 +1,7 @@
 //! The copy of a moving log, and the change to it.
 //!
 //! **Invariants**
-//! - Without the maintenance lock, only bytes are copied that change with the generation of the log alone: the
+//! - Without the lock of the files, only bytes are copied that change with the generation of the log alone: the
 //!   flushed batches, and the indexes of closed segments. After such a change, the copy starts again.
 //! - With the lock no file changes, and the copy becomes equal to the source.
 
@@ -75,7 +75,7 @@ impl DirMove {
         let Some(pending) = pending else { return Ok(DirMoveStep::Ended) };
         let source = self.source().or_else(|| {
             // A first flush that began before the request can be creating the directory elsewhere.
-            let _maintenance = shared.maintenance.write();
+            let _files = shared.file_locks.all();
             self.source()
         });
         let Some(source) = source else { return Ok(DirMoveStep::Ended) };
@@ -188,7 +188,7 @@ impl DirMove {
     fn finish(&mut self, version: u64, copy: &Path, target: &Path) -> Result<bool, DirMoveError> {
         let log = Arc::clone(&self.log);
         let (shared, disk) = (&log.shared, &log.shared.env.disk);
-        let _maintenance = shared.maintenance.write();
+        let _files = shared.file_locks.all();
         if shared.is_stopped() {
             return Err(StorageStopped.into());
         }

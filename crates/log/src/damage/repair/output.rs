@@ -143,7 +143,7 @@ impl RepairedSegment {
         let (log, dir, bytes) = (&self.log, &self.flushed.dir, self.extent.bytes.unwrap_or(0));
         let shared = &log.shared;
         // With this lock, the directory belongs to this log and not to a new one of the same name.
-        let _maintenance = shared.maintenance.write();
+        let _files = log.lock_files();
         let now = log.flushed()?.filter(|now| now.continues(&self.flushed));
         shared.restore_dir(dir, log.partition, now.ok_or(RepairError::Changed)?.start)?;
         let free = shared.env.disk.free_bytes(dir).map_err(DiskError::io(dir))?;
@@ -179,7 +179,7 @@ impl RepairedSegment {
     }
 
     /// Adds the batches that were flushed to the old segment during the repair, and syncs the files. The
-    /// caller holds the maintenance lock.
+    /// caller has locked the files.
     pub(super) fn finish(&mut self, now: &FlushedLog) -> Result<Segment, RepairError> {
         let extent = now.from(self.extent.offsets.start).first();
         // Retention can have removed the segment.
