@@ -149,6 +149,13 @@ pub fn configure(stream: &TcpStream, keepalive: Keepalive) {
     let _ = socket.set_tcp_user_timeout(Some(keepalive.user_timeout));
 }
 
+/// Sends the TCP acknowledgement of the received bytes now, instead of with the next response. Only Linux has this.
+pub fn acknowledge(stream: &TcpStream) {
+    #[cfg(all(target_os = "linux", not(chronik_sim)))]
+    let _ = socket2::SockRef::from(stream).set_tcp_quickack(true);
+    let _ = stream;
+}
+
 /// Does nothing: a simulated connection has no options, and timeouts detect a lost peer.
 #[cfg(chronik_sim)]
 pub fn configure(_stream: &TcpStream, _keepalive: Keepalive) {}

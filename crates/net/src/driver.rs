@@ -25,10 +25,7 @@ use std::{
 
 use bytes::Bytes;
 use chronik_protocol::{api::INTERNAL_API_KEY, codec::Chunks};
-use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    time::{Sleep, sleep},
-};
+use tokio::time::{Sleep, sleep};
 
 use crate::{
     CloseReason, Connection, Metrics, Options, RequestFrame, RequestMemory, Service,
@@ -36,6 +33,7 @@ use crate::{
     connection::CloseRequest,
     frame_reader::{FrameReader, ReadError},
     metrics::add,
+    quick_acks::{QuickAcks, Socket},
     response_queue::ResponseQueue,
     response_writer::ResponseWriter,
     timeouts::{ConnectionActivity, ConnectionTimeouts},
@@ -82,7 +80,7 @@ const REQUEST_BYTES_MIN: usize = 8;
 const HTTP_GET: i32 = i32::from_be_bytes(*b"GET ");
 
 /// Runs a connection until it is closed or handed over, or until its login is complete.
-pub(crate) async fn run<S: Service + ?Sized, Io: AsyncRead + AsyncWrite + Unpin>(
+pub(crate) async fn run<S: Service + ?Sized, Io: Socket>(
     stage: Stage,
     (io, already_read): (Io, Bytes),
     service: &S,
@@ -166,12 +164,13 @@ struct Driver<'c, S: ?Sized, Io> {
     idle_end: Option<Pin<Box<Sleep>>>,
     /// Received and sent bytes that the metrics already include.
     reported_bytes: (u64, u64),
+    quick_acks: QuickAcks,
     timeouts: ConnectionTimeouts,
     timer: Pin<Box<Sleep>>,
     tick_interval: Duration,
 }
 
-impl<'c, S: Service + ?Sized, Io: AsyncRead + AsyncWrite + Unpin> Driver<'c, S, Io> {
+impl<'c, S: Service + ?Sized, Io: Socket> Driver<'c, S, Io> {
     #[expect(clippy::too_many_arguments, reason = "called once")]
     fn new(
         stage: Stage,
@@ -206,6 +205,7 @@ impl<'c, S: Service + ?Sized, Io: AsyncRead + AsyncWrite + Unpin> Driver<'c, S, 
             throttled: None,
             idle_end: None,
             reported_bytes: (0, 0),
+            quick_acks: QuickAcks::default(),
             timeouts,
             timer: Box::pin(sleep(tick_interval)),
             tick_interval,
@@ -252,6 +252,10 @@ impl<'c, S: Service + ?Sized, Io: AsyncRead + AsyncWrite + Unpin> Driver<'c, S, 
             if self.read_status == ReadStatus::Pending || self.limit_reached() {
                 break;
             }
+        }
+        let (received, sent) = self.reported_bytes;
+        if self.quick_acks.are_due(self.reader.received() > received, self.writer.sent() > sent) {
+            self.io.acknowledge();
         }
         self.report_bytes();
         self.poll_timer(cx).map(DriverExit::Closed)

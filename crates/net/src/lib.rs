@@ -40,6 +40,7 @@ mod metrics;
 mod mutations;
 mod open_connections;
 mod options;
+mod quick_acks;
 mod response_queue;
 mod response_writer;
 mod server;

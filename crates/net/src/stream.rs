@@ -6,9 +6,11 @@ use std::{
     task::{Context, Poll},
 };
 
-use chronik_env::net::TcpStream;
+use chronik_env::net::{self, TcpStream};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;
+
+use crate::quick_acks::Socket;
 
 /// The bytes of a connection. With TLS, written bytes are sent at the latest by a flush.
 #[derive(Debug)]
@@ -32,6 +34,15 @@ macro_rules! delegate {
             }
         }
     };
+}
+
+impl Socket for Stream {
+    fn acknowledge(&self) {
+        net::acknowledge(match self {
+            Self::Plain(stream) => stream,
+            Self::Tls(stream) => stream.get_ref().0,
+        });
+    }
 }
 
 impl AsyncRead for Stream {

@@ -25,6 +25,10 @@ use crate::{
     driver::{self, ConnectionOutcome, Stage},
 };
 
+impl crate::quick_acks::Socket for DuplexStream {
+    fn acknowledge(&self) {}
+}
+
 /// See [`Behavior::Throttle`].
 pub const THROTTLE: Duration = Duration::from_millis(200);
 
