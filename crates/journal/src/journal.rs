@@ -1,6 +1,7 @@
 //! Journal handle: reserves space, submits records and stops the journal.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use chronik_types::TopicPartition;
@@ -139,6 +140,12 @@ impl Journal {
             (queue.used, queue.reserved)
         };
         JournalStats { used_bytes, queue_bytes, ..*self.shared.stats.lock() }
+    }
+
+    /// Whether recent groups were much slower than the disk can be, so that fewer bytes matter more than fewer syncs.
+    #[must_use]
+    pub fn is_disk_saturated(&self) -> bool {
+        self.shared.is_saturated.load(Ordering::Relaxed)
     }
 
     /// Whether a write has failed for lack of space, and is being retried.

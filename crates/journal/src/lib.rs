@@ -25,6 +25,7 @@ mod crc;
 mod damage;
 mod direct_io;
 mod directory;
+mod disk_load;
 mod durations;
 mod entry;
 mod fair_queue;
@@ -33,6 +34,8 @@ mod file_header;
 mod file_preparer;
 mod files;
 mod frame;
+#[cfg(not(chronik_sim))]
+mod gathering;
 mod group;
 mod inspect;
 mod journal;

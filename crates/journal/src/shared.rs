@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::task::Waker;
 use std::thread::JoinHandle;
 
@@ -46,6 +47,10 @@ pub struct SubmissionQueue {
     pub metadata: VecDeque<Submission>,
     pub others: VecDeque<Submission>,
     pub next_ticket: u64,
+    /// The submissions that have not been reported as durable.
+    pub waiting: usize,
+    /// A sleeping writer is woken from this number of them on, or for the class `Metadata`.
+    pub wake_at: usize,
     pub state: RunState,
     pub reserved: u64,
     /// Bytes of live files in use.
@@ -73,6 +78,8 @@ pub struct JournalShared {
     pub disk_checked_at: Mutex<Option<Monotonic>>,
     pub table: Mutex<LogTable>,
     pub stats: Mutex<JournalStats>,
+    /// See [`Journal::is_disk_saturated`](crate::Journal::is_disk_saturated).
+    pub is_saturated: AtomicBool,
     /// Sequences of the live files, oldest first.
     pub live: Mutex<VecDeque<u64>>,
     pub threads: Mutex<Vec<JoinHandle<()>>>,
@@ -93,6 +100,8 @@ impl JournalShared {
             metadata: VecDeque::new(),
             others: VecDeque::new(),
             next_ticket: 1,
+            waiting: 0,
+            wake_at: 0,
             state: RunState::Running,
             reserved: 0,
             used,
@@ -112,6 +121,7 @@ impl JournalShared {
             queue: Mutex::new(queue),
             table: Mutex::new(table),
             stats: Mutex::new(stats),
+            is_saturated: AtomicBool::new(false),
             live: Mutex::new(live),
             threads: Mutex::new(Vec::new()),
             #[cfg(chronik_sim)]
@@ -141,7 +151,9 @@ impl JournalShared {
                 queue.others.push_back(submission);
             }
         }
-        let was_asleep = std::mem::take(&mut queue.writer_asleep);
+        queue.waiting += 1;
+        let wakes = queue.waiting >= queue.wake_at || class == WriteClass::Metadata;
+        let was_asleep = wakes && std::mem::take(&mut queue.writer_asleep);
         let waker = if was_asleep { queue.writer_waker.clone() } else { None };
         drop(queue);
         if let Some(waker) = waker {

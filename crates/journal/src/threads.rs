@@ -6,10 +6,13 @@ use std::task::{Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
+use parking_lot::MutexGuard;
+
+use crate::gathering::Gathering;
 use crate::open::OpenedJournal;
 use crate::reservation::FREE_SPACE_CHECK_INTERVAL;
-use crate::shared::JournalShared;
-use crate::writer::{JournalWriter, StepOutcome};
+use crate::shared::{JournalShared, RunState, SubmissionQueue};
+use crate::writer::{JournalWriter, StepOutcome, StepProgress};
 use crate::{DurableSink, Journal};
 
 /// Delay before the writer retries a write to a full disk.
@@ -53,14 +56,46 @@ impl OpenedJournal {
 }
 
 fn run(writer: &mut JournalWriter) {
+    let mut gathering = Gathering::default();
     loop {
-        match writer.step() {
+        let outcome = match writer.advance_step() {
+            StepProgress::Written => continue,
+            StepProgress::Synced => {
+                gathering.synced(writer.shared.queue.lock().waiting);
+                continue;
+            }
+            StepProgress::Done(outcome) => outcome,
+        };
+        match outcome {
             StepOutcome::Durable => {}
             StepOutcome::Idle => wait_for_submissions(&writer.shared),
             StepOutcome::WaitingForSpace => thread::park_timeout(FULL_DISK_BACKOFF),
             StepOutcome::Stopped => break,
         }
+        // Neither a full group nor a saturated disk gains from a wait.
+        if writer.queue.is_empty() && !writer.load.is_saturated() {
+            gather(&writer.shared, &mut gathering, writer.load.average());
+        }
     }
+}
+
+/// Waits for further submissions, if `gathering` expects them. Records of the class `Metadata` never wait.
+fn gather(shared: &JournalShared, gathering: &mut Gathering, group_time: Duration) {
+    let is_urgent =
+        |queue: &SubmissionQueue| !queue.metadata.is_empty() || queue.state != RunState::Running;
+    let mut queue = shared.queue.lock();
+    let Some((expected, time)) = gathering.begin(queue.waiting, group_time) else { return };
+    let deadline = shared.clock.monotonic().after(time);
+    while !is_urgent(&queue) {
+        let left = deadline.since(shared.clock.monotonic());
+        if queue.waiting >= expected || left.is_zero() {
+            gathering.end(queue.waiting >= expected);
+            break;
+        }
+        (queue.writer_asleep, queue.wake_at) = (true, expected);
+        MutexGuard::unlocked(&mut queue, || thread::park_timeout(left));
+    }
+    (queue.writer_asleep, queue.wake_at) = (false, 0);
 }
 
 fn wait_for_submissions(shared: &JournalShared) {

@@ -2,9 +2,12 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::disk_load::DiskLoad;
 use crate::fair_queue::FairQueue;
 use crate::files::JournalFiles;
 use crate::frame::FRAME_BYTES;
@@ -51,6 +54,7 @@ pub struct JournalWriter {
     pub(crate) files: JournalFiles,
     sink: Box<dyn DurableSink>,
     pub(crate) queue: FairQueue,
+    pub(crate) load: DiskLoad,
     /// The last vote, repeated at the start of every file.
     pub(crate) vote: Option<Bytes>,
     /// The group that is being written, or that waits for disk space.
@@ -85,8 +89,8 @@ impl JournalWriter {
         sealed: bool,
         sink: Box<dyn DurableSink>,
     ) -> Self {
-        let queue = FairQueue::default();
-        Self { shared, files, sink, queue, vote, pending: None, sealed, stopped: false }
+        let (queue, load) = (FairQueue::default(), DiskLoad::default());
+        Self { shared, files, sink, queue, load, vote, pending: None, sealed, stopped: false }
     }
 
     /// A handle of this journal.
@@ -223,6 +227,10 @@ impl JournalWriter {
                 }
             }
         }
+        let time = Duration::from_micros(write_micros.saturating_add(sync_micros));
+        self.load.add(time, self.shared.clock.monotonic());
+        self.shared.is_saturated.store(self.load.is_saturated(), Ordering::Relaxed);
+        let submissions = group.records.chunk_by(|a, b| a.ticket == b.ticket).count();
         let records = group.records.len() as u64;
         if records > 0 {
             self.sink.group_durable(DurableGroup { lsn: group.lsn, records: group.records });
@@ -250,6 +258,7 @@ impl JournalWriter {
         let notify = {
             let mut queue = self.shared.queue.lock();
             queue.reserved = queue.reserved.saturating_sub(group.cost);
+            queue.waiting = queue.waiting.saturating_sub(submissions);
             queue.used = used;
             queue.waiting_for_space = false;
             std::mem::take(&mut queue.reservation_refused)
@@ -315,6 +324,6 @@ impl JournalWriter {
     }
 }
 
-fn micros(duration: std::time::Duration) -> u64 {
+fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
