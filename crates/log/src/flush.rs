@@ -389,7 +389,7 @@ impl SharedStorage {
 
 impl Log {
     /// Bytes of batches that are not in segments.
-    fn unflushed_bytes(&self) -> usize {
+    pub(crate) fn unflushed_bytes(&self) -> usize {
         let state = self.lock();
         let flushed_end = state.flushed_end();
         let written = state.written.as_ref();
