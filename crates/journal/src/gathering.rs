@@ -36,7 +36,8 @@ impl Gathering {
             self.skipped -= 1;
             return None;
         }
-        Some((self.expected, WAIT_MAX.min(group_time / 2)))
+        // The wait must be shorter than the sync that it saves.
+        Some((self.expected, WAIT_MAX.min(group_time * 3 / 4)))
     }
 
     /// Records whether all expected submissions have arrived in time.
@@ -68,7 +69,7 @@ mod tests {
     fn only_an_incomplete_window_on_a_slow_disk_waits() {
         let mut gathering = Gathering::default();
         gathering.synced(5);
-        assert_eq!(gathering.begin(1, SLOW), Some((5, SLOW / 2)));
+        assert_eq!(gathering.begin(1, SLOW), Some((5, SLOW * 3 / 4)));
         assert_eq!(gathering.begin(1, SLOW * 100), Some((5, WAIT_MAX)));
         assert_eq!(gathering.begin(5, SLOW), None);
         assert_eq!(gathering.begin(0, SLOW), None);

@@ -84,18 +84,16 @@ fn gather(shared: &JournalShared, gathering: &mut Gathering, group_time: Duratio
     let is_urgent =
         |queue: &SubmissionQueue| !queue.metadata.is_empty() || queue.state != RunState::Running;
     let mut queue = shared.queue.lock();
-    let Some((expected, time)) = gathering.begin(queue.waiting, group_time) else { return };
-    let deadline = shared.clock.monotonic().after(time);
-    while !is_urgent(&queue) {
-        let left = deadline.since(shared.clock.monotonic());
-        if queue.waiting >= expected || left.is_zero() {
-            gathering.end(queue.waiting >= expected);
-            break;
-        }
-        (queue.writer_asleep, queue.wake_at) = (true, expected);
-        MutexGuard::unlocked(&mut queue, || thread::park_timeout(left));
+    if is_urgent(&queue) {
+        return;
     }
+    let Some((expected, time)) = gathering.begin(queue.waiting, group_time) else { return };
+    (queue.writer_asleep, queue.wake_at) = (true, expected);
+    MutexGuard::unlocked(&mut queue, || thread::park_timeout(time));
     (queue.writer_asleep, queue.wake_at) = (false, 0);
+    if !is_urgent(&queue) {
+        gathering.end(queue.waiting >= expected);
+    }
 }
 
 fn wait_for_submissions(shared: &JournalShared) {
