@@ -36,6 +36,8 @@ pub(crate) struct ActiveSegment {
     txn_entries: u64,
     last_time: Option<time_index::Entry>,
     bytes_since_entry: u64,
+    /// The position and the last offset of the last batch, until the first write after [`ActiveSegment::load`].
+    loaded_last: Option<(u64, Offset)>,
     pub(crate) max_timestamp: i64,
     /// Last offset of the batch with the maximum timestamp.
     offset_of_max: Offset,
@@ -89,6 +91,7 @@ impl ActiveSegment {
             txn_entries: 0,
             last_time: None,
             bytes_since_entry: 0,
+            loaded_last: None,
             max_timestamp: -1,
             offset_of_max: base,
             first_timestamp: None,
@@ -144,6 +147,18 @@ impl ActiveSegment {
         }
     }
 
+    /// Continues the segment. If a power failure has removed the last entries of its indexes, the last batch gets one:
+    /// an index that ends too early counts as damaged.
+    pub(crate) fn continue_write(&mut self, config: &LogConfig) -> SegmentWrite {
+        let mut write = self.begin_write(false);
+        if let Some((at, offset)) = self.loaded_last.take()
+            && self.bytes_since_entry.saturating_sub(self.bytes - at) > config.index_interval_bytes
+        {
+            self.add_entries(&mut write, at, offset);
+        }
+        write
+    }
+
     /// Whether this batch must start a new segment. `jitter_ms` is the jitter of the current
     /// segment.
     pub(crate) fn must_roll(
@@ -189,18 +204,22 @@ impl ActiveSegment {
         config: &LogConfig,
     ) {
         self.track_timestamp(header);
-        // A compacted segment can be larger than a position in the index.
-        if self.bytes_since_entry > config.index_interval_bytes
-            && let Ok(position) = i32::try_from(self.bytes)
-        {
-            let offset = relative(header.last_offset(), self.base);
-            write.index.extend_from_slice(&offset_index::Entry { offset, position }.encode());
-            self.index_entries += 1;
-            self.bytes_since_entry = 0;
-            self.add_time(write);
+        if self.bytes_since_entry > config.index_interval_bytes {
+            self.add_entries(write, self.bytes, header.last_offset());
         }
         self.bytes += u64::from(header.batch_bytes);
         self.bytes_since_entry += u64::from(header.batch_bytes);
+    }
+
+    /// Adds the entries of both indexes for the batch at position `at`.
+    fn add_entries(&mut self, write: &mut SegmentWrite, at: u64, last_offset: Offset) {
+        // A compacted segment can be larger than a position in the index.
+        let Ok(position) = i32::try_from(at) else { return };
+        let offset = relative(last_offset, self.base);
+        write.index.extend_from_slice(&offset_index::Entry { offset, position }.encode());
+        self.index_entries += 1;
+        self.bytes_since_entry = self.bytes - at;
+        self.add_time(write);
     }
 
     /// Adds an aborted transaction whose marker is the last batch of the write.
@@ -324,7 +343,8 @@ impl ActiveSegment {
         }
         let mut scan = SegmentScan::new(&file, &path, from, self.bytes);
         let mut next = self.base;
-        while let Some((_, header)) = scan.next()? {
+        while let Some((at, header)) = scan.next()? {
+            self.loaded_last = Some((at, header.last_offset()));
             if header.max_record_timestamp() > self.max_timestamp {
                 self.max_timestamp = header.max_timestamp;
                 self.offset_of_max = header.last_offset();
