@@ -34,7 +34,7 @@ pub use offset_reset::OffsetReset;
 pub use topic::{SCHEMA_FIRST_ID, SCHEMA_REGISTRY_MANAGED, is_schema_key};
 pub use topic_config::{
     CleanupPolicy, InvalidTopicConfig, SubjectNameStrategy, TimestampType, TopicCompression,
-    TopicConfig, validate_topic_config, validate_topic_configs,
+    TopicConfig, WriteCaching, validate_topic_config, validate_topic_configs,
 };
 pub use types::{Check, ConfigKey, ConfigType, DynamicScope, Synonym};
 pub use validate::{

@@ -120,8 +120,8 @@ topic_table! {
         "The age at which a segment is closed.";
     "unclean.leader.election.enable": Bool = Some("false"), Any, ["unclean.leader.election.enable" SAME],
         "Allow the election of a replica that is not in sync when no in-sync replica is available; records can be lost.";
-    "write.caching": Bool = Some("false"), Any, ["write.caching" SAME],
-        "Acknowledge records before they are on disk. A crash of the machine can then lose acknowledged records.";
+    "write.caching": String = Some("false"), OneOfIgnoringCase(&["false", "true", "all"]), ["write.caching" SAME],
+        "Acknowledge records before they are on disk: on the leader (true), or on all replicas as Kafka does (all). A crash can then lose acknowledged records.";
     "confluent.key.schema.validation": Bool = Some("false"), Any, [],
         "Whether the key of each produced record must have the ID of a schema that is registered under its subject.";
     "confluent.key.subject.name.strategy": String = Some(TOPIC_NAME_STRATEGY), OneOf(STRATEGIES), [],

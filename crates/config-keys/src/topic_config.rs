@@ -166,6 +166,29 @@ pub enum TopicCompression {
     Zstd(i32),
 }
 
+/// The replicas that acknowledge records before they are on disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WriteCaching {
+    /// None: `false`.
+    Off,
+    /// The leader: `true`.
+    Leader,
+    /// Leader and followers: `all`.
+    All,
+}
+
+impl WriteCaching {
+    /// The meaning of a value of `write.caching`. An invalid one counts as the default.
+    #[must_use]
+    pub fn of(value: &str) -> Self {
+        match value.trim().to_ascii_lowercase().as_str() {
+            "true" => Self::Leader,
+            "all" => Self::All,
+            _ => Self::Off,
+        }
+    }
+}
+
 /// The kind of record timestamps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimestampType {
@@ -227,7 +250,7 @@ pub struct TopicConfig {
     pub segment_jitter_ms: i64,
     pub segment_ms: i64,
     pub unclean_leader_election_enable: bool,
-    pub write_caching: bool,
+    pub write_caching: WriteCaching,
 }
 
 impl TopicConfig {
@@ -276,7 +299,7 @@ impl TopicConfig {
             segment_jitter_ms: read.number("segment.jitter.ms"),
             segment_ms: read.number("segment.ms"),
             unclean_leader_election_enable: read.flag("unclean.leader.election.enable"),
-            write_caching: read.flag("write.caching"),
+            write_caching: WriteCaching::of(&read.text("write.caching")),
         }
     }
 
@@ -406,7 +429,7 @@ mod tests {
         assert_eq!(config.segment_ms, 604_800_000);
         assert_eq!(config.max_message_bytes, 1_048_588);
         assert_eq!(config.message_timestamp_type, TimestampType::CreateTime);
-        assert!(!config.write_caching);
+        assert_eq!(config.write_caching, WriteCaching::Off);
     }
 
     #[test]
@@ -417,13 +440,14 @@ mod tests {
             ("compression.zstd.level", "7"),
             ("message.timestamp.type", "LogAppendTime"),
             ("min.cleanable.dirty.ratio", "0.25"),
-            ("write.caching", "true"),
+            ("write.caching", " TRUE "),
         ]);
         let config = TopicConfig::resolve(&Layers { topic: &topic, ..Layers::defaults() });
         assert_eq!(config.cleanup_policy, CleanupPolicy { delete: true, compact: true });
         assert_eq!(config.compression_type, TopicCompression::Zstd(7));
         assert_eq!(config.message_timestamp_type, TimestampType::LogAppendTime);
-        assert!(config.write_caching && (config.min_cleanable_dirty_ratio - 0.25).abs() < 1e-9);
+        assert_eq!(config.write_caching, WriteCaching::Leader);
+        assert!((config.min_cleanable_dirty_ratio - 0.25).abs() < 1e-9);
     }
 
     #[test]

@@ -7,13 +7,14 @@
 //!   stored it accepts it.
 
 use chronik_config_keys::{
-    ConfigKey, ConfigMap, DynamicScope, Layers, broker_key, listener_key, validate_group_configs,
-    validate_topic_configs,
+    ConfigKey, ConfigMap, DynamicScope, Layers, WriteCaching, broker_key, listener_key,
+    validate_group_configs, validate_topic_configs,
 };
 use chronik_metadata::{ConfigResource, MetadataImage};
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
+use crate::features::check_recovery_level;
 use crate::internal_topics::is_internal;
 use crate::options::Options;
 use crate::partition_change::ELR_FEATURE;
@@ -51,13 +52,17 @@ pub(crate) fn check_configs(
         }
         ConfigResource::Broker(id) => {
             check_broker_configs(options, &changed(), true)?;
+            check_caching_level(image, configs)?;
             if image.broker(*id).is_none() {
                 let message = format!("No node with id {id} found.");
                 return Err(ApiError::new(ErrorCode::BrokerIdNotRegistered, message));
             }
             Ok(())
         }
-        ConfigResource::DefaultBroker => check_broker_configs(options, &changed(), false),
+        ConfigResource::DefaultBroker => {
+            check_broker_configs(options, &changed(), false)?;
+            check_caching_level(image, configs)
+        }
         ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => {
             let check = |layers: Layers<'_>| validate_group_configs(&layers, &changed());
             options.with_layers(image, configs, check).map_err(invalid_config)
@@ -73,7 +78,7 @@ fn check_topic_configs(
     configs: &ConfigMap,
 ) -> Result<(), ApiError> {
     options.with_layers(image, configs, |layers| check_topic_values(&layers))?;
-    check_topic_caching(topic, configs)
+    check_topic_caching(image, topic, configs)
 }
 
 /// Checks that do not depend on the topic name. The topic layer of `layers` is the new configuration.
@@ -88,14 +93,30 @@ pub(crate) fn check_topic_values(layers: &Layers<'_>) -> Result<(), ApiError> {
 }
 
 /// Rejects `write.caching` for internal topics: coordinators must not lose acknowledged records.
-pub(crate) fn check_topic_caching(topic: &str, configs: &ConfigMap) -> Result<(), ApiError> {
-    let is_cached =
-        configs.get("write.caching").is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
-    if is_cached && is_internal(topic) {
+pub(crate) fn check_topic_caching(
+    image: &MetadataImage,
+    topic: &str,
+    configs: &ConfigMap,
+) -> Result<(), ApiError> {
+    if write_caching(configs) != WriteCaching::Off && is_internal(topic) {
         let message = format!("The internal topic {topic} cannot use write.caching.");
         return Err(invalid_config(message));
     }
-    Ok(())
+    check_caching_level(image, configs)
+}
+
+/// Older nodes do not know `write.caching=all`.
+fn check_caching_level(image: &MetadataImage, configs: &ConfigMap) -> Result<(), ApiError> {
+    match write_caching(configs) {
+        WriteCaching::All => {
+            check_recovery_level(image, "write.caching=all").map_err(invalid_config)
+        }
+        WriteCaching::Off | WriteCaching::Leader => Ok(()),
+    }
+}
+
+fn write_caching(configs: &ConfigMap) -> WriteCaching {
+    configs.get("write.caching").map_or(WriteCaching::Off, |value| WriteCaching::of(value))
 }
 
 fn invalid_config(message: String) -> ApiError {
@@ -180,4 +201,37 @@ pub(crate) fn check_min_isr(
         _ => return Ok(()),
     };
     Err(ApiError::new(ErrorCode::InvalidConfig, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::features::{RECORD_VERSION, RECOVERY_LEVEL};
+    use crate::testing::{Cluster, map};
+
+    #[test]
+    fn write_caching_on_all_replicas_requires_a_finished_upgrade() {
+        for level in [RECOVERY_LEVEL - 1, RECOVERY_LEVEL] {
+            let mut cluster = Cluster::with_features(&[], vec![(RECORD_VERSION.to_owned(), level)]);
+            cluster.start(1, None);
+            cluster.create_on(1, &[1]);
+            let broker = ConfigResource::Broker(chronik_types::BrokerId(1));
+            for resource in
+                [ConfigResource::Topic("t1".into()), broker, ConfigResource::DefaultBroker]
+            {
+                let check = |value| {
+                    let configs = map(&[("write.caching", value)]);
+                    check_configs(
+                        cluster.controller.options(),
+                        &cluster.committed,
+                        &resource,
+                        &configs,
+                    )
+                };
+                assert_eq!(check("True"), Ok(()));
+                assert_eq!(check(" ALL").is_ok(), level == RECOVERY_LEVEL, "{resource:?}");
+                assert!(check("leader").is_err());
+            }
+        }
+    }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_config_keys::{ConfigMap, Layers, Value, broker_key, topic_key};
+use chronik_config_keys::{ConfigMap, Layers, Value, WriteCaching, broker_key, topic_key};
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_security::quota::Windows;
 use chronik_types::BrokerId;
@@ -110,7 +110,9 @@ impl Options {
     /// Whether records of `topic` are acknowledged before they are synced (`write.caching`).
     pub(crate) fn has_write_caching(&self, image: &MetadataImage, topic: &Topic) -> bool {
         let effective = self.topic_value(image, topic, "write.caching");
-        effective == Some(Value::Bool(true)) && !is_internal(&topic.name) && !is_managed(topic)
+        matches!(effective, Some(Value::Text(text)) if WriteCaching::of(&text) != WriteCaching::Off)
+            && !is_internal(&topic.name)
+            && !is_managed(topic)
     }
 
     /// The effective value of a topic key.

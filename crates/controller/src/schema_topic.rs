@@ -6,7 +6,7 @@
 //! **Not here:** requests for records, and adoption (the broker).
 
 use chronik_config_keys::{
-    ConfigMap, SCHEMA_FIRST_ID, SCHEMA_REGISTRY_MANAGED, is_schema_key, split_list,
+    ConfigMap, SCHEMA_FIRST_ID, SCHEMA_REGISTRY_MANAGED, WriteCaching, is_schema_key, split_list,
 };
 use chronik_metadata::{MetadataImage, Topic};
 use chronik_types::ErrorCode;
@@ -90,7 +90,8 @@ pub(crate) fn check_configs(
         "the topic must have exactly one partition"
     } else if policies.is_empty() || policies.iter().any(|policy| policy != "compact") {
         "the topic must have cleanup.policy=compact, because retention would delete schemas"
-    } else if is_true(value("write.caching")) {
+    } else if value("write.caching").is_some_and(|text| WriteCaching::of(text) != WriteCaching::Off)
+    {
         "the topic cannot use write.caching, because a crash would lose schemas"
     } else {
         return Ok(());

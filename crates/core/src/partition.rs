@@ -211,7 +211,7 @@ impl Partition {
             self.lead(state, runtime);
         }
         self.events.forward_to(Arc::<Self>::downgrade(self));
-        self.on_durable(self.log.durable_end());
+        self.on_durable(self.log.acknowledged_end());
     }
 
     /// Applies `state` as the leader. A new leader epoch starts at the log end offset, unless the log has the
@@ -405,7 +405,7 @@ impl Partition {
             }
         }
         let waiters = &mut self.state.lock().waiters;
-        waiters.truncated(self.log.durable_end(), self.log.high_watermark());
+        waiters.truncated(self.log.acknowledged_end(), self.log.high_watermark());
         Ok(())
     }
 }

@@ -20,10 +20,13 @@ use chronik_protocol::validate::ValidBatch;
 use chronik_types::{LeaderEpoch, Offset, Timestamp, TransactionProtocol};
 
 use crate::admission::AppendPermit;
+use crate::direct_write::WithheldAppend;
 use crate::error::{AppendError, StorageStopped};
 use crate::log::{Log, LogState, WrittenLog};
+use crate::mutations;
 use crate::producers::{AppendedMarker, Producers, SequenceCheck};
 use crate::tail::TailBatch;
+use crate::write_caching::WriteCaching;
 
 /// The source of an append, which determines the checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,7 +96,7 @@ impl Log {
     ) -> Result<AppendInfo, AppendError> {
         let marker = parse_marker(&batch.header, &batch.batch);
         let mut state = self.lock();
-        if batch.header.is_idempotent() || state.config.write_caching {
+        if batch.header.is_idempotent() || state.config.write_caching != WriteCaching::Off {
             state = self.load_producers(state)?;
         }
         let checked = LeaderAppend { header: &batch.header, marker, epoch, origin };
@@ -112,11 +115,11 @@ impl Log {
             log_append_time: append_time(&header, header.max_timestamp),
             duplicate: false,
         };
-        self.append_prepared(&mut state, permit, vec![(prepared, marker)])?;
+        let is_acknowledged = self.append_prepared(&mut state, permit, vec![(prepared, marker)])?;
         if let (AppendOrigin::Marker(checks), Some(marker)) = (origin, marker) {
             state.remember_marker(&header, marker, checks);
         }
-        self.finish_append(state);
+        self.finish_append(state, is_acknowledged);
         Ok(appended)
     }
 
@@ -132,6 +135,10 @@ impl Log {
     ) -> Result<AppendInfo, AppendError> {
         let bytes = bytes.into();
         let mut state = self.lock();
+        if state.config.write_caching == WriteCaching::All {
+            // Without the producer state, the batches are acknowledged when they are durable.
+            state = self.load_producers(state).unwrap_or_else(|_| self.lock());
+        }
         state.check_appendable()?;
         let mut next = state.offsets.end();
         let mut epoch = state.epochs.latest().unwrap_or(LeaderEpoch::NONE);
@@ -166,8 +173,8 @@ impl Log {
             log_append_time: append_time(&last.header, last.header.max_timestamp),
             duplicate: false,
         };
-        self.append_prepared(&mut state, permit, prepared)?;
-        self.finish_append(state);
+        let is_acknowledged = self.append_prepared(&mut state, permit, prepared)?;
+        self.finish_append(state, is_acknowledged);
         Ok(appended)
     }
 
@@ -200,12 +207,13 @@ impl Log {
     }
 
     /// Publishes the batches to readers, and submits them to the journal unless the log withholds appends.
+    /// Returns whether they are acknowledged at once.
     fn append_prepared(
         self: &Arc<Self>,
         state: &mut LogState,
         permit: &mut AppendPermit,
         prepared: Vec<(PreparedBatch, Option<EndTransactionMarker>)>,
-    ) -> Result<(), AppendError> {
+    ) -> Result<bool, AppendError> {
         if self.shared.is_stopped() {
             return Err(StorageStopped.into());
         }
@@ -215,7 +223,7 @@ impl Log {
             permit.take(needed).ok_or(AppendError::PermitTooSmall { left, needed })?;
         memory.resize(prepared.iter().map(|(prepared, _)| prepared.charge).sum());
         let withholds = self.withholds_append(state, needed);
-        let base = state.offsets.end();
+        let (base, is_first) = (state.offsets.end(), state.written.is_none());
         let written = match &mut state.written {
             Some(written) => {
                 written.memory.merge(memory);
@@ -242,19 +250,32 @@ impl Log {
         if let Some(producers) = written.producers.loaded_mut() {
             producers.evict_idle(self.shared.options.producers_per_log_max);
         }
-        if withholds {
-            self.withhold(written, base, state.offsets.end(), reservation);
-        } else {
-            self.shared.journal_append(reservation, self.class, written, base, state.offsets.end());
+        let is_acknowledged = self.acknowledges_unsynced(state);
+        let is_cached = is_acknowledged && state.config.write_caching == WriteCaching::All;
+        if is_cached {
+            state.offsets.cache_all();
         }
-        Ok(())
+        let end = state.offsets.end();
+        let Some(written) = &mut state.written else { return Ok(is_acknowledged) };
+        let waits = is_cached && (!is_first || mutations::cache_first_append());
+        let due =
+            waits.then(|| self.shared.env.clock.monotonic().after(self.shared.options.cached_time));
+        if withholds || waits {
+            self.withhold(written, WithheldAppend { base, end, reservation, due });
+        } else {
+            self.shared.journal_append(reservation, self.class, written, base, end);
+        }
+        Ok(is_acknowledged)
     }
 
-    fn finish_append(&self, state: parking_lot::MutexGuard<'_, LogState>) {
-        let is_acknowledged = state.acknowledges_unsynced(self.shared.options.unsynced_bytes_max);
+    fn finish_append(&self, state: parking_lot::MutexGuard<'_, LogState>, is_acknowledged: bool) {
         let end = state.offsets.end();
         drop(state);
         if is_acknowledged {
+            // Cached appends cause no group of the journal, after which this is checked otherwise.
+            if self.shared.memory_is_filling() {
+                self.shared.request_flush();
+            }
             self.notify_durable(end);
         }
     }
@@ -322,17 +343,6 @@ impl LogState {
             let marker = AppendedMarker { coordinator_epoch, prepare_offset, offset };
             producers.remember_marker(header.producer_id, marker);
         }
-    }
-
-    /// Whether appends are acknowledged before they are durable. Transactions never are: a crash
-    /// would remove a part of a committed one, or a marker that its coordinator does not repeat.
-    fn acknowledges_unsynced(&self, bytes_max: usize) -> bool {
-        self.config.write_caching
-            && self.written.as_ref().is_some_and(|written| {
-                written.producers.loaded().is_some_and(|p| p.first_open_transaction().is_none())
-                    && written.transactions.markers_are_durable(self.offsets.durable())
-                    && written.tail.bytes(self.offsets.durable(), self.offsets.end()) <= bytes_max
-            })
     }
 }
 

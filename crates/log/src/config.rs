@@ -1,6 +1,9 @@
 //! Options of the storage engine and configuration of one log.
 
 use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::write_caching::WriteCaching;
 
 /// Options of the storage engine of one broker.
 #[derive(Clone, Debug)]
@@ -24,9 +27,11 @@ pub struct Options {
     /// Minimum size of a direct write: this much of a log is written to segments without the journal.
     /// If it is not `usize::MAX`, the owner must call `Storage::write_directly` when it is needed.
     pub direct_write_bytes: usize,
-    /// With `write.caching`, appends wait for the disk while more bytes of their log are not durable. Otherwise fast
+    /// With `write.caching=true`, appends wait for the disk while more bytes of their log are not durable. Otherwise fast
     /// producers would fill the memory for unflushed records, which delays all logs.
     pub unsynced_bytes_max: usize,
+    /// With `write.caching=all`, the write of an append begins after this time at the latest.
+    pub cached_time: Duration,
     /// Limit for open segment and index files.
     pub open_files_max: usize,
     /// Limit for the idempotent producers of one log. At the limit, a leader accepts new ones only in place of idle
@@ -47,6 +52,7 @@ impl Options {
             checkpoint_bytes: 2 << 20,
             direct_write_bytes: usize::MAX,
             unsynced_bytes_max: 1 << 20,
+            cached_time: Duration::from_secs(1),
             open_files_max: 1_024,
             producers_per_log_max: 100_000,
         }
@@ -91,8 +97,8 @@ pub struct LogConfig {
     pub is_coordinator_log: bool,
     /// `max.message.bytes`. Validation enforces it before the append.
     pub max_message_bytes: usize,
-    /// `write.caching`: an append is acknowledged when it is in memory, not when it is durable.
-    pub write_caching: bool,
+    /// `write.caching`.
+    pub write_caching: WriteCaching,
     /// `producer.id.expiration.ms`: idle time after which the state of a producer is removed.
     pub producer_id_expiration_ms: i64,
     /// `file.delete.delay.ms`. Has no effect: files are unlinked as soon as the log does not need
@@ -119,7 +125,7 @@ impl Default for LogConfig {
             delete_retention_ms: 86_400_000,
             is_coordinator_log: false,
             max_message_bytes: 1_048_588,
-            write_caching: false,
+            write_caching: WriteCaching::Off,
             producer_id_expiration_ms: 86_400_000,
             file_delete_delay_ms: 60_000,
         }

@@ -25,7 +25,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use chronik_journal::{Reservation, WriteClass};
-use chronik_types::Offset;
+use chronik_types::{Monotonic, Offset};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -63,15 +63,27 @@ pub(crate) struct WithheldAppends {
     written_bytes: usize,
 }
 
-struct WithheldAppend {
-    base: Offset,
-    end: Offset,
-    reservation: Reservation,
+pub(crate) struct WithheldAppend {
+    pub(crate) base: Offset,
+    pub(crate) end: Offset,
+    pub(crate) reservation: Reservation,
+    /// Set if the append is already acknowledged: the time until which it can wait (`write_caching`).
+    pub(crate) due: Option<Monotonic>,
 }
 
 impl WithheldAppends {
     pub(crate) fn is_empty(&self) -> bool {
         self.appends.is_empty()
+    }
+
+    /// The time of the oldest cached append.
+    pub(crate) fn due(&self) -> Option<Monotonic> {
+        self.appends.iter().find_map(|append| append.due)
+    }
+
+    /// Whether all appends are acknowledged, so that nobody waits for them.
+    fn are_cached(&self) -> bool {
+        self.appends.back().is_some_and(|last| last.due.is_some())
     }
 
     /// Records that a direct write up to `end` is durable with the record of this ticket.
@@ -97,6 +109,13 @@ impl WithheldAppends {
     }
 }
 
+impl WrittenLog {
+    /// The size of the withheld appends of a log that ends at `end`.
+    pub(crate) fn withheld_bytes(&self, end: Offset) -> usize {
+        self.withheld.appends.front().map_or(0, |first| self.tail.bytes(first.base, end))
+    }
+}
+
 /// The logs that wait for a direct write.
 #[derive(Default)]
 pub(crate) struct DirectWriteQueue {
@@ -112,7 +131,7 @@ struct QueuedLogs {
 }
 
 impl DirectWriteQueue {
-    fn push(&self, log: &Arc<Log>) {
+    pub(crate) fn push(&self, log: &Arc<Log>) {
         let waiting = &mut self.logs.lock().waiting;
         if !waiting.iter().any(|other| Arc::ptr_eq(other, log)) {
             waiting.push_back(Arc::clone(log));
@@ -202,7 +221,7 @@ impl SharedStorage {
     pub(crate) fn journal_withheld(&self, class: WriteClass, written: &mut WrittenLog) {
         let appends = std::mem::take(&mut written.withheld.appends);
         written.withheld.journaled += u64::from(!appends.is_empty());
-        for WithheldAppend { base, end, reservation } in appends {
+        for WithheldAppend { base, end, reservation, .. } in appends {
             self.journal_append(reservation, class, written, base, end);
         }
     }
@@ -231,15 +250,12 @@ impl Log {
     }
 
     /// Withholds an append from the journal.
-    pub(crate) fn withhold(
-        self: &Arc<Self>,
-        written: &mut WrittenLog,
-        base: Offset,
-        end: Offset,
-        reservation: Reservation,
-    ) {
-        written.withheld.appends.push_back(WithheldAppend { base, end, reservation });
-        if written.is_all_durable() {
+    pub(crate) fn withhold(self: &Arc<Self>, written: &mut WrittenLog, append: WithheldAppend) {
+        let end = append.end;
+        written.withheld.appends.push_back(append);
+        if written.withheld.are_cached() {
+            self.schedule_cached(written, written.withheld_bytes(end));
+        } else if written.is_all_durable() {
             self.shared.direct_writes.push(self);
         }
     }
@@ -279,18 +295,20 @@ impl Log {
             self.prefers_direct_writes(state, 0) && !self.unflushed_part_is_small(state);
         let end = state.offsets.end();
         let Some(written) = &mut state.written else { return };
-        let Some(first) = written.withheld.appends.front() else {
+        if written.withheld.is_empty() {
             if needs_flush {
                 self.shared.direct_writes.push(self);
             }
             return;
-        };
+        }
+        let bytes = written.withheld_bytes(end);
+        if written.withheld.are_cached() {
+            return self.schedule_cached(written, bytes);
+        }
         if !written.is_all_durable() && !mutations::write_directly_before_the_journal() {
             return;
         }
-        if written.tail.bytes(first.base, end)
-            < written.withheld.bytes_min(self.shared.direct_write_bytes())
-        {
+        if bytes < written.withheld.bytes_min(self.shared.direct_write_bytes()) {
             self.shared.journal_withheld(self.class, written);
         } else {
             self.shared.direct_writes.push(self);

@@ -36,7 +36,7 @@ use crate::segment::active::ActiveSegment;
 use crate::storage::{SharedStorage, Storage};
 
 /// Maximum number of logs whose files are synced together.
-const LOGS_PER_BATCH: usize = 64;
+pub(crate) const LOGS_PER_BATCH: usize = 64;
 /// The distance between the producer snapshots of direct writes, which few logs have, with large batches.
 const DIRECT_SNAPSHOT_BYTES: u64 = 64 << 20;
 /// Limit for the bytes of batches in one round.
@@ -99,6 +99,8 @@ pub(crate) enum FlushExtent {
     Durable,
     /// All records if the log withholds appends; otherwise the durable ones.
     Withheld,
+    /// The same for appends that nobody waits for.
+    Cached,
 }
 
 /// The logs that a round flushes.
@@ -111,8 +113,8 @@ enum FlushScope {
 }
 
 impl Storage {
-    /// Runs a flush round: continues deletions, then flushes logs if memory or the journal is
-    /// filling up. Blocks.
+    /// Runs a flush round: continues deletions, writes cached appends that are due, and flushes logs if memory or the
+    /// journal is filling up. Blocks.
     pub fn flush_round(&self) -> FlushReport {
         let mut report = FlushReport::default();
         if self.shared.is_stopped() {
@@ -121,6 +123,7 @@ impl Storage {
         if let Err(error) = self.shared.continue_deletions() {
             report.errors.push(error.into());
         }
+        self.shared.write_cached(self.shared.under_pressure(), &mut report);
         if self.shared.under_pressure() {
             self.shared.flush(FlushScope::Pressure, &mut report);
         }
@@ -185,6 +188,7 @@ impl SharedStorage {
                     .map(|(_, log)| log)
                     .collect();
                 self.lock_and_flush(&selected, FlushExtent::Durable, report);
+                self.write_cached(false, report);
             }
         }
     }
@@ -252,13 +256,18 @@ impl SharedStorage {
 
     /// Whether a flush would free needed memory or journal space.
     pub(crate) fn under_pressure(&self) -> bool {
-        let memory_is_filling = self.admission.used() > self.options.unflushed_bytes_max / 2;
-        (memory_is_filling || self.admission.is_contended()) && self.dirty.len() > 0
+        let is_needed = self.memory_is_filling() || self.admission.is_contended();
+        is_needed && (self.dirty.len() > 0 || self.cached.next_due().is_some())
             || self.journal_needs_flush()
     }
 
+    /// Whether more than half of the memory for unflushed batches is in use.
+    pub(crate) fn memory_is_filling(&self) -> bool {
+        self.admission.used() > self.options.unflushed_bytes_max / 2
+    }
+
     /// Whether memory is available and no old journal file waits for a flush.
-    fn is_pressure_relieved(&self) -> bool {
+    pub(crate) fn is_pressure_relieved(&self) -> bool {
         let memory_is_available = self.admission.used() <= self.options.unflushed_bytes_max / 4;
         memory_is_available && !self.journal_needs_flush()
     }
@@ -403,7 +412,7 @@ impl Log {
         let LogState { offsets, epochs, written, config, closed, .. } = &mut *state;
         let written = written.as_mut()?;
         let closes_segment = written.compaction.closes_segment;
-        let is_direct = extent == FlushExtent::Withheld
+        let is_direct = extent != FlushExtent::Durable
             && !written.withheld.is_empty()
             && (written.is_all_durable() || mutations::write_directly_before_the_journal());
         let is_flushed = written.oldest_unflushed.is_none()
@@ -429,8 +438,11 @@ impl Log {
         let producers = ((end > from || closes_segment)
             && (newest_snapshot.is_some() || headers().any(|header| header.is_idempotent())))
         .then(|| written.segments.producer_loader(&self.shared, from, from));
-        let snapshot_bytes =
-            if is_direct { DIRECT_SNAPSHOT_BYTES } else { self.shared.options.checkpoint_bytes };
+        let snapshot_bytes = if is_direct && extent == FlushExtent::Withheld {
+            DIRECT_SNAPSHOT_BYTES
+        } else {
+            self.shared.options.checkpoint_bytes
+        };
         // The aborted transactions of a segment result from the producer state.
         let postpones_snapshot = newest_snapshot.is_some()
             && ((written.flushed_after_snapshot + bytes) as u64) < snapshot_bytes

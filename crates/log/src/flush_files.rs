@@ -373,7 +373,7 @@ impl<'s> FlushFiles<'s> {
     fn pace(&mut self, file: &dyn DiskFile, path: &Path, written_bytes: u64) {
         self.queued_bytes += written_bytes;
         let shared = self.shared;
-        if self.extent == FlushExtent::Durable
+        if self.extent != FlushExtent::Withheld
             && self.queued_bytes >= WRITEBACK_BYTES
             && self.early_syncs.is_ok()
             && !shared.admission.is_contended()
@@ -513,7 +513,7 @@ fn layout(
     written: &mut FlushedFiles,
 ) -> (Vec<SegmentWrite>, Option<ActiveSegment>) {
     let mut layout = Layout { tracker, written, writes: Vec::new() };
-    let mut current = active.map(|mut segment| (segment.begin_write(false), segment));
+    let mut current = active.map(|mut segment| (segment.continue_write(&plan.config), segment));
     for batch in &plan.batches {
         let Ok(header) = BatchHeader::parse(batch) else { continue };
         let must_roll = |(_, segment): &mut OpenSegment| {

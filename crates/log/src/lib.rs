@@ -67,6 +67,7 @@ mod truncate;
 mod unopened_logs;
 mod verification;
 mod votes;
+mod write_caching;
 
 pub use admission::AppendPermit;
 pub use append::{AppendInfo, AppendOrigin, MarkerChecks};
@@ -93,6 +94,7 @@ pub use retention::{RetentionError, RetentionReport};
 pub use storage::{RecoveryReport, Storage, StorageStats};
 pub use transactions::AbortedTransaction;
 pub use verification::{TransactionStart, VerificationGuard};
+pub use write_caching::WriteCaching;
 
 #[cfg(test)]
 extern crate self as chronik_log;

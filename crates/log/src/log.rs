@@ -34,6 +34,7 @@ use crate::storage::SharedStorage;
 use crate::tail::Tail;
 use crate::transactions::Transactions;
 use crate::verification::Verifications;
+use crate::write_caching::WriteCaching;
 
 /// Receives changes of the durable end offset and the log start offset of a log.
 pub trait LogListener: Send + Sync {
@@ -81,7 +82,8 @@ pub struct LogPosition {
     pub start: Offset,
     /// The log end offset.
     pub end: Offset,
-    /// The durable end offset; [`Offset::UNKNOWN`] after a reset that is not durable yet.
+    /// The durable end offset, or with `write.caching=all` the end of the acknowledged records; [`Offset::UNKNOWN`]
+    /// after a reset that is not durable yet.
     pub durable: Offset,
     /// The latest leader epoch; [`LeaderEpoch::NONE`] if there is none.
     pub last_epoch: LeaderEpoch,
@@ -161,6 +163,8 @@ pub(crate) struct WrittenLog {
     /// Tickets of submissions that are not durable yet and do not require a flush.
     pub(crate) unpinned_tickets: Vec<u64>,
     pub(crate) withheld: WithheldAppends,
+    /// Whether [`CachedLogs`](crate::write_caching::CachedLogs) has this log.
+    pub(crate) is_in_cached_logs: bool,
     /// Bytes that were flushed since the last producer snapshot.
     pub(crate) flushed_after_snapshot: usize,
     /// Incremented by each change that invalidates file positions. Readers and a running flush
@@ -194,6 +198,7 @@ impl WrittenLog {
             flush_ticket: 0,
             unpinned_tickets: Vec::new(),
             withheld: WithheldAppends::default(),
+            is_in_cached_logs: false,
             flushed_after_snapshot: 0,
             generation: Arc::new(AtomicU64::new(0)),
             removals: 0,
@@ -313,6 +318,12 @@ impl Log {
         self.lock().offsets.durable()
     }
 
+    /// The durable end offset, or with `write.caching=all` the end of the acknowledged records.
+    #[must_use]
+    pub fn acknowledged_end(&self) -> Offset {
+        self.lock().offsets.acknowledged()
+    }
+
     /// The high watermark that [`Log::advance_high_watermark`] has set.
     #[must_use]
     pub fn high_watermark(&self) -> Offset {
@@ -346,7 +357,7 @@ impl Log {
         LogPosition {
             start: state.offsets.start(),
             end: state.offsets.end(),
-            durable: if unsynced { Offset::UNKNOWN } else { state.offsets.durable() },
+            durable: if unsynced { Offset::UNKNOWN } else { state.offsets.acknowledged() },
             last_epoch: state.epochs.latest().unwrap_or(LeaderEpoch::NONE),
             purged: written.map_or(Purged::default(), |written| written.compaction.purged),
             compacted_end: written.map_or(Offset::ZERO, |written| written.compaction.compacted_end),
@@ -456,6 +467,13 @@ impl Log {
         let mut state = self.lock();
         if !config.cleanup_compact {
             self.shared.cleanup_failures.end(self.partition, Cleanup::Compaction);
+        }
+        if let Some(written) = &mut state.written
+            && config.write_caching != WriteCaching::All
+            && written.withheld.due().is_some()
+        {
+            // A crash no longer counts as a possible loss.
+            self.shared.journal_withheld(self.class, written);
         }
         state.config = config;
         self.schedule_compaction(&mut state);

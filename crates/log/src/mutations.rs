@@ -38,6 +38,8 @@ chronik_types::define_mutations! {
     skip_markers_without_transaction;
     /// With `write.caching`, a marker is acknowledged before it is durable.
     cache_markers;
+    /// With `write.caching=all`, the first append of a log is not journaled.
+    cache_first_append;
     /// The last stable offset is the high watermark while the producer state is on disk.
     stable_without_producers;
     /// A marker above the high watermark advances the last stable offset.

@@ -13,6 +13,8 @@ pub(crate) struct Offsets {
     start: Offset,
     end: Offset,
     durable: Offset,
+    /// The end of the last append that `write.caching=all` has acknowledged.
+    cached: Offset,
     high_watermark: Offset,
 }
 
@@ -24,7 +26,7 @@ impl Offsets {
 
     /// A log whose records are all durable.
     pub(crate) fn recovered(start: Offset, end: Offset, high_watermark: Offset) -> Self {
-        let offsets = Self { start, end, durable: end, high_watermark };
+        let offsets = Self { start, end, durable: end, cached: end, high_watermark };
         offsets.check();
         offsets
     }
@@ -39,6 +41,16 @@ impl Offsets {
 
     pub(crate) fn durable(self) -> Offset {
         self.durable
+    }
+
+    /// The end of the records that this replica confirms to the others.
+    pub(crate) fn acknowledged(self) -> Offset {
+        self.durable.max(self.cached)
+    }
+
+    /// Acknowledges all records without a sync.
+    pub(crate) fn cache_all(&mut self) {
+        self.cached = self.end;
     }
 
     pub(crate) fn high_watermark(self) -> Offset {
@@ -74,13 +86,15 @@ impl Offsets {
         self.end = end;
         self.start = self.start.min(end);
         self.durable = self.durable.min(end);
+        self.cached = self.cached.min(end);
         self.high_watermark = self.high_watermark.min(end);
         self.check();
     }
 
     fn check(self) {
-        let Self { start, end, durable, high_watermark } = self;
-        let is_ordered = start <= high_watermark && high_watermark <= end && durable <= end;
+        let Self { start, end, durable, cached, high_watermark } = self;
+        let is_ordered =
+            start <= high_watermark && high_watermark <= end && durable.max(cached) <= end;
         debug_assert!(is_ordered, "the offsets of a log are out of order: {self:?}");
     }
 }

@@ -52,6 +52,7 @@ use crate::open_files::OpenFiles;
 use crate::recovery;
 use crate::verification::Verifications;
 use crate::votes::VoteStore;
+use crate::write_caching::CachedLogs;
 
 /// The result of the recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -153,6 +154,7 @@ pub(crate) struct SharedStorage {
     pub(crate) dirs: LogDirs,
     pub(crate) dirty: DirtyLogs,
     pub(crate) direct_writes: DirectWriteQueue,
+    pub(crate) cached: CachedLogs,
     pub(crate) cache: BatchCache,
     pub(crate) votes: VoteStore,
     /// Whether recovery has skipped damaged groups of the journal.
@@ -545,7 +547,9 @@ impl Storage {
 
     /// Completes when a flush round is needed.
     pub async fn flush_needed(&self) {
-        self.shared.flush_needed.notified().await;
+        let requested = self.shared.flush_needed.notified();
+        let Some(due) = self.shared.cached.next_due() else { return requested.await };
+        let _ = tokio::time::timeout(due.since(self.shared.env.clock.monotonic()), requested).await;
     }
 
     /// The time for which flushes have made no progress although memory or journal space is needed.
@@ -619,6 +623,7 @@ impl Storage {
         *self.shared.registry.write() = LogRegistry::default();
         self.shared.dirty.clear();
         self.shared.direct_writes.clear();
+        self.shared.cached.clear();
         self.shared.locks.lock().clear();
     }
 }
@@ -675,6 +680,7 @@ impl PreparedStorage {
             dirs,
             dirty: DirtyLogs::default(),
             direct_writes: DirectWriteQueue::default(),
+            cached: CachedLogs::default(),
             votes: VoteStore::new(recovery.vote),
             journal_has_gaps: recovery.has_gaps,
             registry: RwLock::new(LogRegistry { unopened, ..LogRegistry::default() }),

@@ -1,3 +1,4 @@
+mod checkpoints;
 mod conditional_appends;
 mod deletion;
 mod derived_files;
@@ -9,6 +10,7 @@ mod newer_format;
 mod reading;
 mod skipped_damage;
 mod transactions;
+mod write_caching;
 
 use crate::mutations;
 
@@ -26,6 +28,7 @@ fn model_test_of_random_operations_and_crashes() {
         ("flushes", coverage.flushes),
         ("copies within the journal", coverage.copies),
         ("direct writes", coverage.direct_writes),
+        ("cached appends", coverage.cached_appends),
         ("failed writes", coverage.failed_writes),
         ("failed syncs", coverage.failed_syncs),
         ("truncations", coverage.truncations),
@@ -86,6 +89,15 @@ fn every_mutation_of_transactions_is_detected() {
     for (mutation, test) in detected_by {
         assert!(is_detected_by(mutation, test), "mutation {mutation} is not detected");
     }
+}
+
+#[test]
+fn mutations_of_postponed_writes_are_detected() {
+    use chronik_types::mutations::is_detected_by;
+    let power_cuts = checkpoints::power_cuts_cause_no_report_of_damage_and_lose_no_producer;
+    assert!(is_detected_by("close_without_index_sync", power_cuts));
+    let successor = write_caching::successor_does_not_remove_a_log_whose_deletion_is_not_durable;
+    assert!(is_detected_by("cache_first_append", successor));
 }
 
 #[test]

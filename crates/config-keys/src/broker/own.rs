@@ -86,8 +86,8 @@ broker_table! { OWN;
         "The rate at which segments are read to find damage.";
     "record.validation": String = Some("full"), OneOf(&["full", "header"]), ClusterWide,
         "Accepted for compatibility: every record of a produced batch is checked.";
-    "write.caching": Bool = Some("false"), Any, ClusterWide,
-        "The default of the topic configuration write.caching: acknowledge records before they are on disk. A crash of the machine can then lose acknowledged records.";
+    "write.caching": String = Some("false"), OneOfIgnoringCase(&["false", "true", "all"]), ClusterWide,
+        "The default of the topic configuration write.caching: acknowledge records before they are on disk, on the leader (true) or on all replicas (all). A crash can then lose acknowledged records.";
     "memory.request.bytes": Long = None, AtLeast(1048576), ReadOnly,
         "Memory for requests that are being received and handled. Default: 1/16 of the machine's memory, between 32 MiB and 1 GiB.";
     "memory.unflushed.bytes": Long = None, AtLeast(1048576), ReadOnly,

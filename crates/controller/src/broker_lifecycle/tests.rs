@@ -116,14 +116,18 @@ fn a_lossy_restart_increases_the_leader_epoch_of_single_replicas() {
 
 #[test]
 fn unclean_shutdown_is_lossy_for_topics_with_write_caching() {
-    let mut cluster = Cluster::of(1);
+    ["true", " TRUE", "all"].into_iter().for_each(assert_lossy_after_unclean_shutdown);
+}
+
+fn assert_lossy_after_unclean_shutdown(write_caching: &str) {
+    let mut cluster = Cluster::new_cluster(&[]);
     let (cached, synced) = (cluster.create_on(1, &[1]), cluster.create_on(2, &[1]));
-    cluster.configure("t1", "write.caching", "true");
+    cluster.configure("t1", "write.caching", write_caching);
     cluster.start(1, None);
     assert_eq!(cluster.leader_state(cached), (1, 0, vec![1]), "a clean shutdown loses nothing");
     let unclean = RegisterBroker { clean_shutdown: false, ..cluster.registration(1) };
     cluster.register(unclean).unwrap();
-    assert_eq!(cluster.leader_state(cached), (-1, 1, vec![1]));
+    assert_eq!(cluster.leader_state(cached), (-1, 1, vec![]));
     cluster.send_heartbeat(1);
     assert_eq!(cluster.leader_state(cached), (1, 2, vec![1]), "a new leader epoch");
     assert_eq!(

@@ -163,7 +163,7 @@ pub(super) fn create_topic(
     let configs = configs(topic)?;
     let resolved = topic_configs.resolve(options, update.image(), &configs);
     resolved.check?;
-    check_topic_caching(&topic.name, &configs)?;
+    check_topic_caching(update.image(), &topic.name, &configs)?;
     tiers::check_new_topic(update.image(), &topic.name, &configs)?;
     let new = partitions(options, update.image(), seed, topic)?;
     schema_topic::check_configs(update.image(), &topic.name, new.len(), &configs)?;

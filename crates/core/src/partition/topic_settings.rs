@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use chronik_config_keys as keys;
 use chronik_config_keys::{ConfigMap, Layers, TopicConfig};
-use chronik_controller::is_internal;
-use chronik_log::LogConfig;
+use chronik_controller::{check_recovery_level, is_internal};
+use chronik_log::{LogConfig, WriteCaching};
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_protocol::batch::TimestampType;
 use chronik_protocol::compression::CompressionType;
@@ -71,8 +71,13 @@ impl TopicSettings {
             delete_retention_ms: config.delete_retention_ms,
             is_coordinator_log: internal,
             max_message_bytes: usize::try_from(config.max_message_bytes).unwrap_or(0),
-            // Records of internal topics and schemas are never acknowledged before they are durable.
-            write_caching: config.write_caching && !internal && !config.schema_registry_managed,
+            write_caching: match config.write_caching {
+                // Records of internal topics and schemas are never acknowledged before they are durable.
+                _ if internal || config.schema_registry_managed => WriteCaching::Off,
+                keys::WriteCaching::Off => WriteCaching::Off,
+                keys::WriteCaching::Leader => WriteCaching::Leader,
+                keys::WriteCaching::All => WriteCaching::All,
+            },
             producer_id_expiration_ms,
             file_delete_delay_ms: config.file_delete_delay_ms,
         };
@@ -177,6 +182,12 @@ impl SettingsSource {
             config.cleanup_policy.compact = mutations::compact_share_state();
             config.cleanup_policy.delete = true;
             (config.retention_ms, config.retention_bytes) = (-1, -1);
+        }
+        if config.write_caching == keys::WriteCaching::All
+            && check_recovery_level(image, "").is_err()
+        {
+            // The value is from this node's file. An older controller would not know that a crash loses records.
+            config.write_caching = keys::WriteCaching::Off;
         }
         let internal = is_internal(&topic.name);
         let dynamic = [layers.dynamic_broker, layers.dynamic_default];

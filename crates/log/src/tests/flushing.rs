@@ -58,6 +58,13 @@ impl TestStorage {
     }
 
     pub(super) fn try_open(disk: SimDisk, direct_write_bytes: usize) -> Result<Self, LogError> {
+        Self::with_options(disk, |options| options.direct_write_bytes = direct_write_bytes)
+    }
+
+    pub(super) fn with_options(
+        disk: SimDisk,
+        change: impl FnOnce(&mut Options),
+    ) -> Result<Self, LogError> {
         let clock = Arc::new(ManualClock::new(Timestamp(1)));
         let env = Env {
             disk: Arc::new(disk.clone()),
@@ -65,8 +72,9 @@ impl TestStorage {
             rng: Rng::from_seed(1),
         };
         let mut options = Options::new(vec!["/data/a".into(), "/data/b".into()], journal_options());
-        options.direct_write_bytes = direct_write_bytes;
         options.unsynced_bytes_max = 10_000;
+        options.checkpoint_bytes = 0;
+        change(&mut options);
         let (storage, completions, _, writer) = Storage::open_stepped(env, options).unwrap();
         let id = TopicPartition { topic_id: TopicId(Uuid([7; 16])), partition: 0 };
         let config = Arc::new(LogConfig::default());
@@ -86,12 +94,28 @@ impl TestStorage {
     }
 
     pub(super) fn append_value(&self, epoch: i32, value: &[u8]) {
-        let mut builder = BatchBuilder::new();
-        builder.append(Timestamp(1), None, Some(value), &[]).unwrap();
+        self.append_built(BatchBuilder::new(), epoch, Timestamp(1), value);
+    }
+
+    pub(super) fn append_built(
+        &self,
+        mut builder: BatchBuilder,
+        epoch: i32,
+        time: Timestamp,
+        value: &[u8],
+    ) {
+        builder.append(time, None, Some(value), &[]).unwrap();
         let mut bytes = builder.build().unwrap();
         assign_base_offset(&mut bytes, self.log.end(), LeaderEpoch(epoch));
         let mut permit = self.storage.try_admit(WriteClass::Client, bytes.len()).unwrap();
         self.log.append_at(&mut permit, bytes).unwrap();
+    }
+
+    /// Opens another log.
+    pub(super) fn open_log(&self, id: u8, topic: &str) -> Arc<Log> {
+        let id = TopicPartition { topic_id: TopicId(Uuid([id; 16])), partition: 0 };
+        let listener = Arc::clone(&self.listener) as _;
+        self.storage.open_log(id, topic, Arc::default(), WriteClass::Client, listener).unwrap()
     }
 
     pub(super) fn sync_journal(&mut self) {
@@ -352,9 +376,60 @@ fn log_waits_for_its_running_direct_write() {
 }
 
 #[test]
+fn direct_write_waits_only_for_the_files_of_its_own_log() {
+    let mut test = TestStorage::with_direct_writes(SimDisk::new(1), 4_000);
+    test.append(1);
+    test.sync_journal();
+    for (locked, direct_writes) in [(test.open_log(8, "other"), 1), (Arc::clone(&test.log), 0)] {
+        let _files = locked.lock_files();
+        test.append_value(1, &[0; 5_000]);
+        assert_eq!(test.storage.write_directly().direct_writes, direct_writes);
+        test.sync_journal();
+        assert_eq!(test.acknowledged(), test.log.end());
+    }
+}
+
+#[test]
+fn log_is_not_copied_within_the_journal_during_its_flush() {
+    let mut test = TestStorage::open(SimDisk::new(1));
+    test.append(1);
+    test.sync_journal();
+    let _files = test.log.lock_files();
+    assert_eq!(test.copy_forward(), None);
+}
+
+#[test]
+fn saturated_disk_gets_smaller_direct_writes() {
+    let mut test = TestStorage::with_direct_writes(SimDisk::new(1), 40_000);
+    let mut direct_writes = Vec::new();
+    for sync_millis in [1, 50] {
+        let clock = Arc::clone(&test.clock);
+        test.disk.set_hook(move |call| {
+            if call.kind == DiskCallKind::Sync {
+                clock.advance(Duration::from_millis(sync_millis));
+            }
+            DiskFault::None
+        });
+        for _ in 0..5 {
+            test.append(1);
+            test.sync_journal();
+        }
+        test.append_value(1, &[0; 5_000]);
+        direct_writes.push(test.storage.write_directly().direct_writes);
+        test.sync_journal();
+    }
+    assert_eq!(direct_writes, [0, 1]);
+    test.disk.clear_faults();
+    assert_eq!(test.crash().log.end(), Offset(12));
+}
+
+#[test]
 fn write_caching_waits_for_a_disk_that_is_behind() {
     let mut test = TestStorage::open(SimDisk::new(1));
-    test.log.set_config(Arc::new(LogConfig { write_caching: true, ..LogConfig::default() }));
+    test.log.set_config(Arc::new(LogConfig {
+        write_caching: crate::WriteCaching::Leader,
+        ..LogConfig::default()
+    }));
     (0..3).for_each(|_| test.append_value(1, &[0; 4_000]));
     assert_eq!(test.acknowledged(), Offset(2));
     test.sync_journal();

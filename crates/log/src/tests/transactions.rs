@@ -271,7 +271,10 @@ fn stale_markers_are_rejected() {
 #[test]
 pub(super) fn transactions_are_not_acknowledged_before_they_are_durable() {
     let mut test = open();
-    test.log.set_config(Arc::new(LogConfig { write_caching: true, ..LogConfig::default() }));
+    test.log.set_config(Arc::new(LogConfig {
+        write_caching: crate::WriteCaching::Leader,
+        ..LogConfig::default()
+    }));
     test.append(1);
     assert_eq!(test.acknowledged(), Offset(1));
     test.begin_transaction(0, 0);

@@ -168,7 +168,7 @@ impl OpenReplica {
     /// Whether records below `end` are in the log, and will become durable.
     pub fn awaits_sync(&self, end: Offset) -> bool {
         let log = &self.partition.log;
-        !self.partition.has_ended() && log.durable_end() < end.min(log.end())
+        !self.partition.has_ended() && log.acknowledged_end() < end.min(log.end())
     }
 
     /// The acknowledgement of records that became durable, or of a new log start offset, if any.

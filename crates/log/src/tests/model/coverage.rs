@@ -16,6 +16,7 @@ pub struct Coverage {
     pub flushed_bytes: u64,
     pub copies: u64,
     pub direct_writes: u64,
+    pub cached_appends: u64,
     pub failed_writes: u64,
     pub failed_syncs: u64,
     pub truncations: u64,
@@ -47,6 +48,7 @@ impl Coverage {
         self.flushed_bytes += more.flushed_bytes;
         self.copies += more.copies;
         self.direct_writes += more.direct_writes;
+        self.cached_appends += more.cached_appends;
         self.failed_writes += more.failed_writes;
         self.failed_syncs += more.failed_syncs;
         self.truncations += more.truncations;

@@ -1,11 +1,14 @@
 //! Journal steps, advances of the high watermark and flushes.
 
+use std::sync::Arc;
+
 use chronik_env::{DiskCallKind, DiskFault};
 use chronik_journal::StepOutcome;
 use chronik_log::FlushError;
 use chronik_types::Offset;
 
 use super::harness::{CheckResult, EIO, ModelTest, expect_equal};
+use super::partition::Partition;
 
 impl ModelTest {
     pub(super) fn journal_step(&mut self) -> CheckResult {
@@ -19,6 +22,15 @@ impl ModelTest {
     }
 
     pub(super) fn settle(&mut self) -> CheckResult {
+        for log in self.partitions.iter().map(Partition::log) {
+            if log.acknowledged_end() > log.durable_end() {
+                self.coverage.cached_appends += 1;
+                // The end of the setting journals the cached appends.
+                let config = log.config();
+                log.set_config(Arc::default());
+                log.set_config(config);
+            }
+        }
         // Withheld appends become durable in a second round.
         for _ in 0..3 {
             let (_, completions, core) = self.storage.as_mut().unwrap();
@@ -37,7 +49,8 @@ impl ModelTest {
         for partition in &mut self.partitions {
             partition.all_durable();
             let position = partition.log().position();
-            let (durable, end) = (position.durable, position.end);
+            let (durable, end) =
+                (position.durable.min(partition.log().durable_end()), position.end);
             if durable != end {
                 return Err(format!(
                     "all records are durable, but the durable end offset is {durable}, not {end}"

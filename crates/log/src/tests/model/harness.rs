@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use chronik_env::{CrashKind, Env, ManualClock, Rng, SimDisk};
 use chronik_journal::{JournalWriter, WriteClass};
-use chronik_log::{JournalCompletions, LogConfig, Options, Storage};
+use chronik_log::{JournalCompletions, LogConfig, Options, Storage, WriteCaching};
 use chronik_types::{BrokerId, DirectoryId, Timestamp, Uuid};
 
 use super::coverage::Coverage;
@@ -87,6 +87,7 @@ impl ModelTest {
             retention_ms: if index == 1 { 20_000 } else { -1 },
             retention_bytes: [24_000, -1, 9_000][index as usize],
             producer_id_expiration_ms: i64::MAX,
+            write_caching: if seed % 6 == index { WriteCaching::All } else { WriteCaching::Off },
             ..LogConfig::default()
         };
         let partition = |index: usize| Partition {
@@ -140,6 +141,8 @@ impl ModelTest {
         options.flush_small_bytes = 2 << 10;
         options.direct_write_bytes = 1 << 10;
         options.checkpoint_bytes = 2 << 10;
+        options.unsynced_bytes_max = 1 << 10;
+        options.cached_time = Duration::from_millis(100);
         options.open_files_max = 8;
         options
     }

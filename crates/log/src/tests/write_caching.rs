@@ -1,0 +1,133 @@
+//! Tests of `write.caching=all`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_env::{CrashKind, DiskCallKind, DiskFault, SimDisk};
+use chronik_protocol::batch::BatchBuilder;
+use chronik_types::{Offset, ProducerEpoch, ProducerId, Timestamp};
+
+use super::flushing::TestStorage;
+use crate::{LogConfig, WriteCaching};
+
+fn cached() -> Arc<LogConfig> {
+    Arc::new(LogConfig { write_caching: WriteCaching::All, ..LogConfig::default() })
+}
+
+/// A log with one durable record. 20,000 cached bytes are written at once, and 2,048 go to a segment when they are due.
+fn open() -> TestStorage {
+    let test = TestStorage::with_options(SimDisk::new(1), |options| {
+        options.flush_small_bytes = 4_096;
+        options.unflushed_bytes_max = 200_000;
+        options.journal.max_bytes = 1 << 20;
+    });
+    let mut test = test.unwrap();
+    test.log.set_config(cached());
+    test.append(1);
+    test.sync_journal();
+    test
+}
+
+/// Returns the number of logs that were written to segments.
+fn pass(test: &mut TestStorage, millis: u64) -> usize {
+    test.clock.advance(Duration::from_millis(millis));
+    let report = test.storage.flush_round();
+    test.sync_journal();
+    report.direct_writes
+}
+
+#[test]
+fn appends_are_acknowledged_at_once_and_durable_after_a_second() {
+    for (bytes, direct_writes) in [(10, 0), (3_000, 1)] {
+        let mut test = open();
+        test.append_value(1, &vec![0; bytes]);
+        assert_eq!((test.acknowledged(), test.log.position().durable), (Offset(2), Offset(2)));
+        assert_eq!((pass(&mut test, 999), test.log.durable_end()), (0, Offset(1)));
+        assert_eq!((pass(&mut test, 1), test.log.durable_end()), (direct_writes, Offset(2)));
+        assert_eq!(test.crash().log.end(), Offset(2));
+    }
+}
+
+#[test]
+fn large_amounts_skip_the_journal_and_later_appends_keep_their_time() {
+    let mut test = open();
+    let journaled = test.storage.stats().journal.bytes;
+    (0..2).for_each(|_| test.append_value(1, &[0; 11_000]));
+    assert_eq!(test.storage.write_directly().direct_writes, 1);
+    pass(&mut test, 500);
+    assert!(test.storage.stats().journal.bytes - journaled <= 4_096);
+    test.append(1);
+    pass(&mut test, 500);
+    assert_eq!(test.log.durable_end(), Offset(3));
+    pass(&mut test, 500);
+    assert_eq!(test.log.durable_end(), Offset(4));
+}
+
+#[test]
+fn appends_are_written_early_for_memory_and_wait_for_a_disk_that_is_behind() {
+    let mut test = open();
+    (0..16).for_each(|_| test.append_value(1, &[0; 10_000]));
+    assert_eq!((test.acknowledged(), test.log.position().durable), (Offset(16), Offset(16)));
+    assert_eq!((pass(&mut test, 0), test.acknowledged()), (1, Offset(17)));
+}
+
+#[test]
+fn appends_that_cannot_be_written_to_a_segment_are_journaled() {
+    let mut test = open();
+    test.append_value(1, &[0; 3_000]);
+    test.disk.set_hook(|call| {
+        match call.kind == DiskCallKind::Write && !call.path.starts_with("/data/journal") {
+            true => DiskFault::Fail(5),
+            false => DiskFault::None,
+        }
+    });
+    assert_eq!((pass(&mut test, 1_000), test.log.durable_end()), (0, Offset(2)));
+}
+
+#[test]
+fn transaction_waits_for_the_disk_but_not_for_the_time() {
+    let mut test = open();
+    test.append(1);
+    let builder = BatchBuilder::new().producer(ProducerId(1), ProducerEpoch(0), 0).transactional();
+    test.append_built(builder, 1, Timestamp(1), b"value");
+    assert_eq!((test.acknowledged(), test.log.position().durable), (Offset(2), Offset(2)));
+    test.storage.write_directly();
+    test.sync_journal();
+    assert_eq!(test.log.durable_end(), Offset(3));
+}
+
+#[test]
+fn truncated_records_are_no_longer_acknowledged() {
+    let test = open();
+    (0..2).for_each(|_| test.append(1));
+    test.log.truncate(Offset(2)).unwrap();
+    assert_eq!(test.log.position().durable, Offset(2));
+}
+
+#[test]
+fn end_of_the_setting_and_shutdown_make_everything_durable() {
+    let ends: [fn(&TestStorage); 2] =
+        [|test| test.log.set_config(Arc::default()), |test| test.storage.shutdown()];
+    for end in ends {
+        let mut test = open();
+        test.append(1);
+        end(&test);
+        test.sync_journal();
+        assert_eq!(test.crash().log.end(), Offset(2));
+    }
+}
+
+#[test]
+pub(super) fn successor_does_not_remove_a_log_whose_deletion_is_not_durable() {
+    let mut test = open();
+    test.storage.flush_all().unwrap();
+    test.sync_journal();
+    test.storage.delete_log(test.log.partition()).unwrap();
+    test.log = test.open_log(8, "topic");
+    test.log.set_config(cached());
+    test.append_value(1, &[0; 30_000]);
+    test.storage.write_directly();
+    test.disk.crash(CrashKind::PowerCut);
+    let test = TestStorage::open(test.disk);
+    assert_eq!(test.log.check_derived_files(Offset::ZERO).unwrap(), 0);
+}

@@ -1,0 +1,155 @@
+//! Write caching: appends that are acknowledged before they are durable.
+//!
+//! ```text
+//! append ─► acknowledged ─┬─ `Leader` ─► journal, at once
+//!                         └─ `All` ─► withheld ─┬─ many bytes ─► direct write
+//!                                               └─ due, or memory is needed ─► segment, or the journal if small
+//! ```
+//!
+//! **Invariants**
+//! - Only acknowledged appends wait in memory, for at most [`Options::cached_time`](crate::Options::cached_time).
+//! - No record of an open transaction, and no marker, is acknowledged before it is durable: a crash would remove a
+//!   part of a committed transaction, or a marker that its coordinator does not repeat.
+//! - The first append of a log is journaled. The directory of a deleted log is replaced only after that.
+//!
+//! **Not here:** the withheld appends and their order in the journal (`direct_write`), the consequences of a crash for
+//! elections (`controller`).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use chronik_journal::LogId;
+use chronik_types::Monotonic;
+use parking_lot::Mutex;
+
+use crate::flush::{FlushExtent, FlushReport, LOGS_PER_BATCH};
+use crate::log::{Log, LogState, WrittenLog};
+use crate::storage::SharedStorage;
+
+/// With [`WriteCaching::All`], as multiples of [`Options::unsynced_bytes_max`](crate::Options::unsynced_bytes_max): the
+/// bytes of a log that are written without waiting for their time, and the limit above which appends wait for the disk.
+const WRITE_FACTOR: usize = 2;
+const LIMIT_FACTOR: usize = 16;
+
+/// `write.caching`: the replicas that acknowledge an append when it is in the memory of their process.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum WriteCaching {
+    /// None.
+    #[default]
+    Off,
+    /// The leader. Its records are journaled at once.
+    Leader,
+    /// Leader and followers. Their records are written later, and mostly without the journal.
+    All,
+}
+
+/// The logs with cached appends, each once, by a time at or before that of its oldest one.
+#[derive(Default)]
+pub(crate) struct CachedLogs(Mutex<BTreeMap<(Monotonic, LogId), Arc<Log>>>);
+
+impl CachedLogs {
+    /// The time at which a flush round must run.
+    pub(crate) fn next_due(&self) -> Option<Monotonic> {
+        self.0.lock().first_key_value().map(|((due, _), _)| *due)
+    }
+
+    pub(crate) fn clear(&self) {
+        // The last reference of a log takes other locks.
+        let logs = std::mem::take(&mut *self.0.lock());
+        drop(logs);
+    }
+
+    fn pop(&self, until: Monotonic) -> Option<Arc<Log>> {
+        let mut logs = self.0.lock();
+        logs.first_entry().filter(|first| first.key().0 <= until).map(|first| first.remove())
+    }
+}
+
+impl SharedStorage {
+    /// Writes the cached appends that are due. With `needs_memory`, writes the oldest ones until the pressure ends.
+    pub(crate) fn write_cached(self: &Arc<Self>, needs_memory: bool, report: &mut FlushReport) {
+        let now = self.env.clock.monotonic();
+        while !self.is_stopped() {
+            let is_early = needs_memory && !self.is_pressure_relieved();
+            let until = if is_early { now.after(self.options.cached_time) } else { now };
+            let mut logs = Vec::new();
+            let mut bytes = 0;
+            while logs.len() < LOGS_PER_BATCH
+                && bytes < self.options.unflushed_bytes_max / 8
+                && let Some(log) = self.cached.pop(until)
+            {
+                if let Some(due) = log.take_cached(until) {
+                    bytes += due;
+                    logs.push(log);
+                }
+            }
+            if logs.is_empty() {
+                return;
+            }
+            self.lock_and_flush(&logs, FlushExtent::Cached, report);
+            // A log that could not be written now must not keep its appends any longer.
+            logs.iter().for_each(|log| log.journal_overdue(until));
+        }
+    }
+}
+
+impl Log {
+    /// Whether all appends so far are acknowledged although they are not durable.
+    pub(crate) fn acknowledges_unsynced(&self, state: &LogState) -> bool {
+        let bytes_max = match state.config.write_caching {
+            WriteCaching::Off => return false,
+            WriteCaching::Leader => self.shared.options.unsynced_bytes_max,
+            WriteCaching::All => self.shared.options.unsynced_bytes_max * LIMIT_FACTOR,
+        };
+        state.written.as_ref().is_some_and(|written| {
+            written.producers.loaded().is_some_and(|p| p.first_open_transaction().is_none())
+                && written.transactions.markers_are_durable(state.offsets.durable())
+                && written.tail.bytes(state.offsets.durable(), state.offsets.end()) <= bytes_max
+        })
+    }
+
+    /// Requests the write of the withheld appends, of which the last one is cached, if they are large enough. Otherwise
+    /// it is scheduled.
+    pub(crate) fn schedule_cached(self: &Arc<Self>, written: &mut WrittenLog, bytes: usize) {
+        let shared = &self.shared;
+        if bytes >= shared.options.unsynced_bytes_max * WRITE_FACTOR && written.is_all_durable() {
+            shared.direct_writes.push(self);
+        }
+        let Some(due) = written.withheld.due().filter(|_| !written.is_in_cached_logs) else {
+            return;
+        };
+        written.is_in_cached_logs = true;
+        let mut logs = shared.cached.0.lock();
+        logs.insert((due, written.id), Arc::clone(self));
+        if logs.len() == 1 {
+            // The flush task must learn the time.
+            shared.request_flush();
+        }
+    }
+
+    /// Called when the log has left [`CachedLogs`]. Returns the bytes that are due for a segment; fewer are journaled.
+    fn take_cached(self: &Arc<Self>, until: Monotonic) -> Option<usize> {
+        let mut state = self.lock();
+        let end = state.offsets.end();
+        let written = state.written.as_mut()?;
+        written.is_in_cached_logs = false;
+        if written.withheld.due()? > until {
+            self.schedule_cached(written, 0);
+            return None;
+        }
+        let bytes = written.withheld_bytes(end);
+        if bytes < self.shared.options.flush_small_bytes / 2 {
+            self.shared.journal_withheld(self.class, written);
+            return None;
+        }
+        Some(bytes)
+    }
+
+    fn journal_overdue(&self, until: Monotonic) {
+        if let Some(written) = &mut self.lock().written
+            && written.withheld.due().is_some_and(|due| due <= until)
+        {
+            self.shared.journal_withheld(self.class, written);
+        }
+    }
+}
