@@ -185,6 +185,9 @@ impl Plan {
         if mix.has(Part::HalfFailures) {
             plan.add_scenarios(&rng.fork("scenarios"), args);
         }
+        if mix.has(Part::WriteCaching) {
+            plan.add_write_caching(between(&rng.fork("crashing node"), 1, 3));
+        }
         if mix.has(Part::Defaults) {
             plan.keep_defaults(&[TIME_LIMITS, TUNING].concat());
         }
@@ -271,6 +274,21 @@ impl Plan {
             "\nmin.insync.replicas=2\nlog.retention.check.interval.ms=300\nlog.scrub.interval.ms={}",
             between(rng, 2_000, 15_000)
         );
+    }
+
+    /// Sets `write.caching=all` for the topics of the plan, and directs all crashes at `victim`.
+    fn add_write_caching(&mut self, victim: NodeId) {
+        self.topics
+            .iter_mut()
+            .for_each(|topic| topic.configs.push(("write.caching", "all".to_owned())));
+        for (_, fault) in &mut self.script {
+            match fault {
+                Fault::Crash { nodes, .. } => *nodes = vec![victim],
+                Fault::CrashAfterCalls { node, .. } | Fault::Wipe { node } => *node = victim,
+                Fault::Start { nodes } if !nodes.contains(&victim) => nodes.push(victim),
+                _ => {}
+            }
+        }
     }
 
     /// A cluster with its usual clients, without faults.

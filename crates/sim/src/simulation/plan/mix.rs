@@ -18,10 +18,12 @@ pub enum Part {
     Mirror,
     /// The default time limits and sizes, instead of small ones.
     Defaults,
+    /// Topics with `write.caching=all`. Only one node crashes, so they must lose nothing.
+    WriteCaching,
 }
 
 /// All parts, with their names on the command line and the share of the seeds that draw them.
-const PARTS: [(Part, &str, f64); 8] = [
+const PARTS: [(Part, &str, f64); 9] = [
     (Part::Faults, "faults", 0.9),
     (Part::CutLinks, "cut-links", 0.2),
     (Part::Damage, "damage", 0.25),
@@ -30,10 +32,14 @@ const PARTS: [(Part, &str, f64); 8] = [
     (Part::Tier, "tier", 0.3),
     (Part::Mirror, "mirror", 0.2),
     (Part::Defaults, "defaults", 0.15),
+    (Part::WriteCaching, "write-caching", 0.2),
 ];
 
 /// The faults that can destroy the copy on which a scenario relies.
 const TIMED_FAULTS: [Part; 3] = [Part::Faults, Part::CutLinks, Part::Damage];
+
+/// The parts that crash nodes of their own choice.
+const OWN_CRASHES: [Part; 2] = [Part::HalfFailures, Part::Mirror];
 
 /// The parts of a run.
 #[derive(Clone, Debug, Default)]
@@ -48,6 +54,9 @@ impl Mix {
         let mut parts: Vec<Part> = drawn.map(|(part, ..)| *part).filter(fits).collect();
         if parts.contains(&Part::HalfFailures) {
             parts.retain(|part| !TIMED_FAULTS.contains(part));
+        }
+        if OWN_CRASHES.iter().any(|part| parts.contains(part)) {
+            parts.retain(|part| *part != Part::WriteCaching);
         }
         Self(parts)
     }
@@ -66,6 +75,9 @@ impl Mix {
         let mix = Self(names.map(part).collect::<Result<_, _>>()?);
         if mix.has(Part::HalfFailures) && TIMED_FAULTS.iter().any(|part| mix.has(*part)) {
             return Err("half-failures excludes faults, cut-links and damage".to_owned());
+        }
+        if mix.has(Part::WriteCaching) && OWN_CRASHES.iter().any(|part| mix.has(*part)) {
+            return Err("write-caching excludes half-failures and mirror".to_owned());
         }
         Ok(mix)
     }
@@ -92,7 +104,7 @@ impl Part {
     fn allows(self, nodes: u64) -> bool {
         match self {
             Self::Damage | Self::HalfFailures => nodes == 3,
-            Self::CutLinks => nodes >= 3,
+            Self::CutLinks | Self::WriteCaching => nodes >= 3,
             _ => true,
         }
     }
