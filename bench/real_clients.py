@@ -2,7 +2,7 @@
 
 The programs in `producers` take BOOTSTRAP TOPIC RATE SECONDS [KEY=VALUE…]. They print `ready` after their first record, and continue at the end of their
 input. Finally they print the planned Unix time and the latency in milliseconds of each further record. With a RATE of 0, librdkafka prints the records
-per second that it has reached.
+per second that it has reached, and their number.
 """
 
 import re
@@ -65,13 +65,18 @@ def latencies(bootstrap: str, topic: str, rate: int, seconds: int) -> dict[str, 
     return result
 
 
-def throughputs(bootstrap: str, topic: str, seconds: int) -> dict[str, float]:
-    """The records per second of `kafka-producer-perf-test` and of librdkafka."""
-    records = PERF_TEST_RECORDS_PER_S * seconds
+def perf_test(bootstrap: str, topic: str, records: int) -> float:
+    """The records per second of `kafka-producer-perf-test`. The first third is its warm-up."""
     options = ["--num-records", records, "--warmup-records", records // 3, "--record-size", RECORD_BYTES, "--throughput", -1]
     tool = [*JAVA, "-Duser.language=en", "org.apache.kafka.tools.ProducerPerformance"]
     out = command([*tool, "--bootstrap-server", bootstrap, "--topic", topic, *map(str, options)])
     steady = re.search(rf"^{records} records sent.*^\d+ steady state records sent, ([\d.]+) records/sec", out, re.MULTILINE | re.DOTALL)
     if not steady:
         sys.exit(f"kafka-producer-perf-test has not written all records: {out}")
-    return {"java": float(steady[1]), "librdkafka": float(Producer("librdkafka", bootstrap, topic, 0, seconds).output())}
+    return float(steady[1])
+
+
+def throughputs(bootstrap: str, topic: str, seconds: int) -> dict[str, float]:
+    """The records per second of `kafka-producer-perf-test` and of librdkafka."""
+    java = perf_test(bootstrap, topic, PERF_TEST_RECORDS_PER_S * seconds)
+    return {"java": java, "librdkafka": float(Producer("librdkafka", bootstrap, topic, 0, seconds).output().split()[0])}

@@ -44,7 +44,7 @@ def at_full_rate(producer: Producer, topic: str, seconds: int) -> None:
         except BufferError:
             producer.poll(0.001)
     producer.flush()
-    print(count / (time.monotonic() - begin))
+    print(count / (time.monotonic() - begin), count)
 
 
 def main(bootstrap: str, topic: str, rate: str, seconds: str, *settings: str) -> None:
