@@ -15,7 +15,7 @@
 //!
 //! **Not here:** the contents of segments (`segment::active`), writing the files (`flush_files`).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -282,7 +282,9 @@ impl SharedStorage {
     ) {
         let mut files = FlushFiles::new(self, extent);
         let mut written = Vec::new();
-        for log in logs {
+        let mut seen = HashSet::new();
+        // A second plan of a log would add the same segments again.
+        for log in logs.iter().filter(|log| seen.insert(Arc::as_ptr(log))) {
             let Some(mut plan) = log.plan_flush(extent) else { continue };
             // Without journal space for `FLUSHED`, writing the files is useless.
             match self.reserve_flush_record(&plan.flush_record) {

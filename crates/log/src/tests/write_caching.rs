@@ -8,7 +8,8 @@ use chronik_protocol::batch::BatchBuilder;
 use chronik_types::{Offset, ProducerEpoch, ProducerId, Timestamp};
 
 use super::flushing::TestStorage;
-use crate::{LogConfig, WriteCaching};
+use crate::flush::FlushExtent;
+use crate::{FlushReport, LogConfig, WriteCaching};
 
 fn cached() -> Arc<LogConfig> {
     Arc::new(LogConfig { write_caching: WriteCaching::All, ..LogConfig::default() })
@@ -82,6 +83,18 @@ fn appends_that_cannot_be_written_to_a_segment_are_journaled() {
         }
     });
     assert_eq!((pass(&mut test, 1_000), test.log.durable_end()), (0, Offset(2)));
+}
+
+/// An append can schedule a log again while its batch is collected.
+#[test]
+fn log_that_is_due_twice_is_written_once() {
+    let test = open();
+    test.log
+        .set_config(Arc::new(LogConfig { segment_bytes: 4_000, ..LogConfig::clone(&cached()) }));
+    (0..3).for_each(|_| test.append_value(1, &[0; 3_000]));
+    let (bytes, logs) = (test.log.size_bytes(), [&test.log; 2].map(Arc::clone));
+    test.storage.shared.lock_and_flush(&logs, FlushExtent::Cached, &mut FlushReport::default());
+    assert_eq!((test.log.size_bytes(), test.storage.stats().flushed_logs), (bytes, 1));
 }
 
 #[test]
