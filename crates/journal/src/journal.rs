@@ -142,6 +142,12 @@ impl Journal {
         JournalStats { used_bytes, queue_bytes, ..*self.shared.stats.lock() }
     }
 
+    /// The bytes of all reservations, and of the submissions that are not written yet.
+    #[must_use]
+    pub fn reserved_bytes(&self) -> u64 {
+        self.shared.queue.lock().reserved
+    }
+
     /// Whether recent groups were much slower than the disk can be, so that fewer bytes matter more than fewer syncs.
     #[must_use]
     pub fn is_disk_saturated(&self) -> bool {

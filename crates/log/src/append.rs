@@ -273,7 +273,7 @@ impl Log {
         drop(state);
         if is_acknowledged {
             // Cached appends cause no group of the journal, after which this is checked otherwise.
-            if self.shared.memory_is_filling() {
+            if self.shared.cache_is_filling() {
                 self.shared.request_flush();
             }
             self.notify_durable(end);

@@ -105,7 +105,7 @@ pub(crate) enum FlushExtent {
 
 /// The logs that a round flushes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum FlushScope {
+pub(crate) enum FlushScope {
     /// Logs that occupy memory or old journal files, until the pressure ends.
     Pressure,
     /// All logs, to segments.
@@ -123,7 +123,7 @@ impl Storage {
         if let Err(error) = self.shared.continue_deletions() {
             report.errors.push(error.into());
         }
-        self.shared.write_cached(self.shared.under_pressure(), &mut report);
+        self.shared.write_cached(FlushScope::Pressure, &mut report);
         if self.shared.under_pressure() {
             self.shared.flush(FlushScope::Pressure, &mut report);
         }
@@ -132,13 +132,14 @@ impl Storage {
         report
     }
 
-    /// Flushes all durable records to segments, for backups, tests and `kafka-dump-log`. Blocks.
+    /// Flushes all acknowledged records to segments, for backups, tests and `kafka-dump-log`. Blocks.
     ///
     /// # Errors
     /// The first error. The other logs are flushed anyway.
     pub fn flush_all(&self) -> Result<(), FlushError> {
         let mut report = FlushReport::default();
         self.shared.continue_deletions()?;
+        self.shared.write_cached(FlushScope::All, &mut report);
         self.shared.flush(FlushScope::All, &mut report);
         if self.shared.is_stopped() {
             report.errors.push(StorageStopped.into());
@@ -188,7 +189,7 @@ impl SharedStorage {
                     .map(|(_, log)| log)
                     .collect();
                 self.lock_and_flush(&selected, FlushExtent::Durable, report);
-                self.write_cached(false, report);
+                self.write_cached(FlushScope::Pressure, report);
             }
         }
     }
@@ -267,7 +268,7 @@ impl SharedStorage {
     }
 
     /// Whether memory is available and no old journal file waits for a flush.
-    pub(crate) fn is_pressure_relieved(&self) -> bool {
+    fn is_pressure_relieved(&self) -> bool {
         let memory_is_available = self.admission.used() <= self.options.unflushed_bytes_max / 4;
         memory_is_available && !self.journal_needs_flush()
     }

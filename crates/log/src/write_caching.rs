@@ -22,7 +22,7 @@ use chronik_journal::LogId;
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
 
-use crate::flush::{FlushExtent, FlushReport, LOGS_PER_BATCH};
+use crate::flush::{FlushExtent, FlushReport, FlushScope, LOGS_PER_BATCH};
 use crate::log::{Log, LogState, WrittenLog};
 use crate::storage::SharedStorage;
 
@@ -66,11 +66,24 @@ impl CachedLogs {
 }
 
 impl SharedStorage {
-    /// Writes the cached appends that are due. With `needs_memory`, writes the oldest ones until the pressure ends.
-    pub(crate) fn write_cached(self: &Arc<Self>, needs_memory: bool, report: &mut FlushReport) {
+    /// Whether cached appends must be written before their time. Each keeps a reservation in the journal, which for
+    /// a small one is much larger than its memory.
+    pub(crate) fn cache_is_filling(&self) -> bool {
+        self.memory_is_filling()
+            || self.journal.reserved_bytes() > self.options.journal.max_bytes / 8
+    }
+
+    /// Writes the cached appends that are due, and the oldest others until the pressure ends; or all of them.
+    pub(crate) fn write_cached(self: &Arc<Self>, scope: FlushScope, report: &mut FlushReport) {
         let now = self.env.clock.monotonic();
+        let small_bytes = match scope {
+            FlushScope::Pressure => self.options.flush_small_bytes / 2,
+            FlushScope::All => 0,
+        };
         while !self.is_stopped() {
-            let is_early = needs_memory && !self.is_pressure_relieved();
+            let is_early = scope == FlushScope::All
+                || self.cache_is_filling()
+                || self.admission.is_contended();
             let until = if is_early { now.after(self.options.cached_time) } else { now };
             let mut logs = Vec::new();
             let mut bytes = 0;
@@ -78,7 +91,7 @@ impl SharedStorage {
                 && bytes < self.options.unflushed_bytes_max / 8
                 && let Some(log) = self.cached.pop(until)
             {
-                if let Some(due) = log.take_cached(until) {
+                if let Some(due) = log.take_cached(until, small_bytes) {
                     bytes += due;
                     logs.push(log);
                 }
@@ -128,7 +141,7 @@ impl Log {
     }
 
     /// Called when the log has left [`CachedLogs`]. Returns the bytes that are due for a segment; fewer are journaled.
-    fn take_cached(self: &Arc<Self>, until: Monotonic) -> Option<usize> {
+    fn take_cached(self: &Arc<Self>, until: Monotonic, small_bytes: usize) -> Option<usize> {
         let mut state = self.lock();
         let end = state.offsets.end();
         let written = state.written.as_mut()?;
@@ -138,7 +151,7 @@ impl Log {
             return None;
         }
         let bytes = written.withheld_bytes(end);
-        if bytes < self.shared.options.flush_small_bytes / 2 {
+        if bytes < small_bytes {
             self.shared.journal_withheld(self.class, written);
             return None;
         }

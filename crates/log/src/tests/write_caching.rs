@@ -20,7 +20,7 @@ fn open() -> TestStorage {
     let test = TestStorage::with_options(SimDisk::new(1), |options| {
         options.flush_small_bytes = 4_096;
         options.unflushed_bytes_max = 200_000;
-        options.journal.max_bytes = 1 << 20;
+        options.journal.max_bytes = 2 << 20;
     });
     let mut test = test.unwrap();
     test.log.set_config(cached());
@@ -83,6 +83,24 @@ fn appends_that_cannot_be_written_to_a_segment_are_journaled() {
         }
     });
     assert_eq!((pass(&mut test, 1_000), test.log.durable_end()), (0, Offset(2)));
+}
+
+#[test]
+fn small_appends_do_not_fill_the_journal_with_reservations() {
+    let mut test = open();
+    for _ in 0..1_000 {
+        test.append(1);
+        pass(&mut test, 0);
+    }
+    assert!(test.log.durable_end() > Offset(900));
+}
+
+#[test]
+fn flush_of_all_logs_includes_cached_appends() {
+    let test = open();
+    test.append(1);
+    test.storage.flush_all().unwrap();
+    assert_eq!(test.log.lock().flushed_end(), Offset(2));
 }
 
 /// An append can schedule a log again while its batch is collected.
