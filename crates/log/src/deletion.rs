@@ -7,6 +7,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use chronik_journal::WriteClass;
 use chronik_types::TopicPartition;
@@ -16,6 +17,9 @@ use crate::dirs::{DELETE_SUFFIX, STRAY_SUFFIX};
 use crate::error::{DiskError, FlushError, LogError, StorageStopped};
 use crate::log::{Log, LogListener, WrittenLog};
 use crate::storage::{SharedStorage, Storage, new_state};
+
+/// Deletions continue in the next round after this time, because flushes and cached appends wait for them.
+const ROUND_TIME: Duration = Duration::from_millis(100);
 
 /// A deletion in progress.
 pub(crate) enum Deletion {
@@ -216,13 +220,19 @@ impl SharedStorage {
             Deletion::DropPending { log, .. } => Some(log),
             Deletion::Rename(_) | Deletion::Unlink(_) => None,
         }));
-        let mut ready = ready.into_iter();
+        let (mut ready, deadline) =
+            (ready.into_iter(), self.env.clock.monotonic().after(ROUND_TIME));
         while let Some(deletion) = ready.next() {
             if let Err(error) = self.advance_deletion(&deletion) {
                 let mut deletions = self.deletions.lock();
                 deletions.push(deletion);
                 deletions.extend(ready);
                 return Err(error);
+            }
+            if self.env.clock.monotonic() >= deadline {
+                self.deletions.lock().extend(ready);
+                self.request_flush();
+                break;
             }
         }
         Ok(())

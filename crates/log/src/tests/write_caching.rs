@@ -103,6 +103,37 @@ fn flush_of_all_logs_includes_cached_appends() {
     assert_eq!(test.log.lock().flushed_end(), Offset(2));
 }
 
+#[test]
+fn appends_do_not_wait_for_all_deletions() {
+    let mut test = open();
+    let cached = Arc::clone(&test.log);
+    for id in 10..30 {
+        test.log = test.open_log(id, &format!("deleted{id}"));
+        test.append(1);
+        test.sync_journal();
+        test.storage.flush_all().unwrap();
+    }
+    for partition in test.storage.written_logs().into_iter().filter(|tp| *tp != cached.partition())
+    {
+        test.storage.delete_log(partition).unwrap();
+    }
+    test.sync_journal();
+    test.log = cached;
+    test.append(1);
+    let clock = Arc::clone(&test.clock);
+    test.disk.set_hook(move |call| {
+        if call.kind == DiskCallKind::SyncDir {
+            clock.advance(Duration::from_millis(50));
+        }
+        DiskFault::None
+    });
+    let deletions = |test: &TestStorage| test.storage.shared.deletions.lock().len();
+    pass(&mut test, 1_000);
+    assert_eq!((test.log.durable_end(), deletions(&test)), (Offset(2), 18));
+    (0..9).for_each(|_| _ = pass(&mut test, 0));
+    assert_eq!(deletions(&test), 0);
+}
+
 /// An append can schedule a log again while its batch is collected.
 #[test]
 fn log_that_is_due_twice_is_written_once() {
