@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_types::{Monotonic, TopicPartition};
+use chronik_types::{ErrorCode, Monotonic, TopicPartition};
 
 use crate::Core;
 use crate::error::RequestError;
@@ -31,7 +31,9 @@ pub async fn open_blocking_logs(core: Arc<Core>) {
         let now = core.now();
         let is_due = damaged.is_due(now);
         let untried = damaged.untried(core.storage.logs_blocking_journal(), now);
-        let failed = open(&core, untried).await;
+        let mut failed = open(&core, untried).await;
+        // The image can still be loading. A log whose topic stays unknown is retired as orphaned.
+        failed.retain(|(_, refusal)| refusal.code != ErrorCode::UnknownTopicId);
         damaged.logs.extend(failed.iter().map(|(tp, _)| *tp));
         if is_due {
             let mut blocking = core.storage.logs_blocking_journal();
