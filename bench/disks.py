@@ -8,8 +8,8 @@ device include those of a final `sync`, and so all of Kafka's. CHRONIK_BIN selec
 """
 
 import argparse
+import json
 import os
-import re
 import statistics
 import subprocess
 import sys
@@ -21,10 +21,9 @@ import load
 import real_clients
 import rig
 from cloud_disk import Disk, used_by_new_nodes
-from runner.common import command
 
 TOPIC = "load"
-SECONDS = 12
+SECONDS = 25
 LOW_RATE = 1000
 CLOUD = Disk(sync_delay_ms=1, mb_per_s=125)
 SLOW = Disk(sync_delay_ms=2)
@@ -55,13 +54,21 @@ def latency(has_nagle: bool) -> Callable[[str], Result]:
     return run
 
 
+def start_bench(bootstrap: str, action: str, *options: str) -> subprocess.Popen[bytes]:
+    arguments = [str(load.CHRONIK), "-b", bootstrap, "-f", "json", "bench", action, TOPIC, "--warm-up", "0s", *options]
+    return subprocess.Popen(arguments, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+
+
+def large_batches(bootstrap: str) -> Result:
+    result = json.loads(start_bench(bootstrap, "produce", "--clients", "4", "--for", "6s").communicate()[0])
+    return {"MB/s": result["records_per_second"] * load.RECORD_BYTES / 1e6}, result["records"] * load.RECORD_BYTES
+
+
 def six_readers(bootstrap: str) -> Result:
-    client = [load.CHRONIK, "-b", bootstrap, "-f", "json", "bench"]
-    command([*client, "produce", TOPIC, "--for", "8s", "--rate", "125000", "--warm-up", "0s"])
-    consume = [*client, "consume", TOPIC, "--for", "5s", "--warm-up", "0s"]
-    readers = [subprocess.Popen(consume, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) for _ in range(6)]
-    rates = [re.findall(r'"records_per_second": ?([\d.]+)', reader.communicate()[0])[0] for reader in readers]
-    return {"MB/s": sum(map(float, rates)) * load.RECORD_BYTES / 1e6}, 0
+    start_bench(bootstrap, "produce", "--rate", "125000", "--for", "8s").communicate()
+    readers = [start_bench(bootstrap, "consume", "--for", "5s") for _ in range(6)]
+    rates = [json.loads(reader.communicate()[0])["records_per_second"] for reader in readers]
+    return {"MB/s": sum(rates) * load.RECORD_BYTES / 1e6}, 0
 
 
 @dataclass
@@ -86,7 +93,7 @@ LOADS = {
     "many-cloud-cached": Load("idempotent librdkafka", librdkafka, 2000, CLOUD, caching="all"),
     "six": Load("Java", java(900_000), 6, Disk()),
     "six-slow": Load("Java", java(900_000), 6, SLOW),
-    "one-slow": Load("Java", java(240_000), 1, SLOW),
+    "one-slow": Load("Java", java(360_000), 1, SLOW),
     "one-slow-cached": Load("Java", java(450_000), 1, SLOW, caching="all"),
     "replicated-slow": Load("Java", java(150_000), 1, SLOW, nodes=3),
     "replicated-slow-cached": Load("Java", java(240_000), 1, SLOW, nodes=3, caching="all"),
@@ -94,6 +101,7 @@ LOADS = {
     "saturated-cached": Load("Java", java(1_200_000), 24, CLOUD, caching="all"),
     "nagle": Load("librdkafka at 1,000/s with Nagle's algorithm", latency(True), 1, SLOW),
     "no-nagle": Load("librdkafka at 1,000/s", latency(False), 1, SLOW),
+    "large": Load("`chronik bench` with large batches", large_batches, 6, Disk()),
     "readers": Load("six readers of 1 GB", six_readers, 6, Disk()),
 }
 
