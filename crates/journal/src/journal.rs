@@ -1,7 +1,6 @@
 //! Journal handle: reserves space, submits records and stops the journal.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use chronik_types::TopicPartition;
@@ -146,12 +145,6 @@ impl Journal {
     #[must_use]
     pub fn reserved_bytes(&self) -> u64 {
         self.shared.queue.lock().reserved
-    }
-
-    /// Whether recent groups were much slower than the disk can be, so that fewer bytes matter more than fewer syncs.
-    #[must_use]
-    pub fn is_disk_saturated(&self) -> bool {
-        self.shared.is_saturated.load(Ordering::Relaxed)
     }
 
     /// Whether a write has failed for lack of space, and is being retried.

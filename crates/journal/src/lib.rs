@@ -25,7 +25,6 @@ mod crc;
 mod damage;
 mod direct_io;
 mod directory;
-mod disk_load;
 mod durations;
 mod entry;
 mod fair_queue;

@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::task::Waker;
 use std::thread::JoinHandle;
 
@@ -78,8 +77,7 @@ pub struct JournalShared {
     pub disk_checked_at: Mutex<Option<Monotonic>>,
     pub table: Mutex<LogTable>,
     pub stats: Mutex<JournalStats>,
-    /// See [`Journal::is_disk_saturated`](crate::Journal::is_disk_saturated).
-    pub is_saturated: AtomicBool,
+
     /// Sequences of the live files, oldest first.
     pub live: Mutex<VecDeque<u64>>,
     pub threads: Mutex<Vec<JoinHandle<()>>>,
@@ -121,7 +119,6 @@ impl JournalShared {
             queue: Mutex::new(queue),
             table: Mutex::new(table),
             stats: Mutex::new(stats),
-            is_saturated: AtomicBool::new(false),
             live: Mutex::new(live),
             threads: Mutex::new(Vec::new()),
             #[cfg(chronik_sim)]

@@ -72,9 +72,9 @@ fn run(writer: &mut JournalWriter) {
             StepOutcome::WaitingForSpace => thread::park_timeout(FULL_DISK_BACKOFF),
             StepOutcome::Stopped => break,
         }
-        // Neither a full group nor a saturated disk gains from a wait.
-        if writer.queue.is_empty() && !writer.load.is_saturated() {
-            gather(&writer.shared, &mut gathering, writer.load.average());
+        // A full group gains nothing from a wait.
+        if writer.queue.is_empty() {
+            gather(&writer.shared, &mut gathering, writer.group_time);
         }
     }
 }

@@ -2,12 +2,10 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::disk_load::DiskLoad;
 use crate::fair_queue::FairQueue;
 use crate::files::JournalFiles;
 use crate::frame::FRAME_BYTES;
@@ -54,7 +52,8 @@ pub struct JournalWriter {
     pub(crate) files: JournalFiles,
     sink: Box<dyn DurableSink>,
     pub(crate) queue: FairQueue,
-    pub(crate) load: DiskLoad,
+    /// The moving average of the time for the write and the sync of a group.
+    pub(crate) group_time: Duration,
     /// The last vote, repeated at the start of every file.
     pub(crate) vote: Option<Bytes>,
     /// The group that is being written, or that waits for disk space.
@@ -89,8 +88,8 @@ impl JournalWriter {
         sealed: bool,
         sink: Box<dyn DurableSink>,
     ) -> Self {
-        let (queue, load) = (FairQueue::default(), DiskLoad::default());
-        Self { shared, files, sink, queue, load, vote, pending: None, sealed, stopped: false }
+        let (queue, group_time) = (FairQueue::default(), Duration::ZERO);
+        Self { shared, files, sink, queue, group_time, vote, pending: None, sealed, stopped: false }
     }
 
     /// A handle of this journal.
@@ -228,8 +227,7 @@ impl JournalWriter {
             }
         }
         let time = Duration::from_micros(write_micros.saturating_add(sync_micros));
-        self.load.add(time, self.shared.clock.monotonic());
-        self.shared.is_saturated.store(self.load.is_saturated(), Ordering::Relaxed);
+        self.group_time = (self.group_time * 7 + time) / 8;
         let submissions = group.records.chunk_by(|a, b| a.ticket == b.ticket).count();
         let records = group.records.len() as u64;
         if records > 0 {

@@ -8,8 +8,7 @@
 //! Everything that passes through the journal is written twice. An append is therefore withheld from
 //! the journal if [`Options::direct_write_bytes`](crate::Options::direct_write_bytes) of its log are
 //! not durable yet, itself included. When all journaled records of the log are durable, the withheld
-//! appends are written to a segment, if they have at least that size. On a saturated disk the size is smaller, and
-//! the syncs of several logs run together.
+//! appends are written to a segment, if they have at least that size.
 //!
 //! **Invariants**
 //! - Withheld appends are the last ones of their log. They are journaled before any other record of
@@ -45,10 +44,6 @@ const WAITING_LOGS_MAX: usize = 32;
 /// After a direct write of the full size, the next one can be smaller by this factor. The amounts of a steady
 /// load vary, and an append that is journaled also delays the next direct write.
 const FOLLOWING_WRITE_DIVISOR: usize = 2;
-
-/// On a saturated disk, direct writes are smaller by this factor: about two batches of a Java producer, which has
-/// five in flight. The journal would write these bytes twice, and so halve the rate.
-const SATURATED_DIVISOR: usize = 10;
 
 /// The appends of a log that were not submitted to the journal.
 #[derive(Default)]
@@ -172,7 +167,16 @@ impl Storage {
     pub fn write_directly(&self) -> FlushReport {
         let mut report = FlushReport::default();
         let shared = &self.shared;
-        while shared.write_waiting(&mut report) {
+        while let Some((log, waiting)) = shared.direct_writes.begin() {
+            match shared.file_locks.try_of(&log).filter(|_| waiting < WAITING_LOGS_MAX) {
+                _ if shared.is_stopped() => {}
+                Some(_files) => {
+                    shared.flush_batch(&[Arc::clone(&log)], FlushExtent::Withheld, &mut report);
+                }
+                None => log.journal_withheld(),
+            }
+            shared.direct_writes.end(&log);
+            shared.admission.grant_waiting();
             if !report.errors.is_empty() {
                 // The report must not grow while a disk keeps failing.
                 shared.direct_writes.needed.notify_one();
@@ -184,39 +188,6 @@ impl Storage {
 }
 
 impl SharedStorage {
-    /// The full size of a direct write, in the current state of the disk.
-    fn direct_write_bytes(&self) -> usize {
-        match self.options.direct_write_bytes {
-            bytes if self.journal.is_disk_saturated() => bytes / SATURATED_DIVISOR,
-            bytes => bytes,
-        }
-    }
-
-    /// Takes waiting logs until they have enough bytes for their syncs, and writes them. Returns `false` if none waits.
-    fn write_waiting(self: &Arc<Self>, report: &mut FlushReport) -> bool {
-        let (mut taken, mut logs, mut guards, mut bytes) = (Vec::new(), Vec::new(), Vec::new(), 0);
-        while bytes < self.options.direct_write_bytes
-            && let Some((log, waiting)) = self.direct_writes.begin()
-        {
-            match self.file_locks.try_of(&log).filter(|_| waiting < WAITING_LOGS_MAX) {
-                Some(files) => {
-                    bytes += log.unflushed_bytes();
-                    guards.push(files);
-                    logs.push(Arc::clone(&log));
-                }
-                None => log.journal_withheld(),
-            }
-            taken.push(log);
-        }
-        if !self.is_stopped() {
-            self.flush_batch(&logs, FlushExtent::Withheld, report);
-        }
-        drop(guards);
-        taken.iter().for_each(|log| self.direct_writes.end(log));
-        self.admission.grant_waiting();
-        !taken.is_empty()
-    }
-
     /// Submits the withheld appends of a log to the journal.
     pub(crate) fn journal_withheld(&self, class: WriteClass, written: &mut WrittenLog) {
         let appends = std::mem::take(&mut written.withheld.appends);
@@ -274,7 +245,7 @@ impl Log {
         let waiting =
             written.tail.bytes(state.offsets.durable(), state.offsets.end()).saturating_add(bytes);
         self.class == WriteClass::Client
-            && waiting >= written.withheld.bytes_min(self.shared.direct_write_bytes())
+            && waiting >= written.withheld.bytes_min(self.shared.options.direct_write_bytes)
     }
 
     fn unflushed_part_is_small(&self, state: &LogState) -> bool {
@@ -308,7 +279,7 @@ impl Log {
         if !written.is_all_durable() && !mutations::write_directly_before_the_journal() {
             return;
         }
-        if bytes < written.withheld.bytes_min(self.shared.direct_write_bytes()) {
+        if bytes < written.withheld.bytes_min(self.shared.options.direct_write_bytes) {
             self.shared.journal_withheld(self.class, written);
         } else {
             self.shared.direct_writes.push(self);

@@ -48,7 +48,7 @@ impl FileLocks {
         FileGuard { _names: names.map(Mutex::lock).collect(), _all: all }
     }
 
-    /// Locks the files of a log, unless that would wait. A thread can have several such guards.
+    /// Locks the files of a log, unless that would wait.
     pub(crate) fn try_of(&self, log: &Log) -> Option<FileGuard<'_>> {
         let all = self.all.try_read()?;
         Some(FileGuard { _names: vec![self.names.get(index(log))?.try_lock()?], _all: all })

@@ -401,7 +401,7 @@ impl SharedStorage {
 
 impl Log {
     /// Bytes of batches that are not in segments.
-    pub(crate) fn unflushed_bytes(&self) -> usize {
+    fn unflushed_bytes(&self) -> usize {
         let state = self.lock();
         let flushed_end = state.flushed_end();
         let written = state.written.as_ref();

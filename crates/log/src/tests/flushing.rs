@@ -399,31 +399,6 @@ fn log_is_not_copied_within_the_journal_during_its_flush() {
 }
 
 #[test]
-fn saturated_disk_gets_smaller_direct_writes() {
-    let mut test = TestStorage::with_direct_writes(SimDisk::new(1), 40_000);
-    let mut direct_writes = Vec::new();
-    for sync_millis in [1, 50] {
-        let clock = Arc::clone(&test.clock);
-        test.disk.set_hook(move |call| {
-            if call.kind == DiskCallKind::Sync {
-                clock.advance(Duration::from_millis(sync_millis));
-            }
-            DiskFault::None
-        });
-        for _ in 0..5 {
-            test.append(1);
-            test.sync_journal();
-        }
-        test.append_value(1, &[0; 5_000]);
-        direct_writes.push(test.storage.write_directly().direct_writes);
-        test.sync_journal();
-    }
-    assert_eq!(direct_writes, [0, 1]);
-    test.disk.clear_faults();
-    assert_eq!(test.crash().log.end(), Offset(12));
-}
-
-#[test]
 fn write_caching_waits_for_a_disk_that_is_behind() {
     let mut test = TestStorage::open(SimDisk::new(1));
     test.log.set_config(Arc::new(LogConfig {
