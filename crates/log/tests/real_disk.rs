@@ -14,7 +14,7 @@ use chronik_env::Env;
 use chronik_journal::WriteClass;
 use chronik_log::{
     AppendOrigin, FlushError, Log, LogConfig, LogListener, LogRead, MarkerChecks, OpenError,
-    Options, ReadLimit, Storage, TransactionStart,
+    Options, ReadLimit, Storage, TransactionStart, WriteCaching,
 };
 use chronik_protocol::batch::{
     BatchBuilder, BatchHeader, EndTransactionMarker, TransactionResult, batches,
@@ -229,6 +229,40 @@ async fn concurrent_direct_writes_keep_all_records_in_order() {
         assert_eq!(found, expected);
     }
     assert!(*direct_writes.borrow() > 0);
+    storage.shutdown();
+    flush.await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn cached_appends_during_flushes_are_stored_once() {
+    let options = Options {
+        cached_time: Duration::from_millis(1),
+        flush_small_bytes: 0,
+        ..options(&root("cached"))
+    };
+    let write_caching = WriteCaching::All;
+    let config =
+        Arc::new(LogConfig { segment_bytes: 20_000, write_caching, ..LogConfig::default() });
+    let (storage, completions, _) = Storage::open(Env::real(), options).unwrap();
+    tokio::spawn(completions.run());
+    let flush = flush_task(&storage);
+    let logs: Vec<_> = (0..16).map(|index| open(&storage, index, &config)).collect();
+    let mut producers = tokio::task::JoinSet::new();
+    for (log, acknowledged) in &logs {
+        producers.spawn(fill(storage.clone(), Arc::clone(log), acknowledged.clone(), 1));
+    }
+    producers.join_all().await;
+    for (log, _) in &logs {
+        let mut ticks = tokio::time::interval(Duration::from_millis(5));
+        let is_durable = async {
+            while log.durable_end() < log.end() {
+                ticks.tick().await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(60), is_durable).await.unwrap();
+        assert_eq!(read_all(log), Vec::from_iter((0..300).map(|at| (1, at))));
+        assert_eq!(log.size_bytes(), logs[0].0.size_bytes());
+    }
     storage.shutdown();
     flush.await.unwrap();
 }
