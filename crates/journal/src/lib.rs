@@ -21,6 +21,8 @@
 //! (`broker`). `docs/formats/journal.md` describes the bytes on disk.
 
 mod assemble;
+#[cfg(not(chronik_sim))]
+mod commit_delay;
 mod crc;
 mod damage;
 mod direct_io;
@@ -33,8 +35,6 @@ mod file_header;
 mod file_preparer;
 mod files;
 mod frame;
-#[cfg(not(chronik_sim))]
-mod gathering;
 mod group;
 mod inspect;
 mod journal;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use parking_lot::MutexGuard;
 
-use crate::gathering::Gathering;
+use crate::commit_delay::CommitDelay;
 use crate::open::OpenedJournal;
 use crate::reservation::FREE_SPACE_CHECK_INTERVAL;
 use crate::shared::{JournalShared, RunState, SubmissionQueue};
@@ -56,12 +56,12 @@ impl OpenedJournal {
 }
 
 fn run(writer: &mut JournalWriter) {
-    let mut gathering = Gathering::default();
+    let mut delay = CommitDelay::default();
     loop {
         let outcome = match writer.advance_step() {
             StepProgress::Written => continue,
             StepProgress::Synced => {
-                gathering.synced(writer.shared.queue.lock().waiting);
+                delay.synced(writer.shared.queue.lock().waiting);
                 continue;
             }
             StepProgress::Done(outcome) => outcome,
@@ -74,25 +74,25 @@ fn run(writer: &mut JournalWriter) {
         }
         // A full group gains nothing from a wait.
         if writer.queue.is_empty() {
-            gather(&writer.shared, &mut gathering, writer.group_time);
+            delay_commit(&writer.shared, &mut delay, writer.group_time);
         }
     }
 }
 
-/// Waits for further submissions, if `gathering` expects them. Records of the class `Metadata` never wait.
-fn gather(shared: &JournalShared, gathering: &mut Gathering, group_time: Duration) {
+/// Waits for further submissions, if `delay` expects them. Records of the class `Metadata` never wait.
+fn delay_commit(shared: &JournalShared, delay: &mut CommitDelay, group_time: Duration) {
     let is_urgent =
         |queue: &SubmissionQueue| !queue.metadata.is_empty() || queue.state != RunState::Running;
     let mut queue = shared.queue.lock();
     if is_urgent(&queue) {
         return;
     }
-    let Some((expected, time)) = gathering.begin(queue.waiting, group_time) else { return };
+    let Some((expected, time)) = delay.begin(queue.waiting, group_time) else { return };
     (queue.writer_asleep, queue.wake_at) = (true, expected);
     MutexGuard::unlocked(&mut queue, || thread::park_timeout(time));
     (queue.writer_asleep, queue.wake_at) = (false, 0);
     if !is_urgent(&queue) {
-        gathering.end(queue.waiting >= expected);
+        delay.end(queue.waiting >= expected);
     }
 }
 

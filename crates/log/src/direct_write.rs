@@ -76,7 +76,7 @@ impl WithheldAppends {
         self.appends.iter().find_map(|append| append.due)
     }
 
-    /// Whether all appends are acknowledged, so that nobody waits for them.
+    /// Whether all appends are acknowledged, so that no client waits for them.
     fn are_cached(&self) -> bool {
         self.appends.back().is_some_and(|last| last.due.is_some())
     }

@@ -99,7 +99,7 @@ pub(crate) enum FlushExtent {
     Durable,
     /// All records if the log withholds appends; otherwise the durable ones.
     Withheld,
-    /// The same for appends that nobody waits for.
+    /// The same for appends that no client waits for.
     Cached,
 }
 

@@ -1,4 +1,4 @@
-//! Gathering: a short wait before a group, so that all requests of a client's window share one slow sync.
+//! Commit delay: a short wait before a group, so that all requests of a client's window share one slow sync.
 //!
 //! Without it, the first request starts a sync, and the others wait for that one and then for their own. The writer
 //! expects as many submissions as were waiting when the last sync ended, because each acknowledgement causes a new
@@ -14,14 +14,14 @@ const PERIOD_MAX: u32 = 64;
 
 /// See the module.
 #[derive(Debug, Default)]
-pub struct Gathering {
+pub struct CommitDelay {
     expected: usize,
     /// The groups that do not wait after the next wait in vain, and from now on.
     backoff: u32,
     skipped: u32,
 }
 
-impl Gathering {
+impl CommitDelay {
     /// Records the submissions that were not durable at the end of a sync, those of its group included.
     pub fn synced(&mut self, submissions: usize) {
         self.expected = submissions;
@@ -57,29 +57,29 @@ mod tests {
 
     const SLOW: Duration = Duration::from_millis(2);
 
-    fn waits(gathering: &mut Gathering, groups: usize, have_arrived: bool) -> usize {
+    fn waits(delay: &mut CommitDelay, groups: usize, have_arrived: bool) -> usize {
         let wait = |_: &usize| {
-            gathering.synced(5);
-            gathering.begin(1, SLOW).inspect(|_| gathering.end(have_arrived)).is_some()
+            delay.synced(5);
+            delay.begin(1, SLOW).inspect(|_| delay.end(have_arrived)).is_some()
         };
         (0..groups).filter(wait).count()
     }
 
     #[test]
     fn only_an_incomplete_window_on_a_slow_disk_waits() {
-        let mut gathering = Gathering::default();
-        gathering.synced(5);
-        assert_eq!(gathering.begin(1, SLOW), Some((5, SLOW * 3 / 4)));
-        assert_eq!(gathering.begin(1, SLOW * 100), Some((5, WAIT_MAX)));
-        assert_eq!(gathering.begin(5, SLOW), None);
-        assert_eq!(gathering.begin(0, SLOW), None);
-        assert_eq!(gathering.begin(1, SLOW / 10), None);
+        let mut delay = CommitDelay::default();
+        delay.synced(5);
+        assert_eq!(delay.begin(1, SLOW), Some((5, SLOW * 3 / 4)));
+        assert_eq!(delay.begin(1, SLOW * 100), Some((5, WAIT_MAX)));
+        assert_eq!(delay.begin(5, SLOW), None);
+        assert_eq!(delay.begin(0, SLOW), None);
+        assert_eq!(delay.begin(1, SLOW / 10), None);
     }
 
     #[test]
     fn waits_in_vain_become_rare_until_one_succeeds() {
-        let mut gathering = Gathering::default();
-        assert!((10..20).contains(&waits(&mut gathering, 640, false)));
-        assert!(waits(&mut gathering, 640, true) >= 640 - 64);
+        let mut delay = CommitDelay::default();
+        assert!((10..20).contains(&waits(&mut delay, 640, false)));
+        assert!(waits(&mut delay, 640, true) >= 640 - 64);
     }
 }
