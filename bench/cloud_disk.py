@@ -1,7 +1,6 @@
 """Disks that behave like cloud volumes: ext4 on a loop device in memory, with a limited rate and slower syncs. Needs root."""
 
 import os
-import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
@@ -55,7 +54,7 @@ def mounted(disk: Disk) -> Iterator[Mounted]:
         mount(stack, memory, "-t", "tmpfs", "-o", f"size={SIZE}", "tmpfs")
         command(["truncate", "-s", SIZE, memory / "image"])
         device = Path(command(["losetup", "--find", "--show", memory / "image"]).strip())
-        stack.callback(subprocess.run, ["losetup", "--detach", device])
+        stack.callback(command, ["losetup", "--detach", device])
         # A cloud volume has no volatile cache, so a sync sends no flush to it.
         cache = Path(f"/sys/block/{device.name}/queue/write_cache")
         stack.callback(cache.write_text, cache.read_text())
@@ -70,7 +69,7 @@ def mounted(disk: Disk) -> Iterator[Mounted]:
 def mount(stack: ExitStack, directory: Path, *arguments: str) -> None:
     directory.mkdir()
     command(["mount", *arguments, directory])
-    stack.callback(subprocess.run, ["umount", directory])
+    stack.callback(command, ["umount", directory])
 
 
 def limit(stack: ExitStack, device: str, disk: Disk) -> None:
