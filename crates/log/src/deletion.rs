@@ -13,7 +13,7 @@ use chronik_journal::WriteClass;
 use chronik_types::TopicPartition;
 
 use crate::cleanup_failures::Cleanup;
-use crate::dirs::{DELETE_SUFFIX, STRAY_SUFFIX};
+use crate::dirs::{DELETE_SUFFIX, STRAY_SUFFIX, dir_name};
 use crate::error::{DiskError, FlushError, LogError, StorageStopped};
 use crate::log::{Log, LogListener, WrittenLog};
 use crate::storage::{SharedStorage, Storage, new_state};
@@ -241,8 +241,11 @@ impl SharedStorage {
     fn advance_deletion(&self, deletion: &Deletion) -> Result<(), DiskError> {
         match deletion {
             Deletion::DropPending { log, dir, .. } => {
-                if let Some(dir) = dir {
-                    self.rename_and_unlink(dir)?;
+                // The deletion can have aborted the first flush.
+                let name = dir_name(&log.topic, log.partition.partition);
+                let aborted = || self.dirs.find(&name).filter(|_| self.dirs.is_uncommitted(&name));
+                if let Some(dir) = dir.clone().or_else(aborted) {
+                    self.rename_and_unlink(&dir)?;
                 }
                 remove_from_registry(self, log);
             }

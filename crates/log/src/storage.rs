@@ -703,6 +703,9 @@ impl PreparedStorage {
             stopped: watch::channel(None).0,
             locks: Mutex::new(locks),
         };
+        if !shared.deletions.lock().is_empty() {
+            shared.request_flush();
+        }
         (Storage { shared: Arc::new(shared) }, report)
     }
 }

@@ -428,3 +428,32 @@ fn a_measurement_of_free_space_that_hangs_blocks_no_other_admission() {
     test.disk.clear_faults();
     assert_eq!(admitted.try_recv(), Ok(Ok(true)));
 }
+
+#[test]
+fn deletion_removes_the_directory_of_an_aborted_first_flush() {
+    use chronik_env::Disk as _;
+    let mut test = TestStorage::open(SimDisk::new(1));
+    test.append(1);
+    test.sync_journal();
+    test.disk.fault_chance(DiskCallKind::Write, 1.0, DiskFault::Fail(5));
+    assert!(test.storage.flush_all().is_err());
+    test.disk.clear_faults();
+    assert!(test.disk.exists("/data/a/topic-0".as_ref()));
+    test.storage.delete_log(test.log.partition()).unwrap();
+    test.sync_journal();
+    test.storage.flush_round();
+    assert!(!test.disk.exists("/data/a/topic-0".as_ref()));
+}
+
+#[test]
+fn start_requests_a_round_for_interrupted_deletions() {
+    let mut test = TestStorage::open(SimDisk::new(1));
+    test.append(1);
+    test.sync_journal();
+    test.storage.flush_all().unwrap();
+    test.storage.delete_log(test.log.partition()).unwrap();
+    test.sync_journal();
+    let test = test.crash();
+    let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+    assert!(std::pin::pin!(test.storage.flush_needed()).poll(&mut context).is_ready());
+}
