@@ -151,7 +151,8 @@ impl Log {
             return None;
         }
         let bytes = written.withheld_bytes(end);
-        if bytes < small_bytes {
+        // A first flush takes many syncs, which the due appends of other logs would wait for.
+        if bytes < small_bytes || (small_bytes > 0 && written.segments.dir.is_none()) {
             self.shared.journal_withheld(self.class, written);
             return None;
         }

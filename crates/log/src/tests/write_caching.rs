@@ -15,7 +15,7 @@ fn cached() -> Arc<LogConfig> {
     Arc::new(LogConfig { write_caching: WriteCaching::All, ..LogConfig::default() })
 }
 
-/// A log with one durable record. 20,000 cached bytes are written at once, and 2,048 go to a segment when they are due.
+/// A log with one flushed record. 20,000 cached bytes are written at once, and 2,048 go to a segment when they are due.
 fn open() -> TestStorage {
     let test = TestStorage::with_options(SimDisk::new(1), |options| {
         options.flush_small_bytes = 4_096;
@@ -25,6 +25,8 @@ fn open() -> TestStorage {
     let mut test = test.unwrap();
     test.log.set_config(cached());
     test.append(1);
+    test.sync_journal();
+    test.storage.flush_all().unwrap();
     test.sync_journal();
     test
 }
@@ -134,6 +136,17 @@ fn appends_do_not_wait_for_all_deletions() {
     assert_eq!(deletions(&test), 0);
 }
 
+#[test]
+fn due_appends_of_a_log_without_a_directory_are_journaled() {
+    let mut test = open();
+    test.log = test.open_log(8, "new");
+    test.log.set_config(cached());
+    test.append(1);
+    test.sync_journal();
+    test.append_value(1, &[0; 3_000]);
+    assert_eq!((pass(&mut test, 1_000), test.log.durable_end()), (0, Offset(2)));
+}
+
 /// An append can schedule a log again while its batch is collected.
 #[test]
 fn log_that_is_due_twice_is_written_once() {
@@ -143,7 +156,7 @@ fn log_that_is_due_twice_is_written_once() {
     (0..3).for_each(|_| test.append_value(1, &[0; 3_000]));
     let (bytes, logs) = (test.log.size_bytes(), [&test.log; 2].map(Arc::clone));
     test.storage.shared.lock_and_flush(&logs, FlushExtent::Cached, &mut FlushReport::default());
-    assert_eq!((test.log.size_bytes(), test.storage.stats().flushed_logs), (bytes, 1));
+    assert_eq!((test.log.size_bytes(), test.storage.stats().flushed_logs), (bytes, 2));
 }
 
 #[test]
@@ -182,8 +195,6 @@ fn end_of_the_setting_and_shutdown_make_everything_durable() {
 #[test]
 pub(super) fn successor_does_not_remove_a_log_whose_deletion_is_not_durable() {
     let mut test = open();
-    test.storage.flush_all().unwrap();
-    test.sync_journal();
     test.storage.delete_log(test.log.partition()).unwrap();
     test.log = test.open_log(8, "topic");
     test.log.set_config(cached());
