@@ -136,7 +136,8 @@ fn a_directory_with_the_only_metadata_is_not_given_up() {
     let admin = format!("127.0.0.1:{}", free_port());
     let node = machine.start("a,b", &[&format!("admin.listener={admin}")]);
     chronik_env::http::post_form(&format!("http://{admin}/flush"), None, "").unwrap();
-    drop(node);
+    // Until the flush is recorded in the journal, the metadata does not depend on its directory.
+    node.stop();
     // Releases up to 0.10.0 put it in any directory.
     machine.shell("mv a/__chronik_metadata-0 b");
     let id = machine.shell("sed -n s/directory.id=//p b/meta.properties");
