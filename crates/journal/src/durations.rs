@@ -35,6 +35,14 @@ impl Durations {
         Self { micros: self.micros - earlier.micros, counts }
     }
 
+    /// These durations and those of `other`.
+    #[must_use]
+    pub fn plus(&self, other: &Self) -> Self {
+        let mut counts = self.counts;
+        counts.iter_mut().zip(other.counts).for_each(|(count, more)| *count += more);
+        Self { micros: self.micros + other.micros, counts }
+    }
+
     /// The number of durations.
     #[must_use]
     pub fn count(&self) -> u64 {

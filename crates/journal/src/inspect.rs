@@ -191,7 +191,7 @@ pub fn skip_damage(
             Ok(_) => {
                 // Both marks must exist before recovery can skip anything.
                 disk.write_atomically(&dir.join(crate::ABSTAIN), b"").map_err(io)?;
-                disk.write_atomically(&dir.join(LOSSY), b"").map_err(io)?;
+                mark_lossy(disk, dir)?;
                 accepted.save(disk, dir).map_err(io)?;
                 return Ok(added);
             }
@@ -213,4 +213,14 @@ pub fn clear_lossy(disk: &dyn Disk, dir: &Path) -> Result<(), JournalOpenError> 
         disk.sync_dir(dir).map_err(io)?;
     }
     Ok(())
+}
+
+/// Marks the logs of the journal in `dir` as possibly incomplete, until [`clear_lossy`].
+///
+/// # Errors
+///
+/// When the file cannot be written.
+pub fn mark_lossy(disk: &dyn Disk, dir: &Path) -> Result<(), JournalOpenError> {
+    let path = dir.join(LOSSY);
+    disk.write_atomically(&path, b"").map_err(|error| JournalOpenError::Io { path, error })
 }

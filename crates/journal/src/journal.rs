@@ -1,5 +1,6 @@
 //! Journal handle: reserves space, submits records and stops the journal.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -51,6 +52,18 @@ impl Journal {
         if class != WriteClass::Metadata {
             self.shared.check_free_space();
         }
+    }
+
+    /// The first directory, of the journal or of the data, whose filesystem has less than `bytes` free. If a
+    /// filesystem does not report its free space, there is no limit.
+    #[must_use]
+    pub fn dir_with_less_free(&self, bytes: u64) -> Option<PathBuf> {
+        self.shared.dir_with_less_free(bytes)
+    }
+
+    /// Ignores the free space of a directory to which no more records of this journal are flushed.
+    pub fn forget_data_dir(&self, dir: &Path) {
+        self.shared.data_dirs.lock().retain(|other| other != dir);
     }
 
     /// Reserves space for a flush record or a drop. A full journal accepts these records, because

@@ -61,7 +61,7 @@ pub use crc::batch_crc;
 pub use damage::{ABSTAIN, Damage};
 pub use directory::{FoundJournal, check_format, find};
 pub use durations::Durations;
-pub use inspect::{InspectItem, clear_lossy, inspect, skip_damage};
+pub use inspect::{InspectItem, clear_lossy, inspect, mark_lossy, skip_damage};
 pub use journal::Journal;
 pub use open::{JournalOpenError, OpenedJournal, RecoveredJournal, open};
 pub use options::{JournalOptions, submission_bytes_max};

@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use chronik_env::Disk;
 use chronik_types::{BrokerId, DirectoryId, Uuid};
 
 use crate::frame::BLOCK_BYTES;
@@ -76,14 +75,6 @@ impl JournalOptions {
             direct: true,
             newest_format: false,
         }
-    }
-
-    /// The first directory, of the journal or of the data, whose filesystem has less than `bytes` free. If a
-    /// filesystem does not report its free space, there is no limit.
-    #[must_use]
-    pub fn dir_with_less_free(&self, disk: &dyn Disk, bytes: u64) -> Option<&PathBuf> {
-        let mut dirs = self.data_dirs.iter().chain([&self.dir]);
-        dirs.find(|dir| disk.free_bytes(dir).is_ok_and(|free| free < bytes))
     }
 
     /// Validates the options; the error describes the first invalid one.

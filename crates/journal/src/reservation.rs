@@ -1,5 +1,6 @@
 //! Admission: reservations of journal space, with a limit for each class of writes.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -154,12 +155,18 @@ impl JournalShared {
         crate::submission_bytes_max(self.options.max_bytes)
     }
 
+    pub fn dir_with_less_free(&self, bytes: u64) -> Option<PathBuf> {
+        let data_dirs = self.data_dirs.lock().clone();
+        let mut dirs = data_dirs.into_iter().chain([self.options.dir.clone()]);
+        dirs.find(|dir| self.disk.free_bytes(dir).is_ok_and(|free| free < bytes))
+    }
+
     /// Updates `disk_low` after [`FREE_SPACE_CHECK_INTERVAL`]. A filesystem that hangs blocks only one caller.
     pub fn check_free_space(&self) {
         let now = self.clock.monotonic();
         let Some(mut checked_at) = self.disk_checked_at.try_lock() else { return };
         if checked_at.is_none_or(|at| now.since(at) >= FREE_SPACE_CHECK_INTERVAL) {
-            let low = self.options.dir_with_less_free(&*self.disk, self.options.free_bytes_floor);
+            let low = self.dir_with_less_free(self.options.free_bytes_floor);
             self.queue.lock().disk_low = low.is_some();
             *checked_at = Some(self.clock.monotonic());
         }

@@ -1,6 +1,7 @@
 //! State shared by the journal handles and the writer: the submission queue and the table of logs.
 
 use std::collections::VecDeque;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::task::Waker;
 use std::thread::JoinHandle;
@@ -75,6 +76,8 @@ pub struct JournalShared {
     pub queue: Mutex<SubmissionQueue>,
     /// The end of the last check of the free space. No thread waits for this lock.
     pub disk_checked_at: Mutex<Option<Monotonic>>,
+    /// [`JournalOptions::data_dirs`] that still belong to this journal.
+    pub data_dirs: Mutex<Vec<PathBuf>>,
     pub table: Mutex<LogTable>,
     pub stats: Mutex<JournalStats>,
 
@@ -112,6 +115,7 @@ impl JournalShared {
         };
         let stats = JournalStats { direct: options.direct, ..JournalStats::default() };
         Self {
+            data_dirs: Mutex::new(options.data_dirs.clone()),
             options,
             disk,
             clock,

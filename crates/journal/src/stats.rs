@@ -36,3 +36,27 @@ pub struct JournalStats {
     /// Whether writes bypass the page cache.
     pub direct: bool,
 }
+
+impl JournalStats {
+    /// The figures of this journal and `other` together.
+    #[must_use]
+    pub fn plus(&self, other: &Self) -> Self {
+        Self {
+            groups: self.groups + other.groups,
+            syncs: self.syncs + other.syncs,
+            records: self.records + other.records,
+            bytes: self.bytes + other.bytes,
+            used_bytes: self.used_bytes + other.used_bytes,
+            queue_bytes: self.queue_bytes + other.queue_bytes,
+            write_times: self.write_times.plus(&other.write_times),
+            sync_times: self.sync_times.plus(&other.sync_times),
+            writing_since: self.writing_since.into_iter().chain(other.writing_since).min(),
+            slow_syncs: self.slow_syncs + other.slow_syncs,
+            slow_sync_micros: self.slow_sync_micros + other.slow_sync_micros,
+            flush_records_repeated: self.flush_records_repeated + other.flush_records_repeated,
+            files_begun: self.files_begun + other.files_begun,
+            files_recycled: self.files_recycled + other.files_recycled,
+            direct: self.direct && other.direct,
+        }
+    }
+}
