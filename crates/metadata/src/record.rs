@@ -468,6 +468,9 @@ pub struct Partition {
     /// The data directory of each replica; empty if the brokers have one directory each.
     #[prost(message, repeated, tag = "13")]
     pub directories: Vec<WireUuid>,
+    /// Replicas whose data directory has failed or is stalled.
+    #[prost(int32, repeated, tag = "14")]
+    pub offline: Vec<i32>,
 }
 
 /// New partitions of one topic. The leader of each is its first in-sync replica.
@@ -533,6 +536,9 @@ pub struct PartitionChange {
     /// A higher leader epoch, for a mirrored partition.
     #[prost(int32, optional, tag = "12")]
     pub leader_epoch: Option<i32>,
+    /// See [`Partition::offline`].
+    #[prost(message, optional, tag = "13")]
+    pub offline: Option<BrokerIds>,
 }
 
 /// A list of brokers, which can be empty.

@@ -66,6 +66,7 @@ pub(crate) fn all_record_types() -> Vec<Change> {
             adding_replicas: vec![4],
             removing_replicas: vec![5],
             directories: vec![id(6), id(7)],
+            offline: vec![],
         }),
         Change::AddPartitions(AddPartitions {
             topic_id: id(4),
@@ -87,6 +88,7 @@ pub(crate) fn all_record_types() -> Vec<Change> {
             adding_replicas: Some(BrokerIds { ids: vec![4] }),
             removing_replicas: Some(BrokerIds { ids: vec![5] }),
             directories: Some(DirectoryIds { ids: vec![id(6)] }),
+            offline: None,
             leader_epoch: None,
         }),
         Change::RemoveTopic(RemoveTopic { topic_id: id(4) }),
@@ -171,6 +173,11 @@ fn level_10_matches_its_golden_file() {
     let broker = BrokerIdAndEpoch { broker_id: 3, broker_epoch: 300 };
     let disk = BrokerDisk { broker, full: false, stalled: true };
     check_batch(10, "record 23", Change::BrokerDisk(disk), vec![]);
+    let partition = Partition { offline: vec![2], ..Default::default() };
+    check_batch(10, "partition with an offline replica", Change::Partition(partition), vec![]);
+    let change =
+        PartitionChange { offline: Some(BrokerIds { ids: vec![2] }), ..Default::default() };
+    check_batch(10, "change of the offline replicas", Change::PartitionChange(change), vec![]);
     let restored = vec![TierObject { generation: 4, end: 5, is_list: true, ..Default::default() }];
     let pointer = TierPointer {
         first_generation: 1,

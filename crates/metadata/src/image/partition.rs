@@ -66,6 +66,8 @@ pub struct PartitionExtra {
     pub removing_replicas: BrokerList,
     /// The data directory of each replica; empty if the brokers have one directory each.
     pub directories: Vec<DirectoryId>,
+    /// Replicas whose data directory has failed or is stalled.
+    pub offline: BrokerList,
 }
 
 impl PartitionExtra {
@@ -75,6 +77,7 @@ impl PartitionExtra {
             && self.adding_replicas.is_empty()
             && self.removing_replicas.is_empty()
             && self.directories.is_empty()
+            && self.offline.is_empty()
     }
 }
 
@@ -139,6 +142,12 @@ impl Partition {
         self.extra().map_or(&[], |extra| &extra.removing_replicas)
     }
 
+    /// Replicas whose data directory has failed or is stalled. They neither lead nor join the in-sync set.
+    #[must_use]
+    pub fn offline_replicas(&self) -> &[BrokerId] {
+        self.extra().map_or(&[], |extra| &extra.offline)
+    }
+
     /// Whether a reassignment is in progress.
     #[must_use]
     pub fn is_reassigning(&self) -> bool {
@@ -176,6 +185,7 @@ impl Partition {
             last_known_elr: list(|extra| &extra.last_known_elr),
             adding_replicas: list(|extra| &extra.adding_replicas),
             removing_replicas: list(|extra| &extra.removing_replicas),
+            offline: list(|extra| &extra.offline),
             directories: self.extra().map_or_else(Vec::new, |extra| {
                 extra.directories.iter().copied().map(Into::into).collect()
             }),
@@ -202,6 +212,7 @@ impl Partition {
         set(&mut extra.last_known_elr, change.last_known_elr.as_ref());
         set(&mut extra.adding_replicas, change.adding_replicas.as_ref());
         set(&mut extra.removing_replicas, change.removing_replicas.as_ref());
+        set(&mut extra.offline, change.offline.as_ref());
         if let Some(directories) = &change.directories {
             extra.directories = directories.ids.iter().copied().map(Into::into).collect();
         }
@@ -230,6 +241,7 @@ impl From<&record::Partition> for Partition {
             last_known_elr: record.last_known_elr.as_slice().into(),
             adding_replicas: record.adding_replicas.as_slice().into(),
             removing_replicas: record.removing_replicas.as_slice().into(),
+            offline: record.offline.as_slice().into(),
             directories: record.directories.iter().copied().map(Into::into).collect(),
         });
         partition
