@@ -52,10 +52,10 @@ pub(crate) fn check_epoch(
 
 /// The topics of which a broker may have lost acknowledged records when it stopped.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum DataLoss {
+pub(crate) enum DataLoss<'a> {
     None,
-    /// Topics with `write.caching`, after an unclean shutdown.
-    WriteCachingTopics,
+    /// After an unclean shutdown: the topics that have `write.caching`, and these, which have had it.
+    WriteCachingTopics(&'a [TopicId]),
     AllTopics,
 }
 
@@ -65,13 +65,13 @@ pub(crate) fn end_earlier_incarnation(
     options: &Options,
     update: &mut MetadataUpdate,
     id: BrokerId,
-    losses: DataLoss,
+    losses: DataLoss<'_>,
 ) {
     let write_caching: BTreeSet<TopicId> = match losses {
-        DataLoss::WriteCachingTopics => {
+        DataLoss::WriteCachingTopics(reported) => {
             let image = update.image();
             let topics = image.topics().filter(|topic| options.has_write_caching(image, topic));
-            topics.map(|topic| topic.id).collect()
+            topics.map(|topic| topic.id).chain(reported.iter().copied()).collect()
         }
         DataLoss::None | DataLoss::AllTopics => BTreeSet::new(),
     };

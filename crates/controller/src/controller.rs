@@ -189,6 +189,7 @@ impl Controller {
         let heartbeat_of = match &mut request {
             Request::BrokerHeartbeat(heartbeat) => {
                 disk_faults::defer_new_stall(&self.committed, heartbeat);
+                self.sessions.disk_checks.committed = self.committed.last_batch();
                 Some(heartbeat.broker_id)
             }
             _ => None,

@@ -9,10 +9,12 @@
 //!   reported theirs by the next heartbeat.
 //! - The broker joins no in-sync set until its disks work again, so no election prefers it. After a stall, only a set
 //!   that is too small for `acks=all` does not wait for that.
-//! - Each heartbeat repeats the check, because other replicas can have recovered or caught up.
+//! - The first heartbeat after each commit repeats the check, because other replicas can have recovered or caught up.
+
+use std::collections::BTreeMap;
 
 use chronik_metadata::record::{BrokerDisk, BrokerIdAndEpoch, Change};
-use chronik_metadata::{MetadataImage, Partition, Topic};
+use chronik_metadata::{BatchId, MetadataImage, Partition, Topic};
 use chronik_types::{BrokerId, TopicPartition};
 
 use crate::broker_lifecycle::change_partitions;
@@ -46,13 +48,29 @@ pub fn disks_allow_in_isr(
         let minimum = TopicRules::of(options, image, topic).min_insync_replicas;
         partition.isr.len() < minimum.min(partition.replicas.len())
     };
-    partition.isr.contains(&id)
-        || image.accepts_records(id)
-        || (image.broker(id).is_some_and(|broker| !broker.disk_full) && is_too_small())
+    let works = || {
+        image.accepts_records(id)
+            || (image.broker(id).is_some_and(|broker| !broker.disk_full) && is_too_small())
+    };
+    partition.isr.contains(&id) || (!partition.offline_replicas().contains(&id) && works())
+}
+
+/// The last visits of all partitions for brokers with faulty disks.
+#[derive(Debug, Default)]
+pub(crate) struct DiskChecks {
+    /// The last batch of the committed image.
+    pub(crate) committed: BatchId,
+    /// That batch at the visit, and whether the disk was full.
+    last: BTreeMap<BrokerId, (BatchId, bool)>,
 }
 
 /// Applies the state of the disks from a heartbeat.
-pub(crate) fn apply(options: &Options, update: &mut MetadataUpdate, heartbeat: &BrokerHeartbeat) {
+pub(crate) fn apply(
+    options: &Options,
+    checks: &mut DiskChecks,
+    update: &mut MetadataUpdate,
+    heartbeat: &BrokerHeartbeat,
+) {
     let (id, level) = (heartbeat.broker_id, update.image().feature(RECORD_VERSION));
     let full = heartbeat.disk_full && level >= Some(OPERATIONS_LEVEL);
     let stalled = (heartbeat.disk_stalled || heartbeat.disk_was_stalled)
@@ -64,6 +82,10 @@ pub(crate) fn apply(options: &Options, update: &mut MetadataUpdate, heartbeat: &
         update.push(Change::BrokerDisk(BrokerDisk { broker, full, stalled }));
     }
     if !full && !heartbeat.disk_stalled {
+        checks.last.remove(&id);
+        return;
+    }
+    if checks.last.insert(id, (checks.committed, full)) == Some((checks.committed, full)) {
         return;
     }
     let image = update.image().clone();

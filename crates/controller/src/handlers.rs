@@ -8,6 +8,7 @@ pub(crate) mod allocate_producer_ids;
 mod alter_client_quotas;
 mod alter_configs;
 pub(crate) mod alter_mirror;
+mod alter_offline_replicas;
 pub(crate) mod alter_partition;
 mod alter_partition_reassignments;
 pub(crate) mod alter_scram_credentials;
@@ -34,6 +35,7 @@ pub use alter_mirror::{
     AlterMirror, CopiedQuota, CopiedTopic, LEADER_EPOCH_STEP, MirrorChange, PartitionFact,
     PartitionReport, Refusals,
 };
+pub use alter_offline_replicas::AlterOfflineReplicas;
 pub use alter_partition::{
     AlterPartition, AlterPartitionData, AlterPartitionResult, PartitionState,
 };
@@ -137,6 +139,9 @@ impl Handlers<'_> {
             Request::AlterPartition(request) => {
                 Response::AlterPartition(alter_partition::handle(options, update, request))
             }
+            Request::AlterOfflineReplicas(request) => Response::AlterOfflineReplicas(
+                alter_offline_replicas::handle(options, update, &request),
+            ),
             Request::TransferLeadership(request) => {
                 Response::TransferLeadership(transfer_leadership::handle(options, update, &request))
             }

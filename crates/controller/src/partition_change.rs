@@ -11,7 +11,7 @@
 //!   unless it may have lost records.
 //! - If no replica is known to have every acknowledged record, and there are several, none is elected here
 //!   (`unclean_recovery`).
-//! - In-sync and eligible replicas are among the replicas.
+//! - In-sync, eligible and offline replicas are among the replicas. An offline replica keeps its claim, but never leads.
 //! - Removing a replica increases the leader epoch, because the removed replica may be the leader and
 //!   still send records.
 //! - A record contains only the fields that change; no record is created if nothing changes.
@@ -85,6 +85,7 @@ pub(crate) struct PartitionChangeBuilder<'a> {
     replicas: Vec<BrokerId>,
     adding: Vec<BrokerId>,
     removing: Vec<BrokerId>,
+    offline: Vec<BrokerId>,
     recovering: bool,
     lost_unclean: Option<BrokerId>,
 }
@@ -107,6 +108,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             replicas: partition.replicas.to_vec(),
             adding: partition.adding_replicas().to_vec(),
             removing: partition.removing_replicas().to_vec(),
+            offline: partition.offline_replicas().to_vec(),
             recovering: partition.recovering,
             lost_unclean: None,
         }
@@ -125,6 +127,13 @@ impl<'a> PartitionChangeBuilder<'a> {
     pub(crate) fn without(mut self, broker: BrokerId) -> Self {
         self.isr.retain(|member| *member != broker);
         self
+    }
+
+    /// Marks a replica as offline, which removes it from the in-sync set, or as online.
+    pub(crate) fn offline(mut self, broker: BrokerId, is_offline: bool) -> Self {
+        self.offline.retain(|member| *member != broker);
+        self.offline.extend(is_offline.then_some(broker));
+        if is_offline { self.without(broker) } else { self }
     }
 
     pub(crate) fn recovering(mut self, recovering: bool) -> Self {
@@ -184,6 +193,10 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
         elr.retain(|member| !self.isr.contains(member));
         self.change_replicas(&mut change);
+        self.offline.retain(|member| self.replicas.contains(member));
+        if self.offline != partition.offline_replicas() {
+            change.offline = Some(ids(&self.offline));
+        }
         if !self.keeps_last_member() && self.isr != *partition.isr {
             change.isr = Some(ids(&self.isr));
         }
@@ -286,10 +299,13 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
+    fn is_available(&self, replica: BrokerId) -> bool {
+        (self.is_acceptable)(replica) && !self.offline.contains(&replica)
+    }
+
     fn elect(&self, elr: &[BrokerId]) -> ElectionResult {
-        let can_lead = |replica: &BrokerId| {
-            has_claim(&self.isr, elr, *replica) && (self.is_acceptable)(*replica)
-        };
+        let can_lead =
+            |replica: &BrokerId| has_claim(&self.isr, elr, *replica) && self.is_available(*replica);
         let partition = self.partition;
         let clean = |leader| ElectionResult { leader, unclean: false };
         let preferred = self.replicas.first().copied().unwrap_or(BrokerId::NONE);
@@ -309,12 +325,12 @@ impl<'a> PartitionChangeBuilder<'a> {
             && elr.is_empty()
             && let [last] = last_known_elr(partition)
             && self.replicas.contains(last)
-            && (self.is_acceptable)(*last)
+            && self.is_available(*last)
         {
             return ElectionResult { leader: *last, unclean: true };
         }
         if self.election == Election::Unclean {
-            let active = self.replicas.iter().find(|replica| (self.is_acceptable)(**replica));
+            let active = self.replicas.iter().find(|replica| self.is_available(**replica));
             if let Some(active) = active {
                 return ElectionResult { leader: *active, unclean: true };
             }

@@ -89,7 +89,12 @@ fn keep_survivors(
     partition: &mut record::Partition,
     survives: impl Fn(&i32) -> bool,
 ) -> bool {
-    for list in [&mut partition.isr, &mut partition.elr, &mut partition.last_known_elr] {
+    for list in [
+        &mut partition.isr,
+        &mut partition.elr,
+        &mut partition.last_known_elr,
+        &mut partition.offline,
+    ] {
         list.retain(&survives);
     }
     let is_complete = !partition.isr.is_empty() || !partition.elr.is_empty();
@@ -109,7 +114,10 @@ fn keep_survivors(
         partition.recovering = true;
     }
     if !partition.isr.contains(&partition.leader) {
-        let active = partition.isr.iter().find(|id| image.is_active(BrokerId(**id)));
+        let active = partition
+            .isr
+            .iter()
+            .find(|id| image.is_active(BrokerId(**id)) && !partition.offline.contains(id));
         partition.leader = active.copied().unwrap_or(BrokerId::NONE.0);
     }
     is_complete

@@ -11,9 +11,9 @@ use chronik_types::{BrokerEpoch, BrokerId, Monotonic};
 use crate::error::ApiError;
 use crate::handlers::{
     AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterConfigsResult, AlterMirror,
-    AlterPartition, AlterPartitionReassignments, AlterPartitionResult, AlterScramCredentials,
-    AlterTier, Bootstrap, BrokerHeartbeat, BrokerHeartbeatReply, CreateAcls, CreatePartitions,
-    CreateTopicResult, CreateTopics, DeleteAcls, DeleteTopicResult, DeleteTopics,
+    AlterOfflineReplicas, AlterPartition, AlterPartitionReassignments, AlterPartitionResult,
+    AlterScramCredentials, AlterTier, Bootstrap, BrokerHeartbeat, BrokerHeartbeatReply, CreateAcls,
+    CreatePartitions, CreateTopicResult, CreateTopics, DeleteAcls, DeleteTopicResult, DeleteTopics,
     ElectLeaderResult, ElectLeaders, IncrementalAlterConfigs, ReassignResult, Refusals,
     RegisterBroker, TransferLeadership, UpdateFeatures,
 };
@@ -44,6 +44,7 @@ pub enum Request {
     AllocateProducerIds(AllocateProducerIds),
     AlterPartition(AlterPartition),
     TransferLeadership(TransferLeadership),
+    AlterOfflineReplicas(AlterOfflineReplicas),
     ElectLeaders(ElectLeaders),
     AlterPartitionReassignments(AlterPartitionReassignments),
     UpdateFeatures(UpdateFeatures),
@@ -72,6 +73,7 @@ pub enum Response {
     AllocateProducerIds(Result<ProducerIdBlock, ApiError>),
     AlterPartition(Result<Vec<AlterPartitionResult>, ApiError>),
     TransferLeadership(Result<(), ApiError>),
+    AlterOfflineReplicas(Result<(), ApiError>),
     ElectLeaders(Vec<ElectLeaderResult>),
     AlterPartitionReassignments(Vec<ReassignResult>),
     UpdateFeatures(Result<(), ApiError>),
@@ -99,6 +101,7 @@ impl Request {
             Self::AllocateProducerIds(request) => Some(request.broker_id),
             Self::AlterPartition(request) => Some(request.broker_id),
             Self::TransferLeadership(request) => Some(request.broker_id),
+            Self::AlterOfflineReplicas(request) => Some(request.broker_id),
             Self::AlterTier(request) => Some(request.broker_id),
             _ => None,
         }
@@ -128,6 +131,7 @@ impl Request {
             | Self::BrokerHeartbeat(_)
             | Self::AlterMirror(_)
             | Self::AlterTier(_)
+            | Self::AlterOfflineReplicas(_)
             // An entry exists once.
             | Self::CreateAcls(_)
             // A lost block of producer IDs has no effect.

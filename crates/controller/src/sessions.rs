@@ -15,6 +15,7 @@ use std::time::Duration;
 use chronik_metadata::MetadataImage;
 use chronik_types::{BrokerEpoch, BrokerId, Monotonic};
 
+use crate::disk_faults::DiskChecks;
 use crate::mutations;
 
 #[derive(Debug)]
@@ -27,6 +28,7 @@ pub(crate) struct Sessions {
     contacts: BTreeMap<BrokerId, (BrokerEpoch, Monotonic)>,
     /// The previous quorum leader, and the start of its session.
     previous_leader: Option<(BrokerId, Monotonic)>,
+    pub(crate) disk_checks: DiskChecks,
 }
 
 impl Sessions {
@@ -37,6 +39,7 @@ impl Sessions {
             last_running: now,
             contacts: BTreeMap::new(),
             previous_leader: None,
+            disk_checks: DiskChecks::default(),
         }
     }
 

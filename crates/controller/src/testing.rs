@@ -133,6 +133,7 @@ impl Cluster {
             earlier_incarnations: registered.iter().map(|broker| broker.incarnation).collect(),
             storage: StorageHealth::Intact,
             clean_shutdown: true,
+            cached_topics: Vec::new(),
         }
     }
 

@@ -109,7 +109,10 @@ fn active_claimants<'i>(
     image: &'i MetadataImage,
     partition: &'i Partition,
 ) -> impl Iterator<Item = BrokerId> + 'i {
-    let has_claim = |id: &BrokerId| has_claim(&partition.isr, partition.elr(), *id);
+    let has_claim = |id: &BrokerId| {
+        has_claim(&partition.isr, partition.elr(), *id)
+            && !partition.offline_replicas().contains(id)
+    };
     partition.replicas.iter().copied().filter(move |id| has_claim(id) && image.is_active(*id))
 }
 

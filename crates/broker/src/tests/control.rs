@@ -274,7 +274,7 @@ fn tier_samples(version: u32) -> Vec<Sample> {
     requests.chain([sample(kind::FORWARDED, "AlterTier", &response, version)]).collect()
 }
 
-fn recovery_samples(version: u32) -> [Sample; 12] {
+fn recovery_samples(version: u32) -> [Sample; 15] {
     use chronik_controller::unclean_recovery::LogExtent;
     use chronik_controller::{AlterPartition, BestReplica, ElectLeaders, ElectionType};
     use chronik_types::{LeaderEpoch, TopicId, TopicPartition, Uuid};
@@ -309,7 +309,34 @@ fn recovery_samples(version: u32) -> [Sample; 12] {
     let client = ClientRequest { listener: text("l"), address: text("a"), user: Some(text("u")) };
     let detour = detour::Detour { to: broker_id, kind: 1, head: vec![2], timeout_ms: 4 };
     let newer = NewerImage { end: Offset(8), serves_clients: true };
+    let offline = chronik_controller::AlterOfflineReplicas {
+        broker_id,
+        broker_epoch,
+        replicas: vec![(tp, true), (tp, false)],
+    };
+    let cached = chronik_controller::RegisterBroker {
+        broker_id,
+        cluster_id: text("c"),
+        incarnation: Uuid([8; 16]),
+        listeners: vec![],
+        internal: None,
+        rack: None,
+        directories: vec![],
+        features: vec![],
+        earlier_incarnations: vec![],
+        storage: chronik_metadata::StorageHealth::Intact,
+        clean_shutdown: false,
+        cached_topics: vec![tp.topic_id],
+    };
     [
+        forward("AlterOfflineReplicas", Request::AlterOfflineReplicas(offline)),
+        sample(
+            kind::FORWARDED,
+            "AlterOfflineReplicas",
+            &completed(Response::AlterOfflineReplicas(Ok(()))),
+            version,
+        ),
+        forward("RegisterBroker with cached topics", Request::RegisterBroker(cached)),
         forward("ElectLeaders with best replicas", Request::ElectLeaders(election)),
         forward("BrokerHeartbeat with a stalled disk", Request::BrokerHeartbeat(stalled)),
         forward("BrokerHeartbeat after a crash", Request::BrokerHeartbeat(crashed)),

@@ -119,6 +119,18 @@ fn unclean_shutdown_is_lossy_for_topics_with_write_caching() {
     ["true", " TRUE", "all"].into_iter().for_each(assert_lossy_after_unclean_shutdown);
 }
 
+#[test]
+fn unclean_shutdown_is_lossy_for_topics_that_had_write_caching() {
+    let mut cluster = Cluster::new_cluster(&[]);
+    let (cached, synced) = (cluster.create_on(1, &[1]), cluster.create_on(2, &[1]));
+    let cached_topics = vec![cached.topic_id];
+    let unclean =
+        RegisterBroker { clean_shutdown: false, cached_topics, ..cluster.registration(1) };
+    cluster.register(unclean).unwrap();
+    assert_eq!(cluster.leader_state(cached), (-1, 1, vec![]));
+    assert_eq!(cluster.leader_state(synced), (1, 0, vec![1]));
+}
+
 fn assert_lossy_after_unclean_shutdown(write_caching: &str) {
     let mut cluster = Cluster::new_cluster(&[]);
     let (cached, synced) = (cluster.create_on(1, &[1]), cluster.create_on(2, &[1]));

@@ -139,7 +139,9 @@ fn successors(
     unconnected: &[BrokerId],
     proposed: &[BrokerId],
 ) -> Option<Vec<BrokerId>> {
-    let working = partition.replicas.iter().filter(|replica| image.accepts_records(**replica));
+    let working = partition.replicas.iter().filter(|replica| {
+        image.accepts_records(**replica) && !partition.offline_replicas().contains(replica)
+    });
     let (mut apart, with_leader): (Vec<BrokerId>, Vec<BrokerId>) =
         working.partition(|replica| unconnected.contains(replica));
     let min_isr = rules.min_insync_replicas.min(partition.replicas.len());

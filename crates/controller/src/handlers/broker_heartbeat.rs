@@ -99,7 +99,7 @@ pub(super) fn handle(
     } else if request.wants_fence {
         fence(options, update, id);
     }
-    disk_faults::apply(options, update, &request);
+    disk_faults::apply(options, &mut sessions.disk_checks, update, &request);
     let is_fenced = update.image().broker(id).is_none_or(|broker| broker.fenced);
     Ok(BrokerHeartbeatReply { is_caught_up: request.is_caught_up, is_fenced, should_shut_down })
 }

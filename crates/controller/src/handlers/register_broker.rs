@@ -4,7 +4,7 @@ use chronik_metadata::record::Change;
 use chronik_metadata::{
     BrokerRegistration, FeatureRange, InternalEndpoint, Listener, MetadataImage, StorageHealth,
 };
-use chronik_types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, Monotonic, Uuid};
+use chronik_types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, Monotonic, TopicId, Uuid};
 
 use crate::auto_rebalance;
 use crate::broker_lifecycle::{DataLoss, end_earlier_incarnation};
@@ -42,6 +42,9 @@ pub struct RegisterBroker {
     /// Whether the earlier incarnation shut down cleanly. Otherwise replicas of topics with
     /// `write.caching` can lack acknowledged records.
     pub clean_shutdown: bool,
+    /// After an unclean shutdown, the topics that have had `write.caching` on this broker since its last registration.
+    /// The setting can have been removed since. Set from [`crate::RECOVERY_LEVEL`] on.
+    pub cached_topics: Vec<TopicId>,
 }
 
 /// Handles RegisterBroker.
@@ -105,7 +108,7 @@ pub(super) fn handle(
                 let losses = match registration.storage {
                     StorageHealth::Lossy => DataLoss::AllTopics,
                     StorageHealth::Intact if request.clean_shutdown => DataLoss::None,
-                    StorageHealth::Intact => DataLoss::WriteCachingTopics,
+                    StorageHealth::Intact => DataLoss::WriteCachingTopics(&request.cached_topics),
                 };
                 end_earlier_incarnation(options, update, id, losses);
             }

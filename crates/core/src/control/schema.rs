@@ -60,6 +60,7 @@ messages! {
         18 = AlterClientQuotas(request),
         27 = AlterMirror(request),
         28 = AlterTier(request),
+        29 = AlterOfflineReplicas(request),
     }
     enum Response {
         1 = Bootstrap,
@@ -83,6 +84,7 @@ messages! {
         18 = AlterClientQuotas(results),
         27 = AlterMirror(result),
         28 = AlterTier(result),
+        29 = AlterOfflineReplicas(result),
         19 = Throttled { response, throttle_time_ms },
     }
     struct AllocateProducerIds { 1 = broker_id, 2 = broker_epoch }
@@ -132,6 +134,7 @@ messages! {
     struct IncrementalAlterConfigs { 1 = resources, 2 = validate_only }
     struct ConfigChange { 1 = name, 2 = operation, 3 = value }
     struct AlterConfigsResult { 1 = resource, 2 = result }
+    struct AlterOfflineReplicas { 1 = broker_id, 2 = broker_epoch, 3 = replicas }
     struct AlterPartition { 1 = broker_id, 2 = broker_epoch, 3 = partitions, 4 = unconnected }
     struct AlterPartitionData {
         1 = topic_id, 2 = partition, 3 = leader_epoch, 4 = partition_epoch, 5 = new_isr,
@@ -179,6 +182,7 @@ messages! {
     struct RegisterBroker {
         1 = broker_id, 2 = cluster_id, 3 = incarnation, 4 = listeners, 5 = internal, 6 = rack,
         7 = directories, 8 = features, 9 = earlier_incarnations, 10 = storage, 11 = clean_shutdown,
+        12 = cached_topics,
     }
     struct TransferLeadership {
         1 = broker_id, 2 = broker_epoch, 3 = topic_id, 4 = partition, 5 = leader_epoch, 6 = to,

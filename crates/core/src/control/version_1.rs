@@ -166,6 +166,7 @@ layouts! {
         18 = AlterClientQuotas(request),
         27 = AlterMirror(request),
         28 = AlterTier(request),
+        29 = AlterOfflineReplicas(request),
     }
     enum Response {
         1 = Bootstrap,
@@ -189,6 +190,7 @@ layouts! {
         18 = AlterClientQuotas(results),
         27 = AlterMirror(result),
         28 = AlterTier(result),
+        29 = AlterOfflineReplicas(result),
         19 = Throttled { response, throttle_time_ms },
     }
     struct AllocateProducerIds { broker_id, broker_epoch }
@@ -232,7 +234,7 @@ layouts! {
     struct ElectLeaderResult { topic, partition, result }
     struct RegisterBroker {
         broker_id, cluster_id, incarnation, listeners, internal, rack, directories, features,
-        earlier_incarnations, storage, clean_shutdown,
+        earlier_incarnations, storage, clean_shutdown; cached_topics
     }
     // A node with version 1 rejects this one as unknown.
     struct TransferLeadership { broker_id, broker_epoch, topic_id, partition, leader_epoch, to }
@@ -266,7 +268,7 @@ macro_rules! later_versions {
     )+};
 }
 
-later_versions!(StateRequest, StateOutcome, AlterMirror, AlterTier);
+later_versions!(StateRequest, StateOutcome, AlterMirror, AlterTier, AlterOfflineReplicas);
 later_versions!(chronik_types::TopicPartition, LogExtents, NewerImage, Detour);
 
 /// The number of fields of [`CreatedTopic`].

@@ -230,6 +230,7 @@ pub(super) fn request(kind: usize, g: &mut Samples) -> Request {
             earlier_incarnations: g.list(Samples::uuid),
             storage: if g.flag() { StorageHealth::Intact } else { StorageHealth::Lossy },
             clean_shutdown: g.flag(),
+            cached_topics: Vec::new(),
         }),
         7 => Request::BrokerHeartbeat(BrokerHeartbeat {
             broker_id: g.broker(),
