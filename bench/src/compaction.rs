@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use chronik_env::{Env, blocking};
 use chronik_journal::{JournalOptions, WriteClass};
 use chronik_log::{
-    AppendOrigin, CompactionOptions, CompactionStep, Log, LogConfig, LogListener, Options, Storage,
+    AppendOrigin, CompactionOptions, CompactionStep, Log, LogConfig, LogListener, Options, Volume,
 };
 use chronik_protocol::batch::BatchHeader;
 use chronik_protocol::validate::ValidBatch;
@@ -54,7 +54,7 @@ pub async fn run(load: Load) -> Result<(), Failed> {
 async fn measure(load: &Load, dir: PathBuf) -> Result<(), Failed> {
     let id = Uuid([1; 16]);
     let journal = JournalOptions::new(dir.join("journal"), id, BrokerId(1), DirectoryId(id));
-    let (storage, completions, _) = Storage::open(Env::real(), Options::new(vec![dir], journal))?;
+    let (storage, completions, _) = Volume::open(Env::real(), Options::new(vec![dir], journal))?;
     let completions = tokio::spawn(completions.run());
     let flushes = tokio::spawn(flush(storage.clone()));
     let config = LogConfig {
@@ -95,7 +95,7 @@ async fn measure(load: &Load, dir: PathBuf) -> Result<(), Failed> {
     Ok(())
 }
 
-async fn flush(storage: Storage) {
+async fn flush(storage: Volume) {
     loop {
         storage.flush_needed().await;
         let storage = storage.clone();
@@ -103,7 +103,7 @@ async fn flush(storage: Storage) {
     }
 }
 
-async fn write(records: keyed::Records, storage: &Storage, log: &Arc<Log>) -> Result<(), Failed> {
+async fn write(records: keyed::Records, storage: &Volume, log: &Arc<Log>) -> Result<(), Failed> {
     let clock = Env::real().clock;
     for batch in records.batches() {
         let batch = batch?;
@@ -122,7 +122,7 @@ async fn write(records: keyed::Records, storage: &Storage, log: &Arc<Log>) -> Re
 }
 
 /// Compacts the log. Returns the elapsed time and the CPU time of this thread.
-fn compact(storage: &Storage, options: &CompactionOptions) -> Result<(Duration, Duration), Failed> {
+fn compact(storage: &Volume, options: &CompactionOptions) -> Result<(Duration, Duration), Failed> {
     let waiting = Instant::now();
     let mut compaction = loop {
         match storage.start_compaction(options) {

@@ -10,7 +10,7 @@ use bytes::BytesMut;
 use chronik_env::{CrashKind, Disk, Env, ManualClock, OpenMode, Rng, SimDisk};
 use chronik_journal::{JournalWriter, StepOutcome, WriteClass};
 use chronik_log::{
-    AppendOrigin, JournalCompletions, LogConfig, LogListener, LogRead, Options, ReadLimit, Storage,
+    AppendOrigin, JournalCompletions, LogConfig, LogListener, LogRead, Options, ReadLimit, Volume,
 };
 use chronik_protocol::batch::{BatchBuilder, TimestampType};
 use chronik_protocol::validate::{BatchRules, TopicCompression, ValidBatch, validate_batch};
@@ -137,7 +137,7 @@ fn read_all(log: &Arc<chronik_log::Log>) {
 }
 
 struct Run {
-    storage: Storage,
+    storage: Volume,
     completions: JournalCompletions,
     core: JournalWriter,
 }
@@ -155,7 +155,7 @@ impl Run {
             clock: Arc::new(ManualClock::new(Timestamp(NOW))),
             rng: Rng::from_seed(1),
         };
-        let (storage, completions, _, core) = Storage::open_stepped(env, options())?;
+        let (storage, completions, _, core) = Volume::open_stepped(env, options())?;
         Ok(Self { storage, completions, core })
     }
 

@@ -13,12 +13,13 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use chronik_journal::{Journal, Reservation, ReserveError, WriteClass};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::error::{AdmitError, StorageStopped};
+use crate::error::{AdmitError, AppendError, StorageStopped};
 
 /// Append capacity for the batches of one request. The unused part is returned on drop.
 pub struct AppendPermit {
@@ -41,10 +42,9 @@ impl AppendPermit {
         self.requested_bytes
     }
 
-    /// Takes capacity for `bytes`; `None` if less is left.
-    pub(crate) fn take(&mut self, bytes: usize) -> Option<(Reservation, MemoryReservation)> {
-        self.left = self.left.checked_sub(bytes)?;
-        Some((self.reservation.split(bytes), self.memory.split(bytes)))
+    /// States that the batches are a part of a buffer of this size.
+    pub(crate) fn in_buffer(self, bytes: usize) -> Self {
+        Self { requested_bytes: bytes.max(self.requested_bytes), ..self }
     }
 }
 
@@ -121,10 +121,10 @@ impl AdmissionState {
     }
 }
 
-/// Admission control of the storage.
+/// Admission control of a volume.
 pub(crate) struct Admission {
     journal: Journal,
-    bytes_max: usize,
+    bytes_max: AtomicUsize,
     state: Mutex<AdmissionState>,
 }
 
@@ -138,7 +138,34 @@ pub(crate) enum AdmissionOutcome {
 
 impl Admission {
     pub(crate) fn new(journal: Journal, bytes_max: usize) -> Arc<Self> {
-        Arc::new(Self { journal, bytes_max, state: Mutex::default() })
+        Arc::new(Self { journal, bytes_max: bytes_max.into(), state: Mutex::default() })
+    }
+
+    /// The limit of [`Admission::used`] for clients.
+    pub(crate) fn bytes_max(&self) -> usize {
+        self.bytes_max.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_bytes_max(&self, bytes: usize) {
+        self.bytes_max.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Takes capacity for `bytes` from a permit. That of another volume is exchanged without a limit: the log has
+    /// moved or was created after the permit was granted.
+    pub(crate) fn take(
+        self: &Arc<Self>,
+        permit: &mut AppendPermit,
+        bytes: usize,
+    ) -> Result<(Reservation, MemoryReservation), AppendError> {
+        let left = permit.left;
+        permit.left =
+            left.checked_sub(bytes).ok_or(AppendError::PermitTooSmall { left, needed: bytes })?;
+        let (reservation, memory) = (permit.reservation.split(bytes), permit.memory.split(bytes));
+        if Arc::ptr_eq(&memory.admission, self) {
+            return Ok((reservation, memory));
+        }
+        let reservation = self.journal.reserve_for_reclaim(bytes).map_err(|_| StorageStopped)?;
+        Ok((reservation, self.charge_recovered(bytes)))
     }
 
     /// Charges memory without a limit, for batches that recovery has loaded.
@@ -265,11 +292,11 @@ impl Admission {
         // Flushes stop at a quarter of the limit, so a request of any size is admitted from there on. The
         // metadata log and internal topics are limited by their journal reserve.
         let bytes_max = match class {
-            WriteClass::Client => self.bytes_max,
-            WriteClass::Replica => self.bytes_max.saturating_add(self.bytes_max / 4),
+            WriteClass::Client => self.bytes_max(),
+            WriteClass::Replica => self.bytes_max().saturating_add(self.bytes_max() / 4),
             WriteClass::Metadata | WriteClass::Internal => usize::MAX,
         };
-        if state.used.saturating_add(bytes) > bytes_max && state.used > self.bytes_max / 4 {
+        if state.used.saturating_add(bytes) > bytes_max && state.used > self.bytes_max() / 4 {
             return Ok(None);
         }
         let reservation = match self.journal.try_reserve_without_io(class, bytes) {

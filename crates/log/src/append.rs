@@ -218,9 +218,7 @@ impl Log {
             return Err(StorageStopped.into());
         }
         let needed = prepared.iter().map(|(prepared, _)| prepared.bytes.len()).sum();
-        let left = permit.bytes_left();
-        let (reservation, mut memory) =
-            permit.take(needed).ok_or(AppendError::PermitTooSmall { left, needed })?;
+        let (reservation, mut memory) = self.shared.admission.take(permit, needed)?;
         memory.resize(prepared.iter().map(|(prepared, _)| prepared.charge).sum());
         let withholds = self.withholds_append(state, needed);
         let (base, is_first) = (state.offsets.end(), state.written.is_none());

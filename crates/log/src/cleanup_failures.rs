@@ -6,7 +6,7 @@ use std::fmt::Display;
 use chronik_types::{Timestamp, TopicPartition};
 use parking_lot::Mutex;
 
-use crate::storage::Storage;
+use crate::volume::Volume;
 
 /// The work that removes old records from a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,7 +55,7 @@ impl CleanupFailures {
     }
 }
 
-impl Storage {
+impl Volume {
     /// The failures of retention and compaction that last.
     #[must_use]
     pub fn cleanup_failures(&self) -> Vec<CleanupFailure> {

@@ -15,7 +15,8 @@ use std::sync::Arc;
 use chronik_journal::{DurableGroup, DurableRecord, DurableSink, JournalError, LogId};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
-use crate::storage::SharedStorage;
+use crate::error::StorageStopped;
+use crate::volume::{SharedVolume, Volume};
 
 /// An event from the journal.
 enum JournalEvent {
@@ -40,7 +41,7 @@ pub(crate) fn channel() -> (JournalEventSender, JournalEventReceiver) {
 }
 
 impl JournalEventReceiver {
-    pub(crate) fn into_completions(self, shared: Arc<SharedStorage>) -> JournalCompletions {
+    pub(crate) fn into_completions(self, shared: Arc<SharedVolume>) -> JournalCompletions {
         JournalCompletions { shared, events: self.events }
     }
 }
@@ -62,7 +63,7 @@ impl DurableSink for JournalEventSender {
 
 /// The task that advances durable end offsets. The broker spawns [`JournalCompletions::run`].
 pub struct JournalCompletions {
-    shared: Arc<SharedStorage>,
+    shared: Arc<SharedVolume>,
     events: UnboundedReceiver<JournalEvent>,
 }
 
@@ -101,12 +102,42 @@ impl JournalCompletions {
             if id == LogId::JOURNAL {
                 records.iter().for_each(|vote| self.shared.votes.durable(vote.ticket));
             } else if let Some(log) = self.shared.log_by_id(id)
-                && let Some(durable_end) = log.on_records_durable(records)
+                && let Some(durable_end) = log.on_records_durable(&self.shared, records)
             {
                 log.notify_durable(durable_end);
             }
         }
+        self.shared.progress.notify_waiters();
         self.shared.request_flush_if_needed();
         self.shared.admission.grant_waiting();
+    }
+}
+
+impl Volume {
+    /// Completes when all records that logs have submitted to the journal so far are durable.
+    ///
+    /// # Errors
+    /// [`StorageStopped`].
+    pub async fn until_journaled(&self) -> Result<(), StorageStopped> {
+        let shared = &self.shared;
+        let logs: Vec<_> = shared.registry.read().by_id.values().map(Arc::clone).collect();
+        for log in logs {
+            let Some(ticket) = log.lock().written.as_ref().map(|it| it.submitted_ticket) else {
+                continue;
+            };
+            loop {
+                let progress = shared.progress.notified();
+                if shared.is_stopped() {
+                    return Err(StorageStopped);
+                }
+                let is_durable =
+                    log.lock().written.as_ref().is_none_or(|it| it.durable_ticket >= ticket);
+                if is_durable || !shared.owns(&log) {
+                    break;
+                }
+                progress.await;
+            }
+        }
+        Ok(())
     }
 }

@@ -25,7 +25,7 @@ pub struct Options {
     /// has them. After a crash, up to this much of a log is scanned.
     pub checkpoint_bytes: u64,
     /// Minimum size of a direct write: this much of a log is written to segments without the journal.
-    /// If it is not `usize::MAX`, the owner must call `Storage::write_directly` when it is needed.
+    /// If it is not `usize::MAX`, the owner must call `Volume::write_directly` when it is needed.
     pub direct_write_bytes: usize,
     /// With `write.caching=true`, appends wait for the disk while more bytes of their log are not durable. Otherwise fast
     /// producers would fill the memory for unflushed records, which delays all logs.

@@ -9,14 +9,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_journal::WriteClass;
+use chronik_journal::{LogId, WriteClass};
 use chronik_types::TopicPartition;
 
 use crate::cleanup_failures::Cleanup;
 use crate::dirs::{DELETE_SUFFIX, STRAY_SUFFIX, dir_name};
 use crate::error::{DiskError, FlushError, LogError, StorageStopped};
 use crate::log::{Log, LogListener, WrittenLog};
-use crate::storage::{SharedStorage, Storage, new_state};
+use crate::volume::{SharedVolume, Volume, new_state};
 
 /// Deletions continue in the next round after this time, because flushes and cached appends wait for them.
 const ROUND_TIME: Duration = Duration::from_millis(100);
@@ -40,7 +40,7 @@ impl Deletion {
         Self::Unlink(path)
     }
 
-    fn is_ready(&self) -> bool {
+    pub(crate) fn is_ready(&self) -> bool {
         match self {
             Self::DropPending { log, ticket, .. } => {
                 let state = log.lock();
@@ -57,7 +57,7 @@ impl LogListener for NoListener {
     fn on_durable(&self, _: chronik_types::Offset) {}
 }
 
-impl Storage {
+impl Volume {
     /// Deletes a log, open or not. Later operations on it fail. The deletion is durable when the
     /// journal has written it; the files are removed in the background. A new log of the same
     /// partition can be opened at once.
@@ -65,13 +65,24 @@ impl Storage {
     /// # Errors
     /// [`LogError::NotFound`] if the partition has no log; see [`LogError`].
     pub fn delete_log(&self, partition: TopicPartition) -> Result<(), LogError> {
-        let shared = &self.shared;
-        if shared.is_stopped() {
+        self.delete_found(partition, || {
+            self.shared.dirs.find_partition(&self.shared.env, partition)
+        })
+    }
+
+    /// As [`Volume::delete_log`]. `find_dir` returns the directory of a log that is not open.
+    pub(crate) fn delete_found(
+        &self,
+        partition: TopicPartition,
+        find_dir: impl FnOnce() -> Option<Arc<Path>>,
+    ) -> Result<(), LogError> {
+        if self.shared.is_stopped() {
             return Err(StorageStopped.into());
         }
-        let log = self.take_for_deletion(partition)?;
+        let log = self.take_for_deletion(partition, find_dir)?;
         // Waits while the directory of the log changes.
         let mut state = log.lock_readable();
+        let shared = &log.volume().shared;
         if state.written.is_none() {
             state.closed = true;
             drop(state);
@@ -90,6 +101,7 @@ impl Storage {
         written.memory.resize(0);
         state.closed = true;
         drop(state);
+        shared.registry.write().dropping.insert(partition, id);
         shared.deletions.lock().push(Deletion::DropPending { log: Arc::clone(&log), ticket, dir });
         shared.registry.write().close(partition);
         shared.admission.grant_waiting();
@@ -111,7 +123,9 @@ impl Storage {
                     %partition, %error,
                     "an orphaned log is corrupt; its unflushed records are dropped"
                 );
-                let log = self.take_for_deletion(partition)?;
+                let log = self.take_for_deletion(partition, || {
+                    shared.dirs.find_partition(&shared.env, partition)
+                })?;
                 // A repeated call must find the log if this one fails.
                 shared.registry.write().open.insert(partition, Arc::clone(&log));
                 log
@@ -138,6 +152,7 @@ impl Storage {
         written.tail.clear();
         written.memory.resize(0);
         drop(state);
+        shared.registry.write().dropping.insert(partition, id);
         let dropping = Deletion::DropPending { log: Arc::clone(&log), ticket, dir: None };
         shared.deletions.lock().push(dropping);
         shared.registry.write().close(partition);
@@ -145,39 +160,47 @@ impl Storage {
     }
 
     /// Returns the log for its deletion, without reading its files.
-    fn take_for_deletion(&self, partition: TopicPartition) -> Result<Arc<Log>, LogError> {
-        let shared = &self.shared;
-        let mut registry = shared.registry.write();
+    fn take_for_deletion(
+        &self,
+        partition: TopicPartition,
+        find_dir: impl FnOnce() -> Option<Arc<Path>>,
+    ) -> Result<Arc<Log>, LogError> {
+        let mut registry = self.shared.registry.write();
         if let Some(log) = registry.open.get(&partition) {
             return Ok(Arc::clone(log));
         }
         let (id, recovered) =
             registry.unopened.remove(&partition).ok_or(LogError::NotFound(partition))?;
-        let mut state = new_state(Arc::default());
-        let mut written =
-            WrittenLog::new(id, shared.admission.charge_recovered(0), state.offsets.start());
-        // A log that was never flushed has no valid directory.
-        if recovered.flushed.is_some() {
-            written.segments.dir = shared.dirs.find_partition(&shared.env, partition);
-        }
-        state.written = Some(Box::new(written));
-        let log = Log::new(
-            Arc::clone(shared),
-            partition,
-            "".into(),
-            WriteClass::Client,
-            Arc::new(NoListener),
-            state,
-        );
-        let log = Arc::new(log);
+        let log = self.stand_in(partition, "".into(), id);
         registry.by_id.insert(id, Arc::clone(&log));
+        registry.dropping.insert(partition, id);
+        drop(registry);
+        // A log that was never flushed has no valid directory.
+        let dir = recovered.flushed.and_then(|_| find_dir());
+        if let Some(written) = &mut log.lock().written {
+            written.segments.dir = dir;
+        }
         Ok(log)
+    }
+
+    /// A log without records that takes the place of another one, until its `DROP` record is durable.
+    pub(crate) fn stand_in(
+        &self,
+        partition: TopicPartition,
+        topic: Arc<str>,
+        id: LogId,
+    ) -> Arc<Log> {
+        let mut state = new_state(Arc::default());
+        let memory = self.shared.admission.charge_recovered(0);
+        state.written = Some(Box::new(WrittenLog::new(id, memory, state.offsets.start())));
+        let listener = Arc::new(NoListener);
+        Arc::new(Log::new(self.clone(), partition, topic, WriteClass::Client, listener, state))
     }
 
     /// Opens and flushes the log, so that the journal does not need its records any more.
     fn flush_orphaned_log(&self, partition: TopicPartition) -> Result<Arc<Log>, LogError> {
         let log = self.open_orphaned_log(partition)?;
-        self.flush_log(&log).map_err(|error| match error {
+        log.flush().map_err(|error| match error {
             FlushError::Disk(error) => LogError::Disk(error),
             FlushError::NoJournalSpace(refused) => LogError::NoJournalSpace(refused),
             FlushError::Stopped(stopped) => LogError::Stopped(stopped),
@@ -203,7 +226,7 @@ impl Storage {
     }
 }
 
-impl SharedStorage {
+impl SharedVolume {
     /// Continues all deletions that are not waiting for a durable `DROP` record.
     pub(crate) fn continue_deletions(&self) -> Result<(), DiskError> {
         if self.deletions.lock().is_empty() {
@@ -304,11 +327,14 @@ impl SharedStorage {
     }
 }
 
-fn remove_from_registry(shared: &SharedStorage, log: &Arc<Log>) {
+fn remove_from_registry(shared: &SharedVolume, log: &Arc<Log>) {
     let id = log.lock().written.as_ref().map(|written| written.id);
     if let Some(id) = id {
         let mut registry = shared.registry.write();
         registry.by_id.remove(&id);
+        if registry.dropping.get(&log.partition) == Some(&id) {
+            registry.dropping.remove(&log.partition);
+        }
         registry.shrink();
         drop(registry);
         shared.compactions.forget(id);

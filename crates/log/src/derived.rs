@@ -31,7 +31,7 @@ use crate::error::{DiskError, ReadError};
 use crate::file_locks::FileGuard;
 use crate::log::{Log, WrittenLog};
 use crate::segment::view::SegmentView;
-use crate::storage::SharedStorage;
+use crate::volume::SharedVolume;
 
 /// The pause after a failed rebuild, which each read would otherwise repeat.
 const RETRY_AFTER: Duration = Duration::from_secs(60);
@@ -144,7 +144,7 @@ impl Log {
     }
 }
 
-impl SharedStorage {
+impl SharedVolume {
     /// The content of a derived file; empty if it is missing or cannot be read. An open handle is not
     /// used, because its file can have been deleted.
     fn read_derived(&self, path: &Path) -> Vec<u8> {

@@ -14,9 +14,10 @@
 //! - The journal does not change, because it does not name directories. Appends continue during all steps.
 //! - A log without a directory gets it in the target, with its first flush.
 //!
-//! **Not here:** the schedule and the rate of the steps (`broker`).
+//! **Not here:** the steps from 3 on if the target has another journal (`handover`), the schedule and the rate of the steps (`broker`).
 
 mod copy;
+mod handover;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -29,12 +30,12 @@ use crate::deletion::Deletion;
 use crate::dirs::{DELETE_SUFFIX, dir_name};
 use crate::error::{DiskError, StorageStopped};
 use crate::log::Log;
-use crate::storage::{SharedStorage, Storage};
+use crate::volume::{SharedVolume, Volume};
 
 /// The directory of incomplete copies in a data directory.
-const MOVING: &str = ".moving";
+pub(crate) const MOVING: &str = ".moving";
 /// The directory of complete copies.
-const MOVED: &str = ".moved";
+pub(crate) const MOVED: &str = ".moved";
 
 /// Why a log does not move. It stays in its directory.
 #[derive(Debug, thiserror::Error)]
@@ -48,7 +49,7 @@ pub enum DirMoveError {
     /// A file cannot be read or written.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// The storage has stopped.
+    /// The volume of the log, or that of the target, has stopped.
     #[error(transparent)]
     Stopped(#[from] StorageStopped),
 }
@@ -65,7 +66,7 @@ pub(crate) struct PendingMove {
 }
 
 impl PendingMove {
-    fn new(env: &Env, target: &Path) -> Self {
+    pub(crate) fn new(env: &Env, target: &Path) -> Self {
         Self {
             target: target.to_owned(),
             id: env.rng.u64(),
@@ -75,7 +76,7 @@ impl PendingMove {
     }
 }
 
-impl Storage {
+impl Volume {
     /// Requests the move of a log to the data directory `target`, durably; [`DirMove`] carries it out. This
     /// replaces an earlier request, so the current directory of the log cancels a move. Blocks.
     ///
@@ -88,8 +89,8 @@ impl Storage {
         target: &Path,
     ) -> Result<(), DirMoveError> {
         let shared = &self.shared;
-        let known = shared.options.log_dirs.iter().find(|dir| *dir == target);
-        let target = known.ok_or_else(|| DirMoveError::UnknownDir(target.to_owned()))?;
+        let known = shared.dirs.paths().into_iter().find(|dir| dir == target);
+        let target = &known.ok_or_else(|| DirMoveError::UnknownDir(target.to_owned()))?;
         let name = dir_name(topic, partition.partition);
         let _moving = shared.moving.lock();
         if shared.is_stopped() {
@@ -98,7 +99,9 @@ impl Storage {
         if shared.dirs.moves.lock().get(&name).is_some_and(|pending| pending.target == *target) {
             return Ok(());
         }
-        if shared.dirs.find(&name).is_some_and(|dir| dir.parent() == Some(target)) {
+        if self.has_log(partition)
+            && shared.dirs.find(&name).is_some_and(|dir| dir.parent() == Some(target))
+        {
             return Ok(shared.discard_move(&name)?);
         }
         shared.check_space(target, self.log_size(partition, topic).bytes)?;
@@ -108,11 +111,6 @@ impl Storage {
         shared.dirs.moves.lock().insert(name, PendingMove::new(&shared.env, target));
         shared.move_requested.notify_one();
         Ok(())
-    }
-
-    /// Completes when a move has been requested since the last call.
-    pub async fn dir_move_requested(&self) {
-        self.shared.move_requested.notified().await;
     }
 
     /// The topics and partitions of the requested moves.
@@ -130,22 +128,43 @@ impl Storage {
     /// # Errors
     /// If the copy cannot be renamed.
     pub fn cancel_dir_move(&self, topic: &str, partition: PartitionId) -> Result<(), DirMoveError> {
+        let name = dir_name(topic, partition);
+        if !self.shared.dirs.moves.lock().contains_key(&name) {
+            return Ok(());
+        }
         let _moving = self.shared.moving.lock();
         if self.shared.is_stopped() {
             return Err(StorageStopped.into());
         }
-        Ok(self.shared.discard_move(&dir_name(topic, partition))?)
+        Ok(self.shared.discard_move(&name)?)
     }
 }
 
-impl SharedStorage {
+impl SharedVolume {
     /// Fails if `bytes` more would make the disk of `target` full.
-    fn check_space(&self, target: &Path, bytes: u64) -> Result<(), DirMoveError> {
+    pub(crate) fn check_space(&self, target: &Path, bytes: u64) -> Result<(), DirMoveError> {
         let needed = bytes.saturating_add(self.options.journal.free_bytes_floor);
         match self.env.disk.free_bytes(target) {
             Ok(free) if free < needed => Err(DirMoveError::NoSpace(target.to_owned())),
             _ => Ok(()),
         }
+    }
+
+    /// Renames a copy. After a failure it is unknown which name it has, so the volume stops.
+    fn rename_copy(&self, from: &Path, to: &Path) -> Result<(), DiskError> {
+        rename_durably(&self.env, from, to).inspect_err(|error| {
+            self.stop(format!("failed to move a log to another data directory: {error}"));
+        })
+    }
+
+    /// Gives a complete copy that is in no journal its former name, in place of the empty request.
+    pub(crate) fn restore_copy(&self, dir: &Path, copy: &Path) -> Result<(), DiskError> {
+        let disk = &self.env.disk;
+        // This also creates its parent.
+        disk.create_dir_all_durably(copy)
+            .and_then(|()| disk.remove_dir_all(copy))
+            .map_err(DiskError::io(copy))?;
+        self.rename_copy(dir, copy)
     }
 
     /// Ends a request. A flush round removes its copy. The caller holds `moving`.
@@ -162,14 +181,12 @@ impl SharedStorage {
 impl Log {
     /// Whether the log is being copied to another data directory.
     pub(crate) fn is_moving(&self) -> bool {
-        let moves = self.shared.dirs.moves.lock();
-        let pending = moves.get(&dir_name(&self.topic, self.partition.partition));
-        pending.is_some_and(|pending| pending.copied_bytes > 0)
+        self.lock().written.as_ref().is_some_and(|written| written.copies.strong_count() > 0)
     }
 }
 
 /// Renames `from` and syncs both parents, the new one first.
-fn rename_durably(env: &Env, from: &Path, to: &Path) -> Result<(), DiskError> {
+pub(crate) fn rename_durably(env: &Env, from: &Path, to: &Path) -> Result<(), DiskError> {
     env.disk.rename(from, to).map_err(DiskError::io(from))?;
     let mut parents = to.parent().into_iter().chain(from.parent());
     parents.try_for_each(|parent| env.disk.sync_dir(parent).map_err(DiskError::io(parent)))

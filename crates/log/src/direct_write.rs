@@ -31,7 +31,7 @@ use tokio::sync::Notify;
 use crate::flush::{FlushExtent, FlushReport};
 use crate::log::{Log, LogState, WrittenLog};
 use crate::mutations;
-use crate::storage::{SharedStorage, Storage};
+use crate::volume::{SharedVolume, Volume};
 
 /// Maximum size of the unflushed part of a log that withholds appends, as a multiple of the minimum
 /// size of a direct write. They wait until all of it is in a segment.
@@ -156,8 +156,8 @@ impl DirectWriteQueue {
     }
 }
 
-impl Storage {
-    /// Completes when [`Storage::write_directly`] is needed.
+impl Volume {
+    /// Completes when [`Volume::write_directly`] is needed.
     pub async fn direct_write_needed(&self) {
         self.shared.direct_writes.needed.notified().await;
     }
@@ -187,7 +187,7 @@ impl Storage {
     }
 }
 
-impl SharedStorage {
+impl SharedVolume {
     /// Submits the withheld appends of a log to the journal.
     pub(crate) fn journal_withheld(&self, class: WriteClass, written: &mut WrittenLog) {
         let appends = std::mem::take(&mut written.withheld.appends);

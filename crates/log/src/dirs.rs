@@ -5,7 +5,7 @@
 //!   contains the topic ID.
 //! - Only logs that have been flushed have a directory.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -105,6 +105,31 @@ impl LogDirs {
         Ok((Self { state: Mutex::new(state), moves }, locks))
     }
 
+    /// The data directories.
+    pub(crate) fn paths(&self) -> Vec<PathBuf> {
+        self.state.lock().data_dirs.iter().map(|data_dir| data_dir.path.clone()).collect()
+    }
+
+    /// The names of the directories of logs, in order.
+    pub(crate) fn names(&self) -> Vec<String> {
+        let mut names: Vec<_> = self.state.lock().by_name.keys().cloned().collect();
+        names.sort_unstable();
+        names
+    }
+
+    /// Gives up a data directory with its logs and the moves into it.
+    pub(crate) fn remove(&self, path: &Path) {
+        self.moves.lock().retain(|_, pending| pending.target != path);
+        let DirsState { data_dirs, by_name, uncommitted, .. } = &mut *self.state.lock();
+        let Some(removed) = data_dirs.iter().position(|data_dir| data_dir.path == path) else {
+            return;
+        };
+        data_dirs.remove(removed);
+        by_name.retain(|_, index| *index != removed);
+        by_name.values_mut().filter(|index| **index > removed).for_each(|index| *index -= 1);
+        uncommitted.retain(|name| by_name.contains_key(name));
+    }
+
     /// Directories of logs whose deletion was interrupted by a crash.
     pub(crate) fn interrupted_deletions(&self) -> Vec<PathBuf> {
         self.state.lock().interrupted_deletions.clone()
@@ -135,6 +160,22 @@ impl LogDirs {
         candidates
             .filter_map(|name| self.find(name))
             .find(|dir| checkpoint::read_partition_metadata(env, dir) == Some(partition.topic_id))
+    }
+
+    /// As [`LogDirs::find_partition`] for many partitions. Reads each file at most once.
+    pub(crate) fn find_partitions(
+        &self,
+        env: &Env,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> BTreeMap<TopicPartition, Arc<Path>> {
+        let numbers: HashSet<_> = partitions.iter().map(|tp| tp.partition).collect();
+        let found = |name: String| {
+            let dir = self
+                .find(&name)
+                .filter(|_| number_of(&name).is_some_and(|it| numbers.contains(&it)))?;
+            Some((partition_of(env, &dir).filter(|tp| partitions.contains(tp))?, dir))
+        };
+        self.names().into_iter().filter_map(found).collect()
     }
 
     /// Chooses the data directory for a new directory: the target of a move, or the one with the fewest logs.
@@ -216,7 +257,16 @@ impl LogDirs {
     }
 }
 
+/// The partition whose files a directory has, if its `partition.metadata` is readable.
+pub(crate) fn partition_of(env: &Env, dir: &Path) -> Option<TopicPartition> {
+    let partition = number_of(dir.file_name()?.to_str()?)?;
+    Some(TopicPartition { topic_id: checkpoint::read_partition_metadata(env, dir)?, partition })
+}
+
+fn number_of(name: &str) -> Option<PartitionId> {
+    name.rsplit_once('-')?.1.parse().ok()
+}
+
 fn is_log_name(name: &str) -> bool {
-    let digits = name.rsplit_once('-').map(|(_, digits)| digits);
-    !name.ends_with(STRAY_SUFFIX) && digits.is_some_and(|d| d.parse::<PartitionId>().is_ok())
+    !name.ends_with(STRAY_SUFFIX) && number_of(name).is_some()
 }

@@ -160,6 +160,9 @@ pub enum LogError {
         /// The base offset of the batch.
         offset: Offset,
     },
+    /// The log is, or can be, in this data directory, which is missing or stalled.
+    #[error("the data directory {0:?} is offline")]
+    Offline(PathBuf),
     /// The files of the log are unreadable or corrupt.
     #[error(transparent)]
     Disk(#[from] DiskError),

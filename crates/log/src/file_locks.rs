@@ -68,6 +68,12 @@ fn index(log: &Log) -> usize {
 impl Log {
     /// Locks the files of this log.
     pub(crate) fn lock_files(&self) -> FileGuard<'_> {
-        self.shared.file_locks.of([self])
+        loop {
+            let volume = &self.volume().shared;
+            let files = volume.file_locks.of([self]);
+            if volume.owns(self) {
+                return files;
+            }
+        }
     }
 }

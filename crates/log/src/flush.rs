@@ -11,7 +11,7 @@
 //!   are synced.
 //! - If the log was truncated during the flush, the flush is aborted. Its files are overwritten or
 //!   removed later.
-//! - The next round repeats a failed write. A failed sync stops the broker.
+//! - The next round repeats a failed write. A failed sync stops the volume.
 //!
 //! **Not here:** the contents of segments (`segment::active`), writing the files (`flush_files`).
 
@@ -30,10 +30,12 @@ use crate::config::LogConfig;
 use crate::dirs::dir_name;
 use crate::error::{FlushError, StorageStopped};
 use crate::flush_files::{FlushFiles, FlushedFiles};
+use crate::leader_epochs::LeaderEpochs;
 use crate::log::{Log, LogState, WrittenLog};
 use crate::mutations;
+use crate::offsets::Offsets;
 use crate::segment::active::ActiveSegment;
-use crate::storage::{SharedStorage, Storage};
+use crate::volume::{SharedVolume, Volume};
 
 /// Maximum number of logs whose files are synced together.
 pub(crate) const LOGS_PER_BATCH: usize = 64;
@@ -112,7 +114,7 @@ pub(crate) enum FlushScope {
     All,
 }
 
-impl Storage {
+impl Volume {
     /// Runs a flush round: continues deletions, writes cached appends that are due, and flushes logs if memory or the
     /// journal is filling up. Blocks.
     pub fn flush_round(&self) -> FlushReport {
@@ -147,20 +149,22 @@ impl Storage {
         self.shared.admission.grant_waiting();
         report.errors.into_iter().next().map_or(Ok(()), Err)
     }
+}
 
-    /// Flushes the durable records of one log.
-    pub(crate) fn flush_log(&self, log: &Arc<Log>) -> Result<(), FlushError> {
+impl Log {
+    /// Flushes the durable records of this log.
+    pub(crate) fn flush(self: &Arc<Self>) -> Result<(), FlushError> {
         let mut report = FlushReport::default();
-        let _files = log.lock_files();
+        let _files = self.lock_files();
         if self.shared.is_stopped() {
             return Err(StorageStopped.into());
         }
-        self.shared.flush_batch(&[Arc::clone(log)], FlushExtent::Durable, &mut report);
+        self.shared.flush_batch(&[Arc::clone(self)], FlushExtent::Durable, &mut report);
         report.errors.into_iter().next().map_or(Ok(()), Err)
     }
 }
 
-impl SharedStorage {
+impl SharedVolume {
     /// Flushes the logs of `scope`.
     fn flush(self: &Arc<Self>, scope: FlushScope, report: &mut FlushReport) {
         // Records that arrive during the round belong to the next one. Otherwise producers could
@@ -264,12 +268,12 @@ impl SharedStorage {
 
     /// Whether more than half of the memory for unflushed batches is in use.
     pub(crate) fn memory_is_filling(&self) -> bool {
-        self.admission.used() > self.options.unflushed_bytes_max / 2
+        self.admission.used() > self.admission.bytes_max() / 2
     }
 
     /// Whether memory is available and no old journal file waits for a flush.
     fn is_pressure_relieved(&self) -> bool {
-        let memory_is_available = self.admission.used() <= self.options.unflushed_bytes_max / 4;
+        let memory_is_available = self.admission.used() <= self.admission.bytes_max() / 4;
         memory_is_available && !self.journal_needs_flush()
     }
 
@@ -285,7 +289,7 @@ impl SharedStorage {
         let mut written = Vec::new();
         let mut seen = HashSet::new();
         // A second plan of a log would add the same segments again.
-        for log in logs.iter().filter(|log| seen.insert(Arc::as_ptr(log))) {
+        for log in logs.iter().filter(|log| self.owns(log) && seen.insert(Arc::as_ptr(log))) {
             let Some(mut plan) = log.plan_flush(extent) else { continue };
             // Without journal space for `FLUSHED`, writing the files is useless.
             match self.reserve_flush_record(&plan.flush_record) {
@@ -345,13 +349,13 @@ impl SharedStorage {
     /// batches. Returns the number of copied bytes.
     pub(crate) fn copy_forward(&self, log: &Arc<Log>, bytes_max: usize) -> Option<usize> {
         // The `FLUSHED` record of a running flush would not cover the copies.
-        let _files = self.file_locks.try_of(log)?;
+        let _files = self.file_locks.try_of(log).filter(|_| self.owns(log))?;
         let mut state = log.lock();
         let flushed_end = state.flushed_end();
         let small_bytes =
             state.unflushable_segment.map_or(self.options.flush_small_bytes, |_| usize::MAX);
         let LogState { offsets, epochs, written, closed, .. } = &mut *state;
-        let (end, start) = (offsets.end(), offsets.start());
+        let end = offsets.end();
         let written = written.as_mut()?;
         let bytes = written.tail.bytes(flushed_end, end);
         // Files from before a reset, or from an aborted flush, would become valid with the new
@@ -366,23 +370,7 @@ impl SharedStorage {
         if !is_idle || !is_small {
             return None;
         }
-        let mut records = vec![JournalRecord::Flushed(FlushRecord {
-            lsn: written.durable_lsn,
-            start: start.min(flushed_end),
-            end: flushed_end,
-            epochs: epochs.up_to(flushed_end),
-            active_segment: written.segments.active_segment(),
-            high_watermark: offsets.high_watermark().min(flushed_end),
-            purged: written.compaction.purged,
-            compacted_end: written.compaction.compacted_end,
-        })];
-        records.extend(written.tail.range(flushed_end, end).map(|batch| batch.journal_record()));
-        if let Some((epoch, at)) = epochs.entries().last().filter(|(_, at)| *at == end) {
-            records.push(JournalRecord::EpochStart { epoch: *epoch, start: *at });
-        }
-        if start > flushed_end {
-            records.push(JournalRecord::StartOffset { start });
-        }
+        let records = written.state_records(offsets, epochs, written.durable_lsn);
         let ticket = self.submit_records(log.class, written, records).ok()?;
         written.unpinned_tickets.push(ticket);
         written.flush_ticket = ticket;
@@ -583,6 +571,34 @@ impl Log {
 }
 
 impl WrittenLog {
+    /// The records from which recovery gets the whole log. They replace those up to `lsn`.
+    pub(crate) fn state_records(
+        &self,
+        offsets: &Offsets,
+        epochs: &LeaderEpochs,
+        lsn: Lsn,
+    ) -> Vec<JournalRecord> {
+        let (start, flushed_end, end) = (offsets.start(), self.segments.end(), offsets.end());
+        let mut records = vec![JournalRecord::Flushed(FlushRecord {
+            lsn,
+            start: start.min(flushed_end),
+            end: flushed_end,
+            epochs: epochs.up_to(flushed_end),
+            active_segment: self.segments.active_segment(),
+            high_watermark: offsets.high_watermark().min(flushed_end),
+            purged: self.compaction.purged,
+            compacted_end: self.compaction.compacted_end,
+        })];
+        records.extend(self.tail.range(flushed_end, end).map(|batch| batch.journal_record()));
+        if let Some((epoch, at)) = epochs.entries().last().filter(|(_, at)| *at == end) {
+            records.push(JournalRecord::EpochStart { epoch: *epoch, start: *at });
+        }
+        if start > flushed_end {
+            records.push(JournalRecord::StartOffset { start });
+        }
+        records
+    }
+
     /// Marks the files of an aborted flush as invalid: the next flush removes new files and
     /// truncates the others. Obsolete files can still exist.
     fn abort_flush(&mut self, done: &FlushedFiles) {

@@ -29,8 +29,8 @@ use crate::producer_snapshot::{encode, encode_kafka};
 use crate::producers::Producers;
 use crate::segment::active::{ActiveSegment, SegmentWrite};
 use crate::segment::{Segment, path_of, time_index};
-use crate::storage::SharedStorage;
 use crate::transactions::{AbortedTransaction, aborted};
+use crate::volume::SharedVolume;
 
 /// Writeback starts after this many bytes, so that the final sync is short. The logs of the crash tests are small.
 const WRITEBACK_BYTES: u64 = if cfg!(test) { 4 << 10 } else { 1 << 20 };
@@ -60,7 +60,7 @@ impl FlushedFiles {
 
 /// Files and directories that have to be synced.
 pub(crate) struct FlushFiles<'s> {
-    shared: &'s Arc<SharedStorage>,
+    shared: &'s Arc<SharedVolume>,
     files: Vec<(PathBuf, Arc<dyn DiskFile>)>,
     dirs: BTreeSet<PathBuf>,
     parents: BTreeSet<PathBuf>,
@@ -72,7 +72,7 @@ pub(crate) struct FlushFiles<'s> {
 }
 
 impl<'s> FlushFiles<'s> {
-    pub(crate) fn new(shared: &'s Arc<SharedStorage>, extent: FlushExtent) -> Self {
+    pub(crate) fn new(shared: &'s Arc<SharedVolume>, extent: FlushExtent) -> Self {
         Self {
             shared,
             files: Vec::new(),
@@ -377,7 +377,7 @@ impl<'s> FlushFiles<'s> {
             && self.queued_bytes >= WRITEBACK_BYTES
             && self.early_syncs.is_ok()
             && !shared.admission.is_contended()
-            && shared.admission.used() <= shared.options.unflushed_bytes_max / 4 * 3
+            && shared.admission.used() <= shared.admission.bytes_max() / 4 * 3
             && shared.journal.stats().used_bytes <= shared.options.journal.max_bytes / 4 * 3
         {
             self.queued_bytes = 0;

@@ -13,7 +13,7 @@
 //! - Records that were reported as durable survive a power failure at any moment, with their
 //!   offsets. So do the start and end offsets of the log, its leader epochs and its producer state.
 //! - Offsets are contiguous and are assigned once. After the assignment, an append can only succeed
-//!   or stop the broker; only a truncation removes it.
+//!   or stop the volume; only a truncation removes it.
 //! - The bytes that were validated are the bytes in the journal, in memory, in segments and at the
 //!   consumer. They are copied only where a small batch would keep a large buffer allocated.
 //! - A partition that was never written costs a few hundred bytes: no file, thread, timer or loop.
@@ -30,6 +30,7 @@ mod cleanup_failures;
 mod compaction;
 mod completions;
 mod config;
+mod current_volume;
 mod damage;
 mod deletion;
 mod derived;
@@ -60,12 +61,15 @@ mod replay;
 mod retention;
 mod segment;
 mod space;
+mod stats;
 mod storage;
 mod tail;
 mod transactions;
 mod truncate;
 mod unopened_logs;
 mod verification;
+mod volume;
+mod volume_health;
 mod votes;
 mod write_caching;
 
@@ -91,9 +95,12 @@ pub use lookup::{TimestampAndOffset, TimestampLookup};
 pub use producers::ProducerSummary;
 pub use read::{FetchedBatches, LogRead, ReadLimit, SegmentRead, Visibility};
 pub use retention::{RetentionError, RetentionReport};
-pub use storage::{RecoveryReport, Storage, StorageStats};
+pub use stats::StorageStats;
+pub use storage::{MissingVolume, ReplicaPermits, SeparationError, Storage, VOLUME_JOURNAL};
 pub use transactions::AbortedTransaction;
 pub use verification::{TransactionStart, VerificationGuard};
+pub use volume::{RecoveryReport, Volume};
+pub use volume_health::VolumeHealth;
 pub use write_caching::WriteCaching;
 
 #[cfg(test)]

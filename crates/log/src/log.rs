@@ -11,8 +11,8 @@
 //! **Not here:** the order of the offsets (`offsets`), appends (`append`), reads (`read`, `lookup`),
 //! truncation (`truncate`), writing of segments (`flush`), leadership (`broker`).
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 
 use chronik_journal::{DurableRecord, JournalRecord, LogId, Lsn, WriteClass};
 use chronik_types::{LeaderEpoch, Offset, Purged, Timestamp, TopicPartition};
@@ -22,6 +22,7 @@ use crate::admission::MemoryReservation;
 use crate::cleanup_failures::Cleanup;
 use crate::compaction::state::CompactionState;
 use crate::config::LogConfig;
+use crate::current_volume::CurrentVolume;
 use crate::direct_write::WithheldAppends;
 use crate::error::{AppendError, DiskError};
 use crate::leader_epochs::LeaderEpochs;
@@ -30,10 +31,10 @@ use crate::offsets::Offsets;
 use crate::producer_state::ProducerState;
 use crate::producers::{ProducerSummary, Producers};
 use crate::segment::Segments;
-use crate::storage::SharedStorage;
 use crate::tail::Tail;
 use crate::transactions::Transactions;
 use crate::verification::Verifications;
+use crate::volume::{SharedVolume, Volume};
 use crate::write_caching::WriteCaching;
 
 /// Receives changes of the durable end offset and the log start offset of a log.
@@ -95,7 +96,7 @@ pub struct LogPosition {
 
 /// A partition log. See the module documentation.
 pub struct Log {
-    pub(crate) shared: Arc<SharedStorage>,
+    pub(crate) shared: CurrentVolume,
     pub(crate) partition: TopicPartition,
     pub(crate) topic: Arc<str>,
     pub(crate) class: WriteClass,
@@ -172,6 +173,10 @@ pub(crate) struct WrittenLog {
     pub(crate) generation: Arc<AtomicU64>,
     /// The increments of `generation` that only removed whole segments, which a move to another directory survives.
     pub(crate) removals: u64,
+    /// Shared with a [`DirMove`](crate::DirMove) that has begun to copy.
+    pub(crate) copies: Weak<()>,
+    /// While the journal of another volume still has this log: its durable records, which do not count yet.
+    pub(crate) deferred: Option<Vec<DurableRecord>>,
 }
 
 impl WrittenLog {
@@ -202,6 +207,8 @@ impl WrittenLog {
             flushed_after_snapshot: 0,
             generation: Arc::new(AtomicU64::new(0)),
             removals: 0,
+            copies: Weak::new(),
+            deferred: None,
         }
     }
 
@@ -264,14 +271,14 @@ impl LogState {
 
 impl Log {
     pub(crate) fn new(
-        shared: Arc<SharedStorage>,
+        volume: Volume,
         partition: TopicPartition,
         topic: Arc<str>,
         class: WriteClass,
         listener: Arc<dyn LogListener>,
         state: LogState,
     ) -> Self {
-        let replaced = Condvar::new();
+        let (shared, replaced) = (CurrentVolume::new(volume), Condvar::new());
         Self { shared, partition, topic, class, listener, state: Mutex::new(state), replaced }
     }
 
@@ -292,6 +299,12 @@ impl Log {
     #[must_use]
     pub fn partition(&self) -> TopicPartition {
         self.partition
+    }
+
+    /// The volume, which grants the capacity for appends.
+    #[must_use]
+    pub fn volume(&self) -> &Volume {
+        self.shared.get()
     }
 
     /// The name of the topic.
@@ -488,13 +501,30 @@ impl Log {
     /// Processes the records of this log in a durable group. Returns the durable end offset if it has changed.
     pub(crate) fn on_records_durable(
         self: &Arc<Self>,
+        volume: &SharedVolume,
         records: &[DurableRecord],
     ) -> Option<Offset> {
         let mut state = self.lock();
-        self.schedule_compaction(&mut state);
-        let advance = |completed| self.advance_durable(&mut state, completed);
+        if !volume.owns(self) {
+            return None;
+        }
+        if let Some(deferred) = state.written.as_mut().and_then(|written| written.deferred.as_mut())
+        {
+            deferred.extend(records);
+            return None;
+        }
+        self.apply_durable(&mut state, records)
+    }
+
+    pub(crate) fn apply_durable(
+        self: &Arc<Self>,
+        state: &mut LogState,
+        records: &[DurableRecord],
+    ) -> Option<Offset> {
+        self.schedule_compaction(state);
+        let advance = |completed| self.advance_durable(state, completed);
         let durable = records.iter().filter_map(advance).last();
-        self.write_withheld(&mut state);
+        self.write_withheld(state);
         durable
     }
 

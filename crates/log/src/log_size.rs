@@ -7,14 +7,14 @@ use chronik_types::{Offset, TopicPartition};
 
 use crate::dirs::dir_name;
 use crate::log::Log;
-use crate::storage::Storage;
+use crate::volume::Volume;
 
 /// The size and the data directory of one log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogSize {
     /// Bytes of batches. For a log that is not open, only the batches in segments.
     pub bytes: u64,
-    /// The data directory; `None` before the first flush, unless one was requested.
+    /// The data directory; `None` if it is offline, or if the partition has neither a log nor a request for a move.
     pub log_dir: Option<PathBuf>,
     /// The copy of a log that moves to another data directory.
     pub future: Option<FutureLog>,
@@ -51,15 +51,28 @@ impl Log {
     }
 }
 
-impl Storage {
+impl Volume {
     /// The size of the log of `partition`. Blocks: reads a directory if the log is not open.
     #[must_use]
     pub fn log_size(&self, partition: TopicPartition, topic: &str) -> LogSize {
+        self.size_with_move(partition, topic, self)
+    }
+
+    /// The same with the request that `target` has.
+    pub(crate) fn size_with_move(
+        &self,
+        partition: TopicPartition,
+        topic: &str,
+        target: &Self,
+    ) -> LogSize {
         let name = dir_name(topic, partition.partition);
         let dir = self.shared.dirs.find(&name);
-        let pending = self.shared.dirs.moves.lock().get(&name).cloned();
+        let pending = target.shared.dirs.moves.lock().get(&name).cloned();
         let log_dir = dir.as_ref().and_then(|dir| dir.parent().map(PathBuf::from));
-        let log_dir = log_dir.or_else(|| pending.as_ref().map(|pending| pending.target.clone()));
+        let dirs = self.dirs();
+        let requested =
+            || pending.as_ref().map(|pending| &pending.target).filter(|dir| dirs.contains(dir));
+        let log_dir = log_dir.or_else(|| requested().or(dirs.first()).cloned());
         let log = self.log(partition);
         let pending = pending.filter(|pending| Some(&pending.target) != log_dir.as_ref());
         let future = pending.map(|pending| {

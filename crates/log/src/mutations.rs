@@ -40,6 +40,16 @@ chronik_types::define_mutations! {
     cache_markers;
     /// With `write.caching=all`, the first append of a log is not journaled.
     cache_first_append;
+    /// The journal of a log's former volume drops it before the new one has it durably.
+    release_before_adoption;
+    /// A log that changes its volume acknowledges records while the former journal still has it.
+    acknowledge_before_release;
+    /// A log takes the files of truncated segments to another volume.
+    move_stale_files;
+    /// A replica on a missing volume is created again, empty.
+    recreate_offline_replicas;
+    /// A volume that returns keeps the logs that were created again without it.
+    keep_replaced_logs;
     /// The last stable offset is the high watermark while the producer state is on disk.
     stable_without_producers;
     /// A marker above the high watermark advances the last stable offset.

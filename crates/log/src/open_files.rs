@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use chronik_env::{Disk, DiskFile, OpenMode};
 use parking_lot::Mutex;
@@ -22,13 +23,17 @@ struct FileTable {
 /// The cache of open files.
 pub(crate) struct OpenFiles {
     disk: Arc<dyn Disk>,
-    files_max: usize,
+    files_max: AtomicUsize,
     files: Mutex<FileTable>,
 }
 
 impl OpenFiles {
     pub(crate) fn new(disk: Arc<dyn Disk>, files_max: usize) -> Self {
-        Self { disk, files_max: files_max.max(1), files: Mutex::default() }
+        Self { disk, files_max: files_max.into(), files: Mutex::default() }
+    }
+
+    pub(crate) fn set_files_max(&self, files: usize) {
+        self.files_max.store(files, Ordering::Relaxed);
     }
 
     /// Returns the file, opened for reading.
@@ -44,7 +49,7 @@ impl OpenFiles {
             return Ok(file);
         }
         let file = self.disk.open(path, OpenMode::READ).map_err(DiskError::io(path))?;
-        if files.by_path.len() >= self.files_max
+        while files.by_path.len() >= self.files_max.load(Ordering::Relaxed)
             && let Some((_, oldest)) = files.by_use.pop_first()
         {
             files.by_path.remove(&oldest);

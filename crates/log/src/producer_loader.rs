@@ -17,12 +17,12 @@ use crate::producer_snapshot;
 use crate::producers::{EndedTransaction, Producers};
 use crate::segment::scan::SegmentScan;
 use crate::segment::{Segment, Segments, index_entries, path_of};
-use crate::storage::SharedStorage;
 use crate::transactions::{AbortedTransaction, aborted};
+use crate::volume::SharedVolume;
 
 /// The files from which the producer state at an offset can be loaded: snapshots and segments.
 pub(crate) struct ProducerLoader {
-    shared: Arc<SharedStorage>,
+    shared: Arc<SharedVolume>,
     dir: Option<Arc<Path>>,
     /// Usable snapshots, newest first.
     snapshots: Vec<Offset>,
@@ -53,7 +53,7 @@ impl Segments {
     /// snapshot at or below `low`, so that all transactions that ended after `low` are found.
     pub(crate) fn producer_loader(
         &self,
-        shared: &Arc<SharedStorage>,
+        shared: &Arc<SharedVolume>,
         at: Offset,
         low: Offset,
     ) -> ProducerLoader {
@@ -66,7 +66,7 @@ impl Segments {
     /// As [`Segments::producer_loader`], but also finds the transactions of expired producers.
     pub(crate) fn transaction_loader(
         &self,
-        shared: &Arc<SharedStorage>,
+        shared: &Arc<SharedVolume>,
         at: Offset,
         low: Offset,
     ) -> ProducerLoader {
@@ -75,7 +75,7 @@ impl Segments {
 
     fn loader(
         &self,
-        shared: &Arc<SharedStorage>,
+        shared: &Arc<SharedVolume>,
         segments: &[Segment],
         at: Offset,
         low: Offset,

@@ -22,6 +22,7 @@ use chronik_types::Offset;
 use crate::error::ReadError;
 use crate::log::{Log, LogState};
 use crate::transactions::AbortedTransaction;
+use crate::volume::Volume;
 
 /// The records that a read can return.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -156,6 +157,12 @@ pub(crate) fn retry_changed<T>(
 }
 
 impl SegmentRead {
+    /// The volume whose disk the read needs.
+    #[must_use]
+    pub fn volume(&self) -> &Volume {
+        self.log.volume()
+    }
+
     /// The limit of the size, which one batch can exceed.
     #[must_use]
     pub fn max_bytes(&self) -> usize {

@@ -41,9 +41,9 @@ use crate::replay::{ReplayedLog, replay};
 use crate::segment::{
     PRODUCER_SUFFIXES, SEGMENT_SUFFIXES, Segment, Segments, parse_file_name, path_of,
 };
-use crate::storage::SharedStorage;
 use crate::truncate::find_boundary;
 use crate::verification::Verifications;
+use crate::volume::SharedVolume;
 
 /// Logs from the journal that have not been opened yet.
 pub(crate) type UnopenedLogs = HashMap<TopicPartition, (LogId, RecoveredLog)>;
@@ -55,10 +55,10 @@ pub(crate) fn classify_logs(
     dirs: &LogDirs,
 ) -> (UnopenedLogs, Vec<Deletion>) {
     let mut unopened = UnopenedLogs::new();
-    let mut dropped = Vec::new();
+    let mut dropped = BTreeSet::new();
     for (id, log) in logs {
         if log.dropped {
-            dropped.push(log.partition);
+            dropped.insert(log.partition);
         } else {
             // A newer log of the same partition has a larger ID.
             unopened.insert(log.partition, (id, log));
@@ -66,22 +66,19 @@ pub(crate) fn classify_logs(
     }
     let mut deletions: Vec<_> =
         dirs.interrupted_deletions().into_iter().map(Deletion::unlink).collect();
-    dropped.sort_unstable();
-    dropped.dedup();
-    for partition in dropped {
-        // If the newer log of this partition was flushed, the directory belongs to it, and the
-        // directory of the deleted log was renamed before.
-        let taken = unopened.get(&partition).is_some_and(|(_, log)| log.flushed.is_some());
-        if !taken && let Some(dir) = dirs.find_partition(env, partition) {
-            deletions.push(Deletion::rename(dir));
-        }
+    // If the newer log of a partition was flushed, the directory belongs to it, and the
+    // directory of the deleted log was renamed before.
+    dropped
+        .retain(|partition| unopened.get(partition).is_none_or(|(_, log)| log.flushed.is_none()));
+    if !dropped.is_empty() {
+        deletions.extend(dirs.find_partitions(env, &dropped).into_values().map(Deletion::rename));
     }
     (unopened, deletions)
 }
 
 /// Builds the state of a log.
 pub(crate) fn recover(
-    shared: &Arc<SharedStorage>,
+    shared: &Arc<SharedVolume>,
     id: LogId,
     recovered: &RecoveredLog,
     topic: &str,
@@ -114,7 +111,7 @@ pub(crate) fn recover(
 
 /// The segments and other files of the log, according to the journal.
 fn find_segments(
-    shared: &Arc<SharedStorage>,
+    shared: &Arc<SharedVolume>,
     partition: TopicPartition,
     topic: &str,
     flushed: &FlushRecord,
@@ -185,7 +182,7 @@ fn find_segments(
 /// Truncates the segments to `end`, after a truncation in the journal. `needed` is false if the log
 /// start offset is above all of them; then files can be missing.
 fn truncate_segments(
-    shared: &Arc<SharedStorage>,
+    shared: &Arc<SharedVolume>,
     dir: &Path,
     segments: &mut Segments,
     end: Offset,

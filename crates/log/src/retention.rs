@@ -22,7 +22,7 @@ use crate::log::{Log, WrittenLog};
 use crate::mutations;
 use crate::producer_snapshot::{encode, encode_kafka};
 use crate::segment::path_of;
-use crate::storage::{SharedStorage, Storage};
+use crate::volume::{SharedVolume, Volume};
 
 /// The result of a retention round.
 #[derive(Debug, Default)]
@@ -90,7 +90,7 @@ fn new_start(
     start
 }
 
-impl Storage {
+impl Volume {
     /// Advances log start offsets according to `retention.ms` and `retention.bytes`, and unlinks
     /// segments below durable start offsets. Blocks.
     pub fn retention_round(&self) -> RetentionReport {
@@ -318,7 +318,7 @@ impl WrittenLog {
     }
 }
 
-impl SharedStorage {
+impl SharedVolume {
     /// Unlinks the segments of a log below its durable start offset.
     fn remove_below_start(&self, log: &Log, report: &mut RetentionReport) {
         let _files = log.lock_files();

@@ -1,10 +1,10 @@
-//! Free space: whether a disk of the node is full.
+//! Free space: whether a disk of a volume is full.
 
 use std::path::PathBuf;
 
-use crate::storage::Storage;
+use crate::volume::Volume;
 
-impl Storage {
+impl Volume {
     /// The directory whose disk is full: a data directory, or that of the journal.
     ///
     /// A disk becomes full below `journal.free.bytes.floor`, and stays full until it has a quarter more.
@@ -17,14 +17,14 @@ impl Storage {
         let floor = journal.free_bytes_floor;
         let mut full = shared.full_disk.lock();
         let needed = if full.is_some() { floor.saturating_add(floor / 4) } else { floor };
-        let waiting = shared.journal.is_waiting_for_space().then_some(&journal.dir);
-        let now = journal.dir_with_less_free(&*shared.env.disk, needed).or(waiting);
-        match (&*full, now) {
+        let waiting = || shared.journal.is_waiting_for_space().then(|| journal.dir.clone());
+        let now = shared.journal.dir_with_less_free(needed).or_else(waiting);
+        match (&*full, &now) {
             (None, Some(dir)) => tracing::warn!(?dir, "disk is full; see journal.free.bytes.floor"),
             (Some(dir), None) => tracing::info!(?dir, "disk has space again"),
             _ => {}
         }
-        *full = now.cloned();
-        full.clone()
+        full.clone_from(&now);
+        now
     }
 }

@@ -10,6 +10,7 @@ mod newer_format;
 mod reading;
 mod skipped_damage;
 mod transactions;
+mod volumes;
 mod write_caching;
 
 use crate::mutations;
@@ -98,6 +99,22 @@ fn mutations_of_postponed_writes_are_detected() {
     assert!(is_detected_by("close_without_index_sync", power_cuts));
     let successor = write_caching::successor_does_not_remove_a_log_whose_deletion_is_not_durable;
     assert!(is_detected_by("cache_first_append", successor));
+}
+
+#[test]
+fn mutations_of_volumes_are_detected() {
+    use chronik_types::mutations::is_detected_by;
+    use volumes::*;
+    let detected_by: [(&str, fn()); 5] = [
+        ("release_before_adoption", each_volume_with_a_moving_log_has_all_acknowledged_records),
+        ("acknowledge_before_release", each_volume_with_a_moving_log_has_all_acknowledged_records),
+        ("move_stale_files", truncated_records_do_not_return_in_another_volume),
+        ("recreate_offline_replicas", a_log_that_can_be_on_a_missing_volume_is_not_created),
+        ("keep_replaced_logs", a_volume_that_returns_gives_up_logs_that_were_created_again),
+    ];
+    for (mutation, test) in detected_by {
+        assert!(is_detected_by(mutation, test), "mutation {mutation} is not detected");
+    }
 }
 
 #[test]

@@ -50,8 +50,8 @@ impl Log {
             }
         }
         // Below the flushed end offset, no flush may write while the segments change.
-        let shared = Arc::clone(&self.shared);
         let _files = self.lock_files();
+        let shared = Arc::clone(&self.shared);
         loop {
             let (dir, segment, generation) = {
                 let mut state = self.lock();
@@ -97,8 +97,8 @@ impl Log {
         epoch: LeaderEpoch,
         purged: Purged,
     ) -> Result<(), TruncateError> {
-        let shared = Arc::clone(&self.shared);
         let _files = self.lock_files();
+        let shared = Arc::clone(&self.shared);
         let mut state = self.lock();
         self.check_open(&state)?;
         let written = self.ensure_written(&mut state);

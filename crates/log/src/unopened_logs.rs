@@ -5,9 +5,9 @@
 
 use chronik_types::TopicPartition;
 
-use crate::storage::{SharedStorage, Storage};
+use crate::volume::{SharedVolume, Volume};
 
-impl Storage {
+impl Volume {
     /// All unopened logs, in order. Retention and compaction do not visit them.
     #[must_use]
     pub fn unopened_logs(&self) -> Vec<TopicPartition> {
@@ -30,7 +30,7 @@ impl Storage {
     }
 }
 
-impl SharedStorage {
+impl SharedVolume {
     pub(crate) fn logs_blocking_journal(&self) -> Vec<TopicPartition> {
         if !self.journal_is_filling() || self.registry.read().unopened.is_empty() {
             return Vec::new();

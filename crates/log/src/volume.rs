@@ -1,4 +1,4 @@
-//! Storage engine of one broker: the journal, the partition logs and the data directories.
+//! Volume: one journal with its partition logs and its data directories.
 //!
 //! ```text
 //! admit ─► Log::append ─► journal ─► JournalCompletions ─► listeners
@@ -6,13 +6,12 @@
 //! ```
 //!
 //! **Invariants**
-//! - Only one process uses the data directories: each is locked while the storage is open.
+//! - Only one process uses the data directories: each is locked while the volume is open.
 //! - A log that recovery found in the journal stays in the list of unopened logs, and its journal
 //!   files are kept, until the log is opened, deleted or retired as orphaned.
-//! - After a failed sync, nothing is written. [`Storage::stopped`] returns the reason.
+//! - After a failed sync, nothing is written. [`Volume::stopped`] returns the reason.
 //!
-//! **Not here:** the assignment of partitions and leaders, the schedule of flush and retention
-//! rounds (`broker`).
+//! **Not here:** the volume of each log (`storage`), the schedule of flush and retention rounds (`broker`).
 
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -50,12 +49,14 @@ use crate::log::{Log, LogListener, LogState, WrittenLog};
 use crate::offsets::Offsets;
 use crate::open_files::OpenFiles;
 use crate::recovery;
+use crate::stats::FlushCounters;
 use crate::verification::Verifications;
+use crate::volume_health::VolumeHealth;
 use crate::votes::VoteStore;
 use crate::write_caching::CachedLogs;
 
-/// The result of the recovery.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The result of the recovery of a volume.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RecoveryReport {
     /// The last run ended with a clean shutdown, or the directory is new. For information only.
     pub clean: bool,
@@ -67,53 +68,7 @@ pub struct RecoveryReport {
     pub logs: usize,
 }
 
-/// Counters and sizes of the storage, for metrics.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct StorageStats {
-    /// Counters and sizes of the journal.
-    pub journal: chronik_journal::JournalStats,
-    /// Memory of unflushed batches and unused permits. Counted by allocation.
-    pub unflushed_bytes: usize,
-    /// Memory of flushed batches.
-    pub cached_bytes: usize,
-    /// Open logs.
-    pub open_logs: usize,
-    /// Logs with unflushed records.
-    pub dirty_logs: usize,
-    /// Logs flushed to segments.
-    pub flushed_logs: u64,
-    /// Bytes of batches flushed to segments.
-    pub flushed_bytes: u64,
-    /// Logs whose unflushed batches were copied to the head of the journal.
-    pub copied_logs: u64,
-    /// Bytes of batches that were copied to the head of the journal.
-    pub copied_bytes: u64,
-    /// Completed compactions.
-    pub compacted_logs: u64,
-    /// Bytes that compactions have read and written.
-    pub compacted_bytes: u64,
-    /// Logs that wait for a compaction.
-    pub compaction_backlog_logs: usize,
-    /// The uncompacted bytes of these logs.
-    pub compaction_backlog_bytes: u64,
-    /// Logs that cannot be compacted because of their content.
-    pub uncompactable_logs: usize,
-    /// Damaged or missing indexes, snapshots and checkpoints that were rebuilt.
-    pub rebuilt_files: u64,
-}
-
-/// Flush and compaction counters of [`StorageStats`].
-#[derive(Default)]
-pub(crate) struct FlushCounters {
-    pub(crate) flushed_logs: AtomicU64,
-    pub(crate) flushed_bytes: AtomicU64,
-    pub(crate) copied_logs: AtomicU64,
-    pub(crate) copied_bytes: AtomicU64,
-    pub(crate) compacted_logs: AtomicU64,
-    pub(crate) compacted_bytes: AtomicU64,
-}
-
-/// The logs of this broker.
+/// The logs of a volume.
 #[derive(Default)]
 pub(crate) struct LogRegistry {
     pub(crate) by_id: HashMap<LogId, Arc<Log>>,
@@ -122,6 +77,8 @@ pub(crate) struct LogRegistry {
     pub(crate) unopened: HashMap<TopicPartition, (LogId, RecoveredLog)>,
     /// Logs that have left `unopened`, and whose files are being read.
     recovering: HashSet<TopicPartition>,
+    /// Logs that the journal still has, but that are deleted or belong to another volume.
+    pub(crate) dropping: HashMap<TopicPartition, LogId>,
 }
 
 impl LogRegistry {
@@ -130,6 +87,7 @@ impl LogRegistry {
         self.by_id.shrink_to(2 * self.by_id.len());
         self.open.shrink_to(2 * self.open.len());
         self.unopened.shrink_to(2 * self.unopened.len());
+        self.dropping.shrink_to(2 * self.dropping.len());
     }
 
     /// Removes a deleted log from the open ones.
@@ -138,14 +96,21 @@ impl LogRegistry {
         self.shrink();
     }
 
+    /// The partitions with a log of any kind, some of them twice.
+    pub(crate) fn partitions(&self) -> impl Iterator<Item = TopicPartition> {
+        let others = self.unopened.keys().chain(&self.recovering).chain(self.dropping.keys());
+        self.open.keys().chain(others).copied()
+    }
+
     /// Whether the partition has a log from an earlier run that is not open yet.
     fn is_from_earlier_run(&self, partition: TopicPartition) -> bool {
         self.unopened.contains_key(&partition) || self.recovering.contains(&partition)
     }
 }
 
-/// State that all parts of the storage share.
-pub(crate) struct SharedStorage {
+/// State that all parts of a volume share. The volumes of a node have the same instance of each field in an `Arc`,
+/// except `admission`.
+pub(crate) struct SharedVolume {
     pub(crate) env: Env,
     pub(crate) options: Options,
     pub(crate) journal: Journal,
@@ -155,36 +120,41 @@ pub(crate) struct SharedStorage {
     pub(crate) dirty: DirtyLogs,
     pub(crate) direct_writes: DirectWriteQueue,
     pub(crate) cached: CachedLogs,
-    pub(crate) cache: BatchCache,
+    pub(crate) cache: Arc<BatchCache>,
     pub(crate) votes: VoteStore,
     /// Whether recovery has skipped damaged groups of the journal.
     pub(crate) journal_has_gaps: bool,
+    /// See [`RecoveryReport::lossy`].
+    pub(crate) is_lossy: bool,
     pub(crate) registry: RwLock<LogRegistry>,
     pub(crate) deletions: Mutex<Vec<Deletion>>,
     pub(crate) file_locks: FileLocks,
     pub(crate) counters: FlushCounters,
     pub(crate) compactions: CompactionSchedule,
-    pub(crate) cleanup_failures: CleanupFailures,
+    pub(crate) cleanup_failures: Arc<CleanupFailures>,
     pub(crate) rebuilds: Rebuilds,
-    pub(crate) suspects: Suspects,
+    pub(crate) suspects: Arc<Suspects>,
     /// Limits the warnings about damaged indexes, which each read would repeat.
     pub(crate) damage_log: LogLimit,
     /// Held while the copy of a moving log is created, written or removed; taken before `file_locks`.
     pub(crate) moving: Mutex<()>,
-    pub(crate) move_requested: Notify,
-    /// The last result of [`Storage::full_disk`].
+    pub(crate) move_requested: Arc<Notify>,
+    /// The last result of [`Volume::full_disk`].
     pub(crate) full_disk: Mutex<Option<PathBuf>>,
     flush_stall: Mutex<FlushStall>,
     current_file: AtomicU64,
     flush_needed: Notify,
-    pub(crate) journal_blocked: Notify,
+    pub(crate) journal_blocked: Arc<Notify>,
     stopping: AtomicBool,
     stopped: watch::Sender<Option<Arc<str>>>,
-    locks: Mutex<Vec<Box<dyn DiskLock>>>,
+    pub(crate) health: watch::Sender<VolumeHealth>,
+    /// Notified when a group has been processed, and when the volume stops.
+    pub(crate) progress: Notify,
+    pub(crate) locks: Mutex<Vec<(PathBuf, Box<dyn DiskLock>)>>,
 }
 
-impl SharedStorage {
-    /// Stops the storage: nothing becomes durable after this.
+impl SharedVolume {
+    /// Stops the volume: nothing becomes durable after this.
     pub(crate) fn stop(&self, reason: String) {
         self.stopping.store(true, Ordering::Release);
         tracing::error!(%reason, "storage stopped");
@@ -198,6 +168,12 @@ impl SharedStorage {
         self.admission.stop();
         self.votes.stop();
         self.flush_needed.notify_one();
+        self.progress.notify_waiters();
+    }
+
+    /// Whether a log belongs to this volume. That can change unless the log or its files are locked.
+    pub(crate) fn owns(&self, log: &Log) -> bool {
+        std::ptr::eq(self, Arc::as_ptr(&log.shared))
     }
 
     pub(crate) fn is_stopped(&self) -> bool {
@@ -319,7 +295,7 @@ impl SharedStorage {
 }
 
 /// Upper bound for the journal space of a record.
-fn record_bytes_max(record: &JournalRecord) -> usize {
+pub(crate) fn record_bytes_max(record: &JournalRecord) -> usize {
     match record {
         JournalRecord::Append { batch, .. } => batch.len(),
         JournalRecord::Flushed(flush_record) => flushed_bytes(flush_record),
@@ -331,14 +307,14 @@ fn flushed_bytes(flush_record: &FlushRecord) -> usize {
     96 + 16 * flush_record.epochs.len()
 }
 
-/// The storage engine of one broker. Clones share it.
+/// See the module. Clones share the volume.
 #[derive(Clone)]
-pub struct Storage {
-    pub(crate) shared: Arc<SharedStorage>,
+pub struct Volume {
+    pub(crate) shared: Arc<SharedVolume>,
 }
 
-impl Storage {
-    /// Opens the storage: locks the data directories, reads the journal and starts its thread.
+impl Volume {
+    /// Opens a volume: locks the data directories, reads the journal and starts its thread.
     ///
     /// # Errors
     /// See [`OpenError`].
@@ -346,15 +322,24 @@ impl Storage {
         env: Env,
         options: Options,
     ) -> Result<(Self, JournalCompletions, RecoveryReport), OpenError> {
+        Self::open_beside(env, options, None)
+    }
+
+    /// The same for a volume that shares its cache and its notifications with `primary`.
+    pub(crate) fn open_beside(
+        env: Env,
+        options: Options,
+        primary: Option<&Self>,
+    ) -> Result<(Self, JournalCompletions, RecoveryReport), OpenError> {
         let (sink, pending) = completions::channel();
-        let (prepared, opened) = PreparedStorage::read(env, options)?;
+        let (prepared, opened) = PreparedVolume::read(env, options)?;
         let journal = opened.start(Box::new(sink)).map_err(OpenError::Thread)?;
-        let (storage, report) = prepared.into_storage(journal);
+        let (storage, report) = prepared.into_volume(journal, primary);
         let completions = pending.into_completions(Arc::clone(&storage.shared));
         Ok((storage, completions, report))
     }
 
-    /// Opens the storage with a journal that writes only when it is stepped, for tests and
+    /// Opens a volume with a journal that writes only when it is stepped, for tests and
     /// simulations. [`JournalCompletions::drain`] processes the results of a step.
     ///
     /// # Errors
@@ -364,9 +349,9 @@ impl Storage {
         options: Options,
     ) -> Result<(Self, JournalCompletions, RecoveryReport, JournalWriter), OpenError> {
         let (sink, pending) = completions::channel();
-        let (prepared, opened) = PreparedStorage::read(env, options)?;
+        let (prepared, opened) = PreparedVolume::read(env, options)?;
         let core = opened.into_writer(Box::new(sink));
-        let (storage, report) = prepared.into_storage(core.journal());
+        let (storage, report) = prepared.into_volume(core.journal(), None);
         let completions = pending.into_completions(Arc::clone(&storage.shared));
         Ok((storage, completions, report, core))
     }
@@ -434,8 +419,7 @@ impl Storage {
             }
         };
         let oldest = state.written.as_ref().and_then(|written| written.oldest_unflushed);
-        let log =
-            Log::new(Arc::clone(shared), partition, topic_name.into(), class, listener, state);
+        let log = Log::new(self.clone(), partition, topic_name.into(), class, listener, state);
         let log = Arc::new(log);
         let mut registry = shared.registry.write();
         registry.open.insert(partition, Arc::clone(&log));
@@ -454,7 +438,7 @@ impl Storage {
         Ok(log)
     }
 
-    /// Whether the partition has a log on this broker, written or only open.
+    /// Whether the partition has a log on this volume, written or only open.
     #[must_use]
     pub fn has_log(&self, partition: TopicPartition) -> bool {
         let registry = self.shared.registry.read();
@@ -565,40 +549,15 @@ impl Storage {
         shared.flush_stall.lock().observe(shared.env.clock.monotonic(), needed, flushes)
     }
 
-    /// The reason why the storage stopped; `None` while it runs. After a shutdown the reason is
-    /// "shutdown"; for every other reason the broker must exit.
+    /// The reason why the volume stopped; `None` while it runs. After a shutdown the reason is "shutdown".
     #[must_use]
     pub fn stopped(&self) -> watch::Receiver<Option<Arc<str>>> {
         self.shared.stopped.subscribe()
     }
 
-    /// Stops the storage as a failed sync does, because the node must not continue.
+    /// Stops the volume as a failed sync does.
     pub fn fail(&self, reason: String) {
         self.shared.stop(reason);
-    }
-
-    /// Counters and sizes, for metrics.
-    #[must_use]
-    pub fn stats(&self) -> StorageStats {
-        let shared = &self.shared;
-        let (backlog_logs, backlog_bytes, uncompactable_logs) = shared.compactions.stats();
-        StorageStats {
-            journal: shared.journal.stats(),
-            unflushed_bytes: shared.admission.used(),
-            cached_bytes: shared.cache.bytes(),
-            open_logs: shared.registry.read().open.len(),
-            dirty_logs: shared.dirty.len(),
-            flushed_logs: shared.counters.flushed_logs.load(Ordering::Relaxed),
-            flushed_bytes: shared.counters.flushed_bytes.load(Ordering::Relaxed),
-            copied_logs: shared.counters.copied_logs.load(Ordering::Relaxed),
-            copied_bytes: shared.counters.copied_bytes.load(Ordering::Relaxed),
-            compacted_logs: shared.counters.compacted_logs.load(Ordering::Relaxed),
-            compacted_bytes: shared.counters.compacted_bytes.load(Ordering::Relaxed),
-            compaction_backlog_logs: backlog_logs,
-            compaction_backlog_bytes: backlog_bytes,
-            uncompactable_logs,
-            rebuilt_files: shared.rebuilds.rebuilt_files(),
-        }
     }
 
     /// Shuts down: makes queued records durable, seals the journal and unlocks the data
@@ -617,6 +576,7 @@ impl Storage {
             stopped.get_or_insert_with(|| "shutdown".into());
             first
         });
+        self.shared.progress.notify_waiters();
         drop(self.shared.moving.lock());
         // Waits for running flushes to end. Later ones find that the storage has stopped.
         drop(self.shared.file_locks.all());
@@ -641,8 +601,8 @@ pub(crate) fn new_state(config: Arc<LogConfig>) -> LogState {
     }
 }
 
-/// A storage whose journal has been read but not started.
-struct PreparedStorage {
+/// A volume whose journal has been read but not started.
+struct PreparedVolume {
     env: Env,
     options: Options,
     dirs: LogDirs,
@@ -650,7 +610,7 @@ struct PreparedStorage {
     recovery: chronik_journal::RecoveredJournal,
 }
 
-impl PreparedStorage {
+impl PreparedVolume {
     fn read(
         env: Env,
         options: Options,
@@ -660,7 +620,8 @@ impl PreparedStorage {
         Ok((Self { env, options, dirs, locks, recovery }, opened))
     }
 
-    fn into_storage(self, journal: Journal) -> (Storage, RecoveryReport) {
+    fn into_volume(self, journal: Journal, primary: Option<&Volume>) -> (Volume, RecoveryReport) {
+        let primary = primary.map(|primary| &primary.shared);
         let Self { env, options, dirs, locks, recovery } = self;
         let (unopened, deletions) = recovery::classify_logs(recovery.logs, &env, &dirs);
         let report = RecoveryReport {
@@ -670,9 +631,13 @@ impl PreparedStorage {
             logs: unopened.len(),
         };
         let admission = Admission::new(journal.clone(), options.unflushed_bytes_max);
-        let shared = SharedStorage {
+        let shared = SharedVolume {
             files: OpenFiles::new(Arc::clone(&env.disk), options.open_files_max),
-            cache: BatchCache::new(options.cached_bytes_max),
+            cache: primary.map_or_else(
+                || Arc::new(BatchCache::new(options.cached_bytes_max)),
+                |primary| Arc::clone(&primary.cache),
+            ),
+            locks: Mutex::new(options.log_dirs.iter().cloned().zip(locks).collect()),
             env,
             options,
             journal,
@@ -683,29 +648,37 @@ impl PreparedStorage {
             cached: CachedLogs::default(),
             votes: VoteStore::new(recovery.vote),
             journal_has_gaps: recovery.has_gaps,
+            is_lossy: recovery.lossy,
             registry: RwLock::new(LogRegistry { unopened, ..LogRegistry::default() }),
             deletions: Mutex::new(deletions),
             file_locks: FileLocks::default(),
             counters: FlushCounters::default(),
             compactions: CompactionSchedule::default(),
-            cleanup_failures: CleanupFailures::default(),
+            cleanup_failures: primary
+                .map(|primary| Arc::clone(&primary.cleanup_failures))
+                .unwrap_or_default(),
             rebuilds: Rebuilds::default(),
-            suspects: Suspects::default(),
+            suspects: primary.map(|primary| Arc::clone(&primary.suspects)).unwrap_or_default(),
             damage_log: LogLimit::default(),
             moving: Mutex::default(),
-            move_requested: Notify::new(),
+            move_requested: primary
+                .map(|primary| Arc::clone(&primary.move_requested))
+                .unwrap_or_default(),
             full_disk: Mutex::default(),
             flush_stall: Mutex::default(),
             current_file: AtomicU64::new(0),
             flush_needed: Notify::new(),
-            journal_blocked: Notify::new(),
+            journal_blocked: primary
+                .map(|primary| Arc::clone(&primary.journal_blocked))
+                .unwrap_or_default(),
             stopping: AtomicBool::new(false),
             stopped: watch::channel(None).0,
-            locks: Mutex::new(locks),
+            health: watch::Sender::default(),
+            progress: Notify::new(),
         };
         if !shared.deletions.lock().is_empty() {
             shared.request_flush();
         }
-        (Storage { shared: Arc::new(shared) }, report)
+        (Volume { shared: Arc::new(shared) }, report)
     }
 }

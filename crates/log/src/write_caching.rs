@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 
 use crate::flush::{FlushExtent, FlushReport, FlushScope, LOGS_PER_BATCH};
 use crate::log::{Log, LogState, WrittenLog};
-use crate::storage::SharedStorage;
+use crate::volume::SharedVolume;
 
 /// With [`WriteCaching::All`], as multiples of [`Options::unsynced_bytes_max`](crate::Options::unsynced_bytes_max): the
 /// bytes of a log that are written without waiting for their time, and the limit above which appends wait for the disk.
@@ -65,7 +65,7 @@ impl CachedLogs {
     }
 }
 
-impl SharedStorage {
+impl SharedVolume {
     /// Whether cached appends must be written before their time. Each keeps a reservation in the journal, which for
     /// a small one is much larger than its memory.
     pub(crate) fn cache_is_filling(&self) -> bool {
@@ -88,7 +88,7 @@ impl SharedStorage {
             let mut logs = Vec::new();
             let mut bytes = 0;
             while logs.len() < LOGS_PER_BATCH
-                && bytes < self.options.unflushed_bytes_max / 8
+                && bytes < self.admission.bytes_max() / 8
                 && let Some(log) = self.cached.pop(until)
             {
                 if let Some(due) = log.take_cached(until, small_bytes) {

@@ -15,7 +15,7 @@ use chronik_env::{
 use chronik_journal::{JournalWriter, StepOutcome, WriteClass};
 use chronik_log::{
     AppendOrigin, CompactionOptions, FetchedBatches, JournalCompletions, Log, LogConfig,
-    LogListener, LogRead, Options, ReadLimit, Storage,
+    LogListener, LogRead, Options, ReadLimit, Volume,
 };
 use chronik_protocol::batch::{BatchBuilder, TimestampType};
 use chronik_protocol::validate::{BatchRules, TopicCompression, ValidBatch, validate_batch};
@@ -34,7 +34,7 @@ impl LogListener for NoListener {
 }
 
 struct TestStorage {
-    storage: Storage,
+    storage: Volume,
     completions: JournalCompletions,
     writer: JournalWriter,
     log: Arc<Log>,
@@ -59,7 +59,7 @@ impl TestStorage {
         };
         let mut options = Options::new(vec!["/data/a".into()], journal_options());
         options.flush_small_bytes = small;
-        let (storage, completions, _, writer) = Storage::open_stepped(env, options).unwrap();
+        let (storage, completions, _, writer) = Volume::open_stepped(env, options).unwrap();
         let log = open_log(&storage, opened);
         Self { storage, completions, writer, log }
     }
@@ -160,7 +160,7 @@ fn other_topic() -> TopicPartition {
     TopicPartition { topic_id: TopicId(Uuid([8; 16])), partition: 0 }
 }
 
-fn open_log(storage: &Storage, partition: TopicPartition) -> Arc<Log> {
+fn open_log(storage: &Volume, partition: TopicPartition) -> Arc<Log> {
     open_log_as(WriteClass::Client, storage, partition)
 }
 
@@ -173,7 +173,7 @@ fn log_config() -> LogConfig {
     }
 }
 
-fn open_log_as(class: WriteClass, storage: &Storage, partition: TopicPartition) -> Arc<Log> {
+fn open_log_as(class: WriteClass, storage: &Volume, partition: TopicPartition) -> Arc<Log> {
     let listener = Arc::new(NoListener);
     let topic = if partition == other_topic() { "u" } else { "t" };
     storage.open_log(partition, topic, Arc::new(log_config()), class, listener).unwrap()

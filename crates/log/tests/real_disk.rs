@@ -14,7 +14,7 @@ use chronik_env::Env;
 use chronik_journal::WriteClass;
 use chronik_log::{
     AppendOrigin, FlushError, Log, LogConfig, LogListener, LogRead, MarkerChecks, OpenError,
-    Options, ReadLimit, Storage, TransactionStart, WriteCaching,
+    Options, ReadLimit, TransactionStart, Volume, WriteCaching,
 };
 use chronik_protocol::batch::{
     BatchBuilder, BatchHeader, EndTransactionMarker, TransactionResult, batches,
@@ -74,7 +74,7 @@ fn partition(index: i32) -> TopicPartition {
 }
 
 fn open(
-    storage: &Storage,
+    storage: &Volume,
     index: i32,
     config: &Arc<LogConfig>,
 ) -> (Arc<Log>, watch::Receiver<Offset>) {
@@ -96,7 +96,7 @@ fn valid(bytes: bytes::BytesMut) -> ValidBatch {
 }
 
 async fn append(
-    storage: &Storage,
+    storage: &Volume,
     log: &Arc<Log>,
     batch: ValidBatch,
     origin: AppendOrigin,
@@ -107,7 +107,7 @@ async fn append(
     log.append_as_leader(&mut permit, batch, LeaderEpoch(0), origin).unwrap().last_offset
 }
 
-async fn fill(storage: Storage, log: Arc<Log>, mut durable: watch::Receiver<Offset>, id: i64) {
+async fn fill(storage: Volume, log: Arc<Log>, mut durable: watch::Receiver<Offset>, id: i64) {
     for sequence in 0..300 {
         let mut builder = BatchBuilder::new().producer(ProducerId(id), ProducerEpoch(0), sequence);
         let time = Timestamp(1_700_000_000_000 + i64::from(sequence));
@@ -141,7 +141,7 @@ fn read_all(log: &Arc<Log>) -> Vec<(i64, i32)> {
     found
 }
 
-fn flush_task(storage: &Storage) -> tokio::task::JoinHandle<()> {
+fn flush_task(storage: &Volume) -> tokio::task::JoinHandle<()> {
     let storage = storage.clone();
     tokio::spawn(async move {
         let mut stopped = storage.stopped();
@@ -165,12 +165,9 @@ async fn concurrent_producers_with_little_memory_lose_nothing() {
     let config =
         Arc::new(LogConfig { segment_bytes: 200_000, retention_ms: -1, ..LogConfig::default() });
     for run in 0..3 {
-        let (storage, completions, report) = Storage::open(Env::real(), options(&root)).unwrap();
+        let (storage, completions, report) = Volume::open(Env::real(), options(&root)).unwrap();
         assert!(report.clean, "the previous run was shut down");
-        assert!(matches!(
-            Storage::open(Env::real(), options(&root)),
-            Err(OpenError::Locked { .. })
-        ));
+        assert!(matches!(Volume::open(Env::real(), options(&root)), Err(OpenError::Locked { .. })));
         let completions = tokio::spawn(completions.run());
         let flush = flush_task(&storage);
         let logs: Vec<_> = (0..4).map(|index| open(&storage, index, &config)).collect();
@@ -202,7 +199,7 @@ async fn concurrent_producers_with_little_memory_lose_nothing() {
 async fn concurrent_direct_writes_keep_all_records_in_order() {
     let options = Options { direct_write_bytes: 2_000, ..options(&root("direct")) };
     let config = Arc::new(LogConfig { segment_bytes: 200_000, ..LogConfig::default() });
-    let (storage, completions, _) = Storage::open(Env::real(), options).unwrap();
+    let (storage, completions, _) = Volume::open(Env::real(), options).unwrap();
     tokio::spawn(completions.run());
     let flush = flush_task(&storage);
     let (count, direct_writes) = watch::channel(0);
@@ -243,7 +240,7 @@ async fn cached_appends_during_flushes_are_stored_once() {
     let write_caching = WriteCaching::All;
     let config =
         Arc::new(LogConfig { segment_bytes: 20_000, write_caching, ..LogConfig::default() });
-    let (storage, completions, _) = Storage::open(Env::real(), options).unwrap();
+    let (storage, completions, _) = Volume::open(Env::real(), options).unwrap();
     tokio::spawn(completions.run());
     let flush = flush_task(&storage);
     let logs: Vec<_> = (0..16).map(|index| open(&storage, index, &config)).collect();
@@ -273,7 +270,7 @@ async fn files_have_kafkas_names_and_layout() {
     let root = root("files");
     let config =
         Arc::new(LogConfig { segment_bytes: 60_000, retention_ms: -1, ..LogConfig::default() });
-    let (storage, completions, _) = Storage::open(Env::real(), options(&root)).unwrap();
+    let (storage, completions, _) = Volume::open(Env::real(), options(&root)).unwrap();
     let completions = tokio::spawn(completions.run());
     let (log, mut durable) = open(&storage, 0, &config);
     fill(storage.clone(), Arc::clone(&log), durable.clone(), 7).await;

@@ -24,7 +24,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use chronik_env::{Env, LogLimit};
 use chronik_journal::WriteClass;
-use chronik_log::{Log, Storage};
+use chronik_log::{Log, Volume};
 use chronik_types::{Monotonic, Offset, Purged};
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
@@ -64,7 +64,7 @@ pub(crate) struct SharedStore {
     /// The last purged entry; `None` until it is read or purged in this run.
     pub purged: Mutex<Option<LogId>>,
     pub read_error_log: LogLimit,
-    storage: Storage,
+    storage: Volume,
     durability_waiters: Arc<DurabilityWaiters>,
     marker: VotedMarker,
     progress: Mutex<StoreProgress>,
@@ -95,7 +95,7 @@ impl LogStore {
     /// When the vote on disk is corrupt.
     pub fn new(
         env: Env,
-        storage: Storage,
+        storage: Volume,
         log: Arc<Log>,
         durability_waiters: Arc<DurabilityWaiters>,
         marker: VotedMarker,

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_env::Env;
-use chronik_log::{LogConfig, Storage};
+use chronik_log::{LogConfig, Volume};
 use chronik_metadata::{MetadataBatch, MetadataImage};
 use chronik_peer::{Message, Peers, Suspicions, detect_crashes};
 use chronik_types::{BrokerId, DirectoryId, LeaderEpoch, Monotonic, Offset, Uuid};
@@ -174,7 +174,7 @@ impl MetadataNode {
     ///
     /// # Errors
     /// When the log, the vote or a snapshot cannot be read, or openraft fails to start.
-    pub async fn start(env: Env, storage: Storage, options: Options) -> Result<Self, StartError> {
+    pub async fn start(env: Env, storage: Volume, options: Options) -> Result<Self, StartError> {
         let started = env.clock.monotonic();
         let config = settings::config(options.timeouts, options.snapshots)?;
         let mut stored =

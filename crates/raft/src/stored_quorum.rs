@@ -13,7 +13,7 @@ use std::io;
 use std::path::Path;
 
 use chronik_env::Env;
-use chronik_log::Storage;
+use chronik_log::Volume;
 use chronik_metadata::MetadataImage;
 use chronik_types::{BrokerId, LeaderEpoch, Offset};
 use openraft::type_config::alias::SnapshotOf;
@@ -55,7 +55,7 @@ impl StoredQuorum {
     /// When the log, the vote or the snapshot cannot be read.
     pub async fn read(
         env: &Env,
-        storage: Storage,
+        storage: Volume,
         snapshot_dir: &Path,
         journal_dir: &Path,
     ) -> Result<Self, StartError> {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use chronik_env::Env;
 use chronik_journal::WriteClass;
-use chronik_log::{DiskError, LogError, LogListener, Storage};
+use chronik_log::{DiskError, LogError, LogListener, Volume};
 use chronik_types::internal_topics::METADATA_TOPIC;
 use chronik_types::{BrokerId, Offset, TopicPartition};
 use openraft::storage::RaftLogStorage as _;
@@ -29,7 +29,7 @@ use crate::voted_marker::VotedMarker;
 /// See the module.
 pub(crate) struct StoredState {
     env: Env,
-    storage: Storage,
+    storage: Volume,
     marker: VotedMarker,
     pub files: SnapshotFiles,
     pub abstention: Abstention,
@@ -56,7 +56,7 @@ pub(crate) struct Loss {
 impl StoredState {
     pub async fn read(
         env: &Env,
-        storage: Storage,
+        storage: Volume,
         snapshot_dir: &Path,
         journal_dir: &Path,
     ) -> Result<Self, StartError> {

@@ -22,7 +22,6 @@ use crate::log::{Log, LogState, WrittenLog};
 use crate::mutations;
 use crate::producers::Producers;
 use crate::segment::{SEGMENT_SUFFIXES, Segment, path_of};
-use crate::storage::Storage;
 
 /// The result of an attempt to replace a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -249,6 +248,6 @@ impl Candidate {
 
     /// Flushes the log, because `FLUSHED` contains its compaction state.
     fn journal(&self) -> Result<(), CompactionError> {
-        Ok(Storage { shared: Arc::clone(&self.log.shared) }.flush_log(&self.log)?)
+        Ok(self.log.flush()?)
     }
 }

@@ -10,9 +10,9 @@ use crate::compaction::selection::must_close_segment;
 use crate::error::{CompactionError, DiskError};
 use crate::log::{Log, LogState, WrittenLog};
 use crate::segment::Segment;
-use crate::storage::{SharedStorage, Storage};
+use crate::volume::{SharedVolume, Volume};
 
-impl Storage {
+impl Volume {
     /// Checks the logs that have changed since the last call, and starts the compaction of the one with
     /// the highest ratio of dirty bytes. `None` if no log is worth compacting. Blocks.
     #[must_use]
@@ -45,7 +45,7 @@ impl Storage {
     ) -> Result<(), CompactionError> {
         if log.begin_compaction_check() {
             // The log is checked again when the `FLUSHED` record is durable.
-            return Ok(self.flush_log(log)?);
+            return Ok(log.flush()?);
         }
         let segments = log.closed_segments()?;
         let backlog = segments.as_ref().and_then(|segments| segments.backlog(now));
@@ -58,7 +58,7 @@ impl Storage {
     }
 }
 
-impl SharedStorage {
+impl SharedVolume {
     /// Schedules the next check of a log after an error.
     pub(crate) fn on_compaction_error(&self, id: LogId, log: &Log, error: &CompactionError) {
         if let CompactionError::Disk(error) = error {

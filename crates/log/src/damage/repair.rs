@@ -28,7 +28,6 @@ use crate::error::RepairError;
 use crate::log::Log;
 use crate::mutations;
 use crate::read::split_placeholder;
-use crate::storage::Storage;
 
 /// The records that a repair replaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,7 +102,7 @@ impl Log {
     ) -> Result<Repair, RepairError> {
         let purged_end = self.position().purged.end;
         if scope == RepairScope::FromStart && purged_end > self.lock().flushed_end() {
-            Storage { shared: Arc::clone(&self.shared) }.flush_log(self)?;
+            self.flush()?;
         }
         let _files = self.lock_files();
         let flushed = self.flushed()?.ok_or(RepairError::Changed)?;

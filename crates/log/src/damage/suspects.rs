@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 
 use crate::error::DiskError;
 use crate::log::Log;
-use crate::storage::Storage;
+use crate::volume::Volume;
 
 /// See the module.
 #[derive(Default)]
@@ -25,7 +25,7 @@ impl Suspects {
     }
 }
 
-impl Storage {
+impl Volume {
     /// Waits until segments could not be read, and returns their base offsets. A log that cannot be
     /// opened has none.
     pub async fn suspects(&self) -> BTreeMap<TopicPartition, BTreeSet<Offset>> {

@@ -12,9 +12,9 @@ use crate::dirs::dir_name;
 use crate::error::DiskError;
 use crate::replay::replay;
 use crate::segment::path_of;
-use crate::storage::{SharedStorage, Storage};
+use crate::volume::{SharedVolume, Volume};
 
-impl Storage {
+impl Volume {
     /// Creates the missing files and bytes that prevent the opening of a log. Its records stay missing
     /// until they are repaired. Does nothing if the log is open. Blocks.
     ///
@@ -47,7 +47,7 @@ impl Storage {
     }
 }
 
-impl SharedStorage {
+impl SharedVolume {
     /// Creates the directory of a log again, if it was removed or emptied. The producer state is then read
     /// from all batches from `start` on.
     pub(super) fn restore_dir(

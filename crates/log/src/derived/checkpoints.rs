@@ -10,12 +10,12 @@ use crate::error::{DiskError, ReadError};
 use crate::log::Log;
 use crate::segment::view::SegmentView;
 use crate::segment::{PRODUCER_SUFFIXES, file_name, parse_file_name};
-use crate::storage::SharedStorage;
+use crate::volume::SharedVolume;
 
 /// Rebuilds the checkpoints of a log with segments while it is opened, and adds new files to its
 /// `listing`. A log opens without them if they cannot be written.
 pub(crate) fn restore(
-    shared: &SharedStorage,
+    shared: &SharedVolume,
     dir: &Path,
     topic: TopicId,
     end: Offset,
@@ -43,7 +43,7 @@ pub(crate) fn restore(
 }
 
 fn check_partition_metadata(
-    shared: &SharedStorage,
+    shared: &SharedVolume,
     dir: &Path,
     topic: TopicId,
 ) -> Result<usize, DiskError> {

@@ -14,12 +14,16 @@ use std::sync::atomic::Ordering;
 use chronik_env::{DirEntry, OpenMode};
 use chronik_types::Offset;
 
+use super::handover::{self, Handover};
 use super::{DirMoveError, MOVED, MOVING, discard, rename_durably};
 use crate::deletion::Deletion;
-use crate::dirs::dir_name;
+use crate::dirs::{STRAY_SUFFIX, dir_name};
 use crate::error::{DiskError, StorageStopped};
-use crate::log::Log;
+use crate::log::{Log, LogState, WrittenLog};
+use crate::mutations;
 use crate::segment::{SEGMENT_SUFFIXES, Segment, file_name, parse_file_name};
+use crate::storage::Storage;
+use crate::volume::Volume;
 
 /// The size of one read and write.
 const CHUNK_BYTES: u64 = 1 << 20;
@@ -27,6 +31,16 @@ const CHUNK_BYTES: u64 = 1 << 20;
 /// The move of one log to the directory of its request.
 pub struct DirMove {
     log: Arc<Log>,
+    /// The volume of the target directory, which has the request.
+    target: Volume,
+    /// The routes of the storage, if the target can be another volume than that of the log.
+    storage: Option<Storage>,
+    /// Set from the change to another volume on.
+    handover: Option<Handover>,
+    /// Whether the log has been flushed for that change.
+    has_flushed: bool,
+    /// Keeps compactions from beginning.
+    copying: Arc<()>,
     name: String,
     /// The request, and the version of the segments, for which `copied` is valid.
     valid_for: Option<(u64, u64)>,
@@ -39,6 +53,10 @@ pub struct DirMove {
 pub enum DirMoveStep {
     /// This many bytes were copied; more steps follow.
     Copied(u64),
+    /// The next step needs a journal record that is not durable yet.
+    JournalPending,
+    /// The next step must wait for other work on the log.
+    Busy,
     /// The log is in this data directory now.
     Moved(PathBuf),
     /// There is nothing to copy: the move was cancelled, or the log has no directory or is deleted.
@@ -54,11 +72,27 @@ struct Source {
 }
 
 impl DirMove {
-    /// Begins to carry out the request for `log`.
+    /// Begins to carry out the request for `log` within its volume.
     #[must_use]
     pub fn new(log: Arc<Log>) -> Self {
+        let target = log.volume().clone();
+        Self::to(log, target, None)
+    }
+
+    pub(crate) fn to(log: Arc<Log>, target: Volume, storage: Option<Storage>) -> Self {
         let name = dir_name(&log.topic, log.partition.partition);
-        Self { log, name, valid_for: None, copied: BTreeMap::new() }
+        let (copying, copied) = Default::default();
+        Self {
+            log,
+            target,
+            storage,
+            handover: None,
+            has_flushed: false,
+            copying,
+            name,
+            valid_for: None,
+            copied,
+        }
     }
 
     /// Copies up to `bytes_max`. If less was left, the log changes to the copy. Blocks.
@@ -66,19 +100,33 @@ impl DirMove {
     /// # Errors
     /// See [`DirMoveError`]. The caller then cancels the move.
     pub fn step(&mut self, bytes_max: u64) -> Result<DirMoveStep, DirMoveError> {
-        let shared = Arc::clone(&self.log.shared);
+        if let Some(handover) = &mut self.handover {
+            let step = handover.step()?;
+            if matches!(step, DirMoveStep::Moved(_)) {
+                self.target.cancel_dir_move(&self.log.topic, self.log.partition.partition)?;
+            }
+            return Ok(step);
+        }
+        let shared = Arc::clone(&self.target.shared);
         let _moving = shared.moving.lock();
-        if shared.is_stopped() {
+        if shared.is_stopped() || self.log.shared.is_stopped() {
             return Err(StorageStopped.into());
         }
         let pending = shared.dirs.moves.lock().get(&self.name).cloned();
         let Some(pending) = pending else { return Ok(DirMoveStep::Ended) };
         let source = self.source().or_else(|| {
             // A first flush that began before the request can be creating the directory elsewhere.
-            let _files = shared.file_locks.all();
+            let _files = self.log.shared.file_locks.all();
             self.source()
         });
-        let Some(source) = source else { return Ok(DirMoveStep::Ended) };
+        let copy = pending.target.join(MOVING).join(&self.name);
+        let changes_volume = !shared.owns(&self.log);
+        let Some(source) = source else {
+            return match changes_volume {
+                true => self.change_volume(None, &copy, &pending.target),
+                false => Ok(DirMoveStep::Ended),
+            };
+        };
         if source.dir.parent() == Some(&pending.target) {
             shared.discard_move(&self.name)?;
             return Ok(DirMoveStep::Ended);
@@ -89,7 +137,9 @@ impl DirMove {
         {
             self.copied.clear();
         }
-        let copy = pending.target.join(MOVING).join(&self.name);
+        if let Some(written) = &mut self.log.lock().written {
+            written.copies = Arc::downgrade(&self.copying);
+        }
         let bytes = match self.copy_segments(&source, &copy, bytes_max) {
             Ok(bytes) => bytes,
             // Retention or a truncation can have removed a file.
@@ -99,7 +149,13 @@ impl DirMove {
             Err(error) => return Err(error.into()),
         };
         self.publish_progress(&source);
-        if bytes < bytes_max && self.finish(source.version, &copy, &pending.target)? {
+        if bytes < bytes_max && changes_volume {
+            if std::mem::replace(&mut self.has_flushed, true) {
+                return self.change_volume(Some(source.version), &copy, &pending.target);
+            }
+            // Most of the tail is then copied without a lock.
+            self.flush();
+        } else if bytes < bytes_max && self.finish(source.version, &copy, &pending.target)? {
             return Ok(DirMoveStep::Moved(pending.target));
         }
         Ok(DirMoveStep::Copied(bytes))
@@ -111,10 +167,14 @@ impl DirMove {
         Some(Source {
             dir: written.segments.dir.clone()?,
             segments: written.segments.list().to_vec(),
-            // The rebuild of an index changes no generation. It is rare, so those of all logs count.
-            version: written.generation.load(Ordering::Acquire) - written.removals
-                + self.log.shared.rebuilds.rebuilt_files(),
+            version: self.version(written),
         })
+    }
+
+    fn version(&self, written: &WrittenLog) -> u64 {
+        // The rebuild of an index changes no generation. It is rare, so those of all logs count.
+        written.generation.load(Ordering::Acquire) - written.removals
+            + self.log.shared.rebuilds.rebuilt_files()
     }
 
     fn copied(&self, name: &str) -> u64 {
@@ -179,23 +239,21 @@ impl DirMove {
         let end =
             incomplete.or(source.segments.last()).map_or(Offset::ZERO, |segment| segment.base);
         let bytes = source.segments.iter().map(copied).sum();
-        if let Some(pending) = self.log.shared.dirs.moves.lock().get_mut(&self.name) {
+        if let Some(pending) = self.target.shared.dirs.moves.lock().get_mut(&self.name) {
             (pending.copied_bytes, pending.copied_end) = (bytes, end);
         }
     }
 
-    /// Steps 2 to 5. Returns `false` if the log was deleted, or its segments are no longer those of `version`.
-    fn finish(&mut self, version: u64, copy: &Path, target: &Path) -> Result<bool, DirMoveError> {
-        let log = Arc::clone(&self.log);
-        let (shared, disk) = (&log.shared, &log.shared.env.disk);
-        let _files = shared.file_locks.all();
-        if shared.is_stopped() {
-            return Err(StorageStopped.into());
-        }
-        let Some(source) = self.source().filter(|now| now.version == version) else {
-            return Ok(false);
-        };
-        let files = self.list(&source.dir)?;
+    /// Step 2. The caller has locked the files.
+    fn complete_copy(&mut self, source: &Path, copy: &Path) -> Result<(), DiskError> {
+        let disk = Arc::clone(&self.log.shared.env.disk);
+        let stale = self.log.lock().written.as_ref().map(|written| written.segments.stale.clone());
+        let mut files = self.list(source)?;
+        // They would become valid with the `FLUSHED` record of another journal.
+        files.retain(|file| {
+            mutations::move_stale_files()
+                || !stale.as_ref().is_some_and(|stale| stale.contains(&file.name))
+        });
         for obsolete in self.list(copy)? {
             if files.binary_search_by(|file| file.name.cmp(&obsolete.name)).is_err() {
                 let path = copy.join(&obsolete.name);
@@ -210,10 +268,85 @@ impl DirMove {
                 if !file.name.ends_with(".log") {
                     self.copied.remove(&file.name);
                 }
-                self.copy_file(&source.dir, copy, file.name, file.len)?;
+                self.copy_file(source, copy, file.name, file.len)?;
             }
         }
-        disk.sync_dir(copy).map_err(DiskError::io(copy))?;
+        disk.sync_dir(copy).map_err(DiskError::io(copy))
+    }
+
+    /// A log that cannot be flushed takes its tail along.
+    fn flush(&self) {
+        if let Err(error) = self.log.flush() {
+            tracing::debug!(%error, "failed to flush a log that moves");
+        }
+    }
+
+    /// Step 2 and the begin of the handover. `version` is `None` for a log without a directory.
+    fn change_volume(
+        &mut self,
+        version: Option<u64>,
+        copy: &Path,
+        data_dir: &Path,
+    ) -> Result<DirMoveStep, DirMoveError> {
+        let (log, target) = (Arc::clone(&self.log), self.target.clone());
+        let Some(storage) = self.storage.clone().filter(|_| !log.lock().closed) else {
+            return Ok(DirMoveStep::Ended);
+        };
+        if !handover::fits(&log.lock(), &target) {
+            self.flush();
+            return Ok(DirMoveStep::Busy);
+        }
+        let Some(_excluded) = handover::exclude_rewrites(&log) else {
+            return Ok(DirMoveStep::Busy);
+        };
+        let (former, shared) = (Arc::clone(&log.shared), &target.shared);
+        let _files = (former.file_locks.all(), shared.file_locks.all());
+        let source = self.source();
+        if source.as_ref().map(|source| source.version) != version {
+            return Ok(DirMoveStep::Copied(0));
+        }
+        if let Some(other) = shared.dirs.find(&self.name) {
+            if !shared.deletions.lock().is_empty() {
+                return Ok(DirMoveStep::Busy);
+            }
+            let stray = shared.rename_dir(&other, STRAY_SUFFIX)?;
+            tracing::warn!(dir = ?other, ?stray, "renamed a directory that belongs to no known log");
+        }
+        let dir = source.as_ref().map(|_| data_dir.join(&self.name));
+        if let Some((source, dir)) = source.as_ref().zip(dir.as_ref()) {
+            self.complete_copy(&source.dir, copy)?;
+            shared.rename_copy(copy, dir)?;
+            // The request remains, because the start after a crash can keep the log in the source.
+            if let Err(error) = shared.env.disk.create_dir_all_durably(copy) {
+                tracing::warn!(%error, "a crash would cancel the move of a replica");
+            }
+        }
+        let is_current = |state: &LogState| {
+            let written = state.written.as_deref().filter(|written| written.segments.dir.is_some());
+            !state.closed && written.map(|written| self.version(written)) == version
+        };
+        self.handover =
+            Handover::begin(&storage, &log, (&target, data_dir), dir.as_deref(), is_current);
+        match (&self.handover, dir) {
+            (Some(_), Some(_)) => shared.dirs.moved(&self.name, data_dir),
+            (None, Some(dir)) => shared.restore_copy(&dir, copy)?,
+            (_, None) => {}
+        }
+        Ok(if self.handover.is_some() { DirMoveStep::JournalPending } else { DirMoveStep::Busy })
+    }
+
+    /// Steps 2 to 5. Returns `false` if the log was deleted, or its segments are no longer those of `version`.
+    fn finish(&mut self, version: u64, copy: &Path, target: &Path) -> Result<bool, DirMoveError> {
+        let log = Arc::clone(&self.log);
+        let (shared, disk) = (&log.shared, &log.shared.env.disk);
+        let _files = shared.file_locks.all();
+        if shared.is_stopped() {
+            return Err(StorageStopped.into());
+        }
+        let Some(source) = self.source().filter(|now| now.version == version) else {
+            return Ok(false);
+        };
+        self.complete_copy(&source.dir, copy)?;
         let moved = target.join(MOVED);
         disk.create_dir_all_durably(&moved).map_err(DiskError::io(&moved))?;
         {

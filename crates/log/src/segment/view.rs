@@ -26,7 +26,7 @@ use crate::segment::active::ActiveSegment;
 use crate::segment::offset_index::Entry;
 use crate::segment::scan::SegmentScan;
 use crate::segment::{Segment, offset_index, path_of, time_index};
-use crate::storage::SharedStorage;
+use crate::volume::SharedVolume;
 
 /// A segment in a view.
 #[derive(Clone, Copy, Debug)]
@@ -47,7 +47,7 @@ impl ViewedSegment {
 
 /// The segments of a log at one moment.
 pub(crate) struct SegmentView {
-    shared: Arc<SharedStorage>,
+    shared: Arc<SharedVolume>,
     dir: Arc<Path>,
     segments: Vec<ViewedSegment>,
     end: Offset,

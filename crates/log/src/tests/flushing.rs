@@ -13,7 +13,7 @@ use chronik_types::{
 
 use crate::admission::AdmissionOutcome;
 use crate::{
-    FlushError, JournalCompletions, Log, LogConfig, LogError, LogListener, Options, Storage,
+    FlushError, JournalCompletions, Log, LogConfig, LogError, LogListener, Options, Volume,
 };
 
 /// The highest offset that was reported as durable.
@@ -30,7 +30,7 @@ impl LogListener for TestListener {
 pub(super) struct TestStorage {
     pub(super) disk: SimDisk,
     pub(super) clock: Arc<ManualClock>,
-    pub(super) storage: Storage,
+    pub(super) storage: Volume,
     completions: JournalCompletions,
     writer: JournalWriter,
     pub(super) log: Arc<Log>,
@@ -75,7 +75,7 @@ impl TestStorage {
         options.unsynced_bytes_max = 10_000;
         options.checkpoint_bytes = 0;
         change(&mut options);
-        let (storage, completions, _, writer) = Storage::open_stepped(env, options).unwrap();
+        let (storage, completions, _, writer) = Volume::open_stepped(env, options).unwrap();
         let id = TopicPartition { topic_id: TopicId(Uuid([7; 16])), partition: 0 };
         let config = Arc::new(LogConfig::default());
         let listener = Arc::<TestListener>::default();
@@ -241,7 +241,7 @@ fn recreated_log_is_not_removed_with_the_deleted_one() {
     test.disk.fault_chance(DiskCallKind::Remove, 1.0, DiskFault::Fail(EIO));
     test.storage.flush_round();
     test.disk.clear_faults();
-    test.storage.flush_log(&test.log).unwrap();
+    test.log.flush().unwrap();
     test.storage.flush_all().unwrap();
     test.sync_journal();
     let test = test.crash();
@@ -272,7 +272,7 @@ fn returned_log_is_not_removed_with_the_deleted_one() {
     test.append(1);
     test.sync_journal();
     let partition = test.log.partition();
-    test.storage.flush_log(&test.log).unwrap();
+    test.log.flush().unwrap();
     test.sync_journal();
     test.storage.delete_log(partition).unwrap();
     test.sync_journal();
@@ -280,13 +280,13 @@ fn returned_log_is_not_removed_with_the_deleted_one() {
     test.append(1);
     test.sync_journal();
     let mut test = test.crash();
-    test.storage.flush_log(&test.log).unwrap();
+    test.log.flush().unwrap();
     test.sync_journal();
     test.storage.flush_round();
     test.sync_journal();
     let test = test.crash();
     assert_eq!(test.log.end(), Offset(1));
-    assert!(test.storage.flush_log(&test.log).is_ok());
+    assert!(test.log.flush().is_ok());
 }
 
 #[test]
@@ -321,7 +321,7 @@ fn flush_during_a_copy_within_the_journal_does_not_cover_the_copies() {
     assert!(test.copy_forward().is_some());
     // As before a compaction of the active segment.
     test.log.lock().written.as_mut().unwrap().compaction.closes_segment = true;
-    test.storage.flush_log(&test.log).unwrap();
+    test.log.flush().unwrap();
     test.sync_journal();
     assert_eq!(test.crash().log.end(), Offset(2));
 }

@@ -2,7 +2,7 @@
 //! entries.
 
 use chronik_env::SimDisk;
-use chronik_log::Storage;
+use chronik_log::Volume;
 use openraft::EntryPayload;
 use openraft::storage::{IOFlushed, RaftLogStorage};
 
@@ -16,7 +16,7 @@ fn id(term: u64, index: u64) -> LogId {
 #[tokio::test]
 async fn only_entries_that_conflict_with_the_snapshot_are_removed() {
     let env = env(&SimDisk::new(1), 1);
-    let (storage, completions, _) = Storage::open(env.clone(), storage_options()).unwrap();
+    let (storage, completions, _) = Volume::open(env.clone(), storage_options()).unwrap();
     let running = RunningStorage::new(storage, completions);
     let mut store = store(&env, &running.storage);
     let blank = |index| Entry { log_id: id(1, index), payload: EntryPayload::Blank };

@@ -11,7 +11,7 @@ use std::task::{Context, Poll, Waker};
 
 use chronik_env::{CrashKind, Env, Rng, SimDisk};
 use chronik_journal::JournalWriter;
-use chronik_log::{JournalCompletions, Storage};
+use chronik_log::{JournalCompletions, Volume};
 use chronik_metadata::MetadataBatch;
 use chronik_types::Offset;
 use openraft::storage::{IOFlushed, RaftLogStorage};
@@ -66,13 +66,13 @@ struct OpenStore {
     store: LogStore,
     writer: JournalWriter,
     completions: JournalCompletions,
-    storage: Storage,
+    storage: Volume,
 }
 
 impl OpenStore {
     fn new(env: &Env) -> Self {
         let (storage, completions, _, writer) =
-            Storage::open_stepped(env.clone(), storage_options()).unwrap();
+            Volume::open_stepped(env.clone(), storage_options()).unwrap();
         let store = store(env, &storage);
         Self { store, writer, completions, storage }
     }

@@ -7,7 +7,7 @@ use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use chronik_env::SimDisk;
-use chronik_log::Storage;
+use chronik_log::Volume;
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::testing::log::{StoreBuilder, Suite};
@@ -74,7 +74,7 @@ impl StoreBuilder<TypeConfig, PaddedLogStore, MetadataStateMachine, RunningStora
     {
         let seed = self.built.fetch_add(1, Ordering::Relaxed);
         let env = env(&SimDisk::new(seed), seed);
-        let (storage, completions, _) = Storage::open(env.clone(), storage_options()).unwrap();
+        let (storage, completions, _) = Volume::open(env.clone(), storage_options()).unwrap();
         let running = RunningStorage::new(storage, completions);
         let store = store(&env, &running.storage);
         Ok((running, PaddedLogStore(store), state(&env)))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use chronik_env::{Env, ManualClock, Rng, SimDisk};
 use chronik_journal::WriteClass;
-use chronik_log::{JournalCompletions, LogListener, Storage};
+use chronik_log::{JournalCompletions, LogListener, Volume};
 use chronik_types::internal_topics::METADATA_TOPIC;
 use chronik_types::{BrokerId, DirectoryId, Timestamp, TopicPartition, Uuid};
 use tokio::task::JoinHandle;
@@ -42,7 +42,7 @@ pub(crate) fn storage_options() -> chronik_log::Options {
 }
 
 /// Creates the log store on an open storage, as a node does.
-pub(crate) fn store(env: &Env, storage: &Storage) -> LogStore {
+pub(crate) fn store(env: &Env, storage: &Volume) -> LogStore {
     let durability_waiters = Arc::new(DurabilityWaiters::default());
     let log = storage
         .open_log(
@@ -66,12 +66,12 @@ pub(crate) fn state(env: &Env) -> MetadataStateMachine {
 
 /// Shuts the storage down when it is dropped.
 pub(crate) struct RunningStorage {
-    pub storage: Storage,
+    pub storage: Volume,
     task: JoinHandle<()>,
 }
 
 impl RunningStorage {
-    pub fn new(storage: Storage, completions: JournalCompletions) -> Self {
+    pub fn new(storage: Volume, completions: JournalCompletions) -> Self {
         Self { storage, task: tokio::spawn(completions.run()) }
     }
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use chronik_env::{CrashKind, Env, RealClock, Rng, SimDisk};
-use chronik_log::Storage;
+use chronik_log::Volume;
 use chronik_metadata::record::{Change, NoOp};
 use chronik_metadata::{MetadataBatch, MetadataImage};
 use chronik_peer::{
@@ -95,7 +95,7 @@ pub struct Host {
 
 struct RunningNode {
     runtime: Runtime,
-    node: watch::Receiver<Option<(MetadataNode, Storage)>>,
+    node: watch::Receiver<Option<(MetadataNode, Volume)>>,
 }
 
 fn env(disk: &SimDisk, rng: &Rng) -> Env {
@@ -179,7 +179,7 @@ async fn run(
     snapshots: SnapshotSettings,
     timeouts: ElectionTimeouts,
     cluster: Arc<Mutex<Option<Uuid>>>,
-    sender: watch::Sender<Option<(MetadataNode, Storage)>>,
+    sender: watch::Sender<Option<(MetadataNode, Volume)>>,
 ) {
     let me = Identity {
         cluster_id: options.directory_state.cluster_id(),
@@ -214,7 +214,7 @@ async fn run(
     journal.max_bytes = 64 << 20;
     journal.reserve_bytes = 16 << 20;
     let options = chronik_log::Options::new(vec![PathBuf::from("/logs")], journal);
-    let (storage, completions, _) = Storage::open(env.clone(), options).unwrap();
+    let (storage, completions, _) = Volume::open(env.clone(), options).unwrap();
     tokio::spawn(completions.run());
     tokio::spawn(flush(storage.clone()));
     let options = Options {
@@ -236,7 +236,7 @@ async fn run(
 }
 
 /// Flushes the logs as the broker's flush task does.
-async fn flush(storage: Storage) {
+async fn flush(storage: Volume) {
     loop {
         storage.flush_needed().await;
         let storage = storage.clone();

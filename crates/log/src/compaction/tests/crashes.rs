@@ -120,7 +120,7 @@ fn active_segment_of_a_coordinator_log_is_closed() {
             written.compaction.closes_segment = true;
         }
         disk_log.disk.cut_power_after(calls);
-        let flushed = disk_log.storage.flush_log(&disk_log.log);
+        let flushed = disk_log.log.flush();
         let is_complete = disk_log.disk.has_power();
         if is_complete {
             disk_log.disk.cancel_power_cut();

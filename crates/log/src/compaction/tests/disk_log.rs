@@ -12,7 +12,7 @@ use super::memory_log::MemoryLog;
 use crate::compaction::{Compaction, CompactionOptions, CompactionStep};
 use crate::{
     CompactionError, JournalCompletions, Log, LogConfig, LogListener, LogRead, Options, ReadLimit,
-    Storage,
+    Volume,
 };
 
 struct NoListener;
@@ -31,7 +31,7 @@ pub(crate) const OPTIONS: CompactionOptions = CompactionOptions {
 pub(crate) struct DiskLog {
     pub disk: SimDisk,
     pub clock: Arc<ManualClock>,
-    pub storage: Storage,
+    pub storage: Volume,
     completions: JournalCompletions,
     writer: JournalWriter,
     pub log: Arc<Log>,
@@ -65,7 +65,7 @@ impl DiskLog {
         journal.reserve_bytes = 64 << 10;
         journal.free_bytes_floor = 0;
         let options = Options::new(vec!["/data/a".into()], journal);
-        let opened = Storage::open_stepped(env, options).map_err(|error| error.to_string())?;
+        let opened = Volume::open_stepped(env, options).map_err(|error| error.to_string())?;
         let (storage, completions, _, writer) = opened;
         let id = TopicPartition { topic_id: TopicId(Uuid([7; 16])), partition: 0 };
         let open = || {

@@ -15,7 +15,6 @@ use crate::compaction::swap;
 use crate::damage::repair::{Repair, RepairStep};
 use crate::error::{FlushError, RepairError, StorageStopped};
 use crate::segment::{SEGMENT_SUFFIXES, file_name};
-use crate::storage::Storage;
 
 impl Repair {
     pub(super) fn commit(&mut self) -> Result<RepairStep, RepairError> {
@@ -37,7 +36,7 @@ impl Repair {
         if self.log.lock().written.as_ref().is_none_or(|w| w.compaction.is_journaled()) {
             return Ok(());
         }
-        Storage { shared: Arc::clone(&self.log.shared) }.flush_log(&self.log)
+        self.log.flush()
     }
 
     /// Returns whether the journal has all that must be durable before files change.

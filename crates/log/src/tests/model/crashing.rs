@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use chronik_env::{CrashKind, DiskCallKind, DiskFault};
 use chronik_journal::{StepOutcome, WriteClass};
-use chronik_log::{LogListener, Storage};
+use chronik_log::{LogListener, Volume};
 use chronik_types::{LeaderEpoch, Offset};
 use parking_lot::Mutex;
 
@@ -130,7 +130,7 @@ impl ModelTest {
                 left = left.saturating_sub(1);
                 if left == 0 { DiskFault::Fail(EIO) } else { DiskFault::None }
             });
-            let opened = Storage::open_stepped(self.env(), Self::options());
+            let opened = Volume::open_stepped(self.env(), Self::options());
             if let Ok((storage, completions, _, core)) = opened {
                 self.storage = Some((storage, completions, core));
                 for at in 0..LOGS {
@@ -140,7 +140,7 @@ impl ModelTest {
             self.coverage.crashes_in_recovery += 1;
             self.crash_now();
         }
-        let opened = Storage::open_stepped(self.env(), Self::options());
+        let opened = Volume::open_stepped(self.env(), Self::options());
         let (storage, completions, _, core) = opened.map_err(|e| format!("open: {e}"))?;
         self.storage = Some((storage, completions, core));
         for at in 0..LOGS {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use chronik_env::{CrashKind, Env, ManualClock, Rng, SimDisk};
 use chronik_journal::{JournalWriter, WriteClass};
-use chronik_log::{JournalCompletions, LogConfig, Options, Storage, WriteCaching};
+use chronik_log::{JournalCompletions, LogConfig, Options, Volume, WriteCaching};
 use chronik_types::{BrokerId, DirectoryId, Timestamp, Uuid};
 
 use super::coverage::Coverage;
@@ -23,7 +23,7 @@ pub(super) struct ModelTest {
     pub(super) rng: Rng,
     pub(super) disk: SimDisk,
     pub(super) clock: Arc<ManualClock>,
-    pub(super) storage: Option<(Storage, JournalCompletions, JournalWriter)>,
+    pub(super) storage: Option<(Volume, JournalCompletions, JournalWriter)>,
     pub(super) partitions: Vec<Partition>,
     pub(super) next_value: u64,
     /// Disables flushes, except by the crash loop itself.
@@ -161,7 +161,7 @@ impl ModelTest {
         }
     }
 
-    pub(super) fn storage(&self) -> &Storage {
+    pub(super) fn storage(&self) -> &Volume {
         &self.storage.as_ref().unwrap().0
     }
 

@@ -1,0 +1,194 @@
+//! Handover of an open log to the journal of another volume.
+//!
+//! ```text
+//! 1. the complete copy gets the name of the log in the target
+//! 2. the target's journal gets the whole state in one group, and all later records
+//! 3. when that is durable, the source's journal gets DROP
+//! 4. when that is durable, the records from step 2 on count as durable
+//! ```
+//!
+//! **Invariants**
+//! - Each journal that has the log after a crash has all records that were reported as durable. So the start can keep
+//!   either one, also while the other volume is offline (`storage::conflicts`).
+//! - The files of the source do not change between the steps 2 and 4.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use chronik_journal::{LogId, Lsn};
+
+use super::{DirMoveError, DirMoveStep};
+use crate::deletion::Deletion;
+use crate::direct_write::WithheldAppends;
+use crate::error::StorageStopped;
+use crate::log::{Log, LogState};
+use crate::mutations;
+use crate::storage::Storage;
+use crate::volume::{SharedVolume, Volume};
+
+/// A handover after step 2.
+pub(super) struct Handover {
+    log: Arc<Log>,
+    data_dir: PathBuf,
+    /// Has the place of the log in the source; `None` if the log was never written.
+    former: Option<Arc<Log>>,
+}
+
+/// Keeps compactions and repairs of a log from beginning, because they belong to its volume.
+pub(super) struct ExcludedRewrites(Arc<SharedVolume>, Option<LogId>);
+
+impl Drop for ExcludedRewrites {
+    fn drop(&mut self) {
+        self.1.into_iter().for_each(|id| self.0.compactions.ended(id));
+    }
+}
+
+/// `None` while a compaction or a repair runs.
+pub(super) fn exclude_rewrites(log: &Log) -> Option<ExcludedRewrites> {
+    let id = log.lock().written.as_ref().map(|written| written.id);
+    let is_excluded = id.is_none_or(|id| log.shared.compactions.exclude(id));
+    is_excluded.then(|| ExcludedRewrites(Arc::clone(&log.shared), id))
+}
+
+/// Whether one group of the target's journal can take the tail. The entries are smaller than their batches.
+pub(super) fn fits(state: &LogState, target: &Volume) -> bool {
+    state.written.as_ref().is_none_or(|written| {
+        let batches = written.tail.bytes(written.segments.end(), state.offsets.end());
+        2 * batches + 16 * state.epochs.entries().len() <= target.append_bytes_max()
+    })
+}
+
+impl Handover {
+    /// Step 2. The caller has locked the files of both volumes. `None` if nothing has changed, because the copy in
+    /// `dir` is not current or the journal does not take the log now.
+    pub(super) fn begin(
+        storage: &Storage,
+        log: &Arc<Log>,
+        (target, data_dir): (&Volume, &Path),
+        dir: Option<&Path>,
+        is_current: impl Fn(&LogState) -> bool,
+    ) -> Option<Self> {
+        let _routes = storage.lock_routes();
+        let state = &mut *log.lock();
+        if !is_current(state) || !fits(state, target) || log.shared.is_stopped() {
+            return None;
+        }
+        let (source, partition) = (log.volume().clone(), log.partition);
+        let former = match state.written.is_some() {
+            true => Some(adopt(log, state, &target.shared, dir)?),
+            false => None,
+        };
+        log.shared.set(target.clone());
+        target.shared.registry.write().open.insert(partition, Arc::clone(log));
+        source.shared.registry.write().close(partition);
+        Some(Self { log: Arc::clone(log), data_dir: data_dir.to_owned(), former })
+    }
+
+    /// Steps 3 and 4.
+    pub(super) fn step(&mut self) -> Result<DirMoveStep, DirMoveError> {
+        let Some(former) = &self.former else {
+            return Ok(DirMoveStep::Moved(self.data_dir.clone()));
+        };
+        if self.log.shared.is_stopped() {
+            return Err(StorageStopped.into());
+        }
+        let is_adopted = self.log.lock().written.as_ref().is_some_and(|written| {
+            written.deferred.as_ref().is_none_or(|deferred| !deferred.is_empty())
+        });
+        if !is_adopted && !mutations::release_before_adoption() {
+            return Ok(DirMoveStep::JournalPending);
+        }
+        match release(former) {
+            Ok(true) => {}
+            Ok(false) if mutations::acknowledge_before_release() && is_adopted => {}
+            Ok(false) => return Ok(DirMoveStep::JournalPending),
+            Err(stopped) => {
+                // The log can neither acknowledge nor flush, so it would fill the journal.
+                let reason = "the source of a moving replica has failed in the last step";
+                self.log.shared.stop(reason.to_owned());
+                return Err(stopped.into());
+            }
+        }
+        let mut state = self.log.lock();
+        let deferred = state.written.as_mut().and_then(|written| written.deferred.take());
+        let durable = self.log.apply_durable(&mut state, &deferred.unwrap_or_default());
+        drop(state);
+        if let Some(durable) = durable {
+            self.log.notify_durable(durable);
+        }
+        self.log.shared.progress.notify_waiters();
+        self.log.shared.request_flush_if_needed();
+        self.former = None;
+        self.step()
+    }
+}
+
+/// Submits the state of a log to the journal of `target`. Returns the log that takes its place in the source.
+fn adopt(
+    log: &Arc<Log>,
+    LogState { offsets, epochs, written, .. }: &mut LogState,
+    target: &SharedVolume,
+    dir: Option<&Path>,
+) -> Option<Arc<Log>> {
+    let (written, source) = (written.as_mut()?, &log.shared);
+    let (flushed_end, end) = (written.segments.end(), offsets.end());
+    let reservation =
+        target.journal.reserve_for_reclaim(written.tail.bytes(flushed_end, end)).ok()?;
+    let records = written.state_records(offsets, epochs, Lsn::ZERO);
+
+    let former = log.volume().stand_in(log.partition, Arc::clone(&log.topic), written.id);
+    {
+        let mut state = former.lock();
+        state.closed = true;
+        state.written.as_mut()?.segments.dir = written.segments.dir.take();
+    }
+    source.register(written.id, &former);
+    source.registry.write().dropping.insert(log.partition, written.id);
+    if let Some(oldest) = written.oldest_unflushed.take() {
+        source.dirty.remove(oldest, written.id);
+    }
+
+    written.id = target.journal.new_log(log.partition);
+    target.register(written.id, log);
+    written.memory = target.admission.charge_recovered(written.tail.charge(flushed_end, end));
+    written.segments.dir = dir.map(Arc::from);
+    written.bump_generation();
+    let needs_no_flush = records.len() == 1;
+    let ticket = target.submit(reservation, log.class, written, records);
+    // Positions and tickets are those of one journal.
+    (written.durable_lsn, written.durable_ticket, written.oldest_after_plan) = (Lsn::ZERO, 0, None);
+    (written.start_ticket, written.copy_ticket, written.flush_ticket) = (ticket, ticket, ticket);
+    written.truncate_ticket = 0;
+    written.unpinned_tickets = Vec::from_iter(needs_no_flush.then_some(ticket));
+    written.withheld = WithheldAppends::default();
+    written.withheld.written(flushed_end, 0, ticket);
+    written.is_in_cached_logs = false;
+    let compaction = &mut written.compaction;
+    (compaction.journaled, compaction.is_scheduled) =
+        ((compaction.purged, compaction.compacted_end), false);
+    written.deferred = Some(Vec::new());
+    Some(former)
+}
+
+/// Deletes the log in the source. Returns whether that is durable.
+fn release(former: &Arc<Log>) -> Result<bool, StorageStopped> {
+    let (source, mut state) = (&former.shared, former.lock());
+    let written = state.written.as_mut().ok_or(StorageStopped)?;
+    if written.is_dropped && written.is_all_durable() {
+        return Ok(true);
+    }
+    if source.is_stopped() {
+        return Err(StorageStopped);
+    }
+    if !written.is_dropped {
+        let ticket = source.submit_drop(former.class, written).map_err(|_| StorageStopped)?;
+        let dir = written.segments.dir.clone();
+        drop(state);
+        source.deletions.lock().push(Deletion::DropPending {
+            log: Arc::clone(former),
+            ticket,
+            dir,
+        });
+    }
+    Ok(false)
+}

@@ -1,0 +1,396 @@
+//! Storage of a node: finds the volume of each log, and chooses one for a new log.
+//!
+//! The *primary* volume has the metadata log, the vote, and all data directories without a journal of their own.
+//!
+//! **Invariants**
+//! - A partition has a log on at most one volume, and keeps that volume until its deletion is durable.
+//! - A log that is on a failed volume, or can be on a missing one, counts as written and is not created again.
+//! - Each volume has its own part of the memory for unflushed batches, so a stalled one cannot take all.
+//!
+//! **Not here:** what the node remembers about missing volumes, and tells the controller (`broker`).
+
+mod conflicts;
+mod moves;
+mod replica_permits;
+mod separation;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_journal::WriteClass;
+use chronik_types::{DirectoryId, Offset, TopicPartition};
+use parking_lot::{RwLock, RwLockWriteGuard};
+
+pub use self::replica_permits::ReplicaPermits;
+pub use self::separation::SeparationError;
+use crate::cleanup_failures::CleanupFailure;
+use crate::completions::JournalCompletions;
+use crate::config::{LogConfig, Options};
+use crate::dirs::dir_name;
+use crate::error::{DiskError, FlushError, LogError, OpenError};
+use crate::log::{Log, LogListener};
+use crate::mutations;
+use crate::stats::StorageStats;
+use crate::volume::{RecoveryReport, Volume};
+use crate::volume_health::VolumeHealth;
+
+/// The directory of the journal in a data directory that is a volume of its own.
+pub const VOLUME_JOURNAL: &str = "volume-journal";
+
+/// See the module. Clones share the storage.
+#[derive(Clone)]
+pub struct Storage {
+    primary: Volume,
+    routes: Arc<RwLock<Routes>>,
+}
+
+/// Write-locked while a log changes its volume, and taken before the lock of a log.
+pub(crate) struct Routes {
+    /// The primary one is first.
+    volumes: Vec<Volume>,
+    missing: Vec<MissingVolume>,
+}
+
+/// A volume that could not be opened at the start.
+#[derive(Clone, Debug)]
+pub struct MissingVolume {
+    /// Its data directory.
+    pub dir: PathBuf,
+    /// The ID of that directory.
+    pub id: DirectoryId,
+    /// The cause.
+    pub reason: Arc<str>,
+    /// The partitions whose logs can be there; `None` for all.
+    pub partitions: Option<Arc<BTreeSet<TopicPartition>>>,
+}
+
+impl Routes {
+    /// The volume that has a log of the partition, or is deleting one.
+    fn volume_of(&self, partition: TopicPartition) -> Option<&Volume> {
+        let is_dropping =
+            |volume: &&Volume| volume.shared.registry.read().dropping.contains_key(&partition);
+        let found = self.volumes.iter().find(|volume| volume.has_log(partition));
+        found.or_else(|| self.volumes.iter().find(is_dropping))
+    }
+
+    /// The missing volume on which the log of a partition can be, if no other one has it.
+    fn missing_for(&self, partition: TopicPartition) -> Option<&MissingVolume> {
+        self.missing.iter().find(|missing| {
+            missing.partitions.as_ref().is_none_or(|all| all.contains(&partition))
+                && self.volume_of(partition).is_none()
+                && !mutations::recreate_offline_replicas()
+        })
+    }
+
+    /// The volume for a new log: the target of its move, or the working one with the fewest logs for each directory.
+    fn place(&self, name: &str) -> Option<&Volume> {
+        self.volumes.iter().min_by_key(|volume| {
+            let shared = &volume.shared;
+            let is_avoided = shared.is_stopped() || volume.health() != VolumeHealth::Working;
+            let is_target = shared.dirs.moves.lock().contains_key(name);
+            // The lock is held while the free space is measured.
+            let is_full = shared.full_disk.try_lock().is_some_and(|full| full.is_some());
+            let dirs = volume.dirs().len();
+            let registry = shared.registry.read();
+            (
+                is_avoided,
+                !is_target,
+                is_full,
+                (registry.open.len() + registry.unopened.len()) / dirs.max(1),
+            )
+        })
+    }
+}
+
+impl Storage {
+    /// A storage with one volume.
+    #[must_use]
+    pub fn new(primary: Volume) -> Self {
+        let routes = Routes { volumes: vec![primary.clone()], missing: Vec::new() };
+        Self { primary, routes: Arc::new(RwLock::new(routes)) }
+    }
+
+    /// The volume with the metadata log. The node must exit when it has stopped.
+    #[must_use]
+    pub fn primary(&self) -> &Volume {
+        &self.primary
+    }
+
+    /// All volumes that have been opened, the primary one first.
+    #[must_use]
+    pub fn volumes(&self) -> Vec<Volume> {
+        self.routes.read().volumes.clone()
+    }
+
+    /// Opens and adds the volume in `dir`, which has a [`VOLUME_JOURNAL`]. [`Storage::resolve_conflicts`] must follow.
+    ///
+    /// # Errors
+    /// See [`OpenError`].
+    pub fn open_volume(
+        &self,
+        dir: &Path,
+        id: DirectoryId,
+    ) -> Result<(Volume, JournalCompletions, RecoveryReport), OpenError> {
+        let (env, options) = (self.primary.shared.env.clone(), self.options_of(dir, id));
+        if chronik_journal::find(&*env.disk, &options.journal.dir)?.is_none() {
+            return Err(
+                DiskError::corrupt(&options.journal.dir, 0, "the journal has no files").into()
+            );
+        }
+        let opened = Volume::open_beside(env, options, Some(&self.primary))?;
+        self.add(opened.0.clone());
+        Ok(opened)
+    }
+
+    pub(crate) fn options_of(&self, dir: &Path, id: DirectoryId) -> Options {
+        let mut options = self.primary.shared.options.clone();
+        options.log_dirs = vec![dir.to_owned()];
+        options.journal.data_dirs = vec![dir.to_owned()];
+        options.journal.dir = dir.join(VOLUME_JOURNAL);
+        options.journal.directory_id = id;
+        options.journal.newest_format = true;
+        options
+    }
+
+    pub(crate) fn add(&self, volume: Volume) {
+        let volumes = &mut self.routes.write().volumes;
+        volumes.push(volume);
+        let all: usize = volumes.iter().map(|volume| volume.dirs().len()).sum();
+        for volume in volumes {
+            let (shared, part) =
+                (&volume.shared, |limit: usize| limit / all.max(1) * volume.dirs().len());
+            shared.admission.set_bytes_max(part(shared.options.unflushed_bytes_max));
+            shared.files.set_files_max(part(shared.options.open_files_max));
+        }
+    }
+
+    /// The volumes that could not be opened.
+    #[must_use]
+    pub fn missing_volumes(&self) -> Vec<MissingVolume> {
+        self.routes.read().missing.clone()
+    }
+
+    /// Replaces the volumes that could not be opened.
+    pub fn set_missing_volumes(&self, missing: Vec<MissingVolume>) {
+        self.routes.write().missing = missing;
+    }
+
+    /// The data directories that cannot be used until the next start, each with the cause.
+    #[must_use]
+    pub fn failed_dirs(&self) -> Vec<(PathBuf, Arc<str>)> {
+        let routes = self.routes.read();
+        let failed = |volume: &Volume| Some((volume.dirs().pop()?, volume.failure()?));
+        let missing =
+            routes.missing.iter().map(|missing| (missing.dir.clone(), Arc::clone(&missing.reason)));
+        routes.volumes.iter().skip(1).filter_map(failed).chain(missing).collect()
+    }
+
+    /// The ID of a data directory that has a journal of its own.
+    #[must_use]
+    pub fn directory_id(&self, dir: &Path) -> Option<DirectoryId> {
+        let missing = self.missing_volumes().into_iter().find(|missing| missing.dir == dir);
+        let mut opened = self.volumes().into_iter().skip(1).filter(|volume| volume.dirs() == [dir]);
+        missing
+            .map(|missing| missing.id)
+            .or_else(|| Some(opened.next()?.shared.options.journal.directory_id))
+    }
+
+    /// Whether a data directory has failed or is stalled.
+    #[must_use]
+    pub fn is_dir_offline(&self, dir: &Path) -> bool {
+        self.volume_with(dir).is_none_or(|volume| volume.is_offline())
+    }
+
+    /// Whether the log of a partition is, or can be, in a data directory that has failed or is stalled.
+    #[must_use]
+    pub fn is_offline(&self, partition: TopicPartition) -> bool {
+        let routes = self.routes.read();
+        routes.volume_of(partition).is_some_and(Volume::is_offline)
+            || routes.missing_for(partition).is_some()
+    }
+
+    /// The partitions that have a log on a volume, also one that is not written or is being deleted.
+    #[must_use]
+    pub fn partitions_on(&self, volume: &Volume) -> BTreeSet<TopicPartition> {
+        let all: Vec<_> = volume.shared.registry.read().partitions().collect();
+        let routes = self.routes.read();
+        let is_here = |partition: &TopicPartition| {
+            routes.volume_of(*partition).is_some_and(|it| Arc::ptr_eq(&it.shared, &volume.shared))
+        };
+        all.into_iter().filter(is_here).collect()
+    }
+
+    pub(crate) fn lock_routes(&self) -> RwLockWriteGuard<'_, Routes> {
+        self.routes.write()
+    }
+
+    fn volume_of(&self, partition: TopicPartition) -> Option<Volume> {
+        self.routes.read().volume_of(partition).cloned()
+    }
+
+    fn volume_with(&self, dir: &Path) -> Option<Volume> {
+        self.volumes().into_iter().find(|volume| volume.dirs().iter().any(|own| own == dir))
+    }
+
+    /// The volumes that are not offline.
+    fn online(&self) -> impl Iterator<Item = Volume> + use<> {
+        self.volumes().into_iter().filter(|volume| !volume.is_offline())
+    }
+
+    /// The partitions that `list` returns for the volumes that are not offline, in order.
+    fn list(&self, list: impl Fn(&Volume) -> Vec<TopicPartition>) -> Vec<TopicPartition> {
+        let routes = self.routes.read();
+        let online = routes.volumes.iter().filter(|volume| !volume.is_offline());
+        let mut partitions: Vec<_> = online.flat_map(list).collect();
+        partitions.sort_unstable();
+        partitions.dedup();
+        partitions
+    }
+
+    /// As [`Volume::open_log`]. The caller makes one call at a time for a partition.
+    ///
+    /// # Errors
+    /// See [`LogError`].
+    pub fn open_log(
+        &self,
+        partition: TopicPartition,
+        topic: &str,
+        config: Arc<LogConfig>,
+        class: WriteClass,
+        listener: Arc<dyn LogListener>,
+    ) -> Result<Arc<Log>, LogError> {
+        let routes = self.routes.read();
+        if let Some(missing) = routes.missing_for(partition) {
+            return Err(LogError::Offline(missing.dir.clone()));
+        }
+        let place = || routes.place(&dir_name(topic, partition.partition));
+        let volume = routes.volume_of(partition).or_else(place).unwrap_or(&self.primary).clone();
+        drop(routes);
+        if volume.health() == VolumeHealth::Stalled {
+            return Err(LogError::Offline(volume.dirs().pop().unwrap_or_default()));
+        }
+        volume.open_log(partition, topic, config, class, listener)
+    }
+
+    /// Whether the partition has a log on this node, written or only open.
+    #[must_use]
+    pub fn has_log(&self, partition: TopicPartition) -> bool {
+        let routes = self.routes.read();
+        routes.volumes.iter().any(|volume| volume.has_log(partition))
+            || routes.missing_for(partition).is_some()
+    }
+
+    /// Whether the log of the partition has been written.
+    #[must_use]
+    pub fn is_written(&self, partition: TopicPartition) -> bool {
+        let routes = self.routes.read();
+        routes.volumes.iter().any(|volume| volume.is_written(partition))
+            || routes.missing_for(partition).is_some()
+    }
+
+    /// The log of the partition, if it is open.
+    #[must_use]
+    pub fn log(&self, partition: TopicPartition) -> Option<Arc<Log>> {
+        self.routes.read().volumes.iter().find_map(|volume| volume.log(partition))
+    }
+
+    /// As [`Volume::delete_log`].
+    ///
+    /// # Errors
+    /// See [`LogError`].
+    pub fn delete_log(&self, partition: TopicPartition) -> Result<(), LogError> {
+        let volume = self.volume_of(partition).ok_or(LogError::NotFound(partition))?;
+        if volume.health() == VolumeHealth::Stalled && volume.log(partition).is_none() {
+            // The search for its directory would block.
+            return Err(LogError::Offline(volume.dirs().pop().unwrap_or_default()));
+        }
+        match volume.delete_log(partition) {
+            // The log has just changed its volume.
+            Err(LogError::NotFound(_)) if self.log(partition).is_some() => {
+                self.delete_log(partition)
+            }
+            deleted => deleted,
+        }
+    }
+
+    /// As [`Volume::retire_orphaned_log`].
+    ///
+    /// # Errors
+    /// See [`LogError`].
+    pub fn retire_orphaned_log(&self, partition: TopicPartition) -> Result<(), LogError> {
+        self.volume_of(partition)
+            .ok_or(LogError::NotFound(partition))?
+            .retire_orphaned_log(partition)
+    }
+
+    /// As [`Volume::make_openable`].
+    ///
+    /// # Errors
+    /// If a file cannot be written.
+    pub fn make_openable(&self, partition: TopicPartition, topic: &str) -> Result<(), DiskError> {
+        let volume = self.volume_of(partition).filter(|volume| !volume.is_offline());
+        volume.map_or(Ok(()), |volume| volume.make_openable(partition, topic))
+    }
+
+    /// [`Volume::written_logs`] of the volumes that are not offline.
+    #[must_use]
+    pub fn written_logs(&self) -> Vec<TopicPartition> {
+        self.list(Volume::written_logs)
+    }
+
+    /// [`Volume::logs_blocking_journal`] of the volumes that are not offline.
+    #[must_use]
+    pub fn logs_blocking_journal(&self) -> Vec<TopicPartition> {
+        self.list(Volume::logs_blocking_journal)
+    }
+
+    /// [`Volume::journal_blocked`] for any volume.
+    pub async fn journal_blocked(&self) {
+        self.primary.journal_blocked().await;
+    }
+
+    /// [`Volume::suspects`] of all volumes.
+    pub async fn suspects(&self) -> BTreeMap<TopicPartition, BTreeSet<Offset>> {
+        self.primary.suspects().await
+    }
+
+    /// [`Volume::cleanup_failures`] of all volumes.
+    #[must_use]
+    pub fn cleanup_failures(&self) -> Vec<CleanupFailure> {
+        self.primary.cleanup_failures()
+    }
+
+    /// [`Volume::full_disk`] of the first volume that has one.
+    #[must_use]
+    pub fn full_disk(&self) -> Option<PathBuf> {
+        // Each volume updates its state.
+        self.online().fold(None, |first, volume| first.or(volume.full_disk()))
+    }
+
+    /// The longest [`Volume::flush_stalled_for`].
+    #[must_use]
+    pub fn flush_stalled_for(&self) -> Duration {
+        self.volumes().iter().map(Volume::flush_stalled_for).max().unwrap_or_default()
+    }
+
+    /// The counters and sizes of all volumes together.
+    #[must_use]
+    pub fn stats(&self) -> StorageStats {
+        self.volumes().iter().map(Volume::stats).reduce(StorageStats::plus).unwrap_or_default()
+    }
+
+    /// [`Volume::flush_all`] for each volume.
+    ///
+    /// # Errors
+    /// The first error. The other volumes are flushed anyway.
+    pub fn flush_all(&self) -> Result<(), FlushError> {
+        self.volumes().iter().map(Volume::flush_all).fold(Ok(()), Result::and)
+    }
+
+    /// [`Volume::shutdown`] for each volume. The primary one is first, because another one can hang.
+    pub fn shutdown(&self) {
+        self.volumes().iter().for_each(Volume::shutdown);
+    }
+}

@@ -1,0 +1,90 @@
+//! Moves between data directories of any volumes. The volume of the target has the request.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use chronik_types::{PartitionId, TopicPartition};
+
+use crate::dir_move::{DirMove, DirMoveError};
+use crate::dirs::dir_name;
+use crate::error::StorageStopped;
+use crate::log::Log;
+use crate::log_size::LogSize;
+use crate::storage::Storage;
+use crate::volume::Volume;
+
+impl Storage {
+    /// As [`Volume::request_dir_move`].
+    ///
+    /// # Errors
+    /// See [`DirMoveError`].
+    pub fn request_dir_move(
+        &self,
+        partition: TopicPartition,
+        topic: &str,
+        target: &Path,
+    ) -> Result<(), DirMoveError> {
+        if self.is_offline(partition) || self.is_dir_offline(target) {
+            return Err(StorageStopped.into());
+        }
+        let volume =
+            self.volume_with(target).ok_or_else(|| DirMoveError::UnknownDir(target.to_owned()))?;
+        if !volume.has_log(partition) {
+            volume.shared.check_space(target, self.log_size(partition, topic).bytes)?;
+        }
+        volume.request_dir_move(partition, topic, target)?;
+        let mut others = self.online().filter(|other| !Arc::ptr_eq(&other.shared, &volume.shared));
+        others.try_for_each(|other| other.cancel_dir_move(topic, partition.partition))
+    }
+
+    /// Completes when a move has been requested since the last call.
+    pub async fn dir_move_requested(&self) {
+        self.primary.shared.move_requested.notified().await;
+    }
+
+    /// The topics and partitions of the requested moves.
+    #[must_use]
+    pub fn requested_dir_moves(&self) -> Vec<(String, PartitionId)> {
+        self.volumes()
+            .iter()
+            .filter(|volume| volume.failure().is_none())
+            .flat_map(Volume::requested_dir_moves)
+            .collect()
+    }
+
+    /// As [`Volume::cancel_dir_move`].
+    ///
+    /// # Errors
+    /// If the copy cannot be renamed.
+    pub fn cancel_dir_move(&self, topic: &str, partition: PartitionId) -> Result<(), DirMoveError> {
+        self.online().try_for_each(|volume| volume.cancel_dir_move(topic, partition))
+    }
+
+    /// Begins to carry out the request for a log. Only one move may run at a time.
+    #[must_use]
+    pub fn begin_dir_move(&self, log: Arc<Log>) -> DirMove {
+        let target = self.target_of(&dir_name(&log.topic, log.partition.partition));
+        let target = target.unwrap_or_else(|| log.volume().clone());
+        DirMove::to(log, target, Some(self.clone()))
+    }
+
+    /// As [`Volume::log_size`]. Nothing is known about a log that is offline.
+    #[must_use]
+    pub fn log_size(&self, partition: TopicPartition, topic: &str) -> LogSize {
+        let target = self.target_of(&dir_name(topic, partition.partition));
+        let volume = self.volume_of(partition).or_else(|| target.clone());
+        match volume.filter(|volume| !volume.is_offline()) {
+            Some(volume) => {
+                volume.size_with_move(partition, topic, target.as_ref().unwrap_or(&volume))
+            }
+            None => LogSize::default(),
+        }
+    }
+
+    fn target_of(&self, name: &str) -> Option<Volume> {
+        let has_request = |volume: &&Volume| {
+            !volume.shared.is_stopped() && volume.shared.dirs.moves.lock().contains_key(name)
+        };
+        self.routes.read().volumes.iter().find(has_request).cloned()
+    }
+}

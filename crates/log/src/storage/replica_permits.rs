@@ -1,0 +1,72 @@
+//! Append capacity for one message of a leader, which has records for the logs of any volumes.
+//!
+//! **Invariant:** the wait for a volume ends when it is offline, so that the records for the others can follow.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use chronik_journal::WriteClass;
+use chronik_types::{Monotonic, TopicPartition};
+
+use crate::admission::AppendPermit;
+use crate::error::{AdmitError, StorageStopped};
+use crate::storage::Storage;
+
+/// No deadline: a follower that waits too long is removed from the in-sync set.
+const NEVER: Monotonic = Monotonic(Duration::from_secs(u32::MAX as u64));
+
+/// See the module.
+pub struct ReplicaPermits {
+    /// The number of the volume of each part.
+    volumes: Vec<usize>,
+    permits: BTreeMap<usize, Result<AppendPermit, AdmitError>>,
+}
+
+impl ReplicaPermits {
+    /// The permit for the part at this index.
+    ///
+    /// # Errors
+    /// The reason why its volume has refused it.
+    pub fn of_part(&mut self, index: usize) -> Result<&mut AppendPermit, AdmitError> {
+        let permit = self.volumes.get(index).and_then(|volume| self.permits.get_mut(volume));
+        permit.ok_or(StorageStopped)?.as_mut().map_err(|error| *error)
+    }
+}
+
+impl Storage {
+    /// Waits for the capacity for `parts`: partitions, each with the bytes of its batches, in one buffer.
+    pub fn admit_replicas<P: Iterator<Item = (TopicPartition, usize)>>(
+        &self,
+        parts: P,
+        buffer_bytes: usize,
+    ) -> impl Future<Output = ReplicaPermits> + Send + use<P> {
+        let (mut volumes, mut bytes) = (Vec::new(), BTreeMap::new());
+        let routes = self.routes.read();
+        for (partition, part_bytes) in parts {
+            // A new log exchanges the permit of the primary volume.
+            let mut others = routes.volumes.iter().enumerate().skip(1);
+            let (at, volume) =
+                others.find(|(_, volume)| volume.has_log(partition)).unwrap_or((0, &self.primary));
+            volumes.push(at);
+            let (_, sum) = bytes.entry(at).or_insert_with(|| (volume.clone(), 0));
+            *sum = part_bytes.saturating_add(*sum).min(buffer_bytes);
+        }
+        drop(routes);
+        async move {
+            let mut permits = BTreeMap::new();
+            // All streams wait in the same order, so they cannot wait for each other's permits.
+            for (at, (volume, bytes)) in bytes {
+                let permit = match volume.try_admit(WriteClass::Replica, bytes) {
+                    Some(permit) => Ok(permit),
+                    None => {
+                        let admitted =
+                            volume.unless_offline(volume.admit(WriteClass::Replica, bytes, NEVER));
+                        admitted.await.unwrap_or(Err(StorageStopped.into()))
+                    }
+                };
+                permits.insert(at, permit.map(|permit| permit.in_buffer(buffer_bytes)));
+            }
+            ReplicaPermits { volumes, permits }
+        }
+    }
+}

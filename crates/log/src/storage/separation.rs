@@ -1,0 +1,209 @@
+//! Separation: a data directory of the primary volume becomes a volume of its own.
+//!
+//! ```text
+//! 1. the metadata log moves to the primary directory, if an earlier release has put it here
+//! 2. volume-journal.new gets the records of the directory's logs, and is sealed
+//! 3. volume-journal.new ─► volume-journal            this step decides
+//! 4. the primary journal drops these logs            `conflicts`
+//! ```
+//!
+//! **Invariant:** no segment of another log is read or written, and no log is opened. A damaged one stays as it is.
+
+use std::collections::BTreeSet;
+use std::io::IoSlice;
+use std::path::Path;
+use std::sync::Arc;
+
+use chronik_env::{Env, OpenMode};
+use chronik_journal::{
+    DurableGroup, DurableSink, FlushRecord, JournalError, JournalOpenError, JournalOptions,
+    JournalRecord, Lsn, RecoveredLog, ReserveError, StepOutcome, WriteClass,
+};
+use chronik_types::{DirectoryId, TopicId, TopicPartition};
+use parking_lot::Mutex;
+
+use crate::deletion::Deletion;
+use crate::dir_move::{self, MOVED, MOVING, rename_durably};
+use crate::error::DiskError;
+use crate::replay::replay;
+use crate::storage::{Storage, VOLUME_JOURNAL};
+use crate::volume::{SharedVolume, record_bytes_max};
+
+/// The size of one read and write of the metadata log.
+const CHUNK_BYTES: u64 = 1 << 20;
+
+/// Why a data directory stays in the primary volume.
+#[derive(Debug, thiserror::Error)]
+pub enum SeparationError {
+    /// One of its logs is open.
+    #[error("its logs are in use")]
+    InUse,
+    /// It is not known which logs the directory has.
+    #[error("the journal has skipped damage, or the directory of a log is missing")]
+    Damaged,
+    /// A file cannot be read or written.
+    #[error(transparent)]
+    Disk(#[from] DiskError),
+    /// The new journal cannot be created.
+    #[error(transparent)]
+    Journal(#[from] JournalOpenError),
+    /// It does not take a record.
+    #[error(transparent)]
+    Refused(#[from] ReserveError),
+    /// It cannot be written.
+    #[error("cannot write its journal: {0}")]
+    Write(String),
+}
+
+impl Storage {
+    /// Whether the primary volume has the directory of a log in `dir`.
+    #[must_use]
+    pub fn shares_logs_in(&self, dir: &Path) -> bool {
+        let dirs = &self.primary.shared.dirs;
+        dirs.names().iter().any(|name| dirs.find(name).is_some_and(|log| log.parent() == Some(dir)))
+    }
+
+    /// Steps 1 to 3; [`Storage::open_volume`] must follow. While logs can be opened, `dir` must have none. Blocks.
+    ///
+    /// # Errors
+    /// See [`SeparationError`]. If it is unknown whether a step has had its effect, the primary volume stops.
+    pub fn separate(&self, dir: &Path, id: DirectoryId) -> Result<(), SeparationError> {
+        let shared = &self.primary.shared;
+        let env = &shared.env;
+        // The new journal would not know the directories of deleted logs.
+        while shared.deletions.lock().iter().any(Deletion::is_ready) && !shared.is_stopped() {
+            shared.continue_deletions()?;
+        }
+        let _moving = shared.moving.lock();
+        let _files = shared.file_locks.all();
+        let all = shared.registry.read().partitions().collect();
+        let mut dirs = shared.dirs.find_partitions(env, &all);
+        let lacks_dir = |partition: &TopicPartition, log: &RecoveredLog| {
+            let needs_files =
+                || replay(*partition, log).is_ok_and(|it| !it.reset && it.start < it.flushed_end);
+            !dirs.contains_key(partition) && needs_files()
+        };
+        let is_damaged =
+            shared.registry.read().unopened.iter().any(|(tp, (_, log))| lacks_dir(tp, log));
+        if is_damaged || shared.journal_has_gaps {
+            return Err(SeparationError::Damaged);
+        }
+        dirs.retain(|_, log| log.parent() == Some(dir));
+        if dirs.keys().any(|partition| !shared.registry.read().unopened.contains_key(partition)) {
+            return Err(SeparationError::InUse);
+        }
+        if let Some(metadata) = dirs.remove(&TopicPartition::METADATA) {
+            shared.move_to_first_dir(&metadata)?;
+        }
+        let mut options = self.options_of(dir, id).journal;
+        options.dir.set_extension("new");
+        shared.write_journal(options.clone(), &dirs.into_keys().collect())?;
+        rename_durably(env, &options.dir, &dir.join(VOLUME_JOURNAL)).inspect_err(|error| {
+            shared.stop(format!("failed to create the journal of a volume: {error}"))
+        })?;
+        shared.dirs.remove(dir);
+        shared.journal.forget_data_dir(dir);
+        shared.locks.lock().retain(|(locked, _)| locked != dir);
+        Ok(())
+    }
+}
+
+impl SharedVolume {
+    /// Step 1, with the steps of any move. The log is not open.
+    fn move_to_first_dir(&self, source: &Arc<Path>) -> Result<(), DiskError> {
+        let (env, paths) = (&self.env, self.dirs.paths());
+        let name = source.file_name().unwrap_or_default().to_string_lossy();
+        let Some(first) = paths.first() else { return Ok(()) };
+        let (copy, moved) = (first.join(MOVING).join(&*name), first.join(MOVED));
+        create_empty(env, &copy)?;
+        for file in env.disk.read_dir(source).map_err(DiskError::io(source))? {
+            let (from, to) = (source.join(&file.name), copy.join(&file.name));
+            let copy_file = || {
+                let (input, output) =
+                    (env.disk.open(&from, OpenMode::READ)?, env.disk.open(&to, OpenMode::CREATE)?);
+                for position in (0..file.len).step_by(CHUNK_BYTES as usize) {
+                    let chunk = input
+                        .read_bytes(CHUNK_BYTES.min(file.len - position) as usize, position)?;
+                    output.write_all_at(&[IoSlice::new(&chunk)], position)?;
+                }
+                output.sync_data()
+            };
+            copy_file().map_err(DiskError::io(&from))?;
+        }
+        env.disk.sync_dir(&copy).map_err(DiskError::io(&copy))?;
+        env.disk.create_dir_all_durably(&moved).map_err(DiskError::io(&moved))?;
+        rename_durably(env, &copy, &moved.join(&*name))
+            .and_then(|()| dir_move::recover(env, &paths))
+            .inspect_err(|error| self.stop(format!("failed to move the metadata log: {error}")))?;
+        self.dirs.moves.lock().remove(&*name);
+        self.dirs.forget(source);
+        self.dirs.moved(&name, first);
+        Ok(())
+    }
+
+    /// Step 2.
+    fn write_journal(
+        &self,
+        options: JournalOptions,
+        logs: &BTreeSet<TopicPartition>,
+    ) -> Result<(), SeparationError> {
+        create_empty(&self.env, &options.dir)?;
+        let failure = Arc::default();
+        let (_, opened) = chronik_journal::open(&self.env, options)?;
+        let mut writer = opened.into_writer(Box::new(FailureSink(Arc::clone(&failure))));
+        let journal = writer.journal();
+        let submit = |id, record: JournalRecord| {
+            let reservation = journal.reserve_for_reclaim(record_bytes_max(&record))?;
+            Ok::<_, ReserveError>(journal.submit(
+                reservation,
+                WriteClass::Internal,
+                id,
+                vec![record],
+            ))
+        };
+        // Without a record it would have no file, and could not be told from one that has lost its files.
+        submit(
+            journal.new_log(TopicPartition { topic_id: TopicId::default(), partition: 0 }),
+            JournalRecord::Drop,
+        )?;
+        let registry = self.registry.read();
+        for (_, log) in logs.iter().filter_map(|partition| registry.unopened.get(partition)) {
+            let id = journal.new_log(log.partition);
+            if let Some(flushed) = log.flushed.clone() {
+                submit(id, JournalRecord::Flushed(FlushRecord { lsn: Lsn::ZERO, ..flushed }))?;
+            }
+            log.records.iter().try_for_each(|(_, record)| submit(id, record.clone()).map(drop))?;
+        }
+        drop(registry);
+        let mut run =
+            || std::iter::repeat_with(|| writer.step()).find(|step| *step != StepOutcome::Durable);
+        if run() == Some(StepOutcome::WaitingForSpace) {
+            return Err(ReserveError::DiskFull.into());
+        }
+        journal.shutdown();
+        run();
+        let failure: Option<String> = failure.lock().take();
+        failure.map_or(Ok(()), |error| Err(SeparationError::Write(error)))
+    }
+}
+
+/// Creates a directory, in place of one from an interrupted attempt.
+fn create_empty(env: &Env, dir: &Path) -> Result<(), DiskError> {
+    if env.disk.exists(dir) {
+        env.disk.remove_dir_all(dir).map_err(DiskError::io(dir))?;
+    }
+    env.disk.create_dir_all_durably(dir).map_err(DiskError::io(dir))
+}
+
+/// Keeps the error with which a journal has stopped.
+struct FailureSink(Arc<Mutex<Option<String>>>);
+
+impl DurableSink for FailureSink {
+    fn group_durable(&mut self, _: DurableGroup) {}
+
+    fn space_freed(&mut self) {}
+
+    fn failed(&mut self, error: &JournalError) {
+        *self.0.lock() = Some(error.to_string());
+    }
+}

@@ -1,0 +1,61 @@
+//! Health of a volume: whether its logs can be used.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use crate::volume::Volume;
+
+/// Whether a volume that has not stopped completes writes. The owner of the volume determines that.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum VolumeHealth {
+    /// It does.
+    #[default]
+    Working,
+    /// It does, but had stalled so recently that it should not get new work.
+    Recovered,
+    /// It does not.
+    Stalled,
+}
+
+impl Volume {
+    /// The data directories.
+    #[must_use]
+    pub fn dirs(&self) -> Vec<PathBuf> {
+        self.shared.dirs.paths()
+    }
+
+    /// The value of the last [`Volume::set_health`].
+    #[must_use]
+    pub fn health(&self) -> VolumeHealth {
+        *self.shared.health.borrow()
+    }
+
+    /// Sets the health, and returns the earlier one.
+    #[must_use]
+    pub fn set_health(&self, health: VolumeHealth) -> VolumeHealth {
+        self.shared.health.send_replace(health)
+    }
+
+    /// The reason why the volume has stopped, if it has.
+    #[must_use]
+    pub fn failure(&self) -> Option<Arc<str>> {
+        self.stopped().borrow().clone()
+    }
+
+    /// Whether the volume has stopped or is stalled. A call that needs its disk can then block for ever.
+    #[must_use]
+    pub fn is_offline(&self) -> bool {
+        self.shared.is_stopped() || self.health() == VolumeHealth::Stalled
+    }
+
+    /// Runs `work` until the volume [is offline](Volume::is_offline). It does not begin if the volume is so already.
+    pub async fn unless_offline<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let (mut stopped, mut health) = (self.stopped(), self.shared.health.subscribe());
+        tokio::select! {
+            biased;
+            _ = stopped.wait_for(Option::is_some) => None,
+            _ = health.wait_for(|health| *health == VolumeHealth::Stalled) => None,
+            result = work => Some(result),
+        }
+    }
+}
