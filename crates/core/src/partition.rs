@@ -18,6 +18,7 @@
 //! **Not here:** advancing the high watermark (`high_watermark`), finding the role in the committed image
 //! (`role`), storage (`chronik-log`), replication decisions (`chronik-replication`).
 
+pub mod cached_topics;
 mod high_watermark;
 pub mod journal_reclaim;
 pub mod latch;

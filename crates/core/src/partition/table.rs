@@ -23,6 +23,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 use crate::error::RequestError;
+use crate::partition::cached_topics::CachedTopics;
 use crate::partition::locks::PartitionLocks;
 use crate::partition::log_events::LogEvents;
 use crate::partition::mode::{PartitionMode, WriteMode};
@@ -291,6 +292,10 @@ impl Partitions {
     /// The settings of a topic on this broker.
     pub fn settings_of(&self, image: &MetadataImage, topic: &Topic) -> Arc<TopicSettings> {
         self.settings.of(image, topic)
+    }
+
+    pub(crate) fn cached_topics(&self) -> &CachedTopics {
+        &self.settings.cached_topics
     }
 
     /// Drops the cached settings of a deleted topic.

@@ -18,6 +18,7 @@ use parking_lot::RwLock;
 use crate::feature::FeatureList;
 use crate::mutations;
 use crate::node::options::Options;
+use crate::partition::cached_topics::CachedTopics;
 use crate::partition::mode::TopicMode;
 use crate::replication::quota::ThrottledReplicas;
 
@@ -72,8 +73,6 @@ impl TopicSettings {
             is_coordinator_log: internal,
             max_message_bytes: usize::try_from(config.max_message_bytes).unwrap_or(0),
             write_caching: match config.write_caching {
-                // Records of internal topics and schemas are never acknowledged before they are durable.
-                _ if internal || config.schema_registry_managed => WriteCaching::Off,
                 keys::WriteCaching::Off => WriteCaching::Off,
                 keys::WriteCaching::Leader => WriteCaching::Leader,
                 keys::WriteCaching::All => WriteCaching::All,
@@ -135,6 +134,7 @@ pub struct SettingsSource {
     producer_id_expiration_ms: i64,
     decompressed_batch_max_bytes: usize,
     pub(super) features: FeatureList,
+    pub(super) cached_topics: CachedTopics,
     cache: RwLock<HashMap<TopicId, Arc<TopicSettings>>>,
 }
 
@@ -146,6 +146,7 @@ impl SettingsSource {
             producer_id_expiration_ms: options.producer_id_expiration_ms,
             decompressed_batch_max_bytes: options.decompressed_batch_max_bytes,
             features,
+            cached_topics: CachedTopics::default(),
             cache: RwLock::default(),
         }
     }
@@ -183,13 +184,19 @@ impl SettingsSource {
             config.cleanup_policy.delete = true;
             (config.retention_ms, config.retention_bytes) = (-1, -1);
         }
-        if config.write_caching == keys::WriteCaching::All
-            && check_recovery_level(image, "").is_err()
-        {
+        let internal = is_internal(&topic.name);
+        let may_cache = match config.write_caching {
+            keys::WriteCaching::Off => false,
+            // Records of internal topics and schemas are never acknowledged before they are durable.
+            _ if internal || config.schema_registry_managed => false,
+            _ if check_recovery_level(image, "").is_ok() => self.cached_topics.request(topic.id),
+            keys::WriteCaching::Leader => true,
             // The value is from this node's file. An older controller would not know that a crash loses records.
+            keys::WriteCaching::All => false,
+        };
+        if !may_cache {
             config.write_caching = keys::WriteCaching::Off;
         }
-        let internal = is_internal(&topic.name);
         let dynamic = [layers.dynamic_broker, layers.dynamic_default];
         let expiration = dynamic.iter().find_map(|layer| layer.get("producer.id.expiration.ms"));
         let expiration = expiration.and_then(|text| text.trim().parse().ok());
