@@ -14,7 +14,6 @@ use chronik_monitoring::Monitoring;
 use chronik_monitoring::event_log::EventLog;
 use chronik_security::quota::Quota;
 use chronik_types::{BrokerId, Uuid};
-use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use crate::authentication::scram_sessions::ScramSessions;
@@ -36,7 +35,7 @@ pub(crate) struct Broker {
     pub monitoring: Arc<Monitoring>,
     /// Limits the threads that match subscription patterns.
     pub pattern_slots: Arc<Semaphore>,
-    pub fetch_sessions: Mutex<FetchSessions>,
+    pub fetch_sessions: FetchSessions,
     pub producer_ids: ProducerIds,
     pub lost_brokers: LostBrokers,
     pub scram_sessions: ScramSessions,
@@ -82,7 +81,7 @@ impl Broker {
             features: Features::new(&core, &coordinators, features),
             monitoring: Monitoring::new(&coordinators, events, registry),
             pattern_slots: Arc::new(Semaphore::new(PATTERN_THREADS_MAX)),
-            fetch_sessions: Mutex::new(FetchSessions::new(options.fetch_session_slots)),
+            fetch_sessions: FetchSessions::new(options.fetch_session_slots),
             producer_ids: ProducerIds::default(),
             lost_brokers: LostBrokers::new(options.node_id, core.now()),
             scram_sessions: ScramSessions::default(),

@@ -7,6 +7,7 @@
 //! - There are never more sessions than slots. A full cache evicts only a session that was idle for
 //!   [`EVICTION_IDLE`]. If there is none, the response has session ID 0 and the client sends full requests.
 //! - Partitions that returned data move to the end of their session, so that no partition starves.
+//! - The partitions of a session are visited under its own lock, so that requests of others do not wait for that.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use std::time::Duration;
 
 use chronik_security::Principal;
 use chronik_types::{ErrorCode, LeaderEpoch, Monotonic, Offset, TopicId};
+use parking_lot::{Mutex, RwLock};
 
 use crate::mutations;
 
@@ -90,34 +92,31 @@ struct Session {
     /// The key of each partition in `order`.
     positions: HashMap<Key, u64>,
     next_position: u64,
-    /// The user that opened the session; `None` before [`FetchSessions::set_owner`].
-    owner: Option<Principal>,
+    /// The user that opened the session.
+    owner: Principal,
 }
 
 /// The fetch sessions of this broker.
 #[derive(Debug)]
 pub(crate) struct FetchSessions {
     slots: usize,
-    sessions: HashMap<i32, Session>,
+    sessions: RwLock<HashMap<i32, Arc<Mutex<Session>>>>,
 }
 
 impl FetchSessions {
     /// A cache of `slots` sessions (`max.incremental.fetch.session.cache.slots`).
     pub fn new(slots: usize) -> Self {
-        Self { slots, sessions: HashMap::new() }
+        Self { slots, sessions: RwLock::default() }
+    }
+
+    fn get(&self, id: i32) -> Option<Arc<Mutex<Session>>> {
+        self.sessions.read().get(&id).cloned()
     }
 
     /// Whether a user can continue the session with this ID. A session that does not exist has no owner.
     pub fn is_of(&self, id: i32, user: &Principal) -> bool {
-        let owner = self.sessions.get(&id).and_then(|session| session.owner.as_ref());
-        owner.is_none_or(|owner| owner == user) || mutations::share_fetch_sessions()
-    }
-
-    /// Sets the user of a new session.
-    pub fn set_owner(&mut self, id: i32, user: &Principal) {
-        if let Some(session) = self.sessions.get_mut(&id) {
-            session.owner.get_or_insert_with(|| user.clone());
-        }
+        self.get(id).is_none_or(|session| session.lock().owner == *user)
+            || mutations::share_fetch_sessions()
     }
 
     /// Starts a request. Returns the partitions to fetch, in order.
@@ -125,20 +124,23 @@ impl FetchSessions {
     /// # Errors
     /// The top-level error code of the response if the session does not exist or does not match.
     pub fn begin(
-        &mut self,
+        &self,
         now: Monotonic,
         request: SessionRequest,
         partitions: Vec<FetchPartition>,
         forgotten: &[Key],
     ) -> Result<(SessionKind, Vec<FetchPartition>), ErrorCode> {
         if request.epoch == 0 || request.epoch == -1 {
-            self.sessions.remove(&request.id);
+            if request.id != 0 {
+                let closed = self.sessions.write().remove(&request.id);
+                drop(closed);
+            }
             let kind =
                 if request.epoch == 0 { SessionKind::Full } else { SessionKind::Sessionless };
             return Ok((kind, partitions));
         }
-        let session =
-            self.sessions.get_mut(&request.id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let session = self.get(request.id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let mut session = session.lock();
         if session.by_topic_id != request.by_topic_id {
             return Err(ErrorCode::FetchSessionTopicIdError);
         }
@@ -160,8 +162,8 @@ impl FetchSessions {
     /// Completes a request. Returns the session ID for the response, and for each partition whether the
     /// response includes it. `draw` generates random numbers for a new session ID.
     pub fn finish(
-        &mut self,
-        now: Monotonic,
+        &self,
+        (now, user): (Monotonic, &Principal),
         kind: SessionKind,
         by_topic_id: bool,
         parts: &[(FetchPartition, PartitionResult)],
@@ -170,17 +172,20 @@ impl FetchSessions {
         match kind {
             SessionKind::Sessionless => (0, vec![true; parts.len()]),
             SessionKind::Full => {
-                let id = self.open(now, by_topic_id, parts, &mut draw);
+                let id = self.open((now, user), by_topic_id, parts, &mut draw);
                 (id, vec![true; parts.len()])
             }
-            SessionKind::Incremental(id) => match self.sessions.get_mut(&id) {
-                Some(session) => (
-                    id,
-                    parts
-                        .iter()
-                        .map(|(request, result)| session.include(request, *result))
-                        .collect(),
-                ),
+            SessionKind::Incremental(id) => match self.get(id) {
+                Some(session) => {
+                    let mut session = session.lock();
+                    (
+                        id,
+                        parts
+                            .iter()
+                            .map(|(request, result)| session.include(request, *result))
+                            .collect(),
+                    )
+                }
                 // Another request closed the session meanwhile. The next request returns the error.
                 None => (id, vec![true; parts.len()]),
             },
@@ -188,21 +193,12 @@ impl FetchSessions {
     }
 
     fn open(
-        &mut self,
-        now: Monotonic,
+        &self,
+        (now, user): (Monotonic, &Principal),
         by_topic_id: bool,
         parts: &[(FetchPartition, PartitionResult)],
         draw: &mut impl FnMut() -> i32,
     ) -> i32 {
-        if !self.free_slot(now) {
-            return 0;
-        }
-        let id = loop {
-            let id = draw() & i32::MAX;
-            if id != 0 && !self.sessions.contains_key(&id) {
-                break id;
-            }
-        };
         let mut session = Session {
             epoch: 1,
             by_topic_id,
@@ -210,27 +206,33 @@ impl FetchSessions {
             order: BTreeMap::new(),
             positions: HashMap::new(),
             next_position: 0,
-            owner: None,
+            owner: user.clone(),
         };
         for (request, result) in parts {
             session.add(request.clone());
             session.include(request, PartitionResult { bytes: 0, ..*result });
         }
-        self.sessions.insert(id, session);
+        let mut sessions = self.sessions.write();
+        if sessions.len() >= self.slots {
+            // A locked session is in use.
+            let last_used = sessions
+                .iter()
+                .filter_map(|(id, session)| Some((session.try_lock()?.last_used, *id)));
+            let Some((_, oldest)) =
+                last_used.min().filter(|(at, _)| now.since(*at) >= EVICTION_IDLE)
+            else {
+                return 0;
+            };
+            sessions.remove(&oldest);
+        }
+        let id = loop {
+            let id = draw() & i32::MAX;
+            if id != 0 && !sessions.contains_key(&id) {
+                break id;
+            }
+        };
+        sessions.insert(id, Arc::new(Mutex::new(session)));
         id
-    }
-
-    fn free_slot(&mut self, now: Monotonic) -> bool {
-        if self.sessions.len() < self.slots {
-            return true;
-        }
-        let oldest = self.sessions.iter().min_by_key(|(id, session)| (session.last_used, **id));
-        let Some((&id, session)) = oldest else { return false };
-        if now.since(session.last_used) < EVICTION_IDLE {
-            return false;
-        }
-        self.sessions.remove(&id);
-        true
     }
 }
 
@@ -315,33 +317,40 @@ mod tests {
         SessionRequest { id, epoch, by_topic_id: false }
     }
 
-    fn open(sessions: &mut FetchSessions, now: Monotonic, id: i32) -> i32 {
+    fn open(sessions: &FetchSessions, now: Monotonic, id: i32) -> i32 {
         let (kind, parts) = sessions
             .begin(now, session(0, 0), vec![request(0, 0), request(1, 0)], &[])
             .expect("full");
         assert_eq!(kind, SessionKind::Full);
         let results: Vec<_> = parts.into_iter().map(|part| (part, result(0, 5))).collect();
-        sessions.finish(now, kind, false, &results, || id).0
+        sessions.finish((now, &Principal::anonymous()), kind, false, &results, || id).0
     }
 
     #[test]
     fn incremental_response_contains_only_changed_partitions() {
-        let mut sessions = FetchSessions::new(2);
-        let id = open(&mut sessions, NOW, 7);
+        let sessions = FetchSessions::new(2);
+        let id = open(&sessions, NOW, 7);
         assert_eq!(id, 7);
         let (kind, parts) = sessions.begin(NOW, session(7, 1), vec![], &[]).expect("known");
         assert_eq!(parts.len(), 2);
         let results = vec![(request(0, 0), result(0, 5)), (request(1, 0), result(10, 6))];
-        let (_, included) = sessions.finish(NOW, kind, false, &results, || 0);
+        let (_, included) =
+            sessions.finish((NOW, &Principal::anonymous()), kind, false, &results, || 0);
         assert_eq!(included, [false, true]);
     }
 
     #[test]
     fn partitions_with_data_move_to_the_end() {
-        let mut sessions = FetchSessions::new(2);
-        open(&mut sessions, NOW, 7);
+        let sessions = FetchSessions::new(2);
+        open(&sessions, NOW, 7);
         let (kind, _) = sessions.begin(NOW, session(7, 1), vec![], &[]).expect("known");
-        sessions.finish(NOW, kind, false, &[(request(0, 0), result(9, 5))], || 0);
+        sessions.finish(
+            (NOW, &Principal::anonymous()),
+            kind,
+            false,
+            &[(request(0, 0), result(9, 5))],
+            || 0,
+        );
         let (_, parts) =
             sessions.begin(NOW, session(7, 2), vec![request(0, 3)], &[]).expect("known");
         assert_eq!(parts, [request(1, 0), request(0, 3)]);
@@ -349,9 +358,9 @@ mod tests {
 
     #[test]
     fn unknown_session_wrong_epoch_and_wrong_topic_key_have_different_errors() {
-        let mut sessions = FetchSessions::new(2);
-        open(&mut sessions, NOW, 7);
-        let mut begin = |session| sessions.begin(NOW, session, vec![], &[]).map(|(kind, _)| kind);
+        let sessions = FetchSessions::new(2);
+        open(&sessions, NOW, 7);
+        let begin = |session| sessions.begin(NOW, session, vec![], &[]).map(|(kind, _)| kind);
         assert_eq!(begin(session(8, 1)), Err(ErrorCode::FetchSessionIdNotFound));
         assert_eq!(begin(session(7, 2)), Err(ErrorCode::InvalidFetchSessionEpoch));
         let by_id = SessionRequest { by_topic_id: true, ..session(7, 1) };
@@ -363,8 +372,8 @@ mod tests {
 
     #[test]
     fn forgotten_partitions_are_not_fetched() {
-        let mut sessions = FetchSessions::new(2);
-        open(&mut sessions, NOW, 7);
+        let sessions = FetchSessions::new(2);
+        open(&sessions, NOW, 7);
         let forgotten = [(TopicKey::Name("t".into()), 0)];
         let (_, parts) = sessions.begin(NOW, session(7, 1), vec![], &forgotten).expect("known");
         assert_eq!(parts, [request(1, 0)]);
@@ -372,11 +381,11 @@ mod tests {
 
     #[test]
     fn full_cache_evicts_only_idle_sessions() {
-        let mut sessions = FetchSessions::new(1);
-        assert_eq!(open(&mut sessions, NOW, 7), 7);
-        assert_eq!(open(&mut sessions, NOW, 8), 0, "no slot, so no session");
-        assert_eq!(open(&mut sessions, NOW.after(EVICTION_IDLE), 8), 8);
-        assert_eq!(sessions.sessions.keys().collect::<Vec<_>>(), [&8]);
+        let sessions = FetchSessions::new(1);
+        assert_eq!(open(&sessions, NOW, 7), 7);
+        assert_eq!(open(&sessions, NOW, 8), 0, "no slot, so no session");
+        assert_eq!(open(&sessions, NOW.after(EVICTION_IDLE), 8), 8);
+        assert_eq!(sessions.sessions.read().keys().collect::<Vec<_>>(), [&8]);
     }
 
     #[test]
@@ -386,12 +395,18 @@ mod tests {
 
     #[test]
     fn error_is_repeated_until_resolved() {
-        let mut sessions = FetchSessions::new(1);
-        open(&mut sessions, NOW, 7);
+        let sessions = FetchSessions::new(1);
+        open(&sessions, NOW, 7);
         for epoch in 1..4 {
             let (kind, _) = sessions.begin(NOW, session(7, epoch), vec![], &[]).expect("known");
             let failed = PartitionResult { error: true, ..result(0, -1) };
-            let (_, included) = sessions.finish(NOW, kind, false, &[(request(0, 0), failed)], || 0);
+            let (_, included) = sessions.finish(
+                (NOW, &Principal::anonymous()),
+                kind,
+                false,
+                &[(request(0, 0), failed)],
+                || 0,
+            );
             assert_eq!(included, [true]);
         }
     }

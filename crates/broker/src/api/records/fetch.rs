@@ -120,13 +120,9 @@ pub(crate) async fn handle(
     let session =
         SessionRequest { id: request.session_id, epoch: request.session_epoch, by_topic_id };
     let (requested, forgotten) = read(&request, by_topic_id);
-    let begun = {
-        let mut sessions = broker.fetch_sessions.lock();
-        if sessions.is_of(request.session_id, ctx.principal()) {
-            sessions.begin(now, session, requested, &forgotten)
-        } else {
-            Err(ErrorCode::FetchSessionIdNotFound)
-        }
+    let begun = match broker.fetch_sessions.is_of(request.session_id, ctx.principal()) {
+        true => broker.fetch_sessions.begin(now, session, requested, &forgotten),
+        false => Err(ErrorCode::FetchSessionIdNotFound),
     };
     let begun =
         begun.map_err(|code| FetchResponse { error_code: code.code(), ..Default::default() });

@@ -85,12 +85,8 @@ pub(super) fn response(
     ctx.count_fetch(now, fetched.iter().any(|part| part.is_partial));
     count_partitions(ctx, &fetched);
     let draw = || i32::from_be_bytes(broker.env.rng.bytes::<4>());
-    let (session_id, included) = {
-        let mut sessions = broker.fetch_sessions.lock();
-        let finished = sessions.finish(now, session, by_topic_id, &results, draw);
-        sessions.set_owner(finished.0, ctx.principal());
-        finished
-    };
+    let (session_id, included) =
+        broker.fetch_sessions.finish((now, ctx.principal()), session, by_topic_id, &results, draw);
     let mut responses: Vec<FetchableTopicResponse<'_>> = Vec::new();
     let mut last: Option<TopicKey> = None;
     let mut leaders = LeaderHints::new(ctx);
