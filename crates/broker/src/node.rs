@@ -21,6 +21,9 @@ pub(crate) mod metadata_log;
 pub(crate) mod primary_directory;
 pub(crate) mod start;
 pub(crate) mod stopped;
+mod unusable_volumes;
+mod volume_list;
+mod volumes;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -72,13 +75,25 @@ impl Node {
         metrics::register(&mut self.registry.lock(), collector);
     }
 
-    /// Flushes all logs to segments.
+    /// Flushes all acknowledged records to segments, and waits until the journals have recorded that.
     ///
     /// # Errors
     /// When a segment cannot be written.
     pub async fn flush_all(&self) -> Result<(), chronik_log::FlushError> {
-        let storage = self.broker.storage.clone();
-        chronik_env::blocking(move || storage.flush_all()).await
+        let storage = &self.broker.storage;
+        let journaled = async || {
+            for volume in storage.volumes() {
+                volume.until_journaled().await?;
+            }
+            Ok(())
+        };
+        // Cached records that the first pass cannot write go to the journal.
+        for _ in 0..2 {
+            journaled().await?;
+            let storage = storage.clone();
+            chronik_env::blocking(move || storage.flush_all()).await?;
+        }
+        journaled().await
     }
 
     /// Whether the storage runs and completes writes, the metadata quorum has a leader and, on a broker, the
@@ -86,7 +101,7 @@ impl Node {
     #[must_use]
     pub fn is_ready(&self) -> bool {
         let broker = &self.broker;
-        let stopped = broker.storage.stopped().borrow().is_some();
+        let stopped = broker.storage.primary().stopped().borrow().is_some();
         let me = broker.options.node_id;
         let is_active = || broker.committed.borrow().image.is_active(me);
         !stopped
@@ -96,10 +111,10 @@ impl Node {
             && (!broker.options.cluster.roles.broker || is_active())
     }
 
-    /// Completes when the storage or the metadata quorum stops, for example after a failed fsync, and returns the
+    /// Completes when the primary volume or the metadata quorum stops, for example after a failed fsync, and returns the
     /// reason. The node can then acknowledge no records, so the process must end.
     pub async fn stopped(&self) -> String {
-        let mut stopped = self.broker.storage.stopped();
+        let mut stopped = self.broker.storage.primary().stopped();
         let reason = tokio::select! {
             biased;
             reason = stopped.wait_for(Option::is_some) => match reason.as_deref() {

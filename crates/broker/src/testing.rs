@@ -38,6 +38,7 @@ use chronik_core::partition::offset_waiters::AckCondition;
 use chronik_core::state::CoreParts;
 use chronik_env::{Clock, CrashKind, Env, RealClock, Rng, SimDisk};
 use chronik_features::FeatureOptions;
+use chronik_log::Volume;
 use chronik_log::{AppendOrigin, Log, LogRead, ReadLimit, Storage};
 use chronik_metadata::{Listener, MetadataImage, Partition as PartitionState, StorageHealth};
 use chronik_net::{Connection, ListenerInfo, RequestFrame, ServiceResponse};
@@ -491,8 +492,9 @@ async fn run(
     storage_options.journal.reserve_bytes = options.journal_max_bytes / 4;
     storage_options.unflushed_bytes_max = options.unflushed_bytes_max;
     storage_options.cached_bytes_max = options.cached_bytes_max;
-    let (storage, completions, _report) =
-        Storage::open(env.clone(), storage_options).expect("the disk is readable");
+    let (primary, completions, _report) =
+        Volume::open(env.clone(), storage_options).expect("the disk is readable");
+    let storage = Storage::new(primary);
     let mut tasks = vec![tokio::spawn(completions.run())];
     let identity = Identity {
         cluster_id: Some(CLUSTER_ID),
@@ -506,7 +508,7 @@ async fn run(
         Arc::new(IdentityCell::new(identity)),
         chronik_peer::Options::default(),
     );
-    let metadata = quorum_of_one(&env, &storage, &options).await;
+    let metadata = quorum_of_one(&env, storage.primary(), &options).await;
     let mut registry = prometheus_client::registry::Registry::default();
     let metrics = CoreMetrics::register(&mut registry);
     let (stop, stopped) = watch::channel(false);
@@ -522,7 +524,7 @@ async fn run(
     register(controller, me, incarnation);
     let epoch = controller.image().broker(me).map(|broker| broker.epoch);
     broker.controller.set_broker_epoch(epoch);
-    background::spawn_flush(&broker.storage, &broker.stopped);
+    background::spawn_flush(broker.storage.primary(), &broker.stopped);
     broker.spawn(open_blocking_logs(Arc::clone(&broker.core)));
     background::spawn_unregistered(&broker);
     // Replaced by `Cluster::listen`.
@@ -547,7 +549,7 @@ async fn update_addresses(
     }
 }
 
-async fn quorum_of_one(env: &Env, storage: &Storage, options: &Options) -> MetadataNode {
+async fn quorum_of_one(env: &Env, storage: &Volume, options: &Options) -> MetadataNode {
     let me = options.node_id;
     let member = Member { directory: directory(me.0), endpoint: String::new(), promotable: true };
     let identity = Identity {
@@ -599,6 +601,7 @@ fn register(controller: &TestController, me: BrokerId, incarnation: Uuid) {
         earlier_incarnations: earlier.into_iter().collect(),
         storage: StorageHealth::Intact,
         clean_shutdown: true,
+        cached_topics: Vec::new(),
     };
     let response = controller.handle(Request::RegisterBroker(registration));
     assert!(matches!(response, Response::RegisterBroker(Ok(_))), "{response:?}");
@@ -687,6 +690,7 @@ pub(crate) fn append_to(
 ) -> Result<Offset, ErrorCode> {
     let mut permit = broker
         .storage
+        .primary()
         .try_admit(chronik_journal::WriteClass::Client, batch.batch.len())
         .expect("append capacity");
     let appended = partition.append(&mut permit, batch, AppendOrigin::Client);

@@ -86,7 +86,7 @@ impl<C: Content + Sync> LeaderAppend<C> {
         let (bytes, records) = (valid.batch.len(), valid.header.record_count.unsigned_abs());
         let deadline = core.after(self.timeout);
         let mut permit = core
-            .admit_client(bytes, deadline)
+            .admit_client(&partition, bytes, deadline)
             .await
             .map_err(|error| RequestError::from(error).code)?;
         let appended = partition.append(&mut permit, valid, origin).map_err(|error| error.code)?;

@@ -5,6 +5,7 @@ pub mod dir_moves;
 pub mod disk_watch;
 pub mod flush_watch;
 pub mod lost_quorum;
+pub mod offline_replicas;
 pub mod options;
 pub mod outdated_image;
 pub mod quorum_handover;

@@ -11,8 +11,10 @@ mod memory;
 pub mod remote;
 pub mod timestamp;
 
+use std::io;
 use std::sync::Arc;
 
+use chronik_log::{DiskError, FileError};
 use chronik_log::{FetchedBatches, Log, LogRead, ReadError, ReadLimit, SegmentRead, Visibility};
 use chronik_types::Offset;
 use tokio::sync::Semaphore;
@@ -83,7 +85,14 @@ impl Default for SegmentReads {
 
 impl SegmentReads {
     async fn read(&self, read: SegmentRead) -> Result<FetchedBatches, ReadError> {
-        self.run(move || read.run()).await
+        // Reads that hang must not keep those of other volumes from their turn.
+        let volume = read.volume().clone();
+        let offline = || {
+            let error = io::Error::other("the data directory is offline");
+            Err(DiskError::from(FileError { path: volume.dirs().pop().unwrap_or_default(), error })
+                .into())
+        };
+        volume.unless_offline(self.run(move || read.run())).await.unwrap_or_else(offline)
     }
 
     async fn run<T: Send + 'static>(&self, read: impl FnOnce() -> T + Send + 'static) -> T {

@@ -89,10 +89,16 @@ impl Replication {
         old: Option<&PartitionState>,
         new: Option<&PartitionState>,
     ) {
-        let has_same_roles = old.zip(new).is_some_and(|(old, new)| {
-            (old.leader, old.leader_epoch) == (new.leader, new.leader_epoch)
-                && old.replicas == new.replicas
-        });
+        let has_same_disks =
+            old.zip(new).is_none_or(|(old, new)| old.offline_replicas() == new.offline_replicas());
+        if !has_same_disks && let Some(partition) = core.partitions.opened(tp) {
+            partition.update_leader(LeaderPartition::on_follower_active);
+        }
+        let has_same_roles = has_same_disks
+            && old.zip(new).is_some_and(|(old, new)| {
+                (old.leader, old.leader_epoch) == (new.leader, new.leader_epoch)
+                    && old.replicas == new.replicas
+            });
         if !has_same_roles {
             for session in core.replication.leader.sessions() {
                 session.image_changed(tp);

@@ -182,15 +182,17 @@ impl Core {
         self.after(timeout)
     }
 
-    /// Reserves append capacity for `bytes` of a client's batches, waiting until `deadline`.
+    /// Reserves append capacity for `bytes` of a client's batches for `partition`, waiting until `deadline`.
     pub async fn admit_client(
         &self,
+        partition: &Partition,
         bytes: usize,
         deadline: Monotonic,
     ) -> Result<AppendPermit, AdmitError> {
-        match self.storage.try_admit(WriteClass::Client, bytes) {
+        let volume = partition.log.volume();
+        match volume.try_admit(WriteClass::Client, bytes) {
             Some(permit) => Ok(permit),
-            None => self.storage.admit(WriteClass::Client, bytes, deadline).await,
+            None => volume.admit(WriteClass::Client, bytes, deadline).await,
         }
     }
 

@@ -1,11 +1,11 @@
-//! `chronik journal`: inspect the journal of a stopped node, and skip damaged parts.
+//! `chronik journal`: inspect the journals of a stopped node, and skip damaged parts.
 
 use std::{
     io::{self, BufWriter, Write},
     path::PathBuf,
 };
 
-use chronik_broker::{MetaProperties, find_journal, find_primary_directory};
+use chronik_broker::{MetaProperties, VOLUME_JOURNAL, find_journal, find_primary_directory};
 use chronik_cli::{Exit, JournalCommand, NodeArgs, print_error};
 use chronik_config::NodeConfig;
 use chronik_env::{Disk, RealDisk};
@@ -53,13 +53,16 @@ pub(crate) fn run(command: &JournalCommand) -> Exit {
 }
 
 fn inspect(disk: &dyn Disk, node: &NodeArgs) -> Result<(), JournalError> {
-    let (_, dir) = journal(disk, node)?;
+    let (config, dir) = journal(disk, node)?;
     let mut out = BufWriter::new(io::stdout().lock());
     let mut open = true;
-    chronik_journal::inspect(disk, &dir, &mut |item| {
-        // A closed pipe, as with `head`, is not an error.
-        open = open && writeln!(out, "{item}").is_ok();
-    })?;
+    for dir in [dir].into_iter().chain(volumes(disk, &config).map(|data| data.join(VOLUME_JOURNAL)))
+    {
+        chronik_journal::inspect(disk, &dir, &mut |item| {
+            // A closed pipe, as with `head`, is not an error.
+            open = open && writeln!(out, "{item}").is_ok();
+        })?;
+    }
     let _ = out.flush();
     Ok(())
 }
@@ -72,15 +75,19 @@ fn skip(disk: &dyn Disk, node: &NodeArgs) -> Result<(), JournalError> {
         io::ErrorKind::WouldBlock => JournalError::Running(lock.clone()),
         _ => JournalError::Io { path: lock.clone(), error },
     })?;
-    let properties = MetaProperties::read(disk, &data)?;
-    let identity = properties.and_then(|found| Some((found.cluster_id?, found.directory_id)));
-    let (cluster_id, directory_id) =
-        identity.ok_or_else(|| JournalError::NoClusterId(MetaProperties::path(&data)))?;
-    let mut options =
-        chronik_journal::JournalOptions::new(dir, cluster_id, config.node_id, directory_id);
-    options.file_bytes = config.journal.file_bytes;
-    options.max_bytes = config.journal.max_bytes;
-    let skipped = chronik_journal::skip_damage(disk, &options)?;
+    let mut skipped = Vec::new();
+    let others = volumes(disk, &config).map(|data| (data, data.join(VOLUME_JOURNAL)));
+    for (data, dir) in [(&data, dir)].into_iter().chain(others) {
+        let properties = MetaProperties::read(disk, data)?;
+        let identity = properties.and_then(|found| Some((found.cluster_id?, found.directory_id)));
+        let (cluster_id, directory_id) =
+            identity.ok_or_else(|| JournalError::NoClusterId(MetaProperties::path(data)))?;
+        let mut options =
+            chronik_journal::JournalOptions::new(dir, cluster_id, config.node_id, directory_id);
+        options.file_bytes = config.journal.file_bytes;
+        options.max_bytes = config.journal.max_bytes;
+        skipped.extend(chronik_journal::skip_damage(disk, &options)?);
+    }
     drop(locked);
     // A closed pipe is not an error.
     let mut out = io::stdout().lock();
@@ -93,7 +100,12 @@ fn skip(disk: &dyn Disk, node: &NodeArgs) -> Result<(), JournalError> {
     Ok(())
 }
 
-/// The journal directory that the command line selects.
+/// The data directories with a journal of their own.
+fn volumes<'a>(disk: &'a dyn Disk, config: &'a NodeConfig) -> impl Iterator<Item = &'a PathBuf> {
+    config.log_dirs.iter().filter(|dir| disk.exists(&dir.join(VOLUME_JOURNAL)))
+}
+
+/// The directory of the primary journal that the command line selects.
 fn journal(disk: &dyn Disk, node: &NodeArgs) -> Result<(NodeConfig, PathBuf), JournalError> {
     let config = config_command::load(node)?;
     if let Some(found) = find_journal(disk, &config.log_dirs, config.journal.dir.as_deref())? {

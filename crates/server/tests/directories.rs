@@ -2,11 +2,15 @@
 
 use std::{
     fs,
-    io::Write as _,
+    io::{Read as _, Write as _},
+    net::TcpStream,
     path::Path,
     process::{Command, Stdio},
 };
 
+use chronik_protocol::{header, messages::MetadataRequest};
+
+use crate::disks::wait_until;
 use crate::program::{Cluster, Directory, Node, free_port};
 
 /// Records are in segments soon.
@@ -17,6 +21,8 @@ const SETTINGS: [&str; 4] = [
     "schema.registry.listener=",
     FLUSH_SOON,
 ];
+/// Both directories keep one journal, as in releases up to 0.10.0.
+const ONE_JOURNAL: &str = "journal.dir=a/journal";
 const RECORDS: &str = "seq -f %01000.0f 3000";
 
 /// A single node, whose data directories are named relative to this one.
@@ -67,6 +73,21 @@ impl Machine {
         self.run(&self.start(dirs, settings), &format!("for p in 0 1 2 3; do {compare}; done"));
     }
 
+    /// A sole replica gets a new leader epoch only if it was offline, or can have lost records.
+    fn leader_epochs(&self, dirs: &str) -> Vec<i32> {
+        let node = self.start(dirs, &[]);
+        let mut stream = TcpStream::connect(&node.address).unwrap();
+        let request = MetadataRequest { topics: None, ..Default::default() };
+        stream.write_all(&header::encode_request(1, None, 12, &request).unwrap()).unwrap();
+        let mut length = [0; 4];
+        stream.read_exact(&mut length).unwrap();
+        let mut frame = vec![0; u32::from_be_bytes(length) as usize];
+        stream.read_exact(&mut frame).unwrap();
+        let (_, response) = header::decode_response::<MetadataRequest<'_>>(&frame, 12).unwrap();
+        let orders = response.topics.iter().find(|topic| topic.name.as_deref() == Some("orders"));
+        orders.unwrap().partitions.iter().map(|partition| partition.leader_epoch).collect()
+    }
+
     /// The start fails with this text, and changes no file.
     #[track_caller]
     fn refuses(&self, dirs: &str, settings: &[&str], text: &str) {
@@ -100,7 +121,7 @@ fn the_order_of_the_data_directories_has_no_effect() {
 
 #[test]
 fn a_missing_directory_or_journal_is_not_created_again() {
-    let machine = Machine::with_records("dir-missing", &[]);
+    let machine = Machine::with_records("dir-missing", &[ONE_JOURNAL]);
     machine.refuses("a", &[], "the data directory b is empty, missing or not in log.dirs");
     machine.refuses("b", &[], "neither log.dirs nor journal.dir has its journal");
     machine.refuses("a,b", &["journal.dir=fast"], "is in a/journal, not in journal.dir=fast");
@@ -132,12 +153,11 @@ fn a_missing_directory_or_journal_is_not_created_again() {
 
 #[test]
 fn a_directory_with_the_only_metadata_is_not_given_up() {
-    let machine = Machine::with_records("dir-metadata", &[]);
+    let machine = Machine::with_records("dir-metadata", &[ONE_JOURNAL]);
     let admin = format!("127.0.0.1:{}", free_port());
-    let node = machine.start("a,b", &[&format!("admin.listener={admin}")]);
+    let node = machine.start("a,b", &[ONE_JOURNAL, &format!("admin.listener={admin}")]);
     chronik_env::http::post_form(&format!("http://{admin}/flush"), None, "").unwrap();
-    // Until the flush is recorded in the journal, the metadata does not depend on its directory.
-    node.stop();
+    drop(node);
     // Releases up to 0.10.0 put it in any directory.
     machine.shell("mv a/__chronik_metadata-0 b");
     let id = machine.shell("sed -n s/directory.id=//p b/meta.properties");
@@ -146,6 +166,72 @@ fn a_directory_with_the_only_metadata_is_not_given_up() {
     let output = machine.program().args(["start", "--data-dir=a"]).args(settings).output().unwrap();
     assert!(String::from_utf8_lossy(&output.stderr).contains("list it again"), "{output:?}");
     machine.has_all_records("a,b", &[]);
+    machine.shell("test -d a/__chronik_metadata-0; test -d b/volume-journal");
+    machine.has_all_records("a,b", &[]);
+}
+
+#[test]
+fn a_node_serves_its_other_replicas_until_a_volume_returns() {
+    let machine = Machine::with_records("dir-offline", &[]);
+    let partition_in = |dir: &str| {
+        machine.shell(&format!("ls {dir} | sed -n s/^orders-//p | head -1")).trim().to_owned()
+    };
+    let (online, offline) = (partition_in("a"), partition_in("b"));
+    machine.shell("mv b disk; mkdir b");
+    for topic in ["first", "second"] {
+        let node = machine.start("a,b", &[]);
+        machine
+            .run(&node, &format!("cmp <({RECORDS}) <(chronik consume orders -p {online} --all)"));
+        machine.run(
+            &node,
+            &format!("chronik topic create {topic} -p 2 && chronik produce {topic} -p 1 record"),
+        );
+        let leaders = machine
+            .run(&node, "chronik partition list --under-replicated -f %{topic}-%{partition}");
+        assert!(
+            leaders.contains(&format!("orders-{offline}")) && !leaders.contains("first"),
+            "{leaders}"
+        );
+        for command in ["cluster health", "partition dirs"] {
+            let output = node.shell(&format!("chronik {command}"), &machine.0.0);
+            assert!(
+                output.code != 0 && output.text.contains("b of node 1 is offline"),
+                "{}",
+                output.text
+            );
+        }
+    }
+    // Nothing has been written to the mount point.
+    machine.shell("rmdir b; mv disk b");
+    machine.has_all_records("a,b", &[]);
+    machine.run(
+        &machine.start("a,b", &[]),
+        "chronik cluster health --wait 20s && chronik consume second --all | grep record",
+    );
+}
+
+#[test]
+fn a_volume_is_offline_without_its_journal_and_lossy_as_an_earlier_copy() {
+    let machine = Machine::with_records("dir-volume-journal", &[]);
+    machine.shell("cp -a b earlier; mkdir files; mv b/volume-journal/*.journal files");
+    let health = machine.start("a,b", &[]).shell("chronik cluster health", &machine.0.0);
+    assert!(health.text.contains("the journal has no files"), "{}", health.text);
+    machine.shell("mv files/* b/volume-journal");
+    machine.has_all_records("a,b", &[]);
+    let epochs = machine.leader_epochs("a,b");
+    assert_eq!(machine.leader_epochs("a,b"), epochs);
+    machine.shell("rm -r b; mv earlier b");
+    assert_ne!(machine.leader_epochs("a,b"), epochs);
+}
+
+#[test]
+fn a_crash_with_write_caching_is_a_possible_loss_after_the_setting_is_removed() {
+    let machine = Machine(Directory::new("dir-cached"));
+    let node = machine.start("a", &["write.caching=all"]);
+    machine.run(&node, "chronik topic create orders -p 1 && chronik produce orders record");
+    machine.run(&node, "until grep -q topic= a/cached-topics; do sleep 0.05; done");
+    drop(node);
+    assert_eq!(machine.leader_epochs("a"), [2]);
 }
 
 #[test]
@@ -202,12 +288,18 @@ fn a_replaced_second_disk_is_filled_from_the_other_replicas() {
     fs::rename(&b, &old).unwrap();
 
     cluster.start_node(1, &[&dirs]);
-    cluster.wait_for_log(1, "docs/operations.md#data-directories");
-    let log = fs::read_to_string(cluster.directory.0.join("1.log")).unwrap();
-    let remedy = log.split(' ').find(|word| word.starts_with("log.dirs.lost=")).unwrap();
+    cluster.run_until("partition list --under-replicated", "orders");
+    cluster.run(&format!("produce orders -p {partition} last"));
+    let mut health = String::new();
+    wait_until("the problem names the directory", || {
+        health =
+            String::from_utf8(cluster.command("cluster health").output().unwrap().stdout).unwrap();
+        health.contains("log.dirs.lost=")
+    });
+    let remedy = health.split_whitespace().find(|word| word.starts_with("log.dirs.lost=")).unwrap();
     cluster.kill(1);
-    cluster.start_node(1, &[&dirs, remedy]);
-    cluster.wait_for_log(1, "from other replicas");
+    cluster.start_node(1, &[&dirs, remedy.trim_end_matches('.')]);
+    wait_until("the new directory has a journal", || b.join("volume-journal").exists());
     cluster.run("cluster health --nodes 3 --wait 40s");
     assert_eq!(cluster.run("partition verify"), "");
 
@@ -219,7 +311,7 @@ fn a_replaced_second_disk_is_filled_from_the_other_replicas() {
     cluster.run("cluster health --nodes 3 --wait 40s");
     cluster.run(&format!("partition move orders:{partition} --to 1 --yes"));
     cluster.run_until("partition list orders -f %{replicas}", "[1]");
-    assert!(cluster.run(&format!("consume orders -p {partition} --all")) == lines);
+    assert!(cluster.run(&format!("consume orders -p {partition} --all")) == lines + "last\n");
 }
 
 #[test]

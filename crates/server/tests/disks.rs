@@ -206,7 +206,8 @@ fn replicas_move_between_data_directories_under_load_and_across_a_crash() {
     run(&node, &format!("{} & {unthrottle} && wait $!", produce(10_001)));
     wait_until("the move continues after the restart", || target.join("orders-0").exists());
     run(&node, &format!("{} & {} --wait && wait $!", produce(20_001), move_to(source)));
-    assert!(source.join("orders-0").exists() && !target.join("orders-0").exists());
+    assert!(source.join("orders-0").exists());
+    wait_until("the old copy is removed", || !target.join("orders-0").exists());
     drop(node);
     run(&start(), "cmp <(seq -f %01000.0f 1 30000) <(chronik consume orders --all)");
 }

@@ -13,12 +13,15 @@ use chronik_core::controller::unclean_recovery;
 use chronik_core::node::compaction::compact;
 use chronik_core::node::dir_moves::move_logs;
 use chronik_core::node::flush_watch::watch_flush;
-use chronik_core::node::{disk_watch, lost_quorum, outdated_image, quorum_handover, retention};
+use chronik_core::node::{
+    disk_watch, lost_quorum, offline_replicas, outdated_image, quorum_handover, retention,
+};
+use chronik_core::partition::cached_topics;
 use chronik_core::partition::orphaned_logs::OrphanedLogs;
 use chronik_core::replication::Replication;
 use chronik_core::replication::follower::LeaderLinks;
 use chronik_core::tasks::until;
-use chronik_log::{LogError, Storage};
+use chronik_log::{LogError, Volume};
 use chronik_metadata::{MetadataDelta, MetadataImage, TopicDelta};
 use chronik_raft::CommittedImage;
 use chronik_types::{BrokerId, TopicId, TopicPartition};
@@ -38,20 +41,37 @@ pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {
     broker.spawn(unclean_recovery::run(core()));
     if broker.options.cluster.roles.broker {
         broker.spawn(outdated_image::run(core()));
+        broker.spawn(offline_replicas::run(core()));
         broker.spawn(Arc::clone(lifecycle).maintain_registration(Arc::clone(broker)));
     }
 }
 
 /// Starts the tasks that write segments. They start before the metadata quorum: after a stop with a full journal,
 /// metadata can be written only when a flush has released journal space.
-pub(crate) fn spawn_flush(storage: &Storage, stop: &watch::Receiver<bool>) {
-    tokio::spawn(until(stop.clone(), flush(storage.clone())));
+pub(crate) fn spawn_flush(volume: &Volume, stop: &watch::Receiver<bool>) {
+    spawn_for(volume, stop, flush(volume.clone()));
     /// One writer copies records to the page cache while others wait for the disk.
     const DIRECT_WRITERS: usize = 4;
     for _ in 0..DIRECT_WRITERS {
-        tokio::spawn(until(stop.clone(), write_directly(storage.clone())));
+        spawn_for(volume, stop, write_directly(volume.clone()));
     }
-    tokio::spawn(until(stop.clone(), watch_flush(storage.clone())));
+    spawn_for(volume, stop, watch_flush(volume.clone()));
+}
+
+/// Runs a task until the node or the volume stops.
+fn spawn_for(
+    volume: &Volume,
+    stop: &watch::Receiver<bool>,
+    task: impl Future<Output = ()> + Send + 'static,
+) {
+    let mut stopped = volume.stopped();
+    tokio::spawn(until(stop.clone(), async move {
+        tokio::select! {
+            biased;
+            _ = stopped.wait_for(Option::is_some) => {}
+            () = task => {}
+        }
+    }));
 }
 
 /// Starts the tasks that do not need a registered broker.
@@ -79,26 +99,27 @@ pub(crate) fn spawn_unregistered(broker: &Arc<Broker>) {
     broker.spawn(follow_image(Arc::clone(broker), orphaned, committed, seen));
     broker.spawn(ShareCoordinator::prune_regularly(Arc::clone(&broker.coordinators)));
     broker.spawn(move_logs(core()));
+    broker.spawn(cached_topics::run(core()));
     broker.spawn(Replication::run(core()));
     broker.core.features.iter().for_each(|feature| broker.spawn(feature.run()));
 }
 
-/// Flushes logs to segments when the storage requests it.
-async fn flush(storage: Storage) {
+/// Flushes logs to segments when the volume requests it.
+async fn flush(volume: Volume) {
     loop {
-        storage.flush_needed().await;
-        let storage = storage.clone();
-        let report = chronik_env::blocking(move || storage.flush_round()).await;
+        volume.flush_needed().await;
+        let volume = volume.clone();
+        let report = chronik_env::blocking(move || volume.flush_round()).await;
         tracing::debug!(?report, "flushed");
     }
 }
 
-/// Writes large amounts of new records to segments instead of the journal when the storage requests it.
-async fn write_directly(storage: Storage) {
+/// Writes large amounts of new records to segments instead of the journal when the volume requests it.
+async fn write_directly(volume: Volume) {
     loop {
-        storage.direct_write_needed().await;
-        let storage = storage.clone();
-        let report = chronik_env::blocking(move || storage.write_directly()).await;
+        volume.direct_write_needed().await;
+        let volume = volume.clone();
+        let report = chronik_env::blocking(move || volume.write_directly()).await;
         tracing::debug!(?report, "written directly");
     }
 }

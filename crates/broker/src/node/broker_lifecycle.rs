@@ -33,7 +33,7 @@ use chronik_env::Env;
 use chronik_log::{RecoveryReport, Storage};
 use chronik_metadata::{InternalEndpoint, Listener, StorageHealth};
 use chronik_raft::MetadataNode;
-use chronik_types::{BrokerEpoch, ErrorCode, Monotonic, Offset};
+use chronik_types::{BrokerEpoch, ErrorCode, Monotonic, Offset, TopicId};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -70,6 +70,8 @@ pub(crate) struct Lifecycle {
     storage: Storage,
     /// The result of the storage recovery, which is part of the registration.
     recovery: RecoveryReport,
+    /// The topics that had `write.caching` in the last run.
+    cached_topics: Vec<TopicId>,
     /// Whether the controlled shutdown has started. It ends the regular heartbeats.
     retiring: watch::Sender<bool>,
 }
@@ -82,7 +84,7 @@ impl Lifecycle {
         metadata: MetadataNode,
         controller: ControllerHandle,
         incarnations: Incarnations,
-        (storage, recovery): (Storage, RecoveryReport),
+        (storage, recovery, cached_topics): (Storage, RecoveryReport, Vec<TopicId>),
     ) -> Self {
         Self {
             env,
@@ -93,6 +95,7 @@ impl Lifecycle {
             incarnations: Arc::new(Mutex::new(incarnations)),
             storage,
             recovery,
+            cached_topics,
             retiring: watch::Sender::new(false),
         }
     }
@@ -102,10 +105,19 @@ impl Lifecycle {
     /// # Errors
     /// When the controller rejects the registration permanently, or the node stops.
     pub async fn join(&self) -> Result<(), RegistrationError> {
+        self.join_when(async { Ok(()) }).await
+    }
+
+    /// The same, and the broker stays fenced until `prepared` is complete. That begins after the registration.
+    pub async fn join_when<E: From<RegistrationError>>(
+        &self,
+        prepared: impl Future<Output = Result<(), E>>,
+    ) -> Result<(), E> {
         let mut progress = WaitLog::new(&self.env, "waiting for the registration of this broker");
         let has_crashed = !self.registration().clean_shutdown;
         let mut epoch = self.register(&mut progress).await?;
         self.caught_up(&mut progress).await?;
+        prepared.await?;
         loop {
             let level = self.metadata.image().feature(RECORD_VERSION);
             let has_crashed = has_crashed && level >= Some(RECOVERY_LEVEL);
@@ -114,7 +126,7 @@ impl Lifecycle {
                     // Without heartbeats, the broker can be fenced again before its image shows it as unfenced.
                     let interval = self.options.cluster.heartbeat_interval;
                     match tokio::time::timeout(interval, self.unfenced(epoch)).await {
-                        Ok(result) => return result,
+                        Ok(result) => return Ok(result?),
                         Err(_) => progress.log("the metadata image has not caught up yet"),
                     }
                     continue;
@@ -176,6 +188,7 @@ impl Lifecycle {
     fn registration(&self) -> RegisterBroker {
         let options = &self.options;
         let incarnations = self.incarnations.lock();
+        let clean_shutdown = self.recovery.clean && !incarnations.has_unregistered_runs();
         let listener = |endpoint: &chronik_core::node::options::Endpoint| Listener {
             name: endpoint.listener.clone(),
             host: endpoint.host.clone(),
@@ -196,7 +209,8 @@ impl Lifecycle {
             features: supported_features(),
             earlier_incarnations: incarnations.earlier().to_vec(),
             storage: if self.recovery.lossy { StorageHealth::Lossy } else { StorageHealth::Intact },
-            clean_shutdown: self.recovery.clean && !incarnations.has_unregistered_runs(),
+            clean_shutdown,
+            cached_topics: if clean_shutdown { Vec::new() } else { self.cached_topics.clone() },
         }
     }
 

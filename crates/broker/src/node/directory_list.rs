@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use chronik_core::node::versioned_text;
-use chronik_env::Env;
+use chronik_env::Disk;
 use chronik_types::DirectoryId;
 
 const FILE: &str = "directories";
@@ -15,7 +15,7 @@ const FILE: &str = "directories";
 /// The content of the file. It is empty if the file is missing or corrupt.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DirectoryList {
-    /// The primary directory is first. The paths serve only for messages.
+    /// The primary directory is first. A path serves for messages, and to recognize the mount point of a volume.
     pub directories: Vec<(DirectoryId, String)>,
     /// The directories that an operator has given up. Their logs are stale.
     pub lost: Vec<DirectoryId>,
@@ -26,7 +26,7 @@ impl DirectoryList {
         dir.join(FILE)
     }
 
-    pub fn read(env: &Env, dir: &Path) -> io::Result<Self> {
+    pub fn read(disk: &dyn Disk, dir: &Path) -> io::Result<Self> {
         let parse = |key: &str, value: &str| match key {
             "directory" => {
                 let (id, path) = value.split_once(' ')?;
@@ -36,7 +36,7 @@ impl DirectoryList {
             _ => None,
         };
         let mut list = Self::default();
-        for (id, path) in versioned_text::read(&*env.disk, &Self::path(dir), parse)? {
+        for (id, path) in versioned_text::read(disk, &Self::path(dir), parse)? {
             match path {
                 Some(path) => list.directories.push((id, path)),
                 None => list.lost.push(id),

@@ -10,7 +10,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use chronik_controller::{FEATURES, JOURNAL_2_LEVEL, RECORD_VERSION, protocol_version};
+use chronik_controller::{
+    FEATURES, JOURNAL_2_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, protocol_version,
+};
 use chronik_core::node::versioned_text;
 use chronik_env::Env;
 use chronik_metadata::MetadataImage;
@@ -59,6 +61,11 @@ impl FeatureFile {
     /// Whether the cluster has ended the way back to journal version 1 and protocol version 1.
     pub fn has_left_version_1(&self) -> bool {
         self.level(RECORD_VERSION) >= JOURNAL_2_LEVEL
+    }
+
+    /// Whether the cluster has ended the way back to one journal for all data directories.
+    pub fn has_volumes(&self) -> bool {
+        self.level(RECORD_VERSION) >= RECOVERY_LEVEL
     }
 
     /// Refuses nodes that are too old for these levels. Nodes that are only controllers do not register, so the

@@ -5,8 +5,9 @@
 //!   before it is modified.
 //! - Each directory has its own ID, which is generated at the first use and never changes. The cluster ID can
 //!   be added later, because a new node gets it from the other nodes.
-//! - One journal describes the logs of all directories. A node that has lost it, or one of its directories, does not
-//!   start until an operator has decided that the data is lost. Until then nothing is created.
+//! - A node that has lost its primary journal, or a directory whose logs that journal describes, does not start until
+//!   an operator has decided that the data is lost. Until then nothing is created.
+//! - It starts without a directory that has its own journal, and does not write to the place of that one.
 //!
 //! **Not here:** the search for the journal and its data directory (`primary_directory`).
 
@@ -16,12 +17,15 @@ use std::path::{Path, PathBuf};
 use chronik_config_keys::ConfigMap;
 use chronik_env::Env;
 use chronik_journal::JournalOpenError;
+use chronik_log::VOLUME_JOURNAL;
 use chronik_types::{BrokerId, DirectoryId, NewerFormat, PartitionId, Uuid};
 
 use crate::node::directory_list::DirectoryList;
 use crate::node::meta_properties::MetaProperties;
 use crate::node::primary_directory::find_primary_directory;
 use crate::node::start::JOURNAL_DIR;
+use crate::node::unusable_volumes::{UnusableVolume, unusable_volumes};
+use crate::node::volume_list::VolumeList;
 use crate::node::{feature_levels, incarnations};
 
 /// The key with which an operator gives up data directories.
@@ -79,7 +83,7 @@ pub enum IdentityError {
     #[error(transparent)]
     Journal(#[from] JournalOpenError),
     /// The directory list could not be read.
-    #[error("cannot use the file `directories`: {0}")]
+    #[error("cannot use the file `directories` or `volumes`: {0}")]
     List(io::Error),
     /// Two directories have a journal, because an earlier release has started with another order of `log.dirs`.
     #[error("this node has two journals, {} and {}; keep the one in the directory that was first in log.dirs when the records were written, and follow docs/operations.md#two-journals", .0.display(), .1.display())]
@@ -154,6 +158,10 @@ pub(crate) struct DataDirectories {
     lost: Vec<DirectoryId>,
     /// Whether this start gives up a directory.
     pub gives_up: bool,
+    /// The volumes among `paths` that are empty or cannot be read, each with the reason.
+    pub unusable: Vec<(PathBuf, String)>,
+    /// The directories among `paths` that have a journal of their own.
+    volumes: Vec<PathBuf>,
 }
 
 impl DataDirectories {
@@ -167,9 +175,12 @@ impl DataDirectories {
         (log_dirs, journal_dir): (&[PathBuf], Option<&Path>),
         configs: &ConfigMap,
     ) -> Result<Self, IdentityError> {
-        let (primary, journal) = find_primary_directory(&*env.disk, log_dirs, journal_dir)?;
-        let moved = journal.clone().filter(|dir| *dir != primary.join(JOURNAL_DIR));
+        let given_up = given_up(configs);
+        let unusable = unusable_volumes(&*env.disk, log_dirs, &given_up);
         let mut paths = log_dirs.to_vec();
+        paths.retain(|dir| unusable.iter().all(|volume| volume.dir != *dir));
+        let (primary, journal) = find_primary_directory(&*env.disk, &paths, journal_dir)?;
+        let moved = journal.clone().filter(|dir| *dir != primary.join(JOURNAL_DIR));
         paths.sort_by_key(|dir| *dir != primary);
         let mut this = Self {
             cluster_id: None,
@@ -180,6 +191,8 @@ impl DataDirectories {
             incomplete: Vec::new(),
             lost: Vec::new(),
             gives_up: false,
+            unusable: Vec::new(),
+            volumes: Vec::new(),
         };
         let mut formatted = Vec::new();
         for dir in &paths {
@@ -212,18 +225,34 @@ impl DataDirectories {
                 }
             }
         }
-        this.check_lists(env, given_up(configs), journal.is_some())?;
+        this.check_lists(env, (&given_up, &unusable), journal.is_some())?;
+        let known = VolumeList::read(&*env.disk, &primary).map_err(IdentityError::List)?;
+        let is_volume = |(dir, id): &(&PathBuf, DirectoryId)| {
+            known.0.contains_key(id) || env.disk.exists(&dir.join(VOLUME_JOURNAL))
+        };
+        this.volumes = this.each().skip(1).filter(is_volume).map(|(dir, _)| dir.clone()).collect();
+        for UnusableVolume { dir, id, reason } in unusable {
+            this.paths.push(dir.clone());
+            this.directories.push(id);
+            this.volumes.push(dir.clone());
+            this.unusable.push((dir, reason));
+        }
         Ok(this)
+    }
+
+    /// The directories of the primary volume, the primary one first.
+    pub fn shared(&self) -> Vec<PathBuf> {
+        self.paths.iter().filter(|dir| !self.volumes.contains(dir)).cloned().collect()
     }
 
     /// Compares the directories with those of the last start.
     fn check_lists(
         &mut self,
         env: &Env,
-        given_up: Vec<DirectoryId>,
+        (given_up, unusable): (&[DirectoryId], &[UnusableVolume]),
         has_journal: bool,
     ) -> Result<(), IdentityError> {
-        let lists = self.paths.iter().map(|dir| DirectoryList::read(env, dir));
+        let lists = self.paths.iter().map(|dir| DirectoryList::read(&*env.disk, dir));
         let lists = lists.collect::<Result<Vec<_>, _>>().map_err(IdentityError::List)?;
         let known = lists.first().cloned().unwrap_or_default();
         let path =
@@ -246,7 +275,9 @@ impl DataDirectories {
         }
         self.lost = known.lost;
         for (id, path) in known.directories {
-            match (self.directories.contains(&id), given_up.contains(&id)) {
+            let is_listed =
+                self.directories.contains(&id) || unusable.iter().any(|volume| volume.id == id);
+            match (is_listed, given_up.contains(&id)) {
                 (true, _) => {}
                 (false, true) => {
                     tracing::warn!(
@@ -270,7 +301,7 @@ impl DataDirectories {
     /// # Errors
     /// See [`IdentityError`].
     pub fn create(&self, env: &Env) -> Result<(), IdentityError> {
-        self.paths.iter().try_for_each(|dir| {
+        self.shared().iter().try_for_each(|dir| {
             let created = env.disk.create_dir_all_durably(dir);
             created.map_err(|source| IdentityError::Io { path: dir.clone(), source })
         })
@@ -283,11 +314,26 @@ impl DataDirectories {
     pub fn write_list(&self, env: &Env) -> Result<(), IdentityError> {
         let directories = self.each().map(|(dir, id)| (id, dir.display().to_string())).collect();
         let list = DirectoryList { directories, lost: self.lost.clone() };
-        for dir in &self.paths {
-            if DirectoryList::read(env, dir).map_err(IdentityError::List)? != list {
-                let path = DirectoryList::path(dir);
-                let written = env.disk.write_atomically(&path, &list.format());
-                written.map_err(|source| IdentityError::Io { path, source })?;
+        let write = |dir: &Path| {
+            if DirectoryList::read(&*env.disk, dir).map_err(IdentityError::List)? == list {
+                return Ok(());
+            }
+            let path = DirectoryList::path(dir);
+            env.disk
+                .write_atomically(&path, &list.format())
+                .map_err(|source| IdentityError::Io { path, source })
+        };
+        for dir in self
+            .paths
+            .iter()
+            .filter(|dir| self.unusable.iter().all(|(unusable, _)| unusable != *dir))
+        {
+            match write(dir) {
+                // Its old list names the same primary directory.
+                Err(error) if self.volumes.contains(dir) => {
+                    tracing::warn!(%error, "failed to update a directory list")
+                }
+                written => written?,
             }
         }
         Ok(())

@@ -16,14 +16,16 @@ use std::sync::Arc;
 
 use chronik_config::{NodeAuthentication, Voter};
 use chronik_core::metrics::CoreMetrics;
+use chronik_core::node::offline_replicas::OfflineReplicas;
 use chronik_core::node::options::{Endpoint, Options};
 use chronik_core::node::{lost_quorum, releases};
+use chronik_core::partition::cached_topics;
 use chronik_core::partition::journal_reclaim::open_blocking_logs;
 use chronik_core::state::CoreParts;
 use chronik_core::{controller, tasks};
 use chronik_env::Env;
 use chronik_features::FeatureOptions;
-use chronik_log::{RecoveryReport, Storage};
+use chronik_log::{RecoveryReport, Storage, Volume};
 use chronik_net::Service;
 use chronik_peer::{Authentication, ClusterSecret, IdentityCell, Peers};
 use chronik_raft::bootstrap::{
@@ -40,6 +42,7 @@ use crate::node::broker_lifecycle::{Lifecycle, RegistrationError};
 use crate::node::feature_levels::FeatureFile;
 use crate::node::identity::{self, DataDirectories, Identity, IdentityError};
 use crate::node::incarnations::Incarnations;
+use crate::node::volumes::Volumes;
 use crate::node::{Node, background, journal_starts};
 use crate::request::connection_dispatcher::ConnectionDispatcher;
 
@@ -63,6 +66,12 @@ pub enum StartError {
     /// The incarnation of this start could not be written.
     #[error("cannot use the file `incarnations` in the primary directory: {0}")]
     Incarnations(std::io::Error),
+    /// The volumes could not be recorded.
+    #[error("cannot record the volumes in the primary directory: {0}")]
+    Volumes(std::io::Error),
+    /// The topics with `write.caching` could not be read.
+    #[error("cannot use the file `cached-topics` in the primary directory: {0}")]
+    CachedTopics(std::io::Error),
     /// No voters are configured.
     #[error(
         "the voters of the metadata quorum are not configured; set \
@@ -205,8 +214,14 @@ impl Starting {
         let identity = self.data_directories.write_cluster_id(&self.env, decision.cluster_id)?;
         self.own_identity.set_cluster_id(decision.cluster_id);
         let (env, options) = (self.env, self.options);
-        let (storage, completions, report) =
-            Storage::open(env.clone(), storage_options(&options, &identity, &self.features))?;
+        let cached_topics = cached_topics::read(&*env.disk, primary_dir(&options))
+            .map_err(StartError::CachedTopics)?;
+        let shared = self.data_directories.shared();
+        let (primary, completions, mut report) = Volume::open(
+            env.clone(),
+            storage_options(&options, shared, &identity, &self.features),
+        )?;
+        let storage = Storage::new(primary.clone());
         journal_starts::count(
             &*env.disk,
             primary_dir(&options),
@@ -220,10 +235,15 @@ impl Starting {
         if !self.data_directories.gives_up {
             write_list()?;
         }
-        log_recovery(&report);
         let completions = tokio::spawn(chronik_env::wake_through_io(completions.run()));
         let (stop, stopped) = watch::channel(false);
-        background::spawn_flush(&storage, &stopped);
+        let directories = (&self.data_directories, self.features.has_volumes());
+        let volumes =
+            Volumes::open(env.clone(), storage.clone(), directories, stopped.clone(), &mut report)
+                .await;
+        let mut volumes = volumes.inspect_err(|_| storage.shutdown())?;
+        log_recovery(&report);
+        background::spawn_flush(&primary, &stopped);
         let quorum = chronik_raft::Options {
             node_id: options.node_id,
             member: Member {
@@ -241,7 +261,7 @@ impl Starting {
             decision,
             peers: self.peers.clone(),
         };
-        let metadata = MetadataNode::start(env.clone(), storage.clone(), quorum).await?;
+        let metadata = MetadataNode::start(env.clone(), primary, quorum).await?;
         if self.data_directories.gives_up {
             write_list()?;
         }
@@ -265,7 +285,7 @@ impl Starting {
             metadata.clone(),
             controller.clone(),
             self.incarnations,
-            (storage.clone(), report),
+            (storage.clone(), report, cached_topics),
         );
 
         let committed = metadata.committed();
@@ -287,11 +307,11 @@ impl Starting {
             tokio::select! {
                 biased;
                 reason = self.peers.declared_lost() => return Err(StartError::DeclaredLost(reason)),
-                joined = lifecycle.join() => joined?,
+                joined = lifecycle.join_when(prepare_volumes(&broker, &mut volumes)) => joined?,
             }
             check_cluster(&broker)?;
             if report.lossy {
-                forget_loss(&broker).await;
+                forget_loss(&broker, volumes.journals()).await;
             }
             broker.coordinators.load_all();
         }
@@ -390,13 +410,32 @@ fn log_recovery(report: &RecoveryReport) {
 
 /// Removes the mark of `journal skip`. The registration has reported the loss, so the replicas have no claim that they
 /// have not earned since.
-async fn forget_loss(broker: &Broker) {
-    let (disk, dir) = (Arc::clone(&broker.env.disk), journal_dir(&broker.options));
-    if let Err(error) =
-        chronik_env::blocking(move || chronik_journal::clear_lossy(&*disk, &dir)).await
-    {
-        tracing::warn!(%error, "the next start reports the skipped records as lost again");
+async fn forget_loss(broker: &Broker, mut journals: Vec<PathBuf>) {
+    journals.push(journal_dir(&broker.options));
+    for dir in journals {
+        let disk = Arc::clone(&broker.env.disk);
+        if let Err(error) =
+            chronik_env::blocking(move || chronik_journal::clear_lossy(&*disk, &dir)).await
+        {
+            tracing::warn!(%error, "the next start reports the skipped records as lost again");
+        }
     }
+}
+
+/// Runs between the registration and the end of the fencing, so that no offline replica is elected.
+async fn prepare_volumes(broker: &Broker, volumes: &mut Volumes) -> Result<(), StartError> {
+    if broker.options.log_dirs.len() == 1 {
+        return Ok(());
+    }
+    let mut committed = broker.committed.clone();
+    let registered = committed.wait_for(|now| broker.is_registered(&now.image)).await;
+    let image = registered.map_err(|_| RegistrationError::Stopped)?.image.clone();
+    volumes.assume_missing(&image, broker.options.node_id)?;
+    if broker.has_recovery_level() {
+        volumes.separate_empty().await?;
+    }
+    OfflineReplicas::find(&broker.core).report(&broker.core).await;
+    Ok(())
 }
 
 /// Checks that the metadata image has the cluster ID of `meta.properties`. The image must have caught up.
@@ -450,6 +489,7 @@ const CHECKPOINTS_PER_FILE: u32 = 32;
 
 fn storage_options(
     options: &Options,
+    log_dirs: Vec<PathBuf>,
     identity: &Identity,
     features: &FeatureFile,
 ) -> chronik_log::Options {
@@ -467,8 +507,8 @@ fn storage_options(
     journal.direct = options.journal_direct_io;
     journal.newest_format = features.has_left_version_1();
     journal.free_bytes_floor = options.free_bytes_floor;
-    journal.data_dirs.clone_from(&options.log_dirs);
-    let mut storage = chronik_log::Options::new(options.log_dirs.clone(), journal);
+    journal.data_dirs.clone_from(&log_dirs);
+    let mut storage = chronik_log::Options::new(log_dirs, journal);
     storage.unflushed_bytes_max = options.unflushed_bytes_max;
     storage.cached_bytes_max = options.cached_bytes_max;
     storage.open_files_max = options.open_files_max;

@@ -1,7 +1,7 @@
 //! The metadata log of a stopped node, and the recovery of a lost quorum on it.
 //!
 //! **Invariants**
-//! - The data directories are locked while a [`StoppedNode`] exists.
+//! - The directories of the primary volume are locked while a [`StoppedNode`] exists.
 //! - The journal is only read, so the next start still knows whether the node had stopped cleanly.
 //!
 //! **Not here:** the recovered image (`chronik-controller`), its snapshot (`chronik-raft`), the nodes afterwards
@@ -16,7 +16,7 @@ use chronik_config::NodeConfig;
 use chronik_controller::{RecoveredImage, recover_image};
 use chronik_env::Env;
 use chronik_journal::JournalOptions;
-use chronik_log::{OpenError, Storage};
+use chronik_log::{OpenError, Volume};
 use chronik_raft::StoredQuorum;
 use chronik_types::{BrokerId, DirectoryId};
 
@@ -65,7 +65,7 @@ pub struct StoppedNode {
     can_vote: bool,
     quorum: StoredQuorum,
     /// Holds the locks.
-    _storage: Storage,
+    _storage: Volume,
 }
 
 /// A recovery that has been checked.
@@ -85,23 +85,23 @@ impl StoppedNode {
             (config.node_id, (&*config.log_dirs, config.journal.dir.as_deref()));
         let data = DataDirectories::read(&env, node_id, configured, &config.static_configs)?;
         let primary = data.paths.first().cloned().unwrap_or_default();
+        let shared = data.shared();
         let journal_dir = data.journal_dir.unwrap_or_else(|| primary.join(JOURNAL_DIR));
         // Opening would create the directories that a wrong configuration names.
         let identity = data.cluster_id.zip(data.directories.first().copied());
         let (cluster_id, directory) =
             identity.ok_or_else(|| StoppedNodeError::NoData(primary.clone()))?;
-        if let Some(missing) =
-            data.paths.iter().chain([&journal_dir]).find(|dir| !env.disk.exists(dir))
+        if let Some(missing) = shared.iter().chain([&journal_dir]).find(|dir| !env.disk.exists(dir))
         {
             return Err(StoppedNodeError::NoData(missing.clone()));
         }
         FeatureFile::read(&env, &primary)?;
         let mut journal = JournalOptions::new(journal_dir.clone(), cluster_id, node_id, directory);
         journal.direct = config.journal.direct_io;
-        let options = chronik_log::Options::new(data.paths, journal);
+        let options = chronik_log::Options::new(shared, journal);
         // A journal that is not stepped writes nothing.
         let (storage, ..) =
-            Storage::open_stepped(env.clone(), options).map_err(|error| match error {
+            Volume::open_stepped(env.clone(), options).map_err(|error| match error {
                 OpenError::Locked { path } => StoppedNodeError::Running(path),
                 other => StoppedNodeError::Storage(other),
             })?;

@@ -366,7 +366,9 @@ async fn request_of_a_disconnected_client_is_completed() {
     producer.produce(&cluster, "value").await;
     let mut permits = Vec::new();
     for bytes in [64 << 10, 1 << 10, 1] {
-        while let Some(permit) = coordinator.storage.try_admit(WriteClass::Internal, bytes) {
+        while let Some(permit) =
+            coordinator.storage.primary().try_admit(WriteClass::Internal, bytes)
+        {
             permits.push(permit);
         }
     }

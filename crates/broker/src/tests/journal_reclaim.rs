@@ -37,7 +37,7 @@ async fn write(
     while broker.storage.stats().journal.bytes < before + times * JOURNAL_BYTES {
         let batch = batch(&"x".repeat(1 << 10), 32);
         let deadline = broker.after(timeout);
-        let mut permit = broker.admit_client(batch.batch.len(), deadline).await?;
+        let mut permit = broker.admit_client(&partition, batch.batch.len(), deadline).await?;
         let appended =
             partition.append(&mut permit, batch, AppendOrigin::Client).expect("appended");
         replicated(broker, tp, appended.last_offset.next()).await;

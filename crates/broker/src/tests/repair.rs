@@ -51,9 +51,9 @@ impl Test {
             let log = storage.log(tp).unwrap();
             eventually("the high watermark", || log.high_watermark() == Offset(RECORDS)).await;
             storage.flush_all().unwrap();
-            eventually("the first election", || storage.vote().is_some()).await;
+            eventually("the first election", || storage.primary().vote().is_some()).await;
             // The journal then knows the segment.
-            storage.save_vote(storage.vote().unwrap()).await.unwrap();
+            storage.primary().save_vote(storage.primary().vote().unwrap()).await.unwrap();
         }
         Self { cluster, tp, content }
     }

@@ -151,6 +151,7 @@ async fn append_reported_after_its_sync_is_acknowledged() {
     let unreported = batch("two", 1);
     let mut permit = broker
         .storage
+        .primary()
         .try_admit(chronik_journal::WriteClass::Client, unreported.batch.len())
         .unwrap();
     let epoch = partition.leader_epoch();

@@ -286,8 +286,11 @@ pub(crate) async fn a_transaction_is_uploaded_when_it_is_decided() {
             assign_base_offset(&mut batch, Offset(offset), LeaderEpoch::ZERO);
             all.extend_from_slice(&batch);
         }
-        log.append_at(&mut broker.storage.try_admit(WriteClass::Client, all.len()).unwrap(), all)
-            .unwrap();
+        log.append_at(
+            &mut broker.storage.primary().try_admit(WriteClass::Client, all.len()).unwrap(),
+            all,
+        )
+        .unwrap();
     };
     let mut open = BatchBuilder::new().producer(producer, ProducerEpoch(0), 0).transactional();
     open.append(now, None, Some(b"aborted"), &[]).unwrap();
@@ -336,9 +339,9 @@ async fn a_damaged_segment_of_a_sole_replica_is_repaired_from_the_tier() {
     let (storage, log) = (broker.storage.clone(), broker.storage.log(test.tp).unwrap());
     let written = content(&log);
     chronik_env::blocking(move || storage.flush_all()).await.unwrap();
-    eventually("the first election", || broker.storage.vote().is_some()).await;
+    eventually("the first election", || broker.storage.primary().vote().is_some()).await;
     // The journal then knows the segment.
-    broker.storage.save_vote(broker.storage.vote().unwrap()).await.unwrap();
+    broker.storage.primary().save_vote(broker.storage.primary().vote().unwrap()).await.unwrap();
     test.cluster.disk(1).flip_bits(segment.as_ref(), 100, 1).unwrap();
     broker.features.repairs.verify(test.tp);
     eventually("the repair", || broker.features.repairs.metrics.repaired_records.get() > 0).await;

@@ -235,7 +235,7 @@ async fn markers_do_not_wait_for_append_capacity_of_clients() {
     let (cluster, topic_id) = start(&[1]).await;
     let leader = cluster.broker(1);
     assert_eq!(produce(leader, 11, &[0], (0, 0)).await, [ErrorCode::None]);
-    let admit = || leader.storage.try_admit(WriteClass::Client, 1 << 20);
+    let admit = || leader.storage.primary().try_admit(WriteClass::Client, 1 << 20);
     let permits: Vec<_> = std::iter::from_fn(admit).collect();
     assert!(!permits.is_empty());
     let markers = vec![marker(topic_id, 1, true)];

@@ -67,11 +67,11 @@ broker_table! { OWN;
     "log.dirs.lost": String = None, Any, ReadOnly,
         "The IDs of data directories whose records are given up, separated by commas. A node that misses a directory prints its ID.";
     "journal.dir": String = None, Any, ReadOnly,
-        "The directory of the journal. Default: journal in the one of log.dirs that was first at the first start.";
+        "The directory of the journal. Default: journal in the one of log.dirs that was first at the first start. With this key, data directories get no journals of their own.";
     "journal.file.bytes": Int = Some("67108864"), AtLeast(16777216), ReadOnly,
         "The size of a journal file. A larger batch gets a file of its own.";
     "journal.max.bytes": Long = Some("1073741824"), AtLeast(67108864), ReadOnly,
-        "The maximum size of the journal. It limits the recovery time; appends wait while the journal is full. A batch can have at most a quarter of this size.";
+        "The maximum size of each journal. It limits the recovery time; appends wait while the journal is full. A batch can have at most a quarter of this size.";
     "journal.group.max.bytes": Int = Some("4194304"), AtLeast(65536), ReadOnly,
         "The maximum size of a group commit: the bytes that are written and synced together.";
     "journal.recycle": Bool = Some("true"), Any, ReadOnly,
@@ -91,7 +91,7 @@ broker_table! { OWN;
     "memory.request.bytes": Long = None, AtLeast(1048576), ReadOnly,
         "Memory for requests that are being received and handled. Default: 1/16 of the machine's memory, between 32 MiB and 1 GiB.";
     "memory.unflushed.bytes": Long = None, AtLeast(1048576), ReadOnly,
-        "Memory for records that are not yet in segment files; appends wait while it is full. Default: 1/8 of the machine's memory, between 64 and 256 MiB.";
+        "Memory for records that are not yet in segment files; appends wait while it is full. Each data directory with a journal has an equal part. Default: 1/8 of the machine's memory, between 64 and 256 MiB.";
     "memory.cached.bytes": Long = Some("33554432"), AtLeast(0), ReadOnly,
         "Memory for recent records that are already in segment files; older records are read through the page cache.";
     "memory.decompressed.batch.max.bytes": Int = Some("104857600"), AtLeast(1048576), ReadOnly,

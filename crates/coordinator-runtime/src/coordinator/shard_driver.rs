@@ -313,7 +313,7 @@ impl<S: ExecuteActions> ShardDriver<S> {
         }
         let deadline = runtime.core.after(APPEND_TIMEOUT);
         let bytes = batch.batch.len();
-        let permit = runtime.core.storage.admit(WriteClass::Internal, bytes, deadline).await;
+        let permit = self.partition.log.volume().admit(WriteClass::Internal, bytes, deadline).await;
         let mut permit = permit.map_err(|error| match error {
             AdmitError::TooLarge { .. } => AppendFailure::TooLarge,
             _ => AppendFailure::Unavailable,

@@ -75,7 +75,7 @@ async fn write_one(
         runtime.groups.append_marker(runtime, marker, batch).await?
     } else {
         let permit =
-            runtime.core.storage.admit(WriteClass::Internal, batch.batch.len(), deadline).await;
+            partition.log.volume().admit(WriteClass::Internal, batch.batch.len(), deadline).await;
         let mut permit = permit.map_err(|error| RequestError::from(error).code)?;
         let appended = partition.append(&mut permit, batch, marker.origin());
         appended.map_err(|error| error.code)?.last_offset.next()

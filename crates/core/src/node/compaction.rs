@@ -7,10 +7,12 @@
 //!
 //! **Not here:** the selection of logs and the compaction itself (`chronik-log`).
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_config_keys::{ConfigMap, Layers, Value, broker_key};
+use chronik_log::Volume;
 use chronik_log::{Compaction, CompactionError, CompactionOptions, CompactionStep};
 use chronik_metadata::ConfigResource;
 use tokio::task::JoinSet;
@@ -82,14 +84,23 @@ impl CleanerSettings {
 
 /// Compacts logs for as long as the broker runs.
 pub async fn compact(core: Arc<Core>) {
-    let mut running = JoinSet::new();
+    let (mut running, mut next) = (JoinSet::new(), 0);
     loop {
         let settings = CleanerSettings::read(&core);
-        while running.len() < settings.threads {
-            let storage = core.storage.clone();
-            let start = move || storage.start_compaction(&settings.options);
-            let Some(compaction) = chronik_env::blocking(start).await else { break };
-            running.spawn(run(Arc::clone(&core), compaction));
+        let mut volumes = VecDeque::from(core.storage.volumes());
+        // The volumes take turns.
+        volumes.rotate_left(next % volumes.len().max(1));
+        while running.len() < settings.threads
+            && let Some(volume) = volumes.pop_front()
+        {
+            next += 1;
+            let own = volume.clone();
+            let start = chronik_env::blocking(move || own.start_compaction(&settings.options));
+            let Some(compaction) = volume.unless_offline(start).await.flatten() else { continue };
+            volumes.push_back(volume.clone());
+            let core = Arc::clone(&core);
+            running
+                .spawn(async move { volume.unless_offline(run(core, &volume, compaction)).await });
         }
         tokio::select! {
             Some(_) = running.join_next() => {}
@@ -98,7 +109,7 @@ pub async fn compact(core: Arc<Core>) {
     }
 }
 
-async fn run(core: Arc<Core>, mut compaction: Compaction) {
+async fn run(core: Arc<Core>, volume: &Volume, mut compaction: Compaction) {
     let tp = compaction.partition();
     let clock = &core.env.clock;
     let begun = clock.monotonic();
@@ -116,8 +127,8 @@ async fn run(core: Arc<Core>, mut compaction: Compaction) {
         let pause = match step {
             Ok(CompactionStep::Worked { bytes }) => {
                 let worked = clock.monotonic().since(started);
-                let syncs_before = std::mem::replace(&mut syncs, core.storage.journal_syncs());
-                is_busy = syncs != syncs_before || core.storage.is_flushing();
+                let syncs_before = std::mem::replace(&mut syncs, volume.journal_syncs());
+                is_busy = syncs != syncs_before || volume.is_flushing();
                 settings.pause(bytes, worked, is_busy)
             }
             Ok(CompactionStep::JournalPending) => JOURNAL_WAIT,

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_log::{DirMove, DirMoveStep};
+use chronik_log::DirMoveStep;
 use chronik_types::{PartitionId, TopicPartition};
 
 use crate::Core;
@@ -15,6 +15,9 @@ use crate::event::Severity;
 const STEP_BYTES: u64 = 4 << 20;
 /// Longest wait before the quota is checked again, because it can be changed.
 const QUOTA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+const JOURNAL_WAIT: Duration = Duration::from_millis(1);
+const BUSY_WAIT: Duration = Duration::from_millis(100);
 
 /// Runs until the node stops. Requests from before the start continue.
 pub async fn move_logs(core: Arc<Core>) {
@@ -53,18 +56,24 @@ fn replica(core: &Core, topic: &str, partition: PartitionId) -> Option<TopicPart
 }
 
 async fn move_log(core: &Arc<Core>, topic: &str, partition: PartitionId) -> Result<(), String> {
-    let written = replica(core, topic, partition).filter(|tp| core.storage.is_written(*tp));
-    let Some(tp) = written else { return Ok(()) };
+    let with_log = replica(core, topic, partition).filter(|tp| core.storage.has_log(*tp));
+    let Some(tp) = with_log else { return Ok(()) };
     let opening = Arc::clone(core);
     let opened = chronik_env::blocking(move || opening.partitions.replica_by_id(tp)).await;
     let opened = opened.map_err(|error| format!("its log cannot be opened ({:?})", error.code))?;
-    let mut moving = DirMove::new(Arc::clone(&opened.log));
+    let mut moving = core.storage.begin_dir_move(Arc::clone(&opened.log));
     let quota = &core.replication_quotas.dir_moves;
     loop {
         let step;
         (step, moving) = chronik_env::blocking(move || (moving.step(STEP_BYTES), moving)).await;
         match step.map_err(|error| error.to_string())? {
             DirMoveStep::Copied(bytes) => quota.record(bytes, core.now()),
+            DirMoveStep::JournalPending => {
+                // Appends wait for this step, so the quota must not delay it.
+                tokio::time::sleep(JOURNAL_WAIT).await;
+                continue;
+            }
+            DirMoveStep::Busy => tokio::time::sleep(BUSY_WAIT).await,
             DirMoveStep::Moved(dir) => {
                 tracing::info!(topic, partition, ?dir, "replica moved to another data directory");
                 return Ok(());

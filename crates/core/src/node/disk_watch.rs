@@ -7,6 +7,7 @@
 //! - Time in which this process did not run does not count as a wait.
 //! - After a stall, the node stays out of in-sync sets for a time that doubles with each repetition.
 //! - A full disk is no stall.
+//! - A stall of the primary volume is one of the node. Another volume stalls alone, unless both wait.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, IoSlice};
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_env::{Disk, OpenMode};
+use chronik_log::{Volume, VolumeHealth};
 use chronik_types::Monotonic;
 use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
@@ -43,6 +45,7 @@ pub struct DiskWatch {
     probes: Mutex<BTreeMap<PathBuf, PendingProbe>>,
 }
 
+#[derive(Clone)]
 struct PendingProbe {
     since: Monotonic,
     error: Option<String>,
@@ -64,23 +67,38 @@ impl DiskHealth {
 }
 
 impl DiskWatch {
-    /// The directory whose probe has not succeeded for longest, if that is a stall, and the last error there.
-    pub fn stalled_directory(&self, now: Monotonic) -> Option<(PathBuf, Option<String>)> {
-        let probes = self.probes.lock();
-        let (directory, probe) = probes.iter().min_by_key(|(_, probe)| probe.since)?;
-        (now.since(probe.since) >= STALL_TIME).then(|| (directory.clone(), probe.error.clone()))
+    /// The directory of a volume whose probe has not succeeded for longest, if that is a stall, and the last error
+    /// there.
+    pub fn stalled_directory(
+        &self,
+        volume: &Volume,
+        now: Monotonic,
+    ) -> Option<(PathBuf, Option<String>)> {
+        self.oldest_probe(volume)
+            .filter(|(_, probe)| now.since(probe.since) >= STALL_TIME)
+            .map(|(directory, probe)| (directory, probe.error))
+    }
+
+    fn oldest_probe(&self, volume: &Volume) -> Option<(PathBuf, PendingProbe)> {
+        let (directories, probes) = (volume.dirs(), self.probes.lock());
+        let pending =
+            directories.into_iter().filter_map(|dir| Some((probes.get(&dir)?.clone(), dir)));
+        pending.min_by_key(|(probe, _)| probe.since).map(|(probe, dir)| (dir, probe))
     }
 }
 
 impl Core {
-    /// The current state of the disks. Waits for no write.
+    /// The current state of the disks of the primary volume. Waits for no write.
     pub fn disk_health(&self) -> DiskHealth {
-        let watch = &self.disk_watch;
-        let flush = self.storage.flush_stalled_for();
-        let is_flush_stalled = flush >= FLUSH_STALL_TIME && self.storage.full_disk().is_none();
-        let journal = self.storage.stats().journal.writing_since;
-        let probe = watch.probes.lock().values().map(|probe| probe.since).min();
-        let mut detector = watch.detector.lock();
+        self.observe(self.storage.primary(), &self.disk_watch.detector)
+    }
+
+    fn observe(&self, volume: &Volume, detector: &Mutex<StallDetector>) -> DiskHealth {
+        let flush = volume.flush_stalled_for();
+        let is_flush_stalled = flush >= FLUSH_STALL_TIME && volume.full_disk().is_none();
+        let journal = volume.stats().journal.writing_since;
+        let probe = self.disk_watch.oldest_probe(volume).map(|(_, probe)| probe.since);
+        let mut detector = detector.lock();
         let now = self.env.clock.monotonic();
         let flush = is_flush_stalled.then(|| Monotonic(now.0.saturating_sub(flush)));
         detector.observe(now, [journal, probe, flush].into_iter().flatten().min())
@@ -93,13 +111,21 @@ pub async fn run(core: Arc<Core>) {
     let has_other_disks = options.log_dirs.len() > 1 || options.journal_dir.is_some();
     let directories = options.log_dirs.iter().filter(|_| has_other_disks);
     let probes = join_all(directories.map(|directory| probe_regularly(&core, directory)));
-    join(probes, log_changes(&core)).await;
+    join(probes, watch_volumes(&core)).await;
 }
 
-async fn log_changes(core: &Core) {
+async fn watch_volumes(core: &Core) {
     let mut was_stalled = false;
+    let mut detectors: BTreeMap<usize, Mutex<StallDetector>> = BTreeMap::new();
     loop {
-        let is_stalled = core.disk_health().is_stalled();
+        let node = core.disk_health();
+        for (at, volume) in core.storage.volumes().iter().enumerate().skip(1) {
+            // Its first write can have begun later than that of the other volume.
+            if node.waited < STALL_TIME / 2 && volume.failure().is_none() {
+                set_health(volume, core.observe(volume, detectors.entry(at).or_default()));
+            }
+        }
+        let is_stalled = node.is_stalled();
         match (was_stalled, is_stalled) {
             (false, true) => tracing::error!("a disk does not complete writes; handing over"),
             (true, false) => tracing::info!("the disks complete writes again"),
@@ -110,9 +136,27 @@ async fn log_changes(core: &Core) {
     }
 }
 
+fn set_health(volume: &Volume, disk: DiskHealth) {
+    let health = match (disk.is_stalled(), disk.was_stalled) {
+        (true, _) => VolumeHealth::Stalled,
+        (false, true) => VolumeHealth::Recovered,
+        (false, false) => VolumeHealth::Working,
+    };
+    let was_stalled = volume.set_health(health) == VolumeHealth::Stalled;
+    match (was_stalled, disk.is_stalled()) {
+        (false, true) => {
+            tracing::error!(dir = ?volume.dirs(), "a data directory does not complete writes; handing over its replicas")
+        }
+        (true, false) => {
+            tracing::info!(dir = ?volume.dirs(), "the data directory completes writes again")
+        }
+        _ => {}
+    }
+}
+
 async fn probe_regularly(core: &Core, directory: &Path) {
     let probes = &core.disk_watch.probes;
-    loop {
+    while core.storage.failed_dirs().iter().all(|(failed, _)| failed != directory) {
         let pending = PendingProbe { since: core.now(), error: None };
         probes.lock().entry(directory.to_owned()).or_insert(pending);
         let (disk, file) = (Arc::clone(&core.env.disk), directory.join(PROBE_FILE));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chronik_log::Storage;
+use chronik_log::Volume;
 use tokio::time::MissedTickBehavior;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -12,7 +12,7 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Checks the progress of flushes until it is cancelled.
-pub async fn watch_flush(storage: Storage) {
+pub async fn watch_flush(storage: Volume) {
     let mut interval = tokio::time::interval(CHECK_INTERVAL);
     interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut reported = None;

@@ -30,7 +30,7 @@ pub fn admit(core: &Core, peer: &Identity) -> Result<(), HandshakeRejection> {
 
 /// Ends this node when another one refuses it as lost.
 pub async fn end_when_declared_lost(peers: Peers, storage: Storage) {
-    storage.fail(peers.declared_lost().await);
+    storage.primary().fail(peers.declared_lost().await);
 }
 
 /// Ends this broker if the quorum was recovered between two images.
@@ -40,7 +40,7 @@ pub fn ends_this_run(core: &Core, seen: &MetadataImage, image: &MetadataImage) -
     if ends {
         let reason =
             "the metadata quorum was recovered while this node was running; start it again";
-        core.storage.fail(reason.to_owned());
+        core.storage.primary().fail(reason.to_owned());
     }
     ends
 }

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_log::Volume;
 use tokio::time::MissedTickBehavior;
 
 use crate::Core;
@@ -26,19 +27,20 @@ pub async fn run(core: Arc<Core>, orphaned: Arc<OrphanedLogs>) {
     let mut retry = core.retry("move an orphaned log aside", Backoff::new(interval, interval));
     loop {
         every.tick().await;
-        open_unused_logs(&core).await;
-        let storage = core.storage.clone();
-        let report = chronik_env::blocking(move || storage.retention_round()).await;
-        tracing::debug!(?report, "retention applied");
+        for volume in core.storage.volumes() {
+            volume.unless_offline(apply(&core, volume.clone())).await;
+        }
         retry.record(orphaned.retry(&core).await);
     }
 }
 
-async fn open_unused_logs(core: &Arc<Core>) {
-    for logs in core.storage.unopened_logs().chunks(OPENED_AT_ONCE) {
+async fn apply(core: &Arc<Core>, volume: Volume) {
+    for logs in volume.unopened_logs().chunks(OPENED_AT_ONCE) {
         let (core, logs) = (Arc::clone(core), logs.to_vec());
         // The storage reports a log that cannot be opened, as damage or as a failure of retention.
         let open = move || logs.into_iter().for_each(|tp| _ = core.partitions.replica_by_id(tp));
         chronik_env::blocking(open).await;
     }
+    let report = chronik_env::blocking(move || volume.retention_round()).await;
+    tracing::debug!(?report, "retention applied");
 }

@@ -1,4 +1,4 @@
-//! Small text files of a node: the line `version=1`, then lines `KEY=VALUE`.
+//! Text files of a node: the line `version=1`, then lines `KEY=VALUE`.
 
 use std::fmt::Display;
 use std::io;
@@ -8,8 +8,8 @@ use chronik_env::Disk;
 use chronik_types::NewerFormat;
 
 const VERSION: u32 = 1;
-/// Read limit; a valid file is much smaller.
-const FILE_BYTES_MAX: u64 = 64 << 10;
+/// Read limit. The largest files have a line for each topic.
+const FILE_BYTES_MAX: u64 = 256 << 20;
 
 /// The content of a file with these keys and values.
 pub fn format(lines: impl IntoIterator<Item = (impl Display, impl Display)>) -> Vec<u8> {

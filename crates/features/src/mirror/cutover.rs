@@ -136,8 +136,9 @@ async fn abort_transactions(
         };
         let batch = marker.batch(core.env.clock.wall()).map_err(local_error)?;
         let deadline = core.after(USUAL_TIME);
-        let mut permit = core
-            .storage
+        let mut permit = partition
+            .log
+            .volume()
             .admit(WriteClass::Internal, batch.batch.len(), deadline)
             .await
             .map_err(local_error)?;

@@ -438,8 +438,10 @@ impl Fetcher {
         let mut end = None;
         for batches in action.appends {
             let bytes = batches.len();
-            let mut permit =
-                core.admit_client(bytes, self.now().after(TIMEOUT)).await.map_err(local_error)?;
+            let mut permit = core
+                .admit_client(&one.copy.partition, bytes, self.now().after(TIMEOUT))
+                .await
+                .map_err(local_error)?;
             let appended = one.copy.partition.append_copied(&mut permit, batches);
             end = Some(appended.map_err(|error| {
                 local_error(error.message.as_deref().unwrap_or(error.code.name()))

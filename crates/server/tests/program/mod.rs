@@ -165,13 +165,6 @@ impl Node {
         };
         Output { text, code: output.status.code().unwrap() }
     }
-
-    /// Stops the node in order. A node that is dropped is killed, and can lose its last journal records.
-    pub fn stop(mut self) {
-        let pid = rustix::process::Pid::from_child(&self.process);
-        rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
-        assert!(self.process.wait().unwrap().success());
-    }
 }
 
 impl Drop for Node {

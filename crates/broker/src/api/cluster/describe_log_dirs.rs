@@ -37,9 +37,12 @@ pub(crate) async fn handle(
     let sizes = chronik_env::blocking(move || sizes(&own, named)).await;
     let mut results = Vec::with_capacity(broker.options.log_dirs.len());
     for (dir, topics) in broker.options.log_dirs.iter().zip(sizes) {
-        let (total_bytes, usable_bytes) = space(broker, dir).await;
+        let (code, (total_bytes, usable_bytes)) = match broker.storage.is_dir_offline(dir) {
+            true => (ErrorCode::KafkaStorageError, (-1, -1)),
+            false => (ErrorCode::None, space(broker, dir).await),
+        };
         results.push(DescribeLogDirsResult {
-            error_code: ErrorCode::None.code(),
+            error_code: code.code(),
             log_dir: dir.display().to_string().into(),
             topics,
             total_bytes,
@@ -70,8 +73,8 @@ fn sizes(broker: &Broker, named: Option<Named>) -> Vec<Vec<DescribeLogDirsTopic<
     by_dir
 }
 
-/// Adds the partitions that have a replica on this broker. A partition that was never written has no directory
-/// yet and is listed in the first one, with size 0. A replica that moves is also listed in its target.
+/// Adds the partitions that have a replica on this broker, unless it is offline. A partition without a log is listed
+/// in the first directory, with size 0. A replica that moves is also listed in its target.
 fn add(
     broker: &Broker,
     by_dir: &mut [Vec<DescribeLogDirsTopic<'static>>],
@@ -84,6 +87,9 @@ fn add(
     };
     for index in indexes.filter(is_replica) {
         let tp = TopicPartition { topic_id: topic.id, partition: index };
+        if broker.storage.is_offline(tp) {
+            continue;
+        }
         let size = broker.storage.log_size(tp, &topic.name);
         let current = (size.log_dir, size.bytes, 0, false);
         let future =

@@ -254,7 +254,7 @@ async fn append(
     // A leader whose disk has failed never gets the capacity, and the wait blocks the connection.
     let permit = tokio::select! {
         biased;
-        permit = ctx.broker.admit_client(bytes, deadline) => permit.map_err(RequestError::from),
+        permit = ctx.broker.admit_client(&partition, bytes, deadline) => permit.map_err(RequestError::from),
         () = partition.until_ended() => Err(ErrorCode::NotLeaderOrFollower.into()),
     };
     ctx.phase_ended(Phase::Queue);

@@ -126,7 +126,9 @@ fn describe(
     let ids = |list: &[BrokerId]| list.iter().map(|id| id.0).collect::<Vec<_>>();
     let has_leader = partition.has_leader() && image.is_active(partition.leader);
     let code = if has_leader { ErrorCode::None } else { ErrorCode::LeaderNotAvailable };
-    let offline = partition.replicas.iter().filter(|id| !image.is_active(**id)).map(|id| id.0);
+    let is_offline =
+        |id: &&BrokerId| !image.is_active(**id) || partition.offline_replicas().contains(id);
+    let offline = partition.replicas.iter().filter(is_offline).map(|id| id.0);
     let last_known = partition.extra().map_or(&[][..], |extra| &extra.last_known_elr);
     DescribeTopicPartitionsResponsePartition {
         error_code: code.code(),

@@ -206,7 +206,8 @@ fn describe(
     index: i32,
     partition: &Partition,
 ) -> MetadataResponsePartition {
-    let is_active = |id: &BrokerId| image.is_active(*id);
+    let is_active =
+        |id: &BrokerId| image.is_active(*id) && !partition.offline_replicas().contains(id);
     let ids = |list: &[BrokerId]| list.iter().map(|id| id.0).collect::<Vec<_>>();
     let reachable = broker.endpoint_of(partition.leader, ctx).is_some();
     let code = if !partition.has_leader() || !image.is_active(partition.leader) {

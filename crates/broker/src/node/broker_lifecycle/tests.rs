@@ -43,7 +43,7 @@ async fn a_broker_whose_epoch_becomes_stale_while_it_joins_registers_again() {
         metadata,
         controller.clone(),
         incarnations,
-        (broker.storage.clone(), recovery),
+        (broker.storage.clone(), recovery, Vec::new()),
     );
     let joined = tokio::time::timeout(Duration::from_secs(20), lifecycle.join()).await;
     assert_eq!(joined, Ok(Ok(())));

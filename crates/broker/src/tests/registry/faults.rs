@@ -133,9 +133,9 @@ async fn a_damaged_record_is_not_skipped_but_read_after_its_repair() {
         let log = storage.log(tp).unwrap();
         eventually("the high watermark", || log.high_watermark() >= Offset(3)).await;
         storage.flush_all().unwrap();
-        eventually("the first election", || storage.vote().is_some()).await;
+        eventually("the first election", || storage.primary().vote().is_some()).await;
         // The journal then knows the segment.
-        storage.save_vote(storage.vote().unwrap()).await.unwrap();
+        storage.primary().save_vote(storage.primary().vote().unwrap()).await.unwrap();
     }
     let segment = PathBuf::from(format!("/data/{SCHEMAS}-0/{:020}.log", 0));
     cluster.disk(1).flip_bits(&segment, 200, 1).unwrap();

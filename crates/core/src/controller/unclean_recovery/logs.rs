@@ -70,6 +70,12 @@ async fn read(core: &Arc<Core>, partitions: LeaderlessPartitions) -> Result<LogE
 fn extent(core: &Core, tp: TopicPartition) -> Option<LogExtent> {
     // Ends the appends and truncations of an earlier epoch.
     core.partitions.apply_image(tp);
+    let is_marked = |state: &chronik_metadata::Partition| {
+        state.offline_replicas().contains(&core.options.node_id)
+    };
+    if core.storage.is_offline(tp) || core.image().partition(tp).is_some_and(is_marked) {
+        return None;
+    }
     if !core.storage.is_written(tp) {
         return Some(LogExtent::EMPTY);
     }

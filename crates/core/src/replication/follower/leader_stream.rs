@@ -7,14 +7,11 @@
 
 use std::future::Future;
 use std::pin::Pin;
-use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_journal::WriteClass;
-use chronik_log::{AdmitError, AppendPermit, Storage};
+use chronik_log::{ReplicaPermits, Storage};
 use chronik_peer::StreamReceiver;
 use chronik_replication::{CreditWindow, DataHeader, DecodeError, ToFollower};
-use chronik_types::Monotonic;
 
 use crate::replication::codec::from_leader;
 
@@ -25,7 +22,7 @@ pub(crate) struct LeaderStream {
     waiting: Option<WaitingData>,
 }
 
-type Admission = Pin<Box<dyn Future<Output = Result<AppendPermit, AdmitError>> + Send>>;
+type Admission = Pin<Box<dyn Future<Output = ReplicaPermits> + Send>>;
 
 /// A data message that waits for append capacity.
 struct WaitingData {
@@ -36,20 +33,17 @@ struct WaitingData {
 
 /// A received message, or the end of the stream.
 pub(crate) enum Received {
-    /// Records, with the permit to append them or the reason for its refusal.
+    /// Records, with the permits to append them.
     Data {
         data: DataHeader,
         body: Bytes,
-        permit: Result<AppendPermit, AdmitError>,
+        permits: ReplicaPermits,
     },
     /// Any other message.
     Control(ToFollower),
     Closed,
     Malformed(DecodeError),
 }
-
-/// No deadline: a follower that waits too long is removed from the in-sync set.
-const NEVER: Monotonic = Monotonic(Duration::from_secs(u32::MAX as u64));
 
 impl LeaderStream {
     /// A stream that may have `window` bytes in flight.
@@ -66,18 +60,15 @@ impl LeaderStream {
                 Err(error) => return Received::Malformed(error),
             };
             let body = message.body();
-            if let Some(permit) = storage.try_admit(WriteClass::Replica, body.len()) {
-                return Received::Data { data, body, permit: Ok(permit) };
-            }
-            let (storage, bytes) = (storage.clone(), body.len());
-            let admission =
-                Box::pin(async move { storage.admit(WriteClass::Replica, bytes, NEVER).await });
+            let parts: Vec<_> =
+                data.parts.iter().map(|part| (part.tp, part.bytes as usize)).collect();
+            let admission = Box::pin(storage.admit_replicas(parts.into_iter(), body.len()));
             self.waiting = Some(WaitingData { data, body, admission });
         }
         let Some(waiting) = &mut self.waiting else { return Received::Closed };
-        let permit = waiting.admission.as_mut().await;
+        let permits = waiting.admission.as_mut().await;
         match self.waiting.take() {
-            Some(WaitingData { data, body, .. }) => Received::Data { data, body, permit },
+            Some(WaitingData { data, body, .. }) => Received::Data { data, body, permits },
             None => Received::Closed,
         }
     }

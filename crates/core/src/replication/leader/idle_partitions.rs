@@ -66,7 +66,10 @@ fn propose(
     let mut new_isr: Vec<_> = state.isr.iter().map(|id| (*id, BrokerEpoch::NONE)).collect();
     for session in sessions {
         let id = session.follower;
-        if !state.isr.contains(&id) && session.is_idle(tp, state.leader_epoch) {
+        if !state.isr.contains(&id)
+            && !state.offline_replicas().contains(&id)
+            && session.is_idle(tp, state.leader_epoch)
+        {
             core.replication.leader.idle_additions.add(tp, state.partition_epoch, id);
             new_isr.push((id, session.broker_epoch));
         }

@@ -60,7 +60,9 @@ async fn a_request_that_waits_for_capacity_ends_with_the_leadership() {
     let broker = cluster.broker(1);
     let mut permits = Vec::new();
     for bytes in [1 << 20, 1 << 10, 1] {
-        permits.extend(std::iter::from_fn(|| broker.storage.try_admit(WriteClass::Client, bytes)));
+        permits.extend(std::iter::from_fn(|| {
+            broker.storage.primary().try_admit(WriteClass::Client, bytes)
+        }));
     }
     let records = Records::Chunks(vec![batch(7, false)]);
     let request = ProduceRequest {

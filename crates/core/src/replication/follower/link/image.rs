@@ -62,9 +62,16 @@ impl Link {
         changes
     }
 
+    /// The role of this broker, unless its replica is offline.
     fn role(&self, tp: TopicPartition) -> Option<Role> {
-        let committed = self.core.committed.borrow();
-        Role::of(committed.image.partition(tp)?, self.core.options.node_id)
+        let (committed, me) = (self.core.committed.borrow(), self.core.options.node_id);
+        Role::of(
+            committed
+                .image
+                .partition(tp)
+                .filter(|state| !state.offline_replicas().contains(&me))?,
+            me,
+        )
     }
 
     /// Opens logs; returns the partitions to subscribe.

@@ -5,7 +5,7 @@
 //! keep the whole buffer in memory.
 
 use bytes::Bytes;
-use chronik_log::{AdmitError, AppendPermit};
+use chronik_log::{AppendPermit, ReplicaPermits};
 use chronik_replication::{
     DataError, DataHeader, PartitionData, PartitionPause, StreamKind, SubscribeOutcome,
     SubscribeResponse, SubscriptionId, ToFollower, ToLeader,
@@ -30,10 +30,10 @@ impl Link {
         out: &mut Outgoing,
     ) -> Result<(), SessionEnd> {
         match received {
-            Received::Data { data, body, permit } => {
+            Received::Data { data, body, permits } => {
                 let bytes = body.len() as u64;
                 self.start_at_first_batches(&data).await;
-                self.append_all(kind, data, body, permit, out)?;
+                self.append_all(kind, data, body, permits, out)?;
                 if let Some(granted) = stream.window.on_consumed(bytes) {
                     let sender = match kind {
                         StreamKind::Live => &mut out.live,
@@ -69,23 +69,22 @@ impl Link {
         kind: StreamKind,
         data: DataHeader,
         body: Bytes,
-        permit: Result<AppendPermit, AdmitError>,
+        mut permits: ReplicaPermits,
         out: &mut Outgoing,
     ) -> Result<(), SessionEnd> {
-        let parts = data.split(body)?;
-        let mut permit = match permit {
-            Ok(permit) => permit,
-            Err(error) => {
-                let leader = self.inbox.leader;
-                tracing::warn!(%leader, %error, "no append capacity for replicated records");
-                for (part, _) in parts {
+        let mut refusal = None;
+        for (index, (part, batches)) in data.split(body)?.into_iter().enumerate() {
+            match permits.of_part(index) {
+                Ok(permit) => self.append(kind, &part, batches, permit, out),
+                Err(error) => {
+                    refusal = Some(error);
                     self.retry_later(part.tp, out);
                 }
-                return Ok(());
             }
-        };
-        for (part, batches) in parts {
-            self.append(kind, &part, batches, &mut permit, out);
+        }
+        if let Some(error) = refusal {
+            let leader = self.inbox.leader;
+            tracing::warn!(%leader, %error, "no append capacity for replicated records");
         }
         Ok(())
     }

@@ -1,0 +1,58 @@
+//! Volumes without which a node starts, because their disks are not mounted or have failed.
+
+use std::path::PathBuf;
+
+use chronik_env::Disk;
+use chronik_types::DirectoryId;
+
+use crate::node::directory_list::DirectoryList;
+use crate::node::identity::IdentityError;
+use crate::node::meta_properties::MetaProperties;
+use crate::node::volume_list::VolumeList;
+
+/// See the module.
+pub(super) struct UnusableVolume {
+    pub dir: PathBuf,
+    pub id: DirectoryId,
+    pub reason: String,
+}
+
+/// The volumes of the last start whose path is still one of `log_dirs`, and is empty or cannot be read. Changes nothing.
+pub(super) fn unusable_volumes(
+    disk: &dyn Disk,
+    log_dirs: &[PathBuf],
+    given_up: &[DirectoryId],
+) -> Vec<UnusableVolume> {
+    let lists = |dir: &PathBuf| {
+        let volumes = VolumeList::read(disk, dir).ok().filter(|volumes| !volumes.0.is_empty())?;
+        Some((volumes, DirectoryList::read(disk, dir).ok()?))
+    };
+    let Some((volumes, known)) = log_dirs.iter().find_map(lists) else { return Vec::new() };
+    let (mut found, mut reasons) = (given_up.to_vec(), Vec::new());
+    for dir in log_dirs {
+        let read = || {
+            DirectoryList::read(disk, dir).map_err(IdentityError::List)?;
+            MetaProperties::read(disk, dir)
+        };
+        match read() {
+            Ok(Some(properties)) => found.push(properties.directory_id),
+            Ok(None) => reasons.push((dir, "it is empty, or its disk is not mounted".to_owned())),
+            Err(IdentityError::Io { source, .. } | IdentityError::List(source)) => {
+                reasons.push((dir, source.to_string()))
+            }
+            Err(_) => {}
+        }
+    }
+    let unusable = |(dir, reason): (&PathBuf, String)| {
+        let (id, _) = known
+            .directories
+            .iter()
+            .find(|(_, path)| dir.as_path() == std::path::Path::new(path))?;
+        (volumes.0.contains_key(id) && !found.contains(id)).then(|| UnusableVolume {
+            dir: dir.clone(),
+            id: *id,
+            reason,
+        })
+    };
+    reasons.into_iter().filter_map(unusable).collect()
+}

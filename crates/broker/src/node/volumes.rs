@@ -1,0 +1,270 @@
+//! The volumes of a node at its start.
+//!
+//! ```text
+//! open those that exist ► separate further directories ► remove outdated logs ► count the start
+//!          ► (registration) ► assume the replicas of missing ones ► separate empty directories
+//! ```
+//!
+//! **Invariants**
+//! - Only a volume in the volume list can be offline. Until then, the primary journal can still have its logs.
+//! - A volume that is an earlier copy of itself, or is missing, counts as one that can have lost records.
+//!
+//! **Not here:** the steps themselves (`chronik-log`), the report to the controller (`offline_replicas`).
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use chronik_core::tasks::until;
+use chronik_env::{Env, blocking};
+use chronik_log::{MissingVolume, OpenError, RecoveryReport, Storage, VOLUME_JOURNAL, Volume};
+use chronik_metadata::MetadataImage;
+use chronik_types::{BrokerId, DirectoryId, TopicPartition};
+use tokio::sync::watch;
+
+use crate::node::identity::DataDirectories;
+use crate::node::start::StartError;
+use crate::node::volume_list::VolumeList;
+use crate::node::{background, journal_starts};
+
+/// See the module.
+pub(super) struct Volumes {
+    env: Env,
+    storage: Storage,
+    primary: PathBuf,
+    /// The other data directories.
+    others: Vec<(PathBuf, DirectoryId)>,
+    /// With `journal.dir`, directories keep sharing that journal.
+    separates: bool,
+    list: VolumeList,
+    stopped: watch::Receiver<bool>,
+}
+
+impl Volumes {
+    /// Adds the other volumes to a storage with the primary one, and their recovery to `report`.
+    pub async fn open(
+        env: Env,
+        storage: Storage,
+        (directories, has_level): (&DataDirectories, bool),
+        stopped: watch::Receiver<bool>,
+        report: &mut RecoveryReport,
+    ) -> Result<Self, StartError> {
+        let mut all =
+            directories.paths.iter().cloned().zip(directories.directories.iter().copied());
+        let primary = all.next().map(|(dir, _)| dir).unwrap_or_default();
+        let mut list = VolumeList::read(&*env.disk, &primary).map_err(StartError::Volumes)?;
+        list.0.retain(|id, _| directories.directories.contains(id));
+        let separates = directories.journal_dir.is_none();
+        let mut this =
+            Self { env, storage, primary, others: all.collect(), separates, list, stopped };
+        let (shared, mut missing) = (this.storage.primary().dirs(), Vec::new());
+        for (dir, id) in this.others.clone() {
+            if shared.contains(&dir) && !(has_level && this.separate(&dir, id).await?) {
+                continue;
+            }
+            let reason = match directories.unusable.iter().find(|(unusable, _)| *unusable == dir) {
+                Some((_, reason)) => reason.clone(),
+                None => match this.open_one(&dir, id, report) {
+                    Ok(()) => continue,
+                    Err(error) if is_fatal(&error) || !this.list.0.contains_key(&id) => {
+                        return Err(error);
+                    }
+                    Err(error) => error.to_string(),
+                },
+            };
+            tracing::error!(
+                ?dir,
+                reason,
+                "starting without a data directory; its replicas are offline"
+            );
+            report.clean = false;
+            missing.push(MissingVolume { dir, id, reason: reason.into(), partitions: None });
+        }
+        if !this.separates && this.storage.volumes().len() > 1 {
+            tracing::warn!(
+                "journal.dir does not apply to the data directories that have a journal of their own"
+            );
+        }
+        this.storage.set_missing_volumes(missing);
+        this.remove_outdated_logs().await;
+        this.count_start()?;
+        Ok(this)
+    }
+
+    /// Determines the replicas of the volumes that are missing for the first time: all of which this node has no log.
+    /// The image must contain the registration of this start.
+    pub fn assume_missing(
+        &mut self,
+        image: &MetadataImage,
+        me: BrokerId,
+    ) -> Result<(), StartError> {
+        let mut unknown = self.storage.missing_volumes();
+        unknown.retain(|missing| missing.partitions.is_none());
+        if unknown.is_empty() {
+            return Ok(());
+        }
+        let present = self.storage.written_logs();
+        let own = image.partitions().filter(|(_, _, state)| state.replicas.contains(&me));
+        let own = own.map(|(topic, partition, _)| TopicPartition { topic_id: topic.id, partition });
+        let absent: BTreeSet<_> = own.filter(|tp| present.binary_search(tp).is_err()).collect();
+        for missing in unknown {
+            self.list.0.entry(missing.id).or_default().offline = Some(absent.clone());
+        }
+        self.write_list()
+    }
+
+    /// Gives each directory without logs a journal. A new node learns the level only after its start.
+    pub async fn separate_empty(&mut self) -> Result<(), StartError> {
+        let shared = self.storage.primary().dirs();
+        for (dir, id) in self.others.clone() {
+            if shared.contains(&dir)
+                && !self.storage.shares_logs_in(&dir)
+                && self.separate(&dir, id).await?
+            {
+                self.list.0.entry(id).or_default();
+                self.write_list()?;
+                self.open_one(&dir, id, &mut RecoveryReport::default())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The directories of the journals that are open.
+    pub fn journals(&self) -> Vec<PathBuf> {
+        let volumes = self.storage.volumes();
+        volumes.iter().skip(1).flat_map(Volume::dirs).map(|dir| dir.join(VOLUME_JOURNAL)).collect()
+    }
+
+    /// Returns whether the directory has its own journal now.
+    async fn separate(&self, dir: &Path, id: DirectoryId) -> Result<bool, StartError> {
+        if !self.separates {
+            return Ok(false);
+        }
+        let (storage, own) = (self.storage.clone(), dir.to_owned());
+        let separated = blocking(move || storage.separate(&own, id)).await;
+        match (&separated, self.storage.primary().failure()) {
+            (_, Some(reason)) => {
+                return Err(StartError::Volumes(std::io::Error::other(reason.to_string())));
+            }
+            (Ok(()), None) => {
+                tracing::info!(?dir, "the data directory has a journal of its own now")
+            }
+            (Err(error), None) => {
+                tracing::warn!(?dir, %error, "the data directory shares the primary journal until a later start");
+            }
+        }
+        Ok(separated.is_ok())
+    }
+
+    fn open_one(
+        &self,
+        dir: &Path,
+        id: DirectoryId,
+        all: &mut RecoveryReport,
+    ) -> Result<(), StartError> {
+        let (disk, journal) = (&*self.env.disk, dir.join(VOLUME_JOURNAL));
+        let starts = self.list.0.get(&id).map_or(0, |known| known.starts);
+        if disk.exists(&journal) && journal_starts::read(disk, &journal)? < starts {
+            tracing::warn!(
+                ?dir,
+                "the data directory is an earlier copy; its logs can lack records"
+            );
+            chronik_journal::mark_lossy(disk, &journal).map_err(OpenError::from)?;
+        }
+        let (volume, completions, report) = self.storage.open_volume(dir, id)?;
+        tokio::spawn(until(self.stopped.clone(), chronik_env::wake_through_io(completions.run())));
+        background::spawn_flush(&volume, &self.stopped);
+        all.clean &= report.clean;
+        all.lossy |= report.lossy;
+        all.replayed_bytes += report.replayed_bytes;
+        all.logs += report.logs;
+        Ok(())
+    }
+
+    /// Leaves one log of each partition, durably. A volume that fails to do that stops.
+    async fn remove_outdated_logs(&self) {
+        let volumes = self.storage.volumes();
+        if volumes.len() == 1 {
+            return;
+        }
+        for volume in volumes.iter().skip(1).cloned() {
+            let known = self.list.0.get(&self.id_of(&volume));
+            let Some(expected) = known.and_then(|known| known.offline.clone()) else { continue };
+            blocking(move || {
+                if let Err(error) = volume.retire_all_except(&expected) {
+                    volume.fail(format!("failed to move an outdated log aside: {error}"));
+                }
+            })
+            .await;
+        }
+        let storage = self.storage.clone();
+        blocking(move || storage.resolve_conflicts()).await;
+        for volume in volumes {
+            // `count_start` finds the volumes that have stopped.
+            _ = volume.until_journaled().await;
+        }
+    }
+
+    /// Counts this start in each volume, and then in the list.
+    fn count_start(&mut self) -> Result<(), StartError> {
+        let disk = Arc::clone(&self.env.disk);
+        for volume in self.storage.volumes().iter().skip(1) {
+            let dir = volume.dirs().pop().unwrap_or_default();
+            let id = self.id_of(volume);
+            let is_known = self.list.0.contains_key(&id);
+            let (known, journal) = (self.list.0.entry(id).or_default(), dir.join(VOLUME_JOURNAL));
+            let starts = journal_starts::read(&*disk, &journal)
+                .unwrap_or(0)
+                .max(known.starts)
+                .saturating_add(1);
+            match journal_starts::write(&*disk, &journal, starts) {
+                Ok(()) => known.starts = starts,
+                Err(error) => volume.fail(error.to_string()),
+            }
+            match volume.failure() {
+                None => known.offline = None,
+                Some(_) if is_known => {
+                    _ = known
+                        .offline
+                        .get_or_insert_with(|| volume.written_logs().into_iter().collect())
+                }
+                Some(reason) => {
+                    return Err(StartError::Volumes(std::io::Error::other(reason.to_string())));
+                }
+            }
+        }
+        // Their copies on the other volumes are used from now on.
+        let present = self.storage.written_logs();
+        for offline in self.list.0.values_mut().filter_map(|known| known.offline.as_mut()) {
+            offline.retain(|tp| present.binary_search(tp).is_err());
+        }
+        self.write_list()
+    }
+
+    /// Writes the list, and then lets the storage create the logs that it has for no missing volume.
+    fn write_list(&self) -> Result<(), StartError> {
+        self.list.write(&*self.env.disk, &self.primary).map_err(StartError::Volumes)?;
+        let mut missing = self.storage.missing_volumes();
+        for volume in &mut missing {
+            let known = self.list.0.get(&volume.id);
+            volume.partitions = known.and_then(|known| known.offline.clone()).map(Arc::new);
+        }
+        self.storage.set_missing_volumes(missing);
+        Ok(())
+    }
+
+    fn id_of(&self, volume: &Volume) -> DirectoryId {
+        volume.dirs().first().and_then(|dir| self.storage.directory_id(dir)).unwrap_or_default()
+    }
+}
+
+/// Whether an error shows a mistake of the operator, and no fault of a disk.
+fn is_fatal(error: &StartError) -> bool {
+    use chronik_journal::JournalOpenError::{Foreign, Version};
+    matches!(
+        error,
+        StartError::Storage(
+            OpenError::Locked { .. } | OpenError::Journal(Foreign { .. } | Version { .. })
+        )
+    )
+}

@@ -1,0 +1,141 @@
+//! Offline replicas: tells the controller which replicas of this broker are on a volume that has failed or is stalled.
+//!
+//! **Invariants**
+//! - The image is compared with the volumes, so a report that is lost or late is corrected.
+//! - A stall can end at any time, so it takes no replica offline that is the last one in sync.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_controller::{AlterOfflineReplicas, Request, Response};
+use chronik_log::VolumeHealth;
+use chronik_metadata::MetadataImage;
+use chronik_types::{BrokerEpoch, TopicPartition};
+
+use crate::Core;
+use crate::tasks::Backoff;
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// The replicas in one request.
+const REPLICAS_MAX: usize = 5_000;
+
+/// See the module.
+#[derive(Default)]
+pub struct OfflineReplicas {
+    /// The replicas that the controller has as offline, or can still get as such.
+    reported: BTreeSet<TopicPartition>,
+}
+
+impl OfflineReplicas {
+    /// Finds the replicas that are offline in the image. Visits all partitions.
+    pub fn find(core: &Core) -> Self {
+        let (image, me) = (core.image(), core.options.node_id);
+        let marked =
+            image.partitions().filter(|(_, _, state)| state.offline_replicas().contains(&me));
+        Self {
+            reported: marked
+                .map(|(topic, partition, _)| TopicPartition { topic_id: topic.id, partition })
+                .collect(),
+        }
+    }
+
+    /// Reports the differences until the controller has accepted all.
+    pub async fn report(&mut self, core: &Arc<Core>) {
+        let mut retry =
+            core.retry("report its offline replicas", Backoff::new(CHECK_INTERVAL, TIMEOUT));
+        loop {
+            let (own, mut reported) = (Arc::clone(core), std::mem::take(&mut self.reported));
+            let changes;
+            (changes, self.reported) =
+                chronik_env::blocking(move || (differences(&own, &mut reported), reported)).await;
+            match send(core, &changes).await {
+                Ok(()) => return,
+                Err(reason) => retry.failed(reason).await,
+            }
+        }
+    }
+}
+
+/// Runs until the node stops.
+pub async fn run(core: Arc<Core>) {
+    let (mut replicas, mut checked) = (OfflineReplicas::find(&core), None);
+    replicas.report(&core).await;
+    while core.options.log_dirs.len() > 1 {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let volumes = core.storage.volumes();
+        let faults: Vec<_> =
+            volumes.iter().map(|volume| (volume.health(), volume.failure())).collect();
+        let has_faults = faults.iter().any(|fault| *fault != (VolumeHealth::Working, None))
+            || !core.storage.missing_volumes().is_empty();
+        let state = Some((faults, core.committed.borrow().end()));
+        // A replica can get its log without a change of the image.
+        if has_faults || (!replicas.reported.is_empty() && state != checked) {
+            replicas.report(&core).await;
+        }
+        checked = state;
+    }
+}
+
+/// The replicas that the image must show as offline.
+fn offline(core: &Core, image: &MetadataImage) -> BTreeSet<TopicPartition> {
+    let (storage, me) = (&core.storage, core.options.node_id);
+    let missing = storage.missing_volumes().into_iter().filter_map(|missing| missing.partitions);
+    let mut offline = BTreeSet::new();
+    missing.for_each(|partitions| offline.extend(partitions.iter()));
+    let has_successor = |tp: &TopicPartition| {
+        image.partition(*tp).is_some_and(|state| state.isr.iter().any(|member| *member != me))
+    };
+    for volume in storage.volumes().iter().skip(1) {
+        if volume.failure().is_some() {
+            offline.extend(storage.partitions_on(volume));
+        } else if volume.health() != VolumeHealth::Working {
+            offline.extend(storage.partitions_on(volume).into_iter().filter(has_successor));
+        }
+    }
+    offline
+}
+
+/// The replicas that the image shows wrongly, each with whether it is offline.
+fn differences(
+    core: &Core,
+    reported: &mut BTreeSet<TopicPartition>,
+) -> Vec<(TopicPartition, bool)> {
+    let (image, me) = (core.image(), core.options.node_id);
+    let (offline, mut changes) = (offline(core, &image), Vec::new());
+    reported.extend(&offline);
+    reported.retain(|tp| {
+        let Some(state) = image.partition(*tp).filter(|state| state.replicas.contains(&me)) else {
+            return false;
+        };
+        let is_offline = offline.contains(tp);
+        changes.extend(
+            (state.offline_replicas().contains(&me) != is_offline).then_some((*tp, is_offline)),
+        );
+        true
+    });
+    changes
+}
+
+async fn send(core: &Core, changes: &[(TopicPartition, bool)]) -> Result<(), String> {
+    for replicas in changes.chunks(REPLICAS_MAX) {
+        let request = Request::AlterOfflineReplicas(AlterOfflineReplicas {
+            broker_id: core.options.node_id,
+            broker_epoch: core.controller.broker_epoch().borrow().unwrap_or(BrokerEpoch::NONE),
+            replicas: replicas.to_vec(),
+        });
+        match core
+            .controller
+            .send(request, core.after(TIMEOUT))
+            .await
+            .map_err(|error| error.to_string())?
+        {
+            Response::AlterOfflineReplicas(result) => result.map_err(|error| error.to_string())?,
+            _ => return Err("unexpected response".to_owned()),
+        }
+        let offline = replicas.iter().filter(|(_, is_offline)| *is_offline).count();
+        tracing::info!(offline, online = replicas.len() - offline, "reported replicas");
+    }
+    Ok(())
+}
