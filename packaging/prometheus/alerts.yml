@@ -86,6 +86,15 @@ groups:
           description: >-
             Check the disk and the kernel log of the machine. Replace the disk if it does not recover.
 
+      - alert: ChronikDirectoryOffline
+        expr: max by (job) (chronik_problems{kind="directory_offline"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: a data directory is offline"
+          description: >-
+            The node runs without its replicas. Follow the section "A failed disk" of docs/operations.md.
+
       - alert: ChronikCertificateExpired
         expr: max by (job) (chronik_problems{kind="certificate_expired"}) > 0
         for: 1m

@@ -93,12 +93,25 @@ const COLUMNS: [Column<Replica>; 7] = [
     },
 ];
 
+/// A data directory of a node.
+struct Directory {
+    path: String,
+    is_offline: bool,
+}
+
+impl Directory {
+    fn failure(&self, node: i32) -> Option<Failure> {
+        let text = || format!("the data directory {} of node {node} is offline", self.path);
+        self.is_offline.then(|| Failure::other(text()).help("see chronik cluster health"))
+    }
+}
+
 /// The data directories of a node, and its replicas of the `selected` partitions.
 async fn describe(
     client: &Client,
     node: i32,
     selected: &BTreeSet<PartitionName>,
-) -> Result<(Vec<String>, Vec<Replica>)> {
+) -> Result<(Vec<Directory>, Vec<Replica>)> {
     let reply = client
         .broker(node)
         .await?
@@ -130,7 +143,10 @@ async fn describe(
             }
         }
     }
-    let dirs = response.results.iter().map(|dir| dir.log_dir.to_string());
+    let dirs = response
+        .results
+        .iter()
+        .map(|dir| Directory { path: dir.log_dir.to_string(), is_offline: dir.error_code != 0 });
     Ok((dirs.collect(), replicas.into_values().collect()))
 }
 
@@ -154,12 +170,16 @@ async fn nodes(client: &Client, only: Option<i32>) -> Result<Vec<i32>> {
 pub(super) async fn list(context: &Context, args: &DirsArgs) -> Result<()> {
     let client = context.client().await?;
     let selected = select(&client, &args.topics).await?;
-    let mut rows = Vec::new();
+    let (mut rows, mut offline) = (Vec::new(), None);
     for node in nodes(&client, args.node).await? {
-        rows.extend(describe(&client, node, &selected).await?.1);
+        let (dirs, replicas) = describe(&client, node, &selected).await?;
+        offline = offline.or_else(|| dirs.iter().find_map(|dir| dir.failure(node)));
+        rows.extend(replicas);
     }
     rows.sort_by(|a, b| (&a.topic, a.partition, a.node).cmp(&(&b.topic, b.partition, b.node)));
-    context.output.rows(&COLUMNS, &rows)
+    context.output.rows(&COLUMNS, &rows)?;
+    // The list lacks its replicas.
+    offline.map_or(Ok(()), Err)
 }
 
 pub(super) async fn r#move(context: &Context, args: &MoveDirArgs) -> Result<()> {
@@ -167,11 +187,17 @@ pub(super) async fn r#move(context: &Context, args: &MoveDirArgs) -> Result<()> 
     nodes(&client, Some(node)).await?;
     let selected = select(&client, &args.topics).await?;
     let (dirs, mut replicas) = describe(&client, node, &selected).await?;
-    let Some(to) = dirs.iter().find(|dir| Path::new(dir) == Path::new(&args.to)) else {
+    let Some(target) = dirs.iter().find(|dir| Path::new(&dir.path) == Path::new(&args.to)) else {
         let failure =
             Failure::new(Exit::NotFound, format!("node {node} has no data directory {}", args.to));
-        return Err(failure.help(format!("its log.dirs are {}", dirs.join(", "))));
+        let paths: Vec<_> = dirs.iter().map(|dir| &*dir.path).collect();
+        return Err(failure.help(format!("its log.dirs are {}", paths.join(", "))));
     };
+    let to = &target.path;
+    let source = || dirs.iter().find_map(|dir| dir.failure(node)).filter(|_| replicas.is_empty());
+    if let Some(failure) = target.failure(node).or_else(source) {
+        return Err(failure);
+    }
     if replicas.is_empty() {
         return Err(Failure::new(
             Exit::NotFound,

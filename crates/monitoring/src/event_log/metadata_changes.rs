@@ -284,14 +284,16 @@ enum Cause {
     ShuttingDown,
     DiskFull,
     DiskStalled,
+    DirectoryOffline,
     Lag,
     Preferred,
     Requested,
 }
 
-/// The cause if a node is not active, or has a full or stalled disk.
-fn inactivity(image: &MetadataImage, id: BrokerId) -> Option<Cause> {
+/// The cause if a node is not active, or has a full, stalled or failed disk.
+fn inactivity(image: &MetadataImage, partition: &Partition, id: BrokerId) -> Option<Cause> {
     match image.broker(id) {
+        _ if partition.offline_replicas().contains(&id) => Some(Cause::DirectoryOffline),
         Some(broker) if broker.is_active() && broker.disk_stalled => Some(Cause::DiskStalled),
         Some(broker) if broker.is_active() => broker.disk_full.then_some(Cause::DiskFull),
         Some(broker) if broker.in_controlled_shutdown => Some(Cause::ShuttingDown),
@@ -309,8 +311,11 @@ fn is_unclean_election(
         states
             .is_some_and(|(old, new)| old.epoch != new.epoch && new.storage == StorageHealth::Lossy)
     };
-    let is_passed_over =
-        |id: &BrokerId| !old.has_leader() && *id != new.leader && !image.is_active(*id);
+    let is_passed_over = |id: &BrokerId| {
+        !old.has_leader()
+            && *id != new.leader
+            && (!image.is_active(*id) || new.offline_replicas().contains(id))
+    };
     let mut claimants = old.isr.iter().chain(old.elr());
     let is_elected = new.has_leader() && new.leader_epoch != old.leader_epoch;
     (new.recovering && !old.recovering)
@@ -327,7 +332,7 @@ fn partition_changes(
     // A reassignment removes the others.
     let left = old.isr.iter().filter(|id| !new.isr.contains(id) && new.replicas.contains(id));
     changes.extend(left.map(|id| {
-        PartitionEvent::LeftInSyncSet(*id, inactivity(image, *id).unwrap_or(Cause::Lag))
+        PartitionEvent::LeftInSyncSet(*id, inactivity(image, new, *id).unwrap_or(Cause::Lag))
     }));
     let returned = new.isr.iter().filter(|id| !old.isr.contains(id));
     changes.extend(returned.map(|id| PartitionEvent::ReturnedToInSyncSet(*id)));
@@ -341,7 +346,7 @@ fn partition_changes(
         changes.push(PartitionEvent::Leaderless(old.leader));
     } else if new.leader != old.leader {
         let is_preferred = new.leader == new.preferred_leader();
-        let cause = inactivity(image, old.leader);
+        let cause = inactivity(image, new, old.leader);
         let cause = cause.unwrap_or(if is_preferred { Cause::Preferred } else { Cause::Requested });
         let before = old.has_leader().then_some(old.leader);
         changes.push(PartitionEvent::Elected { leader: new.leader, before, cause });
@@ -389,6 +394,9 @@ impl PartitionEvent {
                         ),
                     ),
                     Cause::ShuttingDown => (Severity::Info, "it is shutting down".to_owned()),
+                    Cause::DirectoryOffline => {
+                        (Severity::Warn, "one of its data directories is offline".to_owned())
+                    }
                     Cause::DiskFull => (Severity::Warn, "its disk is full".to_owned()),
                     Cause::DiskStalled => {
                         (Severity::Warn, "its disk does not complete writes".to_owned())
@@ -432,6 +440,9 @@ impl PartitionEvent {
                 let cause = match cause {
                     Cause::NotActive => format!(" because node {before} is not active"),
                     Cause::ShuttingDown => format!(" because node {before} is shutting down"),
+                    Cause::DirectoryOffline => {
+                        format!(" because a data directory of node {before} is offline")
+                    }
                     Cause::DiskFull => format!(" because the disk of node {before} is full"),
                     Cause::DiskStalled => {
                         format!(" because the disk of node {before} does not complete writes")

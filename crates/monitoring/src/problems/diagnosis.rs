@@ -9,8 +9,8 @@ use chronik_types::internal_topics::TRANSACTION_STATE;
 use chronik_types::{BrokerId, Timestamp};
 
 use super::kinds::{
-    DISK_FULL, DISK_STALLED, HANGING_TRANSACTION, MIXED_VERSIONS, NETWORK_PARTITION, NO_QUORUM,
-    NODE_DOWN, NODE_INACTIVE,
+    DIRECTORY_OFFLINE, DISK_FULL, DISK_STALLED, HANGING_TRANSACTION, MIXED_VERSIONS,
+    NETWORK_PARTITION, NO_QUORUM, NODE_DOWN, NODE_INACTIVE,
 };
 use super::partitions;
 use super::report::NodeReport;
@@ -217,7 +217,8 @@ fn mixed_versions(evidence: &Evidence<'_>) -> Option<Problem> {
 
 /// The ID of the problem that explains why one of `nodes` does not do its work.
 fn cause_among(found: &[Problem], nodes: &BTreeSet<BrokerId>) -> Option<String> {
-    let causes = [NODE_DOWN, DISK_STALLED, DISK_FULL, NETWORK_PARTITION, NODE_INACTIVE];
+    let causes =
+        [NODE_DOWN, DIRECTORY_OFFLINE, DISK_STALLED, DISK_FULL, NETWORK_PARTITION, NODE_INACTIVE];
     let cause = causes.iter().find_map(|kind| {
         let mut of_kind = found.iter().filter(|problem| problem.is(kind));
         of_kind.find(|problem| problem.affected_nodes().any(|node| nodes.contains(&node)))

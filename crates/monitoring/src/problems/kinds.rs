@@ -41,6 +41,9 @@ kinds! {
     DISK_STALLED: "disk_stalled", Bad,
         "Check the disk and the kernel log of the machine. Other replicas take over where enough of them are in \
          sync. If the disk does not recover, replace it (docs/operations.md#replace-a-disk-or-a-node).";
+    DIRECTORY_OFFLINE: "directory_offline", Bad,
+        "Repair or mount the disk, and restart the node. If it is lost, replace it \
+         (docs/operations.md#a-failed-disk).";
     JOURNAL_BLOCKED: "journal_blocked", Warn,
         "The log output of the node names the partitions. See docs/cluster.md#a-full-journal.";
     CLEANUP_FAILING: "cleanup_failing", Warn,

@@ -7,12 +7,13 @@ use std::path::Path;
 use chronik_controller::{OverriddenSetting, StoredIn, overridden_settings};
 use chronik_core::controller::unclean_recovery::Waiting;
 use chronik_core::problem::{Problem, by_count, name_nodes};
+use chronik_log::VolumeHealth;
 use chronik_types::{BrokerId, Timestamp, TopicPartition};
 
 use super::kinds::{
-    CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, DISK_FULL, DISK_NEARLY_FULL,
-    DISK_STALLED, HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED,
-    UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
+    CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, DIRECTORY_OFFLINE, DISK_FULL,
+    DISK_NEARLY_FULL, DISK_STALLED, HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING,
+    REPLICAS_AWAITED, UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
 };
 use crate::Monitoring;
 
@@ -28,6 +29,7 @@ const EXPIRY_NOTICE_MS: i64 = 30 * 24 * HOUR_MS;
 pub(super) fn known(monitoring: &Monitoring) -> Vec<Problem> {
     let (node, now) = (monitoring.core.options.node_id, monitoring.core.env.clock.wall());
     let mut faults = Vec::from_iter(stalled_disk(monitoring));
+    faults.extend(offline_directories(monitoring));
     faults.extend(awaited_replicas(monitoring));
     faults.extend(monitoring.core.features.iter().flat_map(|feature| feature.known_problems()));
     faults.extend(abstention(monitoring));
@@ -77,7 +79,11 @@ fn stalled_disk(monitoring: &Monitoring) -> Option<Problem> {
         monitoring.core.disk_health(),
     );
     let text = if health.is_stalled() {
-        let detail = match monitoring.core.disk_watch.stalled_directory(clock.monotonic()) {
+        let detail = match monitoring
+            .core
+            .disk_watch
+            .stalled_directory(monitoring.core.storage.primary(), clock.monotonic())
+        {
             Some((directory, Some(error))) => format!(" In {}: {error}.", directory.display()),
             Some((directory, None)) => format!(" A write in {} waits.", directory.display()),
             None => String::new(),
@@ -93,6 +99,46 @@ fn stalled_disk(monitoring: &Monitoring) -> Option<Problem> {
     let waited = i64::try_from(health.waited.as_millis()).unwrap_or(0);
     let since = Timestamp(clock.wall().0.saturating_sub(waited));
     Some(Problem::of_node(&DISK_STALLED, node, text).since(since))
+}
+
+/// The volumes other than the primary one that have failed or are stalled.
+fn offline_directories(monitoring: &Monitoring) -> Vec<Problem> {
+    let (core, node) = (&monitoring.core, monitoring.core.options.node_id);
+    let problem = |kind, dir: &Path, what: &str| {
+        let text = format!("The data directory {} of node {node} {what}.", dir.display());
+        Problem::of_node(kind, node, text.replace(char::is_control, " "))
+            .subject(core.options.log_dirs.iter().position(|own| own == dir).unwrap_or(0))
+    };
+    let mut problems = Vec::new();
+    for (dir, reason) in core.storage.failed_dirs() {
+        let mut problem = problem(
+            &DIRECTORY_OFFLINE,
+            &dir,
+            &format!("is offline: {}", reason.trim_end_matches('.')),
+        );
+        if let Some(id) = core.storage.directory_id(&dir) {
+            problem.remedy = format!(
+                "{} To give up its records, empty it and start once with log.dirs.lost={}.",
+                problem.remedy, id.0
+            );
+        }
+        problems.push(problem);
+    }
+    for volume in core.storage.volumes().iter().skip(1).filter(|volume| volume.failure().is_none())
+    {
+        let what = match (volume.health(), core.disk_watch.stalled_directory(volume, core.now())) {
+            (VolumeHealth::Working, _) => continue,
+            (VolumeHealth::Recovered, _) => {
+                "has just recovered. Its replicas wait before they return".to_owned()
+            }
+            (VolumeHealth::Stalled, Some((_, Some(error)))) => {
+                format!("does not complete writes: {error}")
+            }
+            (VolumeHealth::Stalled, _) => "does not complete writes".to_owned(),
+        };
+        problems.extend(volume.dirs().first().map(|dir| problem(&DISK_STALLED, dir, &what)));
+    }
+    problems
 }
 
 /// Partitions whose election waits for replicas that could be the best. Only the leader of the quorum knows them.
@@ -113,7 +159,8 @@ fn awaited_replicas(monitoring: &Monitoring) -> Option<Problem> {
 fn disk_space(monitoring: &Monitoring) -> Option<Problem> {
     let (options, disk) = (&monitoring.core.options, &monitoring.core.env.disk);
     let full = monitoring.core.storage.full_disk();
-    let problems = options.log_dirs.iter().chain(&options.journal_dir).filter_map(|directory| {
+    let online = options.log_dirs.iter().filter(|dir| !monitoring.core.storage.is_dir_offline(dir));
+    let problems = online.chain(&options.journal_dir).filter_map(|directory| {
         // If the filesystem does not report its free space, there is no limit.
         let (free, total) = (disk.free_bytes(directory).ok()?, disk.total_bytes(directory).ok()?);
         // A full disk stays so until it has a margin above the floor.
