@@ -21,7 +21,7 @@ impl CurrentVolume {
         &self.last().volume
     }
 
-    /// The caller has locked the log, and the files of both volumes.
+    /// The caller has locked the log, and no other thread is changing its files.
     pub(crate) fn set(&self, volume: Volume) {
         self.last().next.get_or_init(|| Box::new(Self::new(volume)));
     }

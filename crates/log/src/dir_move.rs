@@ -17,6 +17,7 @@
 //! **Not here:** the steps from 3 on if the target has another journal (`handover`), the schedule and the rate of the steps (`broker`).
 
 mod copy;
+mod former_log;
 mod handover;
 
 use std::collections::BTreeMap;

@@ -120,6 +120,9 @@ pub enum AdmitError {
     /// The free disk space is below `journal.free.bytes.floor`.
     #[error("the free disk space is below journal.free.bytes.floor")]
     DiskFull,
+    /// The volume has failed or is stalled.
+    #[error("the data directory is offline")]
+    Offline,
     /// The batches exceed the largest journal record.
     #[error("batches of {bytes} bytes exceed a quarter of the journal; see journal.max.bytes")]
     TooLarge {

@@ -66,12 +66,14 @@ fn index(log: &Log) -> usize {
 }
 
 impl Log {
-    /// Locks the files of this log.
+    /// Locks the files of this log, and keeps it in its volume.
     pub(crate) fn lock_files(&self) -> FileGuard<'_> {
         loop {
             let volume = &self.volume().shared;
             let files = volume.file_locks.of([self]);
+            let mut state = self.lock();
             if volume.owns(self) {
+                state.written.iter_mut().for_each(|written| written.frozen_for = None);
                 return files;
             }
         }

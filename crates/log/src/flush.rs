@@ -289,8 +289,8 @@ impl SharedVolume {
         let mut written = Vec::new();
         let mut seen = HashSet::new();
         // A second plan of a log would add the same segments again.
-        for log in logs.iter().filter(|log| self.owns(log) && seen.insert(Arc::as_ptr(log))) {
-            let Some(mut plan) = log.plan_flush(extent) else { continue };
+        for log in logs.iter().filter(|log| seen.insert(Arc::as_ptr(log))) {
+            let Some(mut plan) = log.plan_flush(self, extent) else { continue };
             // Without journal space for `FLUSHED`, writing the files is useless.
             match self.reserve_flush_record(&plan.flush_record) {
                 Ok(reservation) => plan.reservation = Some(reservation),
@@ -349,14 +349,14 @@ impl SharedVolume {
     /// batches. Returns the number of copied bytes.
     pub(crate) fn copy_forward(&self, log: &Arc<Log>, bytes_max: usize) -> Option<usize> {
         // The `FLUSHED` record of a running flush would not cover the copies.
-        let _files = self.file_locks.try_of(log).filter(|_| self.owns(log))?;
+        let _files = self.file_locks.try_of(log)?;
         let mut state = log.lock();
         let flushed_end = state.flushed_end();
         let small_bytes =
             state.unflushable_segment.map_or(self.options.flush_small_bytes, |_| usize::MAX);
         let LogState { offsets, epochs, written, closed, .. } = &mut *state;
         let end = offsets.end();
-        let written = written.as_mut()?;
+        let written = written.as_mut().filter(|_| self.owns(log))?;
         let bytes = written.tail.bytes(flushed_end, end);
         // Files from before a reset, or from an aborted flush, would become valid with the new
         // `FLUSHED` record.
@@ -398,10 +398,19 @@ impl Log {
 
     /// Prepares the flush of a log. `None` if there is nothing to flush, or if a truncation or a copy
     /// within the journal is not durable yet.
-    fn plan_flush(self: &Arc<Self>, extent: FlushExtent) -> Option<FlushPlan> {
+    fn plan_flush(
+        self: &Arc<Self>,
+        volume: &SharedVolume,
+        extent: FlushExtent,
+    ) -> Option<FlushPlan> {
         let mut state = self.lock();
         let LogState { offsets, epochs, written, config, closed, .. } = &mut *state;
-        let written = written.as_mut()?;
+        let written = written.as_mut().filter(|_| volume.owns(self))?;
+        written.frozen_for.take_if(|target| target.is_offline());
+        if written.frozen_for.is_some() {
+            volume.journal_withheld(self.class, written);
+            return None;
+        }
         let closes_segment = written.compaction.closes_segment;
         let is_direct = extent != FlushExtent::Durable
             && !written.withheld.is_empty()

@@ -175,6 +175,9 @@ pub(crate) struct WrittenLog {
     pub(crate) removals: u64,
     /// Shared with a [`DirMove`](crate::DirMove) that has begun to copy.
     pub(crate) copies: Weak<()>,
+    /// Set while the last part of the files is copied to this volume: flushes skip the log until it is offline.
+    /// Each change of the files removes it.
+    pub(crate) frozen_for: Option<Volume>,
     /// While the journal of another volume still has this log: its durable records, which do not count yet.
     pub(crate) deferred: Option<Vec<DurableRecord>>,
 }
@@ -208,6 +211,7 @@ impl WrittenLog {
             generation: Arc::new(AtomicU64::new(0)),
             removals: 0,
             copies: Weak::new(),
+            frozen_for: None,
             deferred: None,
         }
     }

@@ -15,6 +15,7 @@ mod replica_permits;
 mod separation;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +29,7 @@ pub use self::separation::SeparationError;
 use crate::cleanup_failures::CleanupFailure;
 use crate::completions::JournalCompletions;
 use crate::config::{LogConfig, Options};
-use crate::dirs::dir_name;
+use crate::dirs::{dir_name, partition_of};
 use crate::error::{DiskError, FlushError, LogError, OpenError};
 use crate::log::{Log, LogListener};
 use crate::mutations;
@@ -331,7 +332,20 @@ impl Storage {
     /// If a file cannot be written.
     pub fn make_openable(&self, partition: TopicPartition, topic: &str) -> Result<(), DiskError> {
         let volume = self.volume_of(partition).filter(|volume| !volume.is_offline());
-        volume.map_or(Ok(()), |volume| volume.make_openable(partition, topic))
+        let Some(volume) = volume else { return Ok(()) };
+        let name = dir_name(topic, partition.partition);
+        let mut dirs = self.online().filter_map(|any| any.shared.dirs.find(&name));
+        if volume.shared.dirs.find(&name).is_none()
+            && let Some(moved) =
+                dirs.find(|dir| partition_of(&volume.shared.env, dir) == Some(partition))
+        {
+            let home = volume.shared.dirs.expected(&name);
+            let text = format!(
+                "it belongs to the journal of another data directory; stop the node, and move it back to {home:?}"
+            );
+            return Err(DiskError::io(&moved)(io::Error::other(text)));
+        }
+        volume.make_openable(partition, topic)
     }
 
     /// [`Volume::written_logs`] of the volumes that are not offline.

@@ -150,6 +150,7 @@ pub(crate) struct SharedVolume {
     pub(crate) health: watch::Sender<VolumeHealth>,
     /// Notified when a group has been processed, and when the volume stops.
     pub(crate) progress: Notify,
+    pub(crate) own_files: Mutex<()>,
     pub(crate) locks: Mutex<Vec<(PathBuf, Box<dyn DiskLock>)>>,
 }
 
@@ -675,6 +676,7 @@ impl PreparedVolume {
             stopped: watch::channel(None).0,
             health: watch::Sender::default(),
             progress: Notify::new(),
+            own_files: Mutex::default(),
         };
         if !shared.deletions.lock().is_empty() {
             shared.request_flush();

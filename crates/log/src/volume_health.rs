@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use crate::error::{DiskError, ReadError};
 use crate::volume::Volume;
 
 /// Whether a volume that has not stopped completes writes. The owner of the volume determines that.
@@ -22,6 +23,11 @@ impl Volume {
     #[must_use]
     pub fn dirs(&self) -> Vec<PathBuf> {
         self.shared.dirs.paths()
+    }
+
+    /// Serializes the writes of files that the owner of the volume keeps in it.
+    pub fn lock_own_files(&self) -> impl Drop + '_ {
+        self.shared.own_files.lock()
     }
 
     /// The value of the last [`Volume::set_health`].
@@ -46,6 +52,20 @@ impl Volume {
     #[must_use]
     pub fn is_offline(&self) -> bool {
         self.shared.is_stopped() || self.health() == VolumeHealth::Stalled
+    }
+
+    /// As [`Volume::unless_offline`], for a read.
+    ///
+    /// # Errors
+    /// That of the read, or one that names the data directory.
+    pub async fn read_unless_offline<T>(
+        &self,
+        read: impl Future<Output = Result<T, ReadError>>,
+    ) -> Result<T, ReadError> {
+        self.unless_offline(read).await.unwrap_or_else(|| {
+            let error = std::io::Error::other("the data directory is offline");
+            Err(DiskError::io(&self.dirs().pop().unwrap_or_default())(error).into())
+        })
     }
 
     /// Runs `work` until the volume [is offline](Volume::is_offline). It does not begin if the volume is so already.

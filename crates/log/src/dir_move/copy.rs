@@ -14,7 +14,7 @@ use std::sync::atomic::Ordering;
 use chronik_env::{DirEntry, OpenMode};
 use chronik_types::Offset;
 
-use super::handover::{self, Handover};
+use super::handover::{self, Frozen, Handover};
 use super::{DirMoveError, MOVED, MOVING, discard, rename_durably};
 use crate::deletion::Deletion;
 use crate::dirs::{STRAY_SUFFIX, dir_name};
@@ -57,6 +57,9 @@ pub enum DirMoveStep {
     JournalPending,
     /// The next step must wait for other work on the log.
     Busy,
+    /// The volume of this data directory has failed, and its journal can still have the log. The log acknowledges
+    /// nothing until [`DirMove::give_up_source`].
+    SourceFailed(PathBuf),
     /// The log is in this data directory now.
     Moved(PathBuf),
     /// There is nothing to copy: the move was cancelled, or the log has no directory or is deleted.
@@ -244,7 +247,7 @@ impl DirMove {
         }
     }
 
-    /// Step 2. The caller has locked the files.
+    /// Step 2. The result is valid if no file has changed meanwhile.
     fn complete_copy(&mut self, source: &Path, copy: &Path) -> Result<(), DiskError> {
         let disk = Arc::clone(&self.log.shared.env.disk);
         let stale = self.log.lock().written.as_ref().map(|written| written.segments.stale.clone());
@@ -296,15 +299,27 @@ impl DirMove {
             self.flush();
             return Ok(DirMoveStep::Busy);
         }
-        let Some(_excluded) = handover::exclude_rewrites(&log) else {
-            return Ok(DirMoveStep::Busy);
-        };
-        let (former, shared) = (Arc::clone(&log.shared), &target.shared);
-        let _files = (former.file_locks.all(), shared.file_locks.all());
+        let Some(_frozen) = Frozen::begin(&log, &target) else { return Ok(DirMoveStep::Busy) };
         let source = self.source();
         if source.as_ref().map(|source| source.version) != version {
             return Ok(DirMoveStep::Copied(0));
         }
+        let is_current = |this: &Self, state: &LogState| {
+            let written = state.written.as_deref();
+            let with_dir = written.filter(|written| written.segments.dir.is_some());
+            !state.closed
+                && written.is_none_or(|written| written.frozen_for.is_some())
+                && with_dir.map(|written| this.version(written)) == version
+        };
+        // No volume is locked while the other one is used, because either can hang.
+        let copied = source.as_ref().map_or(Ok(()), |source| self.complete_copy(&source.dir, copy));
+        self.forget_unstable(source.as_ref());
+        if !is_current(self, &log.lock()) {
+            return Ok(DirMoveStep::Busy);
+        }
+        copied?;
+        let shared = &target.shared;
+        let _files = shared.file_locks.all();
         if let Some(other) = shared.dirs.find(&self.name) {
             if !shared.deletions.lock().is_empty() {
                 return Ok(DirMoveStep::Busy);
@@ -312,27 +327,38 @@ impl DirMove {
             let stray = shared.rename_dir(&other, STRAY_SUFFIX)?;
             tracing::warn!(dir = ?other, ?stray, "renamed a directory that belongs to no known log");
         }
-        let dir = source.as_ref().map(|_| data_dir.join(&self.name));
-        if let Some((source, dir)) = source.as_ref().zip(dir.as_ref()) {
-            self.complete_copy(&source.dir, copy)?;
+        let dir = source.map(|_| data_dir.join(&self.name));
+        if let Some(dir) = &dir {
             shared.rename_copy(copy, dir)?;
             // The request remains, because the start after a crash can keep the log in the source.
             if let Err(error) = shared.env.disk.create_dir_all_durably(copy) {
                 tracing::warn!(%error, "a crash would cancel the move of a replica");
             }
         }
-        let is_current = |state: &LogState| {
-            let written = state.written.as_deref().filter(|written| written.segments.dir.is_some());
-            !state.closed && written.map(|written| self.version(written)) == version
-        };
         self.handover =
-            Handover::begin(&storage, &log, (&target, data_dir), dir.as_deref(), is_current);
+            Handover::begin(&storage, &log, (&target, data_dir), dir.as_deref(), |state| {
+                is_current(self, state)
+            });
         match (&self.handover, dir) {
             (Some(_), Some(_)) => shared.dirs.moved(&self.name, data_dir),
             (None, Some(dir)) => shared.restore_copy(&dir, copy)?,
             (_, None) => {}
         }
         Ok(if self.handover.is_some() { DirMoveStep::JournalPending } else { DirMoveStep::Busy })
+    }
+
+    /// Keeps only the copied bytes that no later flush changes, in case that step 2 is repeated.
+    fn forget_unstable(&mut self, source: Option<&Source>) {
+        self.copied.retain(|name, len| {
+            let stable = source.and_then(|source| source.stable_bytes(name, *len));
+            *len = stable.unwrap_or(0);
+            stable.is_some()
+        });
+    }
+
+    /// After [`DirMoveStep::SourceFailed`]: states that no start will use the log in the source.
+    pub fn give_up_source(&mut self) {
+        self.handover.iter_mut().for_each(Handover::give_up_source);
     }
 
     /// Steps 2 to 5. Returns `false` if the log was deleted, or its segments are no longer those of `version`.

@@ -10,15 +10,15 @@
 //! **Invariants**
 //! - Each journal that has the log after a crash has all records that were reported as durable. So the start can keep
 //!   either one, also while the other volume is offline (`storage::conflicts`).
-//! - The files of the source do not change between the steps 2 and 4.
+//! - A volume that fails or stalls between the steps 2 and 4 stops. The other one continues without a pinned journal.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use chronik_journal::{LogId, Lsn};
 
+use super::former_log::FormerLog;
 use super::{DirMoveError, DirMoveStep};
-use crate::deletion::Deletion;
 use crate::direct_write::WithheldAppends;
 use crate::error::StorageStopped;
 use crate::log::{Log, LogState};
@@ -30,24 +30,39 @@ use crate::volume::{SharedVolume, Volume};
 pub(super) struct Handover {
     log: Arc<Log>,
     data_dir: PathBuf,
-    /// Has the place of the log in the source; `None` if the log was never written.
-    former: Option<Arc<Log>>,
+    /// `None` if the log was never written, and after step 4.
+    former: Option<FormerLog>,
+    is_source_given_up: bool,
 }
 
-/// Keeps compactions and repairs of a log from beginning, because they belong to its volume.
-pub(super) struct ExcludedRewrites(Arc<SharedVolume>, Option<LogId>);
+/// Keeps the files of a log unchanged, without a lock: flushes skip it, and no compaction or repair begins. Other
+/// changes end [`WrittenLog::frozen_for`](crate::log::WrittenLog::frozen_for).
+pub(super) struct Frozen<'l> {
+    log: &'l Log,
+    source: Arc<SharedVolume>,
+    id: Option<LogId>,
+}
 
-impl Drop for ExcludedRewrites {
-    fn drop(&mut self) {
-        self.1.into_iter().for_each(|id| self.0.compactions.ended(id));
+impl<'l> Frozen<'l> {
+    /// `None` while a compaction or a repair runs.
+    pub(super) fn begin(log: &'l Log, target: &Volume) -> Option<Self> {
+        let _files = log.lock_files();
+        let (mut state, source) = (log.lock(), Arc::clone(&log.shared));
+        let Some(written) = &mut state.written else { return Some(Self { log, source, id: None }) };
+        if !source.compactions.exclude(written.id) {
+            return None;
+        }
+        written.frozen_for = Some(target.clone());
+        Some(Self { log, source, id: Some(written.id) })
     }
 }
 
-/// `None` while a compaction or a repair runs.
-pub(super) fn exclude_rewrites(log: &Log) -> Option<ExcludedRewrites> {
-    let id = log.lock().written.as_ref().map(|written| written.id);
-    let is_excluded = id.is_none_or(|id| log.shared.compactions.exclude(id));
-    is_excluded.then(|| ExcludedRewrites(Arc::clone(&log.shared), id))
+impl Drop for Frozen<'_> {
+    fn drop(&mut self) {
+        self.log.lock().written.iter_mut().for_each(|written| written.frozen_for = None);
+        self.id.into_iter().for_each(|id| self.source.compactions.ended(id));
+        self.source.request_flush_if_needed();
+    }
 }
 
 /// Whether one group of the target's journal can take the tail. The entries are smaller than their batches.
@@ -59,7 +74,7 @@ pub(super) fn fits(state: &LogState, target: &Volume) -> bool {
 }
 
 impl Handover {
-    /// Step 2. The caller has locked the files of both volumes. `None` if nothing has changed, because the copy in
+    /// Step 2. The log is [`Frozen`]. `None` if nothing has changed, because the copy in
     /// `dir` is not current or the journal does not take the log now.
     pub(super) fn begin(
         storage: &Storage,
@@ -81,16 +96,37 @@ impl Handover {
         log.shared.set(target.clone());
         target.shared.registry.write().open.insert(partition, Arc::clone(log));
         source.shared.registry.write().close(partition);
-        Some(Self { log: Arc::clone(log), data_dir: data_dir.to_owned(), former })
+        Some(Self {
+            log: Arc::clone(log),
+            data_dir: data_dir.to_owned(),
+            former,
+            is_source_given_up: false,
+        })
+    }
+
+    pub(super) fn give_up_source(&mut self) {
+        self.is_source_given_up = true;
     }
 
     /// Steps 3 and 4.
     pub(super) fn step(&mut self) -> Result<DirMoveStep, DirMoveError> {
-        let Some(former) = &self.former else {
+        let Some(former) = &mut self.former else {
             return Ok(DirMoveStep::Moved(self.data_dir.clone()));
         };
-        if self.log.shared.is_stopped() {
-            return Err(StorageStopped.into());
+        let (source, target) = (former.volume().clone(), self.log.volume());
+        for stalled in
+            [&source, target].into_iter().filter(|it| it.is_offline() && it.failure().is_none())
+        {
+            stalled.fail(
+                "it has stalled in the last step of a move between data directories".to_owned(),
+            );
+        }
+        if target.is_offline() {
+            return if former.restore()? {
+                Err(StorageStopped.into())
+            } else {
+                Ok(DirMoveStep::JournalPending)
+            };
         }
         let is_adopted = self.log.lock().written.as_ref().is_some_and(|written| {
             written.deferred.as_ref().is_none_or(|deferred| !deferred.is_empty())
@@ -98,15 +134,13 @@ impl Handover {
         if !is_adopted && !mutations::release_before_adoption() {
             return Ok(DirMoveStep::JournalPending);
         }
-        match release(former) {
+        match former.release() {
             Ok(true) => {}
             Ok(false) if mutations::acknowledge_before_release() && is_adopted => {}
             Ok(false) => return Ok(DirMoveStep::JournalPending),
-            Err(stopped) => {
-                // The log can neither acknowledge nor flush, so it would fill the journal.
-                let reason = "the source of a moving replica has failed in the last step";
-                self.log.shared.stop(reason.to_owned());
-                return Err(stopped.into());
+            Err(StorageStopped) if self.is_source_given_up => {}
+            Err(StorageStopped) => {
+                return Ok(DirMoveStep::SourceFailed(source.dirs().pop().unwrap_or_default()));
             }
         }
         let mut state = self.log.lock();
@@ -123,27 +157,20 @@ impl Handover {
     }
 }
 
-/// Submits the state of a log to the journal of `target`. Returns the log that takes its place in the source.
+/// Submits the state of a log to the journal of `target`. Returns what remains in the source.
 fn adopt(
     log: &Arc<Log>,
     LogState { offsets, epochs, written, .. }: &mut LogState,
     target: &SharedVolume,
     dir: Option<&Path>,
-) -> Option<Arc<Log>> {
+) -> Option<FormerLog> {
     let (written, source) = (written.as_mut()?, &log.shared);
     let (flushed_end, end) = (written.segments.end(), offsets.end());
     let reservation =
         target.journal.reserve_for_reclaim(written.tail.bytes(flushed_end, end)).ok()?;
     let records = written.state_records(offsets, epochs, Lsn::ZERO);
 
-    let former = log.volume().stand_in(log.partition, Arc::clone(&log.topic), written.id);
-    {
-        let mut state = former.lock();
-        state.closed = true;
-        state.written.as_mut()?.segments.dir = written.segments.dir.take();
-    }
-    source.register(written.id, &former);
-    source.registry.write().dropping.insert(log.partition, written.id);
+    let former = FormerLog::new(log, (written.id, written.segments.dir.take()), records.clone());
     if let Some(oldest) = written.oldest_unflushed.take() {
         source.dirty.remove(oldest, written.id);
     }
@@ -168,27 +195,4 @@ fn adopt(
         ((compaction.purged, compaction.compacted_end), false);
     written.deferred = Some(Vec::new());
     Some(former)
-}
-
-/// Deletes the log in the source. Returns whether that is durable.
-fn release(former: &Arc<Log>) -> Result<bool, StorageStopped> {
-    let (source, mut state) = (&former.shared, former.lock());
-    let written = state.written.as_mut().ok_or(StorageStopped)?;
-    if written.is_dropped && written.is_all_durable() {
-        return Ok(true);
-    }
-    if source.is_stopped() {
-        return Err(StorageStopped);
-    }
-    if !written.is_dropped {
-        let ticket = source.submit_drop(former.class, written).map_err(|_| StorageStopped)?;
-        let dir = written.segments.dir.clone();
-        drop(state);
-        source.deletions.lock().push(Deletion::DropPending {
-            log: Arc::clone(former),
-            ticket,
-            dir,
-        });
-    }
-    Ok(false)
 }

@@ -61,7 +61,7 @@ impl Storage {
                     None => {
                         let admitted =
                             volume.unless_offline(volume.admit(WriteClass::Replica, bytes, NEVER));
-                        admitted.await.unwrap_or(Err(StorageStopped.into()))
+                        admitted.await.unwrap_or(Err(AdmitError::Offline))
                     }
                 };
                 permits.insert(at, permit.map(|permit| permit.in_buffer(buffer_bytes)));

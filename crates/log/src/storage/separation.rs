@@ -27,7 +27,7 @@ use crate::dir_move::{self, MOVED, MOVING, rename_durably};
 use crate::error::DiskError;
 use crate::replay::replay;
 use crate::storage::{Storage, VOLUME_JOURNAL};
-use crate::volume::{SharedVolume, record_bytes_max};
+use crate::volume::{SharedVolume, Volume, record_bytes_max};
 
 /// The size of one read and write of the metadata log.
 const CHUNK_BYTES: u64 = 1 << 20;
@@ -78,10 +78,12 @@ impl Storage {
         let _files = shared.file_locks.all();
         let all = shared.registry.read().partitions().collect();
         let mut dirs = shared.dirs.find_partitions(env, &all);
+        let separated: BTreeSet<_> =
+            self.volumes().iter().skip(1).flat_map(Volume::unopened_logs).collect();
         let lacks_dir = |partition: &TopicPartition, log: &RecoveredLog| {
             let needs_files =
                 || replay(*partition, log).is_ok_and(|it| !it.reset && it.start < it.flushed_end);
-            !dirs.contains_key(partition) && needs_files()
+            !dirs.contains_key(partition) && !separated.contains(partition) && needs_files()
         };
         let is_damaged =
             shared.registry.read().unopened.iter().any(|(tp, (_, log))| lacks_dir(tp, log));
@@ -161,7 +163,7 @@ impl SharedVolume {
                 vec![record],
             ))
         };
-        // Without a record it would have no file, and could not be told from one that has lost its files.
+        // Without a record it would have no file, and would look like one that has lost its files.
         submit(
             journal.new_log(TopicPartition { topic_id: TopicId::default(), partition: 0 }),
             JournalRecord::Drop,

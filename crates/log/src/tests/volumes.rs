@@ -16,8 +16,9 @@ use chronik_types::{
 
 use super::flushing::journal_options;
 use crate::{
-    DirMoveStep, JournalCompletions, Log, LogConfig, LogError, LogListener, LogRead, MissingVolume,
-    Options, ReadLimit, SeparationError, Storage, VOLUME_JOURNAL, Volume, VolumeHealth,
+    DirMove, DirMoveStep, JournalCompletions, Log, LogConfig, LogError, LogListener, LogRead,
+    MissingVolume, Options, ReadLimit, SeparationError, Storage, VOLUME_JOURNAL, Volume,
+    VolumeHealth,
 };
 
 const A: &str = "/data/a";
@@ -346,6 +347,64 @@ fn a_log_that_moves_back_and_forth_leaves_no_memory_or_journal_space_in_use() {
         verified_end(&Node::start(&node.crash(CrashKind::PowerCut)).unwrap().open(tp(0))),
         40
     );
+}
+
+/// A log with unflushed records whose state has just been submitted to the journal of `to`.
+fn in_handover(from: &str, to: &str) -> (Node, Arc<Log>, DirMove) {
+    let mut node = Node::start(&SimDisk::new(1)).unwrap();
+    let log = node.create_in(from, tp(0));
+    append(&log, 8);
+    node.flush();
+    node.storage.request_dir_move(tp(0), "topic", Path::new(to)).unwrap();
+    let mut moving = node.storage.begin_dir_move(Arc::clone(&log));
+    moving.step(1 << 20).unwrap();
+    append(&log, 2);
+    node.sync_all();
+    assert_eq!(moving.step(1 << 20).unwrap(), DirMoveStep::JournalPending);
+    append(&log, 1);
+    (node, log, moving)
+}
+
+#[test]
+fn a_target_that_stalls_in_a_handover_leaves_the_source_working_and_complete() {
+    let (mut node, log, mut moving) = in_handover(A, B);
+    _ = log.volume().set_health(VolumeHealth::Stalled);
+    while moving.step(1).is_ok() {
+        node.sync(0);
+    }
+    assert!(node.storage.is_offline(tp(0)) && node.storage.primary().failure().is_none());
+    node.storage.primary().flush_all().unwrap();
+    node.sync(0);
+    assert!(node.storage.primary().shared.journal.oldest_unrecyclable().is_none());
+    assert_eq!(verified_end(&Node::primary(&node.crash(CrashKind::PowerCut)).open(tp(0))), 10);
+}
+
+#[test]
+fn a_source_that_stalls_in_a_handover_leaves_the_target_working() {
+    let (mut node, log, mut moving) = in_handover(B, A);
+    let source = node.storage.volumes().pop().unwrap();
+    _ = source.set_health(VolumeHealth::Stalled);
+    node.sync(0);
+    assert_eq!(moving.step(1).unwrap(), DirMoveStep::SourceFailed(B.into()));
+    assert_eq!(
+        (log.durable_end(), node.storage.partitions_on(&source)),
+        (Offset(10), BTreeSet::new())
+    );
+    moving.give_up_source();
+    assert_eq!(moving.step(1).unwrap(), DirMoveStep::Moved(A.into()));
+    assert_eq!(log.durable_end(), Offset(11));
+}
+
+#[test]
+fn a_directory_that_was_moved_by_hand_is_named_and_not_replaced() {
+    let mut node = Node::start(&SimDisk::new(1)).unwrap();
+    append(&node.create_in(A, tp(0)), 8);
+    node.flush();
+    let disk = node.crash(CrashKind::Process);
+    disk.rename(Path::new("/data/a/topic-0"), Path::new("/data/b/topic-0")).unwrap();
+    let error = Node::start(&disk).unwrap().storage.make_openable(tp(0), "topic").unwrap_err();
+    assert!(error.to_string().contains("move it back"), "{error}");
+    assert!(!disk.exists(Path::new("/data/a/topic-0")));
 }
 
 #[test]
