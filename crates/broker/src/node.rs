@@ -22,12 +22,12 @@ pub(crate) mod primary_directory;
 pub(crate) mod start;
 pub(crate) mod stopped;
 mod unusable_volumes;
-mod volume_list;
 mod volumes;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use chronik_core::node::volume_generations;
 use chronik_features::registry::SchemaRegistry;
 use chronik_monitoring::{event_log, metrics};
 use parking_lot::Mutex;
@@ -41,6 +41,9 @@ use crate::node::broker_lifecycle::Lifecycle;
 
 /// Time limit for the transfer of leaderships before a shutdown. Acknowledged data is on disk in any case.
 const RETIREMENT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A volume that hangs must not keep the others from a clean stop.
+const GENERATION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A running node.
 pub struct Node {
@@ -140,6 +143,11 @@ impl Node {
 
     /// Stops all components in order. Acknowledged data is on disk even if this does not complete.
     pub async fn shutdown(self) {
+        _ = tokio::time::timeout(
+            GENERATION_TIMEOUT,
+            volume_generations::advance_all(&self.broker.core),
+        )
+        .await;
         self.stop.send_replace(true);
         self.controlling.abort();
         self.broker.metadata.shutdown().await;

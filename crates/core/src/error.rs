@@ -40,7 +40,9 @@ impl From<AdmitError> for RequestError {
         let code = match error {
             AdmitError::TimedOut => ErrorCode::RequestTimedOut,
             AdmitError::TooLarge { .. } => ErrorCode::RecordListTooLarge,
-            AdmitError::DiskFull | AdmitError::Stopped(_) => ErrorCode::KafkaStorageError,
+            AdmitError::DiskFull | AdmitError::Offline | AdmitError::Stopped(_) => {
+                ErrorCode::KafkaStorageError
+            }
         };
         Self::with_message(code, error.to_string())
     }

@@ -12,3 +12,5 @@ pub mod quorum_handover;
 pub mod releases;
 pub mod retention;
 pub mod versioned_text;
+pub mod volume_generations;
+pub mod volume_list;

@@ -11,10 +11,8 @@ mod memory;
 pub mod remote;
 pub mod timestamp;
 
-use std::io;
 use std::sync::Arc;
 
-use chronik_log::{DiskError, FileError};
 use chronik_log::{FetchedBatches, Log, LogRead, ReadError, ReadLimit, SegmentRead, Visibility};
 use chronik_types::Offset;
 use tokio::sync::Semaphore;
@@ -87,12 +85,7 @@ impl SegmentReads {
     async fn read(&self, read: SegmentRead) -> Result<FetchedBatches, ReadError> {
         // Reads that hang must not keep those of other volumes from their turn.
         let volume = read.volume().clone();
-        let offline = || {
-            let error = io::Error::other("the data directory is offline");
-            Err(DiskError::from(FileError { path: volume.dirs().pop().unwrap_or_default(), error })
-                .into())
-        };
-        volume.unless_offline(self.run(move || read.run())).await.unwrap_or_else(offline)
+        volume.read_unless_offline(self.run(move || read.run())).await
     }
 
     async fn run<T: Send + 'static>(&self, read: impl FnOnce() -> T + Send + 'static) -> T {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use chronik_controller::{RECORD_VERSION, RECOVERY_LEVEL};
 use chronik_env::{Env, LogLimit};
 use chronik_journal::WriteClass;
+use chronik_log::VolumeHealth;
 use chronik_log::{AdmitError, AppendPermit, Storage};
 use chronik_metadata::MetadataImage;
 use chronik_raft::{CommittedImage, MetadataNode};
@@ -26,6 +27,7 @@ use crate::mutations;
 use crate::node::disk_watch::DiskWatch;
 use crate::node::options::Options;
 use crate::node::outdated_image::OutdatedImage;
+use crate::node::volume_list::VolumeListLock;
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
 use crate::partition::offset_waiters::AckCondition;
@@ -53,6 +55,7 @@ pub struct Core {
     pub unclean_recovery: UncleanRecovery,
     pub outdated_image: OutdatedImage,
     pub disk_watch: DiskWatch,
+    pub volume_list: VolumeListLock,
     pub detours: Detours,
     pub features: FeatureList,
     pub failures: Failures,
@@ -99,6 +102,7 @@ impl Core {
             unclean_recovery: UncleanRecovery::default(),
             outdated_image: OutdatedImage::default(),
             disk_watch: DiskWatch::default(),
+            volume_list: VolumeListLock::default(),
             detours: Detours::default(),
             failures: Failures::default(),
             audit_log: AuditLog::default(),
@@ -190,9 +194,17 @@ impl Core {
         deadline: Monotonic,
     ) -> Result<AppendPermit, AdmitError> {
         let volume = partition.log.volume();
+        // The wait for its response would delay those of other partitions on the same connection.
+        if volume.health() == VolumeHealth::Stalled {
+            return Err(AdmitError::Offline);
+        }
         match volume.try_admit(WriteClass::Client, bytes) {
             Some(permit) => Ok(permit),
-            None => volume.admit(WriteClass::Client, bytes, deadline).await,
+            None => {
+                let admitted =
+                    volume.unless_offline(volume.admit(WriteClass::Client, bytes, deadline));
+                admitted.await.unwrap_or(Err(AdmitError::Offline))
+            }
         }
     }
 

@@ -171,6 +171,25 @@ fn a_directory_with_the_only_metadata_is_not_given_up() {
 }
 
 #[test]
+fn one_start_gives_all_directories_their_journals() {
+    let machine = Machine::with_records("dir-separation", &[ONE_JOURNAL]);
+    let node = machine.start("a,b,c", &[ONE_JOURNAL]);
+    let partition = machine.shell("ls a | sed -n s/^orders-//p | head -1");
+    machine.run(
+        &node,
+        &format!(
+            "chronik partition move-dir orders:{} --node 1 --to c --wait --yes",
+            partition.trim()
+        ),
+    );
+    drop(node);
+    machine.has_all_records("a,b,c", &[]);
+    machine.shell("test -d b/volume-journal; test -d c/volume-journal; echo x > c/meta.properties");
+    let health = machine.start("a,b,c", &[]).shell("chronik cluster health", &machine.0.0);
+    assert!(health.text.contains("c of node 1 is offline"), "{}", health.text);
+}
+
+#[test]
 fn a_node_serves_its_other_replicas_until_a_volume_returns() {
     let machine = Machine::with_records("dir-offline", &[]);
     let partition_in = |dir: &str| {
@@ -221,6 +240,22 @@ fn a_volume_is_offline_without_its_journal_and_lossy_as_an_earlier_copy() {
     let epochs = machine.leader_epochs("a,b");
     assert_eq!(machine.leader_epochs("a,b"), epochs);
     machine.shell("rm -r b; mv earlier b");
+    assert_ne!(machine.leader_epochs("a,b"), epochs);
+}
+
+#[test]
+fn a_snapshot_of_a_running_volume_is_lossy() {
+    let machine = Machine::with_records("dir-snapshot", &[]);
+    let (epochs, node) = (machine.leader_epochs("a,b"), machine.start("a,b", &[]));
+    let known = || fs::read(machine.0.0.join("a/volumes")).unwrap();
+    // The node is stopped, so that no file disappears during the copy.
+    machine.shell(&format!("kill -STOP {0}; cp -a b snapshot; kill -CONT {0}", node.id()));
+    for _ in 0..2 {
+        let before = known();
+        wait_until("the generation advances", || known() != before);
+    }
+    drop(node);
+    machine.shell("rm -r b; mv snapshot b");
     assert_ne!(machine.leader_epochs("a,b"), epochs);
 }
 

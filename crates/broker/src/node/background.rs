@@ -13,6 +13,7 @@ use chronik_core::controller::unclean_recovery;
 use chronik_core::node::compaction::compact;
 use chronik_core::node::dir_moves::move_logs;
 use chronik_core::node::flush_watch::watch_flush;
+use chronik_core::node::volume_generations;
 use chronik_core::node::{
     disk_watch, lost_quorum, offline_replicas, outdated_image, quorum_handover, retention,
 };
@@ -37,6 +38,7 @@ pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {
     spawn_unregistered(broker);
     broker.monitoring.start();
     broker.spawn(disk_watch::run(core()));
+    broker.spawn(volume_generations::run(core()));
     broker.spawn(quorum_handover::after_disk_faults(core()));
     broker.spawn(unclean_recovery::run(core()));
     if broker.options.cluster.roles.broker {

@@ -15,6 +15,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use chronik_config_keys::ConfigMap;
+use chronik_core::node::volume_list::VolumeList;
 use chronik_env::Env;
 use chronik_journal::JournalOpenError;
 use chronik_log::VOLUME_JOURNAL;
@@ -25,7 +26,6 @@ use crate::node::meta_properties::MetaProperties;
 use crate::node::primary_directory::find_primary_directory;
 use crate::node::start::JOURNAL_DIR;
 use crate::node::unusable_volumes::{UnusableVolume, unusable_volumes};
-use crate::node::volume_list::VolumeList;
 use crate::node::{feature_levels, incarnations};
 
 /// The key with which an operator gives up data directories.

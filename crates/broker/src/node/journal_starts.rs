@@ -1,8 +1,7 @@
 //! The number of starts with `journal.dir`, in the file `journal-starts` of the journal and of the primary directory.
 //!
 //! A journal that was copied to another disk has the same identity as its original. A start with the one that has not
-//! been used since would cut off all later records. Earlier releases ignore the file. The journals of other volumes
-//! have it too (`volumes`).
+//! been used since would cut off all later records. Earlier releases ignore the file.
 //!
 //! **Invariant:** the journal gets a number before the primary directory, so only an outdated one has a lower number.
 
@@ -45,16 +44,14 @@ pub(super) fn count(
     if !has_journal_dir && starts == 0 {
         return Ok(());
     }
-    [journal, primary].into_iter().try_for_each(|dir| write(disk, dir, starts.saturating_add(1)))
+    [journal, primary].into_iter().try_for_each(|dir| {
+        let path = dir.join(FILE);
+        let written = disk.write_atomically(&path, &format(starts.saturating_add(1)));
+        written.map_err(|source| IdentityError::Io { path, source })
+    })
 }
 
-pub(super) fn write(disk: &dyn Disk, dir: &Path, starts: u64) -> Result<(), IdentityError> {
-    let path = dir.join(FILE);
-    disk.write_atomically(&path, &format(starts))
-        .map_err(|source| IdentityError::Io { path, source })
-}
-
-pub(super) fn read(disk: &dyn Disk, dir: &Path) -> Result<u64, IdentityError> {
+fn read(disk: &dyn Disk, dir: &Path) -> Result<u64, IdentityError> {
     let path = dir.join(FILE);
     let lines =
         versioned_text::read(disk, &path, |key, value| value.parse().ok().filter(|_| key == KEY));

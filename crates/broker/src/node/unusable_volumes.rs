@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
+use chronik_core::node::volume_list::VolumeList;
 use chronik_env::Disk;
 use chronik_types::DirectoryId;
 
 use crate::node::directory_list::DirectoryList;
 use crate::node::identity::IdentityError;
 use crate::node::meta_properties::MetaProperties;
-use crate::node::volume_list::VolumeList;
 
 /// See the module.
 pub(super) struct UnusableVolume {
@@ -39,6 +39,9 @@ pub(super) fn unusable_volumes(
             Ok(None) => reasons.push((dir, "it is empty, or its disk is not mounted".to_owned())),
             Err(IdentityError::Io { source, .. } | IdentityError::List(source)) => {
                 reasons.push((dir, source.to_string()))
+            }
+            Err(IdentityError::Malformed { path, reason }) => {
+                reasons.push((dir, format!("{}: {reason}", path.display())))
             }
             Err(_) => {}
         }

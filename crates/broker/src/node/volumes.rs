@@ -1,7 +1,7 @@
 //! The volumes of a node at its start.
 //!
 //! ```text
-//! open those that exist ► separate further directories ► remove outdated logs ► count the start
+//! open those that exist ► separate further directories ► remove outdated logs ► record the start
 //!          ► (registration) ► assume the replicas of missing ones ► separate empty directories
 //! ```
 //!
@@ -15,6 +15,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use chronik_core::node::volume_generations;
+use chronik_core::node::volume_list::VolumeList;
 use chronik_core::tasks::until;
 use chronik_env::{Env, blocking};
 use chronik_log::{MissingVolume, OpenError, RecoveryReport, Storage, VOLUME_JOURNAL, Volume};
@@ -22,10 +24,9 @@ use chronik_metadata::MetadataImage;
 use chronik_types::{BrokerId, DirectoryId, TopicPartition};
 use tokio::sync::watch;
 
-use crate::node::identity::DataDirectories;
+use crate::node::background;
+use crate::node::identity::{DataDirectories, IdentityError};
 use crate::node::start::StartError;
-use crate::node::volume_list::VolumeList;
-use crate::node::{background, journal_starts};
 
 /// See the module.
 pub(super) struct Volumes {
@@ -58,7 +59,10 @@ impl Volumes {
         let mut this =
             Self { env, storage, primary, others: all.collect(), separates, list, stopped };
         let (shared, mut missing) = (this.storage.primary().dirs(), Vec::new());
-        for (dir, id) in this.others.clone() {
+        let mut others = this.others.clone();
+        // A separation must know the logs that an earlier one has taken.
+        others.sort_by_key(|(dir, _)| shared.contains(dir));
+        for (dir, id) in others {
             if shared.contains(&dir) && !(has_level && this.separate(&dir, id).await?) {
                 continue;
             }
@@ -87,7 +91,7 @@ impl Volumes {
         }
         this.storage.set_missing_volumes(missing);
         this.remove_outdated_logs().await;
-        this.count_start()?;
+        this.record_start()?;
         Ok(this)
     }
 
@@ -163,8 +167,10 @@ impl Volumes {
         all: &mut RecoveryReport,
     ) -> Result<(), StartError> {
         let (disk, journal) = (&*self.env.disk, dir.join(VOLUME_JOURNAL));
-        let starts = self.list.0.get(&id).map_or(0, |known| known.starts);
-        if disk.exists(&journal) && journal_starts::read(disk, &journal)? < starts {
+        let known = self.list.0.get(&id).map_or(0, |known| known.generation);
+        let own = volume_generations::read(disk, dir)
+            .map_err(|source| IdentityError::Io { path: journal.clone(), source })?;
+        if disk.exists(&journal) && own < known {
             tracing::warn!(
                 ?dir,
                 "the data directory is an earlier copy; its logs can lack records"
@@ -187,9 +193,10 @@ impl Volumes {
         if volumes.len() == 1 {
             return;
         }
-        for volume in volumes.iter().skip(1).cloned() {
-            let known = self.list.0.get(&self.id_of(&volume));
+        for volume in volumes.iter().skip(1) {
+            let known = self.list.0.get(&self.id_of(volume));
             let Some(expected) = known.and_then(|known| known.offline.clone()) else { continue };
+            let volume = volume.clone();
             blocking(move || {
                 if let Err(error) = volume.retire_all_except(&expected) {
                     volume.fail(format!("failed to move an outdated log aside: {error}"));
@@ -200,25 +207,21 @@ impl Volumes {
         let storage = self.storage.clone();
         blocking(move || storage.resolve_conflicts()).await;
         for volume in volumes {
-            // `count_start` finds the volumes that have stopped.
+            // `record_start` finds the volumes that have stopped.
             _ = volume.until_journaled().await;
         }
     }
 
-    /// Counts this start in each volume, and then in the list.
-    fn count_start(&mut self) -> Result<(), StartError> {
+    /// Advances the generation of each volume, and records the volumes.
+    fn record_start(&mut self) -> Result<(), StartError> {
         let disk = Arc::clone(&self.env.disk);
         for volume in self.storage.volumes().iter().skip(1) {
             let dir = volume.dirs().pop().unwrap_or_default();
             let id = self.id_of(volume);
             let is_known = self.list.0.contains_key(&id);
-            let (known, journal) = (self.list.0.entry(id).or_default(), dir.join(VOLUME_JOURNAL));
-            let starts = journal_starts::read(&*disk, &journal)
-                .unwrap_or(0)
-                .max(known.starts)
-                .saturating_add(1);
-            match journal_starts::write(&*disk, &journal, starts) {
-                Ok(()) => known.starts = starts,
+            let known = self.list.0.entry(id).or_default();
+            match volume_generations::increase(&*disk, &dir, known.generation) {
+                Ok(generation) => known.generation = generation,
                 Err(error) => volume.fail(error.to_string()),
             }
             match volume.failure() {

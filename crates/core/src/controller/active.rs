@@ -61,7 +61,7 @@ enum Event {
     LeaseChanged,
     Synced(ProposalResult),
     Applied(ProposalResult),
-    Request(QueuedRequest),
+    Request(Box<QueuedRequest>),
     BatchDeadline,
     ControllerDeadline,
     SuspicionsChanged,
@@ -105,7 +105,7 @@ impl ActiveController {
                         return self.deactivate(runtime, reason).await;
                     }
                 }
-                Event::Request(request) => self.add_to_batch(runtime, request),
+                Event::Request(request) => self.add_to_batch(runtime, *request),
                 Event::BatchDeadline => {}
                 Event::ControllerDeadline => {
                     let now = runtime.env.clock.monotonic();
@@ -170,7 +170,7 @@ impl ActiveController {
                 Event::Applied(proposal)
             }
             request = runtime.queue.recv(), if accepts_requests => {
-                request.map_or(Event::Stopped, Event::Request)
+                request.map(Box::new).map_or(Event::Stopped, Event::Request)
             }
             () = tokio::time::sleep(batch_timer.unwrap_or_default()), if batch_timer.is_some() => {
                 Event::BatchDeadline

@@ -2,6 +2,8 @@
 //!
 //! **Not here:** the files of a move (`dir_move` in `chronik-log`).
 
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -73,6 +75,17 @@ async fn move_log(core: &Arc<Core>, topic: &str, partition: PartitionId) -> Resu
                 tokio::time::sleep(JOURNAL_WAIT).await;
                 continue;
             }
+            DirMoveStep::SourceFailed(dir) => {
+                let own = Arc::clone(core);
+                if let Err(error) = chronik_env::blocking(move || record_logs_of(&own, &dir)).await
+                {
+                    core.storage
+                        .primary()
+                        .fail(format!("failed to record the replicas of a failed volume: {error}"));
+                    return Err(error.to_string());
+                }
+                moving.give_up_source();
+            }
             DirMoveStep::Busy => tokio::time::sleep(BUSY_WAIT).await,
             DirMoveStep::Moved(dir) => {
                 tracing::info!(topic, partition, ?dir, "replica moved to another data directory");
@@ -87,4 +100,13 @@ async fn move_log(core: &Arc<Core>, topic: &str, partition: PartitionId) -> Resu
             tokio::time::sleep(excess.min(QUOTA_CHECK_INTERVAL)).await;
         }
     }
+}
+
+/// Records the logs that a failed volume still owns, so that no start uses its copy of the one that has moved.
+fn record_logs_of(core: &Core, dir: &Path) -> io::Result<()> {
+    let storage = &core.storage;
+    let volume = storage.volumes().into_iter().find(|volume| volume.dirs() == [dir]);
+    let found = volume.zip(storage.directory_id(dir));
+    let (volume, id) = found.ok_or_else(|| io::Error::other("it is the primary one"))?;
+    core.change_volume_list(id, |known| known.offline = Some(storage.partitions_on(&volume)))
 }

@@ -2,7 +2,7 @@
 //!
 //! **Invariants**
 //! - The image is compared with the volumes, so a report that is lost or late is corrected.
-//! - A stall can end at any time, so it takes no replica offline that is the last one in sync.
+//! - A stall can end at any time, so a replica is offline for it only while `min.insync.replicas` others are in sync.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -84,14 +84,18 @@ fn offline(core: &Core, image: &MetadataImage) -> BTreeSet<TopicPartition> {
     let missing = storage.missing_volumes().into_iter().filter_map(|missing| missing.partitions);
     let mut offline = BTreeSet::new();
     missing.for_each(|partitions| offline.extend(partitions.iter()));
-    let has_successor = |tp: &TopicPartition| {
-        image.partition(*tp).is_some_and(|state| state.isr.iter().any(|member| *member != me))
+    let is_spare = |tp: &TopicPartition| {
+        image.topic(tp.topic_id).zip(image.partition(*tp)).is_some_and(|(topic, state)| {
+            let needed =
+                core.partitions.settings_of(image, topic).min_isr().min(state.replicas.len());
+            state.isr.iter().filter(|member| **member != me).count() >= needed
+        })
     };
     for volume in storage.volumes().iter().skip(1) {
         if volume.failure().is_some() {
             offline.extend(storage.partitions_on(volume));
         } else if volume.health() != VolumeHealth::Working {
-            offline.extend(storage.partitions_on(volume).into_iter().filter(has_successor));
+            offline.extend(storage.partitions_on(volume).into_iter().filter(is_spare));
         }
     }
     offline

@@ -119,6 +119,21 @@ async fn scrub(
     offset: Offset,
     rate: Option<u64>,
 ) -> Option<Offset> {
+    log.volume().unless_offline(scrub_online(repairs, log, offset, rate)).await.unwrap_or_else(
+        || {
+            // The task of the log reports that it cannot be checked, and tries again.
+            repairs.request(log.partition(), |log| log.suspects.extend([offset]));
+            None
+        },
+    )
+}
+
+async fn scrub_online(
+    repairs: &Repairs,
+    log: &Arc<Log>,
+    offset: Offset,
+    rate: Option<u64>,
+) -> Option<Offset> {
     let tp = log.partition();
     let suspect = |at| repairs.request(tp, |log| log.suspects.extend([at]));
     let opening = Arc::clone(log);

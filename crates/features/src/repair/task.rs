@@ -195,7 +195,7 @@ impl Task<'_> {
         let (repairs, tp) = (self.repairs, self.tp);
         let slot = repairs.slots.acquire().await;
         let (base, damage) = loop {
-            match check_segment(log, offset).await {
+            match log.volume().read_unless_offline(check_segment(log, offset)).await {
                 Err(ReadError::Changed) => {}
                 checked => break checked?,
             }

@@ -215,7 +215,7 @@ async fn append(tier: &Tier, partition: &Partition, appends: Appends) -> Result<
     for batches in appends.finish() {
         let mut permit = tier
             .core
-            .admit_client(&partition, batches.len(), deadline)
+            .admit_client(partition, batches.len(), deadline)
             .await
             .map_err(|error| failed(&error))?;
         let appended = partition.append_copied(&mut permit, batches);

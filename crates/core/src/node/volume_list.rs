@@ -7,27 +7,51 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 
-use chronik_core::node::versioned_text;
 use chronik_env::Disk;
 use chronik_types::{DirectoryId, TopicId, TopicPartition};
+use parking_lot::Mutex;
+
+use crate::Core;
+use crate::node::versioned_text;
 
 const FILE: &str = "volumes";
 
 /// The content of the file. It is empty if the file is missing or corrupt.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct VolumeList(pub BTreeMap<DirectoryId, KnownVolume>);
+pub struct VolumeList(pub BTreeMap<DirectoryId, KnownVolume>);
 
 /// What the primary directory knows about a volume.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct KnownVolume {
-    /// The starts with this volume. An earlier copy of its disk has a lower number.
-    pub starts: u64,
+pub struct KnownVolume {
+    /// Its last generation that is known to be durable. An earlier copy of its disk has a lower one.
+    pub generation: u64,
     /// While it is offline: the partitions that can be on it. Its other logs are outdated.
     pub offline: Option<BTreeSet<TopicPartition>>,
 }
 
+/// Serializes the changes of the file while the node runs.
+#[derive(Default)]
+pub struct VolumeListLock(Mutex<()>);
+
+impl Core {
+    /// Changes the volume list. Blocks.
+    pub(crate) fn change_volume_list(
+        &self,
+        id: DirectoryId,
+        change: impl FnOnce(&mut KnownVolume),
+    ) -> io::Result<()> {
+        let (disk, Some(primary)) = (&*self.env.disk, self.options.log_dirs.first()) else {
+            return Ok(());
+        };
+        let _changing = self.volume_list.0.lock();
+        let mut list = VolumeList::read(disk, primary)?;
+        change(list.0.entry(id).or_default());
+        list.write(disk, primary)
+    }
+}
+
 enum Line {
-    Starts(u64),
+    Generation(u64),
     Offline(Vec<TopicPartition>),
 }
 
@@ -37,7 +61,7 @@ impl VolumeList {
             let mut words = value.split(' ');
             let id = DirectoryId(words.next()?.parse().ok()?);
             let line = match (key, words.next()) {
-                ("volume", Some(starts)) => Line::Starts(starts.parse().ok()?),
+                ("volume", Some(generation)) => Line::Generation(generation.parse().ok()?),
                 ("offline", None) => Line::Offline(Vec::new()),
                 ("offline", Some(topic)) => {
                     let topic_id = TopicId(topic.parse().ok()?);
@@ -54,7 +78,7 @@ impl VolumeList {
         for (id, line) in versioned_text::read(disk, &dir.join(FILE), parse)? {
             let volume = list.0.entry(id).or_default();
             match line {
-                Line::Starts(starts) => volume.starts = starts,
+                Line::Generation(generation) => volume.generation = generation,
                 Line::Offline(partitions) => {
                     volume.offline.get_or_insert_default().extend(partitions)
                 }
@@ -73,8 +97,8 @@ impl VolumeList {
 
     fn format(&self) -> Vec<u8> {
         let mut lines = Vec::new();
-        for (DirectoryId(id), KnownVolume { starts, offline }) in &self.0 {
-            lines.push(("volume", format!("{id} {starts}")));
+        for (DirectoryId(id), KnownVolume { generation, offline }) in &self.0 {
+            lines.push(("volume", format!("{id} {generation}")));
             let Some(offline) = offline else { continue };
             lines.push(("offline", id.to_string()));
             let mut topics: BTreeMap<TopicId, Vec<String>> = BTreeMap::new();
@@ -103,7 +127,7 @@ mod tests {
             |(topic, partition)| TopicPartition { topic_id: TopicId(Uuid([topic; 16])), partition };
         let lists = [None, Some(BTreeSet::new()), Some([(7, 0), (7, 3), (8, 1)].map(tp).into())];
         let volume = |(byte, offline)| {
-            (DirectoryId(Uuid([byte; 16])), KnownVolume { starts: byte.into(), offline })
+            (DirectoryId(Uuid([byte; 16])), KnownVolume { generation: byte.into(), offline })
         };
         let list = VolumeList((1..).zip(lists).map(volume).collect());
         chronik_golden::check("node/volumes-1", "file", &list.format());
