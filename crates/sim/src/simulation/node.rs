@@ -31,7 +31,9 @@ pub const CLIENT_PORT: u16 = 9092;
 pub const CONTROLLER_PORT: u16 = 9093;
 /// The data directory that a new node lists first.
 pub const FIRST_DIR: &str = "/data";
-/// Directory of the journal.
+/// The other one in a run with scenarios.
+pub const SECOND_DIR: &str = "/second";
+/// Directory of the primary journal.
 pub const JOURNAL_DIR: &str = "/data/journal";
 /// Limit of open files of a node.
 const OPEN_FILES: usize = 1024;
@@ -61,6 +63,8 @@ pub enum State {
 #[derive(Clone, Debug)]
 pub struct Layout {
     pub log_dirs: Vec<&'static str>,
+    /// `log.dirs.lost`.
+    pub lost: Option<Uuid>,
     /// The distance of its ports from [`CLIENT_PORT`] and [`CONTROLLER_PORT`].
     pub port_offset: u16,
 }
@@ -159,22 +163,26 @@ impl Machine {
         self.settings.replace((layout, properties));
     }
 
-    /// The options with which a tool opens the journal.
-    pub fn journal_options(&self) -> Result<JournalOptions, String> {
-        let path = Path::new(FIRST_DIR).join("meta.properties");
-        let meta = self.disk.borrow().read(&path, META_BYTES_MAX);
+    /// An ID in the `meta.properties` of a data directory.
+    pub fn id_in(&self, dir: &Path, key: &str) -> Result<Uuid, String> {
+        let meta = self.disk.borrow().read(&dir.join("meta.properties"), META_BYTES_MAX);
         let meta = meta.map_err(|error| format!("meta.properties: {error}"))?;
-        let meta = String::from_utf8_lossy(&meta).into_owned();
-        let uuid = |key: &str| -> Result<Uuid, String> {
-            let line = meta.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
-            line.and_then(|text| text.parse().ok())
-                .ok_or_else(|| format!("meta.properties: no {key}"))
-        };
+        let meta = String::from_utf8_lossy(&meta);
+        let line = meta.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
+        line.and_then(|text| text.parse().ok()).ok_or_else(|| format!("meta.properties: no {key}"))
+    }
+
+    /// The options with which a tool opens the journal of a data directory.
+    pub fn journal_options(&self, dir: &Path) -> Result<JournalOptions, String> {
         let mut journal = JournalOptions::new(
-            JOURNAL_DIR.into(),
-            uuid("cluster.id")?,
+            if dir == Path::new(FIRST_DIR) {
+                JOURNAL_DIR.into()
+            } else {
+                dir.join(chronik_log::VOLUME_JOURNAL)
+            },
+            self.id_in(dir, "cluster.id")?,
             BrokerId(self.id as i32),
-            DirectoryId(uuid("directory.id")?),
+            DirectoryId(self.id_in(dir, "directory.id")?),
         );
         journal.file_bytes = self.sizes.journal_file_bytes;
         journal.first_file_bytes = self.sizes.journal_file_bytes;

@@ -352,7 +352,7 @@ impl Plan {
             },
             script: Script::new(),
             scenarios: Vec::new(),
-            layout: Layout { log_dirs: vec![FIRST_DIR], port_offset: 0 },
+            layout: Layout { log_dirs: vec![FIRST_DIR], lost: None, port_offset: 0 },
             min_isr: 1,
             chaos,
             sizes: sizes(rng),
@@ -399,6 +399,9 @@ impl Plan {
             layout.log_dirs.join(","),
             host_name(node)
         );
+        if let Some(lost) = layout.lost {
+            let _ = writeln!(text, "log.dirs.lost={lost}");
+        }
         let clients = format!("PLAINTEXT://0.0.0.0:{client_port}");
         if self.nodes == 1 {
             let _ = writeln!(text, "listeners={clients}");

@@ -8,9 +8,11 @@ use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use chronik_env::Disk as _;
 use chronik_env::{Clock, CrashKind, Env, ManualClock, Rng};
 use chronik_journal::WriteClass;
-use chronik_log::{Log, LogConfig, LogListener, LogRead, ReadLimit, Storage};
+use chronik_log::VOLUME_JOURNAL;
+use chronik_log::{Log, LogConfig, LogListener, LogRead, ReadLimit, Volume};
 use chronik_protocol::batch::{BatchHeader, ControlRecordType, batches, records};
 use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{Offset, Timestamp, TopicPartition};
@@ -94,13 +96,18 @@ fn read(
     disk.crash(CrashKind::Process);
     let mut dirs = machine.config().log_dirs;
     dirs.sort_by_key(|dir| dir != Path::new(FIRST_DIR));
-    let options = chronik_log::Options::new(dirs, machine.journal_options()?);
+    let (separate, shared): (Vec<_>, Vec<_>) =
+        dirs.into_iter().partition(|dir| disk.exists(&dir.join(VOLUME_JOURNAL)));
     let clock: Arc<dyn Clock> = Arc::new(ManualClock::new(Timestamp(0)));
     let env = Env { disk: Arc::new(disk), clock, rng: Rng::from_seed(machine.id) };
-    let opened = Storage::open_stepped(env, options).map_err(|error| error.to_string())?;
-    let (storage, _completions, _report, _core) = opened;
-    let mut logs = BTreeMap::new();
-    for tp in storage.written_logs() {
+    let (mut logs, mut written) = (BTreeMap::new(), Vec::new());
+    for dirs in [shared].into_iter().chain(separate.into_iter().map(|dir| vec![dir])) {
+        let journal = machine.journal_options(&dirs[0])?;
+        let opened = Volume::open_stepped(env.clone(), chronik_log::Options::new(dirs, journal));
+        let (volume, ..) = opened.map_err(|error| error.to_string())?;
+        written.extend(volume.written_logs().into_iter().map(|tp| (tp, volume.clone())));
+    }
+    for (tp, storage) in written {
         let Some(name) = history.final_names.borrow().get(&tp.topic_id.0).cloned() else {
             continue;
         };
@@ -124,7 +131,9 @@ fn read(
         {
             history.schemas.borrow_mut().logs.push((machine.id, records.sorted()));
         }
-        logs.insert(tp, content.hashes());
+        if logs.insert(tp, content.hashes()).is_some() {
+            return Err(format!("two volumes have a log of {tp}"));
+        }
     }
     Ok(logs)
 }

@@ -6,6 +6,7 @@ use chronik_env::Rng;
 
 use super::{Part, Plan, TIME_LIMITS, between, min_isr};
 use crate::simulation::args::Args;
+use crate::simulation::node::SECOND_DIR;
 
 /// A fault that remains, or a sequence of actions of an operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +19,8 @@ pub enum Scenario {
     FarNode,
     HungDisk,
     FailedDirectory,
+    MissingDirectory,
+    DirectoryMoves,
     ReplacedDisk,
     EarlierCopy,
     JournalSkip,
@@ -28,7 +31,7 @@ pub enum Scenario {
 
 impl Scenario {
     /// All scenarios, with their names on the command line.
-    pub const ALL: [(&str, Self); 14] = [
+    pub const ALL: [(&str, Self); 16] = [
         ("one-way-link", Self::OneWayLink),
         ("new-connections", Self::NewConnections),
         ("controller-firewall", Self::ControllerFirewall),
@@ -37,6 +40,8 @@ impl Scenario {
         ("far-node", Self::FarNode),
         ("hung-disk", Self::HungDisk),
         ("failed-directory", Self::FailedDirectory),
+        ("missing-directory", Self::MissingDirectory),
+        ("directory-moves", Self::DirectoryMoves),
         ("replaced-disk", Self::ReplacedDisk),
         ("earlier-copy", Self::EarlierCopy),
         ("journal-skip", Self::JournalSkip),
@@ -59,7 +64,7 @@ impl Plan {
         // The time for faults of the store and for a cutover.
         self.chaos *= 2;
         self.voter_changes = false;
-        self.layout.log_dirs.push("/second");
+        self.layout.log_dirs.push(SECOND_DIR);
         // With one in-sync replica, a record that a node writes by itself can be lost with its disk.
         let writes_by_itself = args.mix.has_own_clients() || !self.groups.kinds.is_empty();
         self.min_isr = if writes_by_itself { 2 } else { between(rng, 1, 2) };

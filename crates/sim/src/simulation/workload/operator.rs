@@ -4,6 +4,7 @@
 //! - A scenario begins when the cluster is healthy and all replicas are in sync.
 //! - It destroys a copy of a committed record only while another one is intact. No record may be lost.
 
+mod directories;
 mod files;
 mod lasting_faults;
 mod lost_state;
@@ -61,6 +62,8 @@ impl Operator {
             Scenario::FarNode => self.delay_links().await,
             Scenario::HungDisk => self.hang_disk().await,
             Scenario::FailedDirectory => self.fail_directory().await,
+            Scenario::MissingDirectory => self.start_without_directory().await,
+            Scenario::DirectoryMoves => self.move_between_directories().await,
             Scenario::ReplacedDisk => self.replace_last_disk().await,
             Scenario::EarlierCopy => self.reset_to_earlier_copy().await,
             Scenario::JournalSkip => self.skip_journal_damage().await,

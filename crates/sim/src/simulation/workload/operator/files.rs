@@ -8,7 +8,7 @@ use chronik_journal::InspectItem;
 use chronik_types::TopicPartition;
 use chronik_types::internal_topics::METADATA_TOPIC;
 
-use crate::simulation::node::{JOURNAL_DIR, Machine, host_name};
+use crate::simulation::node::{FIRST_DIR, JOURNAL_DIR, Machine, host_name};
 use crate::simulation::trace;
 
 const FILE_BYTES_MAX: u64 = 1 << 30;
@@ -95,7 +95,8 @@ pub fn damage_journal(machine: &Machine, rng: &Rng) {
 
 /// Does what `chronik journal skip` does.
 pub fn skip_journal_damage(machine: &Machine) {
-    let options = machine.journal_options().expect("the node has joined the cluster");
+    let options =
+        machine.journal_options(Path::new(FIRST_DIR)).expect("the node has joined the cluster");
     let host = host_name(machine.id);
     match chronik_journal::skip_damage(&*machine.disk.borrow(), &options) {
         Ok(skipped) => {

@@ -10,6 +10,7 @@ use super::{NAME, Operator, probes};
 use crate::simulation::faults::{Fault, Host};
 use crate::simulation::firewall::{Packets, Rule};
 use crate::simulation::history::NodeId;
+use crate::simulation::node::SECOND_DIR;
 use crate::simulation::trace;
 use crate::simulation::workload::{note, settle};
 
@@ -83,18 +84,23 @@ impl Operator {
         self.start(&[node]).await;
     }
 
-    /// All calls in one directory fail. The node may stop.
+    /// All calls in one directory fail. The node may stop, unless the directory is a volume of its own.
     pub(super) async fn fail_directory(&self) {
         let node = self.often_the_controller();
-        let machine = self.machine(node);
+        let (machine, is_volume) = (self.machine(node), self.has_volume(node));
         let disk = machine.disk.borrow().clone();
         note(NAME, format_args!("the second directory of node {node} fails"));
-        machine.has_disk_errors.set(true);
-        disk.set_hook(|call| match call.path.starts_with("/second") {
+        machine.has_disk_errors.set(!is_volume);
+        disk.set_hook(|call| match call.path.starts_with(SECOND_DIR) {
             true => DiskFault::Fail(EIO),
             false => DiskFault::None,
         });
         self.probe().await;
+        if is_volume && self.rng.chance(0.5) {
+            self.stop_or_crash(node).await;
+            self.start(&[node]).await;
+            self.probe().await;
+        }
         self.apply(Fault::Crash { nodes: vec![node], kind: CrashKind::PowerCut }).await;
         disk.clear_faults();
         machine.has_disk_errors.set(false);
@@ -112,7 +118,7 @@ impl Operator {
     }
 
     /// Writes to each partition of the permanent topics for the duration of a fault.
-    async fn probe(&self) {
+    pub(super) async fn probe(&self) {
         let (end, mut probes) = (trace::now() + FAULT_MS, JoinSet::new());
         for tp in settle::all_partitions(&self.cluster) {
             let name = &self.cluster.topics[&tp.topic_id.0].name;

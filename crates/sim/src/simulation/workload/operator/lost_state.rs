@@ -153,7 +153,7 @@ impl Operator {
     }
 
     /// Stops the nodes, so that the second one has all committed records, and the first one only some.
-    async fn stop_in_turn(&self, [first, second, last]: [NodeId; 3]) {
+    pub(super) async fn stop_in_turn(&self, [first, second, last]: [NodeId; 3]) {
         self.stop(first).await;
         self.wait(1, 3_000).await;
         let from: Vec<_> = (0..self.stage.plan.client_hosts).map(Host::Clients).collect();
@@ -178,7 +178,7 @@ impl Operator {
         self.configure(node, |layout| layout.log_dirs.clone_from(&self.stage.plan.layout.log_dirs));
     }
 
-    fn configure(&self, node: NodeId, change: impl FnOnce(&mut Layout)) {
+    pub(super) fn configure(&self, node: NodeId, change: impl FnOnce(&mut Layout)) {
         let mut layout = self.machine(node).layout();
         change(&mut layout);
         note(NAME, format_args!("configures node {node}: {layout:?}"));

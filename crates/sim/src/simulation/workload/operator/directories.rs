@@ -1,0 +1,93 @@
+//! Scenarios with the second data directory: a start without it, and moves of replicas between the two.
+
+use std::path::Path;
+use std::time::Duration;
+
+use chronik_env::Disk as _;
+use chronik_log::VOLUME_JOURNAL;
+use chronik_protocol::messages::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+};
+
+use super::{NAME, Operator};
+use crate::simulation::history::NodeId;
+use crate::simulation::node::{FIRST_DIR, SECOND_DIR};
+use crate::simulation::workload::{note, settle};
+
+const UNMOUNTED_DIR: &str = "/unmounted";
+
+impl Operator {
+    /// Whether the second directory of a node has a journal of its own.
+    pub(super) fn has_volume(&self, node: NodeId) -> bool {
+        self.machine(node).disk.borrow().exists(&Path::new(SECOND_DIR).join(VOLUME_JOURNAL))
+    }
+
+    /// A node starts without its second disk, often as the last one in sync. Later that disk returns, or is replaced.
+    pub(super) async fn start_without_directory(&mut self) {
+        let nodes @ [.., node] = self.nodes();
+        if !self.has_volume(node) {
+            return;
+        }
+        let is_last = self.rng.chance(0.5);
+        if is_last {
+            self.stop_in_turn(nodes).await
+        } else {
+            self.stop_or_crash(node).await
+        }
+        let (dir, unmounted) = (Path::new(SECOND_DIR), Path::new(UNMOUNTED_DIR));
+        let id = self.machine(node).id_in(dir, "directory.id").expect("the directory is in use");
+        let disk = self.machine(node).disk.borrow().clone();
+        let rename = |from, to| {
+            disk.rename(from, to)
+                .and_then(|()| disk.sync_dir(Path::new("/")))
+                .expect("the disk works")
+        };
+        note(NAME, format_args!("unmounts the second directory of node {node}"));
+        rename(dir, unmounted);
+        if is_last {
+            self.start(&self.nodes()).await;
+            self.wait(5_000, 15_000).await;
+        } else {
+            self.start(&[node]).await;
+            self.probe().await;
+        }
+        self.stop_or_crash(node).await;
+        if self.rng.chance(0.5) {
+            note(NAME, format_args!("mounts the second directory of node {node}"));
+            rename(unmounted, dir);
+        } else {
+            disk.remove_dir_all(unmounted)
+                .and_then(|()| disk.sync_dir(Path::new("/")))
+                .expect("the disk works");
+            self.configure(node, |layout| layout.lost = Some(id));
+        }
+        self.start(&[node]).await;
+    }
+
+    /// Replicas move back and forth, and their nodes crash meanwhile.
+    pub(super) async fn move_between_directories(&mut self) {
+        for _ in 0..6 {
+            let [node, ..] = self.nodes();
+            let path = if self.rng.chance(0.5) { FIRST_DIR } else { SECOND_DIR };
+            let topics = settle::all_partitions(&self.cluster).into_iter().map(|tp| {
+                AlterReplicaLogDirTopic {
+                    name: self.cluster.topics[&tp.topic_id.0].name.clone().into(),
+                    partitions: vec![tp.partition],
+                }
+            });
+            let dirs = vec![AlterReplicaLogDir { path: path.into(), topics: topics.collect() }];
+            note(NAME, format_args!("moves the replicas of node {node} to {path}"));
+            // A lost request only leaves the replicas where they are.
+            _ = self
+                .cluster
+                .call(node, 2, &AlterReplicaLogDirsRequest { dirs }, Duration::from_secs(3))
+                .await;
+            self.wait(1, 1_500).await;
+            if self.rng.chance(0.5) {
+                self.crash(&[node]).await;
+                self.start(&[node]).await;
+                self.wait_until_healthy("a crash during moves").await;
+            }
+        }
+    }
+}
