@@ -15,17 +15,20 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
+from contextlib import ExitStack
 from dataclasses import dataclass
 
 import load
 import real_clients
 import rig
-from cloud_disk import Disk, used_by_new_nodes
+from cloud_disk import Disk, Mounted, mounted, used_by_new_nodes
 
 TOPIC = "load"
 SECONDS = 25
 LOW_RATE = 1000
 CLOUD = Disk(sync_delay_ms=1, mb_per_s=125)
+# Two cores can saturate two of these.
+SMALL = Disk(sync_delay_ms=1, mb_per_s=40)
 SLOW = Disk(sync_delay_ms=2)
 # The figures of a client by their units, and the bytes that it has written.
 Result = tuple[dict[str, float], float]
@@ -80,10 +83,12 @@ class Load:
     nodes: int = 1
     # The value of `write.caching` for Chronik.
     caching: str = "false"
+    # The number of such disks, each with a data directory. Only for one node.
+    disks: int = 1
 
     def __str__(self) -> str:
         caching = f", `write.caching={self.caching}`" * (self.caching != "false")
-        return f"{self.client}, partitions: {self.partitions:,}, nodes: {self.nodes}, disk: {self.disk}{caching}"
+        return f"{self.client}, partitions: {self.partitions:,}, nodes: {self.nodes}, disks: {self.disks} ({self.disk}){caching}"
 
 
 LOADS = {
@@ -102,20 +107,30 @@ LOADS = {
     "nagle": Load("librdkafka at 1,000/s with Nagle's algorithm", latency(True), 1, SLOW),
     "no-nagle": Load("librdkafka at 1,000/s", latency(False), 1, SLOW),
     "large": Load("`chronik bench` with large batches", large_batches, 6, Disk()),
+    "one-disk": Load("`chronik bench` with large batches", large_batches, 6, SMALL),
+    "two-disks": Load("`chronik bench` with large batches", large_batches, 6, SMALL, disks=2),
     "readers": Load("six readers of 1 GB", six_readers, 6, Disk()),
 }
 
 
+def written_to(volumes: list[Mounted]) -> list[int]:
+    return [sum(counts) for counts in zip(*(volume.written() for volume in volumes), strict=True)]
+
+
 def measure(system: str, chosen: Load) -> dict[str, float]:
     settings = [("write.caching", chosen.caching)] if system == "chronik" else []
-    with used_by_new_nodes(chosen.disk) as volume, load.LoadedCluster(system, chosen.nodes) as cluster:
+    with ExitStack() as stack:
+        others = [stack.enter_context(mounted(chosen.disk)) for _ in range(chosen.disks - 1)]
+        volumes = [stack.enter_context(used_by_new_nodes(chosen.disk)), *others]
+        directories = {"log.dirs": ",".join(str(volume.directory / "data") for volume in volumes)} if others else {}
+        cluster = stack.enter_context(load.LoadedCluster(system, chosen.nodes, directories))
         cluster.create_topic(TOPIC, chosen.partitions, settings)
         os.sync()
-        before, cpu = volume.written(), cluster.resources()["cpu"]
+        before, cpu = written_to(volumes), cluster.resources()["cpu"]
         figures, produced = chosen.run(cluster.bootstrap)
         cpu = cluster.resources()["cpu"] - cpu
         os.sync()
-        operations, written = (now - earlier for now, earlier in zip(volume.written(), before, strict=True))
+        operations, written = (now - earlier for now, earlier in zip(written_to(volumes), before, strict=True))
     if produced:
         copies = produced * chosen.nodes
         figures |= {"operations per GB": operations * 1e9 / copies, "bytes per byte": written / copies, "CPU s per GB": cpu * 1e9 / copies}
