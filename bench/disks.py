@@ -22,6 +22,8 @@ import load
 import real_clients
 import rig
 from cloud_disk import Disk, Mounted, mounted, used_by_new_nodes
+from runner.broker import ChronikNode
+from runner.process import chronik_command
 
 TOPIC = "load"
 SECONDS = 25
@@ -62,9 +64,14 @@ def start_bench(bootstrap: str, action: str, *options: str) -> subprocess.Popen[
     return subprocess.Popen(arguments, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
 
 
-def large_batches(bootstrap: str) -> Result:
-    result = json.loads(start_bench(bootstrap, "produce", "--clients", "4", "--for", "6s").communicate()[0])
+def large_batches(bootstrap: str, seconds: int = 6) -> Result:
+    result = json.loads(start_bench(bootstrap, "produce", "--clients", "4", "--for", f"{seconds}s").communicate()[0])
     return {"MB/s": result["records_per_second"] * load.RECORD_BYTES / 1e6}, result["records"] * load.RECORD_BYTES
+
+
+def sustained(bootstrap: str) -> Result:
+    """A new node fills journal files with zeros, which takes seconds on a small disk."""
+    return large_batches(bootstrap, SECONDS)
 
 
 def six_readers(bootstrap: str) -> Result:
@@ -107,10 +114,17 @@ LOADS = {
     "nagle": Load("librdkafka at 1,000/s with Nagle's algorithm", latency(True), 1, SLOW),
     "no-nagle": Load("librdkafka at 1,000/s", latency(False), 1, SLOW),
     "large": Load("`chronik bench` with large batches", large_batches, 6, Disk()),
-    "one-disk": Load("`chronik bench` with large batches", large_batches, 6, SMALL),
-    "two-disks": Load("`chronik bench` with large batches", large_batches, 6, SMALL, disks=2),
+    "one-disk": Load("`chronik bench` with large batches", sustained, 6, SMALL),
+    "two-disks": Load("`chronik bench` with large batches", sustained, 6, SMALL, disks=2),
     "readers": Load("six readers of 1 GB", six_readers, 6, Disk()),
 }
+
+
+class NodeWithLogDirs(ChronikNode):
+    """`--data-dir` has precedence over `log.dirs`."""
+
+    def arguments(self) -> list[object]:
+        return list(chronik_command(self.settings["log.dirs"], self.settings))
 
 
 def written_to(volumes: list[Mounted]) -> list[int]:
@@ -123,7 +137,8 @@ def measure(system: str, chosen: Load) -> dict[str, float]:
         others = [stack.enter_context(mounted(chosen.disk)) for _ in range(chosen.disks - 1)]
         volumes = [stack.enter_context(used_by_new_nodes(chosen.disk)), *others]
         directories = {"log.dirs": ",".join(str(volume.directory / "data") for volume in volumes)} if others else {}
-        cluster = stack.enter_context(load.LoadedCluster(system, chosen.nodes, directories))
+        node_type = NodeWithLogDirs if others and system == "chronik" else None
+        cluster = stack.enter_context(load.LoadedCluster(system, chosen.nodes, directories, node_type=node_type))
         cluster.create_topic(TOPIC, chosen.partitions, settings)
         os.sync()
         before, cpu = written_to(volumes), cluster.resources()["cpu"]
