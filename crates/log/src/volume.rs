@@ -124,8 +124,7 @@ pub(crate) struct SharedVolume {
     pub(crate) votes: VoteStore,
     /// Whether recovery has skipped damaged groups of the journal.
     pub(crate) journal_has_gaps: bool,
-    /// See [`RecoveryReport::lossy`].
-    pub(crate) is_lossy: bool,
+
     pub(crate) registry: RwLock<LogRegistry>,
     pub(crate) deletions: Mutex<Vec<Deletion>>,
     pub(crate) file_locks: FileLocks,
@@ -649,7 +648,7 @@ impl PreparedVolume {
             cached: CachedLogs::default(),
             votes: VoteStore::new(recovery.vote),
             journal_has_gaps: recovery.has_gaps,
-            is_lossy: recovery.lossy,
+
             registry: RwLock::new(LogRegistry { unopened, ..LogRegistry::default() }),
             deletions: Mutex::new(deletions),
             file_locks: FileLocks::default(),

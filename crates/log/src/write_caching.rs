@@ -115,7 +115,9 @@ impl Log {
             WriteCaching::All => self.shared.options.unsynced_bytes_max * LIMIT_FACTOR,
         };
         state.written.as_ref().is_some_and(|written| {
-            written.producers.loaded().is_some_and(|p| p.first_open_transaction().is_none())
+            // During a change of the volume it can be unknown for long which journal keeps the log.
+            written.deferred.is_none()
+                && written.producers.loaded().is_some_and(|p| p.first_open_transaction().is_none())
                 && written.transactions.markers_are_durable(state.offsets.durable())
                 && written.tail.bytes(state.offsets.durable(), state.offsets.end()) <= bytes_max
         })

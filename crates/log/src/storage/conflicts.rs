@@ -80,7 +80,7 @@ impl Storage {
         // Of equal logs, the last one stays. After a separation, only that one has the directory.
         let best = |partition: TopicPartition| {
             let all = copies.get(&partition)?.iter();
-            all.max_by_key(|volume| (!volume.shared.is_lossy, volume.extent(partition)))
+            all.max_by_key(|volume| volume.extent(partition))
         };
         let shared_by_two = copies.iter().filter(|(_, all)| all.len() > 1);
         let kept: Vec<_> = shared_by_two

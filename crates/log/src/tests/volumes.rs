@@ -380,6 +380,17 @@ fn a_target_that_stalls_in_a_handover_leaves_the_source_working_and_complete() {
 }
 
 #[test]
+fn write_caching_acknowledges_nothing_during_a_handover() {
+    let (node, log, _moving) = in_handover(A, B);
+    log.set_config(Arc::new(LogConfig {
+        write_caching: crate::WriteCaching::All,
+        ..LogConfig::default()
+    }));
+    append(&log, 1);
+    assert_eq!(node.acknowledged.0.load(Ordering::Relaxed), 10);
+}
+
+#[test]
 fn a_source_that_stalls_in_a_handover_leaves_the_target_working() {
     let (mut node, log, mut moving) = in_handover(B, A);
     let source = node.storage.volumes().pop().unwrap();
