@@ -145,7 +145,7 @@ impl Node {
     pub async fn shutdown(self) {
         _ = tokio::time::timeout(
             GENERATION_TIMEOUT,
-            volume_generations::advance_all(&self.broker.core),
+            volume_generations::conclude(&self.broker.core),
         )
         .await;
         self.stop.send_replace(true);

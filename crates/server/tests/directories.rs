@@ -244,6 +244,16 @@ fn a_volume_is_offline_without_its_journal_and_lossy_as_an_earlier_copy() {
 }
 
 #[test]
+fn a_primary_directory_that_is_older_than_a_volume_is_lossy() {
+    let machine = Machine::with_records("dir-older-primary", &[]);
+    machine.shell("cp a/volumes earlier");
+    let epochs = machine.leader_epochs("a,b");
+    assert_eq!(machine.leader_epochs("a,b"), epochs);
+    machine.shell("cp earlier a/volumes");
+    assert_ne!(machine.leader_epochs("a,b"), epochs);
+}
+
+#[test]
 fn a_snapshot_of_a_running_volume_is_lossy() {
     let machine = Machine::with_records("dir-snapshot", &[]);
     let (epochs, node) = (machine.leader_epochs("a,b"), machine.start("a,b", &[]));

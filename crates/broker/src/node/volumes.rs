@@ -7,7 +7,7 @@
 //!
 //! **Invariants**
 //! - Only a volume in the volume list can be offline. Until then, the primary journal can still have its logs.
-//! - A volume that is an earlier copy of itself, or is missing, counts as one that can have lost records.
+//! - A node with a volume that is an earlier copy of itself counts as one that can have lost records.
 //!
 //! **Not here:** the steps themselves (`chronik-log`), the report to the controller (`offline_replicas`).
 
@@ -168,12 +168,12 @@ impl Volumes {
     ) -> Result<(), StartError> {
         let (disk, journal) = (&*self.env.disk, dir.join(VOLUME_JOURNAL));
         let known = self.list.0.get(&id).map_or(0, |known| known.generation);
-        let own = volume_generations::read(disk, dir)
+        let is_current = volume_generations::is_current(disk, dir, known)
             .map_err(|source| IdentityError::Io { path: journal.clone(), source })?;
-        if disk.exists(&journal) && own < known {
+        if disk.exists(&journal) && !is_current {
             tracing::warn!(
                 ?dir,
-                "the data directory is an earlier copy; its logs can lack records"
+                "this data directory or the primary one is an earlier copy; logs can lack records"
             );
             chronik_journal::mark_lossy(disk, &journal).map_err(OpenError::from)?;
         }

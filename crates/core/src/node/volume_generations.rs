@@ -1,7 +1,8 @@
 //! Generations of volumes, which show that a disk was restored from a backup or a snapshot. The number is in the file
 //! `generation` of a volume's journal, and in the volume list. It increases at each start and stop, and in between.
 //!
-//! **Invariant:** the volume gets a number before the list, so only an earlier copy has a lower one.
+//! **Invariant:** the volume gets the number after that in the list, and then the list gets it. With any other
+//! difference, one of the two disks is an earlier copy.
 
 use std::io;
 use std::path::Path;
@@ -14,25 +15,28 @@ use futures_util::future::join_all;
 
 use crate::Core;
 use crate::node::versioned_text;
+use crate::node::volume_list::VolumeList;
 
 const FILE: &str = "generation";
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// The generation of the volume in the data directory `dir`.
+/// Whether the volume in the data directory `dir` belongs to the volume list that has the generation `known`.
 ///
 /// # Errors
 /// When the file cannot be read.
-pub fn read(disk: &dyn Disk, dir: &Path) -> io::Result<u64> {
-    let parse = |key: &str, value: &str| value.parse().ok().filter(|_| key == FILE);
-    Ok(versioned_text::read(disk, &dir.join(VOLUME_JOURNAL).join(FILE), parse)?.pop().unwrap_or(0))
+pub fn is_current(disk: &dyn Disk, dir: &Path, known: u64) -> io::Result<bool> {
+    let parse = |key: &str, value: &str| value.parse::<u64>().ok().filter(|_| key == FILE);
+    let own =
+        versioned_text::read(disk, &dir.join(VOLUME_JOURNAL).join(FILE), parse)?.pop().unwrap_or(0);
+    Ok(matches!(own.checked_sub(known), Some(0 | 1)))
 }
 
-/// Gives the volume in `dir` a generation above its own and `known`, and returns it.
+/// Gives the volume in `dir` the generation after `known`, and returns it.
 ///
 /// # Errors
-/// When the file cannot be read or written.
+/// When the file cannot be written.
 pub fn increase(disk: &dyn Disk, dir: &Path, known: u64) -> io::Result<u64> {
-    let next = read(disk, dir)?.max(known).saturating_add(1);
+    let next = known.saturating_add(1);
     disk.write_atomically(&dir.join(VOLUME_JOURNAL).join(FILE), &format(next)).map(|()| next)
 }
 
@@ -44,8 +48,14 @@ pub async fn run(core: Arc<Core>) {
     }
 }
 
+/// Makes all earlier copies of the disks recognizable, before a stop. A difference of one can be that of a crash.
+pub async fn conclude(core: &Arc<Core>) {
+    advance_all(core).await;
+    advance_all(core).await;
+}
+
 /// Increases the generations of all volumes that work.
-pub async fn advance_all(core: &Arc<Core>) {
+async fn advance_all(core: &Arc<Core>) {
     let volumes = core.storage.volumes();
     join_all(volumes.iter().skip(1).map(|volume| volume.unless_offline(advance(core, volume))))
         .await;
@@ -60,8 +70,12 @@ async fn advance(core: &Arc<Core>, volume: &Volume) {
     };
     let advanced = chronik_env::blocking(move || {
         let _advancing = volume.lock_own_files();
-        let generation = increase(&*core.env.disk, &dir, 0)?;
-        core.change_volume_list(id, |known| known.generation = known.generation.max(generation))
+        let (disk, Some(primary)) = (&*core.env.disk, core.options.log_dirs.first()) else {
+            return Ok(());
+        };
+        let known = VolumeList::read(disk, primary)?.0.get(&id).map_or(0, |known| known.generation);
+        let generation = increase(disk, &dir, known)?;
+        core.change_volume_list(id, |known| known.generation = generation)
     });
     if let Err(error) = advanced.await {
         // The disk watch reports a disk that keeps failing.

@@ -121,8 +121,10 @@ async fn scrub(
 ) -> Option<Offset> {
     log.volume().unless_offline(scrub_online(repairs, log, offset, rate)).await.unwrap_or_else(
         || {
-            // The task of the log reports that it cannot be checked, and tries again.
-            repairs.request(log.partition(), |log| log.suspects.extend([offset]));
+            // An operator must not take it as verified. The task of the log reports that it cannot be checked.
+            if rate.is_none() {
+                repairs.request(log.partition(), |log| log.suspects.extend([offset]));
+            }
             None
         },
     )
