@@ -150,6 +150,7 @@ impl Cluster {
             earlier_incarnations: Vec::new(),
             storage: StorageHealth::Intact,
             clean_shutdown: true,
+            cached_topics: Vec::new(),
         };
         let broker_epoch = match self.handle(Request::RegisterBroker(registration))? {
             Response::RegisterBroker(epoch) => epoch?,

@@ -328,6 +328,7 @@ fn a_hundred_thousand_partitions_fit_in_a_small_batch() {
 
 /// A random operation.
 #[derive(Clone, Debug)]
+#[allow(clippy::large_enum_variant, reason = "most steps are requests")]
 enum Step {
     Handle(Request),
     Start {
