@@ -170,6 +170,8 @@ fn adopt(
         target.journal.reserve_for_reclaim(written.tail.bytes(flushed_end, end)).ok()?;
     let records = written.state_records(offsets, epochs, Lsn::ZERO);
 
+    // Cached appends are acknowledged, and the target can hang.
+    source.journal_withheld(log.class, written);
     let former = FormerLog::new(log, (written.id, written.segments.dir.take()), records.clone());
     if let Some(oldest) = written.oldest_unflushed.take() {
         source.dirty.remove(oldest, written.id);

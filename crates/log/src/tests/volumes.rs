@@ -380,6 +380,21 @@ fn a_target_that_stalls_in_a_handover_leaves_the_source_working_and_complete() {
 }
 
 #[test]
+fn cached_appends_before_a_handover_do_not_wait_for_the_target() {
+    let mut node = Node::start(&SimDisk::new(1)).unwrap();
+    let log = node.create_in(A, tp(0));
+    log.set_config(Arc::new(LogConfig {
+        write_caching: crate::WriteCaching::All,
+        ..LogConfig::default()
+    }));
+    append(&log, 3);
+    node.storage.request_dir_move(tp(0), "topic", Path::new(B)).unwrap();
+    assert_eq!(node.storage.begin_dir_move(log).step(1).unwrap(), DirMoveStep::JournalPending);
+    node.sync(0);
+    assert_eq!(verified_end(&Node::primary(&node.crash(CrashKind::PowerCut)).open(tp(0))), 3);
+}
+
+#[test]
 fn write_caching_acknowledges_nothing_during_a_handover() {
     let (node, log, _moving) = in_handover(A, B);
     log.set_config(Arc::new(LogConfig {
