@@ -17,4 +17,6 @@ chronik_types::define_mutations! {
     refresh_for_each_token;
     /// A broker whose image cannot follow the controller neither requests to be fenced nor sends its clients away.
     lead_with_outdated_image;
+    /// A node assumes that a missing data directory had no replica.
+    forget_missing_replicas;
 }

@@ -24,6 +24,7 @@ use chronik_metadata::MetadataImage;
 use chronik_types::{BrokerId, DirectoryId, TopicPartition};
 use tokio::sync::watch;
 
+use crate::mutations;
 use crate::node::background;
 use crate::node::identity::{DataDirectories, IdentityError};
 use crate::node::start::StartError;
@@ -110,7 +111,11 @@ impl Volumes {
         let present = self.storage.written_logs();
         let own = image.partitions().filter(|(_, _, state)| state.replicas.contains(&me));
         let own = own.map(|(topic, partition, _)| TopicPartition { topic_id: topic.id, partition });
-        let absent: BTreeSet<_> = own.filter(|tp| present.binary_search(tp).is_err()).collect();
+        let absent: BTreeSet<_> = own
+            .filter(|tp| {
+                present.binary_search(tp).is_err() && !mutations::forget_missing_replicas()
+            })
+            .collect();
         for missing in unknown {
             self.list.0.entry(missing.id).or_default().offline = Some(absent.clone());
         }

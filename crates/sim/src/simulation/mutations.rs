@@ -149,7 +149,7 @@ table! {
     collect_new_topic: "the collector deletes objects of topics that are newer than the base";
     ignore_foreign_catalog: "a cluster uploads and deletes although another one writes catalogs under its ID";
     elect_without_comparison: "if no replica is known to be complete, the last leader is elected without a comparison of the logs";
-    recreate_offline_replicas: "a replica on a missing data directory is created again, empty";
+    forget_missing_replicas: "a node assumes that a missing data directory had no replica";
     ignore_stalled_disks: "a broker whose disk is stalled keeps its partitions";
     never_suspect_the_controller: "a controller that receives no heartbeats fences all other brokers";
     lead_with_outdated_image: "a broker whose image cannot follow the controller keeps its partitions and its clients";

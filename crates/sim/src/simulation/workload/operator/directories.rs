@@ -24,11 +24,11 @@ impl Operator {
 
     /// A node starts without its second disk, often as the last one in sync. Later that disk returns, or is replaced.
     pub(super) async fn start_without_directory(&mut self) {
-        let nodes @ [.., node] = self.nodes();
+        let nodes @ [behind, complete, node] = self.nodes();
         if !self.has_volume(node) {
-            return;
+            return self.fail_directory().await;
         }
-        let is_last = self.rng.chance(0.5);
+        let is_last = self.rng.chance(0.7);
         if is_last {
             self.stop_in_turn(nodes).await
         } else {
@@ -45,8 +45,11 @@ impl Operator {
         note(NAME, format_args!("unmounts the second directory of node {node}"));
         rename(dir, unmounted);
         if is_last {
-            self.start(&self.nodes()).await;
-            self.wait(5_000, 15_000).await;
+            // These two can elect, but must wait for the third.
+            self.start(&[node, behind]).await;
+            self.wait(5_000, 10_000).await;
+            self.start(&[complete]).await;
+            self.wait(5_000, 10_000).await;
         } else {
             self.start(&[node]).await;
             self.probe().await;
