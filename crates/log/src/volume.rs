@@ -213,7 +213,12 @@ impl SharedVolume {
         written: &mut WrittenLog,
         record: JournalRecord,
     ) -> Result<u64, ReserveError> {
-        self.submit_records(class, written, vec![record])
+        if class != WriteClass::Metadata {
+            return self.submit_records(class, written, vec![record]);
+        }
+        // The quorum cannot repeat a truncation, and stops the node. Its next append waits for space.
+        let reservation = self.journal.reserve_for_reclaim(record_bytes_max(&record))?;
+        Ok(self.submit(reservation, class, written, vec![record]))
     }
 
     /// Reserves journal space for a `FLUSHED` record.

@@ -457,3 +457,18 @@ fn start_requests_a_round_for_interrupted_deletions() {
     let mut context = std::task::Context::from_waker(std::task::Waker::noop());
     assert!(std::pin::pin!(test.storage.flush_needed()).poll(&mut context).is_ready());
 }
+
+#[test]
+fn the_metadata_log_is_reset_although_the_journal_is_full() {
+    let test = TestStorage::open(SimDisk::new(1));
+    let (class, listener) = (WriteClass::Metadata, Arc::<TestListener>::default());
+    let log = test
+        .storage
+        .open_log(TopicPartition::METADATA, "metadata", Arc::default(), class, listener)
+        .unwrap();
+    let _full: Vec<_> = std::iter::from_fn(|| test.storage.try_admit(class, 1)).collect();
+    let reset =
+        |log: &Arc<Log>| log.reset(Offset(5), LeaderEpoch(1), chronik_types::Purged::default());
+    assert!(reset(&test.log).is_err());
+    reset(&log).unwrap();
+}
