@@ -43,6 +43,7 @@ pub(super) fn unusable_volumes(
             Err(IdentityError::Malformed { path, reason }) => {
                 reasons.push((dir, format!("{}: {reason}", path.display())))
             }
+            // A newer format ends the start when the identity is read.
             Err(_) => {}
         }
     }
