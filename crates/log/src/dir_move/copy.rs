@@ -76,8 +76,8 @@ struct Source {
 
 impl DirMove {
     /// Begins to carry out the request for `log` within its volume.
-    #[must_use]
-    pub fn new(log: Arc<Log>) -> Self {
+    #[cfg(test)]
+    pub(crate) fn new(log: Arc<Log>) -> Self {
         let target = log.volume().clone();
         Self::to(log, target, None)
     }
