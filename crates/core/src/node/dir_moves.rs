@@ -33,8 +33,7 @@ pub async fn move_logs(core: Arc<Core>) {
                     error,
                     "replica not moved to another data directory"
                 );
-                let text =
-                    format!("Replica {topic}-{partition} stays in its data directory: {error}.");
+                let text = format!("The move of replica {topic}-{partition} failed: {error}.");
                 core.add_node_event(Severity::Warn, text);
             }
             if result.is_err() || replica(&core, &topic, partition).is_none() {
