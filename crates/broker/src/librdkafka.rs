@@ -7,7 +7,8 @@
 //!   that disappears from the metadata, and all brokers when it bootstraps again after it has lost all of them.
 //! - FindCoordinator has failed three times.
 //!
-//! [`wake_if_stuck`] causes the event. [`LostBrokers`] makes it rarely necessary.
+//! [`wake_if_stuck`] causes the event. That fails if it closes the only connection for searches, because the next one
+//! opens within the second in which librdkafka does not search again. So [`LostBrokers`] avoids both cases where it can.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,6 +19,9 @@ use parking_lot::Mutex;
 
 /// Kafka's default of `broker.session.timeout.ms`.
 const LISTED_FOR: Duration = Duration::from_secs(9);
+
+/// The time after a start in which partitions can lack leaders because all nodes have restarted.
+const ELECTIONS_TAKE: Duration = Duration::from_secs(30);
 
 /// librdkafka searches for a coordinator at most once a second, so it would ignore an earlier event.
 const STUCK_AFTER: Duration = Duration::from_secs(3);
@@ -69,6 +73,13 @@ impl LostBrokers {
         let is_recent = now.since(lost_at) < LISTED_FOR;
         (is_recent || broker == self.own) && client.is_some_and(is_librdkafka)
     }
+
+    /// The broker that `client` gets as the coordinator of a group that has none, as Kafka names a former leader after a
+    /// restart. It responds with NOT_COORDINATOR, after which librdkafka searches again by a timer.
+    pub fn stand_in(&self, client: Option<&ClientSoftware>, now: Monotonic) -> Option<BrokerId> {
+        let is_starting = now.since(self.started) < ELECTIONS_TAKE;
+        (is_starting && client.is_some_and(is_librdkafka)).then_some(self.own)
+    }
 }
 
 /// Confluent's clients for Python, Go and .NET have names of their own.
@@ -97,5 +108,15 @@ mod tests {
         }
         assert!(!brokers.is_listed(lost, Some(&client("apache-kafka-java")), at(100)));
         assert!(!brokers.is_listed(lost, None, at(100)));
+    }
+
+    #[test]
+    fn only_librdkafka_gets_a_stand_in_and_only_after_a_start() {
+        let at = |seconds| Monotonic(Duration::from_secs(seconds));
+        let client = |name: &str| ClientSoftware { name: name.to_owned(), version: String::new() };
+        let brokers = LostBrokers::new(BrokerId(3), at(50));
+        assert_eq!(brokers.stand_in(Some(&client("librdkafka")), at(79)), Some(BrokerId(3)));
+        assert_eq!(brokers.stand_in(Some(&client("librdkafka")), at(80)), None);
+        assert_eq!(brokers.stand_in(Some(&client("apache-kafka-java")), at(50)), None);
     }
 }

@@ -87,7 +87,11 @@ async fn find<'r>(ctx: &RequestContext, key_type: i8, key: Cow<'r, str>) -> Coor
         let image = broker.image();
         image.topic_named(topic).and_then(|t| Some(t.partitions.get(partition)?.leader))
     };
-    let endpoint = leader.and_then(|leader| broker.endpoint_of(leader, ctx));
+    let endpoint = leader.and_then(|leader| broker.endpoint_of(leader, ctx)).or_else(|| {
+        let client = ctx.connection.software().filter(|_| key_type == GROUP);
+        let stand_in = broker.lost_brokers.stand_in(client, broker.now())?;
+        broker.endpoint_of(stand_in, ctx)
+    });
     match endpoint {
         Some(node) => Coordinator {
             key,
