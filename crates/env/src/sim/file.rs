@@ -4,6 +4,7 @@ use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::{Mutex, MutexGuard};
 
@@ -17,6 +18,9 @@ pub struct SimFile {
     pub generation: u64,
     pub writable: bool,
     pub direct: bool,
+    /// The failed syncs of the file that this handle has reported, or that preceded it. As in Linux, each handle reports
+    /// a failure once.
+    pub failed_syncs: AtomicU64,
 }
 
 impl SimFile {
@@ -50,7 +54,7 @@ impl SimFile {
         let (mut state, fault) = self.begin_call(DiskCallKind::Sync, 0, 0)?;
         let rng = state.rng.clone();
         let content = state.file(self.inode, self.generation)?;
-        match fault {
+        let result = match fault {
             DiskFault::None => {
                 content.sync();
                 Ok(())
@@ -59,6 +63,13 @@ impl SimFile {
                 content.fail_sync(&rng);
                 Err(io::Error::from_raw_os_error(errno))
             }
+        };
+        let reported = self.failed_syncs.swap(content.failed_syncs, Ordering::Relaxed);
+        result?;
+        if reported == content.failed_syncs {
+            Ok(())
+        } else {
+            Err(io::Error::other("a sync through another handle failed"))
         }
     }
 }

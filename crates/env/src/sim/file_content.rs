@@ -28,6 +28,8 @@ pub struct FileContent {
     lost_but_readable: BTreeSet<usize>,
     /// Lengths that the file had since the last sync, without the current one.
     old_lens: Vec<usize>,
+    /// The number of failed syncs.
+    pub failed_syncs: u64,
 }
 
 impl FileContent {
@@ -119,6 +121,7 @@ impl FileContent {
     /// A failed sync: writes a random subset of the dirty sectors and marks all as clean. The
     /// device may still return directly written sectors that are lost after a power cut.
     pub fn fail_sync(&mut self, rng: &Rng) {
+        self.failed_syncs += 1;
         let dirty = std::mem::take(&mut self.dirty);
         let direct = std::mem::take(&mut self.direct);
         self.device.resize(self.device.len().max(self.cached.len()), 0);

@@ -283,10 +283,11 @@ impl Disk for SimDisk {
             }
             (None, _) => return Err(io::ErrorKind::NotFound.into()),
         };
-        if !matches!(state.tree.node_mut(inode), Some(Node::File(_))) {
+        let Some(Node::File(content)) = state.tree.node_mut(inode) else {
             return Err(io::ErrorKind::IsADirectory.into());
-        }
+        };
         Ok(Arc::new(SimFile {
+            failed_syncs: content.failed_syncs.into(),
             state: Arc::clone(&self.state),
             path: path.to_path_buf(),
             inode,
