@@ -19,6 +19,12 @@ impl JournalWriter {
     /// Builds a group of the submissions that fit, in a new file when the first one does not fit in
     /// the current file.
     pub(crate) fn next_group(&mut self) -> Result<Option<Group>, WriterError> {
+        if !self.in_flight.is_empty() {
+            // A header names the last group of the previous file as durable. And a repeated flush
+            // record must not follow a newer one, which the table has only when it is durable.
+            let must_wait = !self.files.has_free_handle() || self.new_file_frees_space();
+            return Ok(if must_wait { None } else { self.build_group(false) });
+        }
         if let Some(group) = self.build_group(false) {
             return Ok(Some(group));
         }
@@ -49,7 +55,8 @@ impl JournalWriter {
         let vote_bytes = self.vote.as_ref().map_or(0, |vote| vote.len() + entry::VOTE_BYTES);
         let bytes = u32::try_from(group_bytes + vote_bytes).unwrap_or(u32::MAX);
         let next_log = self.shared.table.lock().next_log();
-        self.files.start_next(padded(bytes), next_log.0)?;
+        let format = *self.shared.format.lock();
+        self.files.start_next(format, padded(bytes), next_log.0)?;
         self.publish_live_files();
         Ok(())
     }
@@ -75,6 +82,9 @@ impl JournalWriter {
     fn group_builder(&self) -> Option<GroupBuilder> {
         let CurrentFile { sequence, salt, position, .. } = self.files.current.as_ref()?;
         let mut builder = GroupBuilder::new(*sequence, *salt, *position, self.files.next_group);
+        if !crate::mutations::hide_groups_in_flight() {
+            builder.in_flight = u32::try_from(self.in_flight.len()).unwrap_or(u32::MAX);
+        }
         if *position == HEADER_BYTES
             && let Some(vote) = &self.vote
             && !crate::mutations::forget_vote()
@@ -108,7 +118,7 @@ impl JournalWriter {
         let Some(oldest) = self.files.live.front() else {
             return false;
         };
-        if self.files.is_current(oldest.sequence) {
+        if self.files.is_current(oldest.sequence) || !self.in_flight.is_empty() {
             return false;
         }
         let needed = self.is_space_needed();

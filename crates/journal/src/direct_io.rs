@@ -10,7 +10,7 @@
 //! - A refused write has been repeated through the page cache before its sync begins.
 
 use std::io::{self, IoSlice};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use chronik_env::{Disk, DiskFile, OpenMode};
@@ -21,6 +21,14 @@ pub struct DirectIo {
     disk: Arc<dyn Disk>,
     /// Whether writes bypass the page cache.
     pub enabled: bool,
+}
+
+/// An open journal file, and its mode of writing.
+#[derive(Clone)]
+pub struct FileHandle {
+    pub direct_io: DirectIo,
+    pub file: Arc<dyn DiskFile>,
+    pub path: PathBuf,
 }
 
 impl DirectIo {

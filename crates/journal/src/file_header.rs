@@ -10,16 +10,33 @@ use crate::field_reader::FieldReader;
 
 /// Bytes of the header block; the first group follows it.
 pub const HEADER_BYTES: u32 = 4096;
-/// The format version that the previous release reads. Its entries have one of two layouts.
-pub const VERSION_1: u32 = 1;
-/// The newest format version. Its entries have the long layout.
-pub const VERSION: u32 = 2;
+/// The newest format version.
+pub const VERSION: u32 = JournalFormat::V3 as u32;
+/// The limit of groups that are written and not yet durable.
+pub const GROUPS_IN_FLIGHT_MAX: usize = 4;
 
 const MAGIC: [u8; 8] = *b"CHRONIKJ";
 /// Bytes of a copy: magic, CRC and fields.
 const COPY_BYTES: usize = 512;
 /// Position of the second copy.
 const SECOND_COPY_AT: usize = 2048;
+
+/// A format version of journal files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum JournalFormat {
+    /// Entries have one of two layouts.
+    V1 = 1,
+    /// Entries have the long layout.
+    V2 = 2,
+    /// Several groups can be in flight.
+    V3 = 3,
+}
+
+impl JournalFormat {
+    pub(crate) fn groups_in_flight_max(self) -> usize {
+        if self == Self::V3 { GROUPS_IN_FLIGHT_MAX } else { 1 }
+    }
+}
 
 /// Fields of the header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +79,15 @@ pub enum HeaderBlock {
 }
 
 impl FileHeader {
+    /// The format of a header that is valid.
+    pub fn format(&self) -> JournalFormat {
+        match self.version {
+            1 => JournalFormat::V1,
+            2 => JournalFormat::V2,
+            _ => JournalFormat::V3,
+        }
+    }
+
     /// Encodes the first block.
     pub fn encode(&self) -> Vec<u8> {
         let mut body = Vec::with_capacity(COPY_BYTES);

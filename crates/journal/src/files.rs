@@ -12,21 +12,18 @@
 //! - A file becomes free only after a header with a higher `oldest_live` has been synced.
 
 use std::collections::VecDeque;
-use std::io::IoSlice;
-use std::path::PathBuf;
+use std::io::{self, IoSlice};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use chronik_env::{Disk, DiskFile, Rng};
+use chronik_env::{Disk, Rng};
 
 use crate::JournalOptions;
-use crate::direct_io::DirectIo;
-use crate::file_header::{FileHeader, HEADER_BYTES, VERSION, VERSION_1};
+use crate::direct_io::{DirectIo, FileHandle};
+use crate::file_header::{FileHeader, HEADER_BYTES, JournalFormat};
 use crate::file_preparer::{FilePreparer, FreeFile, create_file};
-use crate::frame::BLOCK_BYTES;
 use crate::group::Group;
 use crate::writer_error::WriterError;
-
-static ZEROS: [u8; BLOCK_BYTES as usize] = [0; BLOCK_BYTES as usize];
 
 /// Suffix of journal files, which are named `<slot>.journal`.
 pub const SUFFIX: &str = ".journal";
@@ -41,8 +38,8 @@ pub struct LiveFile {
 
 /// The file that is being written.
 pub struct CurrentFile {
-    pub file: Arc<dyn DiskFile>,
-    pub path: PathBuf,
+    /// The handles that no group has. Their number limits the groups in flight.
+    pub handles: Vec<FileHandle>,
     pub sequence: u64,
     pub salt: u64,
     /// The position of the next group.
@@ -73,7 +70,7 @@ pub struct JournalFiles {
     next_slot: u64,
     next_sequence: u64,
     pub current: Option<CurrentFile>,
-    /// The number of the last group written.
+    /// The number of the last group that was begun.
     last_group: u64,
     pub next_group: u64,
     /// Files started, new and recycled.
@@ -181,12 +178,17 @@ impl JournalFiles {
     }
 
     /// Closes the current file and starts the next one, with space for a group of `bytes_min`.
-    /// Changes nothing if the disk is full.
-    pub fn start_next(&mut self, bytes_min: u32, next_log: u64) -> Result<(), WriterError> {
+    /// Changes nothing if the disk is full. No group must be in flight.
+    pub fn start_next(
+        &mut self,
+        format: JournalFormat,
+        bytes_min: u32,
+        next_log: u64,
+    ) -> Result<(), WriterError> {
         let FreeFile { path, bytes } = self.acquire_file(bytes_min.saturating_add(HEADER_BYTES))?;
         let sequence = self.next_sequence;
         let header = FileHeader {
-            version: if self.options.newest_format { VERSION } else { VERSION_1 },
+            version: format as u32,
             cluster_id: self.options.cluster_id,
             directory_id: self.options.directory_id,
             node_id: self.options.node_id,
@@ -198,12 +200,8 @@ impl JournalFiles {
             next_log,
             file_bytes: bytes,
         };
-        let opened = self.direct_io.open(&path).and_then(|mut file| {
-            self.direct_io.write(&mut file, &path, &[IoSlice::new(&header.encode())], 0)?;
-            Ok(file)
-        });
-        let file = match opened {
-            Ok(file) => file,
+        let handles = match self.write_header(&path, &header, format.groups_in_flight_max()) {
+            Ok(handles) => handles,
             Err(error) => {
                 let error = WriterError::write(&path, 0, error);
                 // The retry must use this file: a part of the header may have reached the disk.
@@ -211,17 +209,41 @@ impl JournalFiles {
                 return Err(error);
             }
         };
-        file.sync_data().map_err(|error| WriterError::sync(&path, error))?;
+        if let Some(first) = handles.first() {
+            first.file.sync_data().map_err(|error| WriterError::sync(&path, error))?;
+        }
         self.next_sequence += 1;
         self.begun += 1;
-        self.live.push_back(LiveFile { sequence, path: path.clone(), bytes });
+        self.live.push_back(LiveFile { sequence, path, bytes });
         let (salt, position) = (header.salt, HEADER_BYTES);
-        self.current = Some(CurrentFile { file, path, sequence, salt, position, bytes });
+        self.current = Some(CurrentFile { handles, sequence, salt, position, bytes });
         // The header that is now durable excludes the retired files from recovery.
         self.free.append(&mut self.retired);
         self.remove_surplus();
         self.prepare_next();
         Ok(())
+    }
+
+    /// Opens `count` handles of the file, and writes its header through the first one.
+    fn write_header(
+        &mut self,
+        path: &Path,
+        header: &FileHeader,
+        count: usize,
+    ) -> io::Result<Vec<FileHandle>> {
+        let mut file = self.direct_io.open(path)?;
+        self.direct_io.write(&mut file, path, &[IoSlice::new(&header.encode())], 0)?;
+        let mut handles = Vec::with_capacity(count);
+        loop {
+            let (direct_io, shared) = (self.direct_io.clone(), Arc::clone(&file));
+            handles.push(FileHandle { direct_io, file: shared, path: path.to_owned() });
+            if handles.len() >= count {
+                return Ok(handles);
+            }
+            if !crate::mutations::share_file_handle() {
+                file = self.direct_io.open(path)?;
+            }
+        }
     }
 
     /// Removes free files that cannot be recycled or exceed `max_bytes`.
@@ -242,35 +264,28 @@ impl JournalFiles {
         });
     }
 
-    /// Writes a group at its position. Can be retried when the disk was full.
-    pub fn write(&mut self, group: &Group) -> Result<(), WriterError> {
-        let Some(current) = &mut self.current else {
-            return Ok(());
-        };
-        let mut slices = Vec::with_capacity(group.payloads.len() + 2);
-        slices.push(IoSlice::new(&group.head));
-        slices.extend(group.payloads.iter().map(|payload| IoSlice::new(payload)));
-        slices.push(IoSlice::new(ZEROS.get(..group.padding).unwrap_or(&ZEROS)));
-        let position = u64::from(group.position);
-        self.direct_io
-            .write(&mut current.file, &current.path, &slices, position)
-            .map_err(|error| WriterError::write(&current.path, position, error))
+    /// Whether the current file permits a further group in flight.
+    pub fn has_free_handle(&self) -> bool {
+        self.current.as_ref().is_some_and(|current| !current.handles.is_empty())
     }
 
-    /// Makes the written group durable. Must not be retried after an error.
-    pub fn sync(&mut self, group: &Group) -> Result<(), WriterError> {
-        let Some(current) = &mut self.current else {
-            return Ok(());
-        };
-        if !crate::mutations::leave_out_sync() {
-            current.file.sync_data().map_err(|error| WriterError::sync(&current.path, error))?;
-        }
+    /// Assigns its space and a handle to the next group.
+    pub fn allocate(&mut self, group: &Group) -> Option<FileHandle> {
+        let current = self.current.as_mut()?;
         current.position += group.padded;
         if current.position > current.bytes / 2 {
             self.preparer.set_urgent();
         }
         self.last_group = group.number;
         self.next_group = group.number + 1;
-        Ok(())
+        current.handles.pop()
+    }
+
+    /// Takes back the handle of a durable group.
+    pub fn release(&mut self, handle: FileHandle) {
+        self.direct_io.enabled &= handle.direct_io.enabled;
+        if let Some(current) = &mut self.current {
+            current.handles.push(handle);
+        }
     }
 }

@@ -39,6 +39,8 @@ pub struct FrameHeader {
     pub count: u32,
     /// Salted CRC of the directory.
     pub directory_crc: u32,
+    /// The number of groups before this one that were not yet durable when it was built.
+    pub in_flight: u32,
 }
 
 impl FrameHeader {
@@ -53,6 +55,7 @@ impl FrameHeader {
         body.extend_from_slice(&self.directory_bytes.to_le_bytes());
         body.extend_from_slice(&self.count.to_le_bytes());
         body.extend_from_slice(&self.directory_crc.to_le_bytes());
+        body.extend_from_slice(&self.in_flight.to_le_bytes());
         body.resize(FRAME_BYTES - 16, 0);
         let mut header = [0; FRAME_BYTES];
         let crc = salted(self.salt, &body).to_le_bytes();
@@ -83,10 +86,16 @@ impl FrameHeader {
             directory_bytes: fields.u32()?,
             count: fields.u32()?,
             directory_crc: fields.u32()?,
+            in_flight: fields.u32()?,
         };
         let body = header.bytes.checked_sub(u32::try_from(FRAME_BYTES).ok()?)?;
         let fits = header.directory_bytes <= body && header.count <= header.directory_bytes;
         (header.file == file && header.position == position && fits).then_some(header)
+    }
+
+    /// Whether group `number` was durable when this one was built.
+    pub fn follows_durable(&self, number: u64) -> bool {
+        number.saturating_add(self.in_flight.into()) < self.group
     }
 
     /// Bytes with padding; saturates, so that an invalid length fits in no file.
@@ -114,6 +123,7 @@ mod tests {
             directory_bytes: 100,
             count: 2,
             directory_crc: 99,
+            in_flight: 3,
         }
     }
 

@@ -35,6 +35,8 @@ pub struct GroupBuilder {
     pub cost: u64,
     /// Number of repeated flush records.
     pub repeated: u64,
+    /// See [`FrameHeader::in_flight`].
+    pub in_flight: u32,
 }
 
 /// A group ready to be written.
@@ -75,6 +77,7 @@ impl GroupBuilder {
             effects: Vec::new(),
             cost: 0,
             repeated: 0,
+            in_flight: 0,
         }
     }
 
@@ -142,6 +145,7 @@ impl GroupBuilder {
             directory_bytes: u32::try_from(directory.len()).unwrap_or(u32::MAX),
             count: self.count,
             directory_crc: salted(self.salt, directory),
+            in_flight: self.in_flight,
         };
         header_bytes.copy_from_slice(&header.encode());
         let padded = padded(bytes);

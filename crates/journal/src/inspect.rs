@@ -122,11 +122,11 @@ fn inspect_groups(
             continue;
         }
         match reader.find_later_group(position, number.saturating_sub(1))? {
-            Some((later, group)) => {
+            Some((later, group)) if reader.was_durable(position, number)? => {
                 visit(InspectItem::Gap { position, later });
                 (position, number) = (later, group);
             }
-            None => {
+            _ => {
                 visit(InspectItem::End { position });
                 return Ok(());
             }

@@ -10,7 +10,9 @@ use crate::crc::crc32c;
 use crate::entry;
 use crate::frame::BLOCK_BYTES;
 use crate::shared::{JournalShared, RunState, SubmissionContent};
-use crate::{JournalRecord, JournalStats, LogId, Reservation, ReserveError, WriteClass};
+use crate::{
+    JournalFormat, JournalRecord, JournalStats, LogId, Reservation, ReserveError, WriteClass,
+};
 
 /// Handle of a running journal. Clones share the journal.
 #[derive(Clone)]
@@ -64,6 +66,12 @@ impl Journal {
     /// Ignores the free space of a directory to which no more records of this journal are flushed.
     pub fn forget_data_dir(&self, dir: &Path) {
         self.shared.data_dirs.lock().retain(|other| other != dir);
+    }
+
+    /// Writes at least this format from the next file on.
+    pub fn raise_format(&self, format: JournalFormat) {
+        let mut current = self.shared.format.lock();
+        *current = format.max(*current);
     }
 
     /// Reserves space for a flush record or a drop. A full journal accepts these records, because

@@ -7,13 +7,13 @@
 //!
 //! # Invariants
 //!
-//! - A group is written only after the previous group is durable; recovery replays it whole or not
-//!   at all.
+//! - A group is reported only after all earlier ones; recovery replays it whole or not at all, and
+//!   none after a torn one. On a slow disk, a few groups are in flight at once.
 //! - An [`Lsn`] is assigned once and orders all records of all logs. Recovery never replays a
 //!   record that a [`FlushRecord`] covers.
 //! - Files are recycled strictly oldest first, and only after a durable header names a newer file
 //!   as the oldest live one.
-//! - After a failed sync the journal writes nothing more.
+//! - After a failed sync the journal begins and reports no further group.
 //!
 //! # Not here
 //!
@@ -21,8 +21,6 @@
 //! (`broker`). `docs/formats/journal.md` describes the bytes on disk.
 
 mod assemble;
-#[cfg(not(chronik_sim))]
-mod commit_delay;
 mod crc;
 mod damage;
 mod direct_io;
@@ -36,12 +34,14 @@ mod file_preparer;
 mod files;
 mod frame;
 mod group;
+mod group_write;
 mod inspect;
 mod journal;
 mod log_table;
 mod mutations;
 mod open;
 mod options;
+mod pacing;
 mod reader;
 mod record;
 mod recovery;
@@ -61,6 +61,8 @@ pub use crc::batch_crc;
 pub use damage::{ABSTAIN, Damage};
 pub use directory::{FoundJournal, check_format, find};
 pub use durations::Durations;
+pub use file_header::JournalFormat;
+pub use group_write::GroupWrite;
 pub use inspect::{InspectItem, clear_lossy, inspect, mark_lossy, skip_damage};
 pub use journal::Journal;
 pub use open::{JournalOpenError, OpenedJournal, RecoveredJournal, open};
@@ -70,7 +72,7 @@ pub use replay::RecoveredLog;
 pub use reservation::{Reservation, ReserveError, WriteClass};
 pub use sink::{DurableGroup, DurableRecord, DurableSink, JournalError};
 pub use stats::JournalStats;
-pub use writer::{JournalWriter, StepOutcome, StepProgress};
+pub use writer::{JournalWriter, StepOutcome};
 
 #[cfg(test)]
 extern crate self as chronik_journal;

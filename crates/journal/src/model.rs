@@ -16,9 +16,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use chronik_env::{Clock, CrashKind, DiskCallKind, DiskFault, Env, ManualClock, Rng, SimDisk};
 use chronik_journal::{
-    DurableGroup, DurableRecord, DurableSink, FlushRecord, JournalError, JournalOpenError,
-    JournalOptions, JournalRecord, JournalWriter, LogId, Lsn, RecoveredJournal, RecoveredLog,
-    ReserveError, StepOutcome, WriteClass, open,
+    DurableGroup, DurableRecord, DurableSink, FlushRecord, JournalError, JournalFormat,
+    JournalOpenError, JournalOptions, JournalRecord, JournalWriter, LogId, Lsn, RecoveredJournal,
+    RecoveredLog, ReserveError, StepOutcome, WriteClass, open,
 };
 use chronik_types::{
     BrokerId, DirectoryId, LeaderEpoch, LogVersion, Offset, Purged, Timestamp, TopicId,
@@ -27,6 +27,7 @@ use chronik_types::{
 use parking_lot::Mutex;
 
 const EIO: i32 = 5;
+const ENOSPC: i32 = 28;
 
 #[derive(Default)]
 struct Reports {
@@ -158,6 +159,7 @@ pub struct RunCounts {
     pub failed_syncs: u64,
     pub full_disks: u64,
     pub refused: u64,
+    pub overlapping_groups: u64,
     pub clean_stops: u64,
     pub files_recycled: u64,
     pub flush_records_repeated: u64,
@@ -221,6 +223,7 @@ impl RunCounts {
         self.failed_syncs += other.failed_syncs;
         self.full_disks += other.full_disks;
         self.refused += other.refused;
+        self.overlapping_groups += other.overlapping_groups;
         self.clean_stops += other.clean_stops;
         self.files_recycled += other.files_recycled;
         self.flush_records_repeated += other.flush_records_repeated;
@@ -246,6 +249,9 @@ impl ModelTest {
         options.free_bytes_floor = 0;
         options.recycle = rng.chance(0.9);
         options.direct = rng.fork("direct").chance(0.7);
+        if rng.fork("format").chance(0.8) {
+            options.format = JournalFormat::V3;
+        }
         Self {
             disk,
             env,
@@ -266,7 +272,8 @@ impl ModelTest {
     fn operation(&mut self) -> Result<(), String> {
         match self.rng.below(1000) {
             0..450 => self.submit()?,
-            450..800 => self.step()?,
+            450..780 => self.step()?,
+            780..800 => self.overlap()?,
             800..900 => self.flush(),
             900..930 => self.flush_oldest(),
             930..945 => self.vote(),
@@ -481,6 +488,53 @@ impl ModelTest {
             }
             StepOutcome::Durable | StepOutcome::Idle => Ok(()),
         }
+    }
+
+    /// Begins several groups, and writes, syncs and finishes them in a random order, perhaps with a
+    /// fault. Then all of them finish, or the machine crashes.
+    fn overlap(&mut self) -> Result<(), String> {
+        match self.rng.below(6) {
+            0 | 1 => {
+                self.disk.fault_nth(DiskCallKind::Sync, 1 + self.rng.below(3), DiskFault::Fail(EIO))
+            }
+            2 => self.disk.fault_nth(
+                DiskCallKind::Write,
+                1 + self.rng.below(3),
+                DiskFault::Fail(ENOSPC),
+            ),
+            _ => {}
+        }
+        let mut running = Vec::new();
+        for _ in 0..self.rng.below(30) {
+            let at = usize::try_from(self.rng.below(running.len() as u64 + 1)).unwrap_or(0);
+            if at == running.len() {
+                self.submit()?;
+                if self.rng.chance(0.3) {
+                    self.flush();
+                }
+                if let Ok(write) = self.writer()?.begin() {
+                    self.counts.overlapping_groups += u64::from(!running.is_empty());
+                    running.push(write);
+                }
+            } else if running.get_mut(at).is_some_and(|write| !write.advance())
+                && self.rng.chance(0.5)
+            {
+                self.writer()?.finish(running.remove(at));
+                self.take_reports()?;
+            }
+        }
+        self.disk.clear_faults();
+        if self.rng.chance(0.6) {
+            for write in running {
+                self.writer()?.finish(write);
+            }
+            while self.writer()?.step() == StepOutcome::Durable {}
+            self.take_reports()?;
+            if !self.reports.lock().failed {
+                return Ok(());
+            }
+        }
+        self.crash()
     }
 
     fn take_reports(&mut self) -> Result<(), String> {

@@ -17,4 +17,12 @@ chronik_types::define_mutations! {
     recycle_unflushed;
     /// The writer does not repeat the vote at the start of a file.
     forget_vote;
+    /// The writer reports a group that is synced before an earlier one.
+    report_out_of_order;
+    /// A group does not state that earlier ones were in flight.
+    hide_groups_in_flight;
+    /// The groups in flight share one handle of the file.
+    share_file_handle;
+    /// Recovery writes only the last group again, and not those that were in flight before it.
+    rewrite_only_last_group;
 }

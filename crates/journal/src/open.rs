@@ -111,7 +111,7 @@ pub fn open(
     let mut accepted = AcceptedDamage::load(disk, &dir).map_err(io)?;
     let mut scan = recovery::scan(disk, &options, &accepted)?;
     // Earlier releases then refuse the journal by its version. Otherwise they would misread it.
-    options.newest_format |= !scan.suits_previous_release;
+    options.format = options.format.max(scan.format);
     scan.make_durable(disk, &options)?;
     let files = scan.recovered_files(disk)?;
     let is_new = files.live.is_empty();

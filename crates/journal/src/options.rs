@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use chronik_types::{BrokerId, DirectoryId, Uuid};
 
+use crate::JournalFormat;
 use crate::frame::BLOCK_BYTES;
 
 /// Settings of a journal.
@@ -39,8 +40,9 @@ pub struct JournalOptions {
     pub recycle: bool,
     /// Whether writes bypass the page cache, if the filesystem supports it.
     pub direct: bool,
-    /// Whether new files have the newest format, which the previous release does not read.
-    pub newest_format: bool,
+    /// The format of new files, unless a live file has a newer one. See also
+    /// [`Journal::raise_format`](crate::Journal::raise_format).
+    pub format: JournalFormat,
 }
 
 /// The size limit of a submission to a journal of `max_bytes`. Flushes keep half of the journal free, of which the
@@ -73,7 +75,7 @@ impl JournalOptions {
             data_dirs: Vec::new(),
             recycle: true,
             direct: true,
-            newest_format: false,
+            format: JournalFormat::V1,
         }
     }
 

@@ -12,7 +12,7 @@ use chronik_env::{DIRECT_ALIGNMENT, Disk, DiskFile, OpenMode};
 use crate::crc::{crc32c, salted};
 use crate::entry::{self, Entry, Layout, Payload};
 use crate::field_reader::FieldReader;
-use crate::file_header::{FileHeader, HEADER_BYTES, VERSION_1};
+use crate::file_header::{FileHeader, HEADER_BYTES, JournalFormat};
 use crate::frame::{BLOCK_BYTES, FRAME_BYTES, FrameHeader};
 
 /// Bytes of one read.
@@ -132,9 +132,9 @@ impl FileReader {
         else {
             return Ok(None);
         };
-        let layouts: &[Layout] = match self.header.version {
-            VERSION_1 => &[Layout::Long, Layout::Short],
-            _ => &[Layout::Long],
+        let layouts: &[Layout] = match self.header.format() {
+            JournalFormat::V1 => &[Layout::Long, Layout::Short],
+            JournalFormat::V2 | JournalFormat::V3 => &[Layout::Long],
         };
         let decoded = |layout: &Layout| Some((read_entries(&header, directory, *layout)?, *layout));
         let (mut entries, layout) = layouts.iter().find_map(decoded).ok_or_else(|| {
@@ -162,10 +162,24 @@ impl FileReader {
         position: u32,
         number: u64,
     ) -> io::Result<Option<(u32, u64)>> {
-        let mut at = position.saturating_add(BLOCK_BYTES);
+        let found = self.find(position, |header| header.group > number)?;
+        Ok(found.map(|header| (header.position, header.group)))
+    }
+
+    /// Whether a later group proves that group `number`, at `position`, was durable.
+    pub fn was_durable(&mut self, position: u32, number: u64) -> io::Result<bool> {
+        Ok(self.find(position, |header| header.follows_durable(number))?.is_some())
+    }
+
+    fn find(
+        &mut self,
+        after: u32,
+        matches: impl Fn(&FrameHeader) -> bool,
+    ) -> io::Result<Option<FrameHeader>> {
+        let mut at = after.saturating_add(BLOCK_BYTES);
         while at < self.end {
             match self.read_frame_header(at)? {
-                Some(header) if header.group > number => return Ok(Some((at, header.group))),
+                Some(header) if matches(&header) => return Ok(Some(header)),
                 _ => at += BLOCK_BYTES,
             }
         }

@@ -12,7 +12,7 @@ use chronik_env::{Disk, OpenMode};
 use crate::damage::{AcceptedDamage, Damage};
 use crate::directory::{self, FileWithHeader, JournalDirectory};
 use crate::entry::Layout;
-use crate::file_header::{HEADER_BYTES, VERSION_1};
+use crate::file_header::{HEADER_BYTES, JournalFormat};
 use crate::files::{LiveFile, RecoveredFiles};
 use crate::reader::{FileReader, ReadGroup};
 use crate::replay::JournalReplay;
@@ -23,8 +23,9 @@ const PARALLEL_BYTES_MIN: u64 = 16 << 20;
 /// Files read at the same time: enough to keep the disk busy while CRCs are computed.
 const PARALLEL_FILES: usize = 2;
 
-/// The last valid group, which recovery writes again.
+/// One of the last valid groups, which recovery writes again.
 struct LastGroup {
+    number: u64,
     position: u32,
     bytes: Bytes,
 }
@@ -41,16 +42,16 @@ pub struct JournalScan {
     pub directory: JournalDirectory,
     pub replay: JournalReplay,
     pub bytes_read: u64,
-    /// Whether the previous release can read the live files.
-    pub suits_previous_release: bool,
+    /// The oldest format in which the journal can continue, so that no release misreads its live files.
+    pub format: JournalFormat,
     /// Groups that were accepted as damage, but are valid and were replayed.
     pub restored: Vec<Damage>,
     /// Whether accepted damage was skipped.
     pub skipped: bool,
     /// The last valid group's number; 0 if there is none.
     last_group_number: u64,
-    /// The last group of the newest file, if it has one.
-    last_group: Option<LastGroup>,
+    /// The groups of the newest file that no later one proves to be durable.
+    last_groups: VecDeque<LastGroup>,
 }
 
 /// A live file to read, up to the group `last_group` if a newer file exists.
@@ -102,11 +103,11 @@ fn scan_files(
     let mut scan = JournalScan {
         replay: JournalReplay::new(files.last().map_or(1, |newest| newest.header.next_log)),
         bytes_read: 0,
-        suits_previous_release: files.iter().all(|file| file.header.version == VERSION_1),
+        format: files.iter().map(|file| file.header.format()).max().unwrap_or(JournalFormat::V1),
         restored: Vec::new(),
         skipped: directory.skipped,
         last_group_number: files.first().map_or(0, |oldest| oldest.header.previous_last_group),
-        last_group: None,
+        last_groups: VecDeque::new(),
         directory,
     };
     let last_groups = files.iter().skip(1).map(|next| Some(next.header.previous_last_group));
@@ -151,9 +152,8 @@ fn scan_file(
             continue;
         }
         // The next group is missing or invalid. In the newest file this is a torn write, unless a
-        // later group exists, which proves that this group was durable.
-        let later = reader.find_later_group(position, last_group).map_err(io)?;
-        if end.is_none() && later.is_none() {
+        // later group proves that this one was durable.
+        if end.is_none() && !reader.was_durable(position, number).map_err(io)? {
             break;
         }
         if !is_accepted {
@@ -161,7 +161,7 @@ fn scan_file(
             return Err(JournalOpenError::Corrupt { path: file.path.clone(), damage, reason });
         }
         scan.skipped = true;
-        match later {
+        match reader.find_later_group(position, last_group).map_err(io)? {
             Some(later) => (position, number) = later,
             None => break,
         }
@@ -208,11 +208,17 @@ impl JournalScan {
         self.skipped |= scan.skipped;
         self.restored.extend(scan.restored);
         self.bytes_read += scan.bytes_read;
-        self.last_group = None;
+        self.last_groups.clear();
         for (position, group) in scan.groups {
             self.last_group_number = group.header.group;
-            self.suits_previous_release &= group.layout == Layout::Long;
-            self.last_group = Some(LastGroup { position, bytes: group.bytes.clone() });
+            if group.layout == Layout::Short {
+                self.format = self.format.max(JournalFormat::V2);
+            }
+            let rewrites_all = !crate::mutations::rewrite_only_last_group();
+            self.last_groups
+                .retain(|last| rewrites_all && !group.header.follows_durable(last.number));
+            let (number, bytes) = (group.header.group, group.bytes.clone());
+            self.last_groups.push_back(LastGroup { number, position, bytes });
             match self.replay.apply_group(group) {
                 // After skipped damage a record may refer to a log whose mapping was lost.
                 Err(reason) if !self.skipped => {
@@ -248,10 +254,10 @@ impl JournalScan {
         let file = disk.open(&newest.path, OpenMode::READ_WRITE).map_err(io)?;
         // The same bytes at the same positions: a crash in between does not change durable data.
         file.write_all_at(&[IoSlice::new(&newest.header.encode())], 0).map_err(io)?;
-        if let Some(last) = &self.last_group {
+        for last in &self.last_groups {
             file.write_all_at(&[IoSlice::new(&last.bytes)], last.position.into()).map_err(io)?;
         }
-        let end = self.last_group.as_ref().map_or(HEADER_BYTES, LastGroup::end);
+        let end = self.last_groups.back().map_or(HEADER_BYTES, LastGroup::end);
         if !self.skipped && newest.bytes > end {
             file.set_len(end.into()).map_err(io)?;
             newest.bytes = end;
@@ -272,7 +278,7 @@ impl JournalScan {
             path: file.path.clone(),
             bytes: file.bytes,
         });
-        // A torn group after the last valid one may have this number, so the writer skips it.
+        // Torn groups after the last valid one may have the numbers from this one on, so the writer skips them.
         let torn_group =
             newest.map_or(0, |header| header.first_group).max(self.last_group_number + 1);
         Ok(RecoveredFiles {
@@ -281,7 +287,8 @@ impl JournalScan {
             next_slot: self.directory.next_slot,
             next_sequence: newest.map_or(1, |header| header.sequence + 1),
             last_group: self.last_group_number,
-            next_group: if newest.is_some() { torn_group + 1 } else { 1 },
+            next_group: newest
+                .map_or(1, |header| torn_group + header.format().groups_in_flight_max() as u64),
         })
     }
 }

@@ -12,7 +12,7 @@ use chronik_types::Monotonic;
 use parking_lot::Mutex;
 
 use crate::log_table::LogTable;
-use crate::{JournalOptions, JournalRecord, JournalStats, LogId, WriteClass};
+use crate::{JournalFormat, JournalOptions, JournalRecord, JournalStats, LogId, WriteClass};
 
 /// Records, or a vote, submitted as one unit.
 pub struct Submission {
@@ -47,10 +47,7 @@ pub struct SubmissionQueue {
     pub metadata: VecDeque<Submission>,
     pub others: VecDeque<Submission>,
     pub next_ticket: u64,
-    /// The submissions that have not been reported as durable.
-    pub waiting: usize,
-    /// A sleeping writer is woken from this number of them on, or for the class `Metadata`.
-    pub wake_at: usize,
+
     pub state: RunState,
     pub reserved: u64,
     /// Bytes of live files in use.
@@ -80,6 +77,8 @@ pub struct JournalShared {
     pub data_dirs: Mutex<Vec<PathBuf>>,
     pub table: Mutex<LogTable>,
     pub stats: Mutex<JournalStats>,
+    /// The format of the next file.
+    pub format: Mutex<JournalFormat>,
 
     /// Sequences of the live files, oldest first.
     pub live: Mutex<VecDeque<u64>>,
@@ -101,8 +100,7 @@ impl JournalShared {
             metadata: VecDeque::new(),
             others: VecDeque::new(),
             next_ticket: 1,
-            waiting: 0,
-            wake_at: 0,
+
             state: RunState::Running,
             reserved: 0,
             used,
@@ -116,6 +114,7 @@ impl JournalShared {
         let stats = JournalStats { direct: options.direct, ..JournalStats::default() };
         Self {
             data_dirs: Mutex::new(options.data_dirs.clone()),
+            format: Mutex::new(options.format),
             options,
             disk,
             clock,
@@ -152,9 +151,7 @@ impl JournalShared {
                 queue.others.push_back(submission);
             }
         }
-        queue.waiting += 1;
-        let wakes = queue.waiting >= queue.wake_at || class == WriteClass::Metadata;
-        let was_asleep = wakes && std::mem::take(&mut queue.writer_asleep);
+        let was_asleep = std::mem::take(&mut queue.writer_asleep);
         let waker = if was_asleep { queue.writer_waker.clone() } else { None };
         drop(queue);
         if let Some(waker) = waker {

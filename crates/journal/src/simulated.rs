@@ -1,27 +1,43 @@
 //! Journal task of a simulation: drives the writer, and lets the simulated disk's time pass between
-//! the parts of a step.
+//! the write, the sync and the report of a group.
 
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
 use std::sync::{Arc, Weak};
 use std::task::Poll;
-use std::time::Duration;
 
 use chronik_env::{blocking, wait_for_disk_time};
 use parking_lot::Mutex;
-use tokio::time::{sleep, timeout};
+use tokio::sync::Notify;
+use tokio::time::timeout;
 
+use crate::group_write::GroupWrite;
 use crate::open::OpenedJournal;
+use crate::pacing::Pause;
 use crate::reservation::FREE_SPACE_CHECK_INTERVAL;
 use crate::shared::JournalShared;
-use crate::writer::{JournalWriter, StepOutcome, StepProgress};
+use crate::writer::{JournalWriter, StepOutcome};
 use crate::{DurableSink, Journal};
 
-/// Delay before the writer retries a write to a full disk.
-const FULL_DISK_BACKOFF: Duration = Duration::from_millis(100);
+/// The writer of a running journal. Its tasks own it, so that it ends with their runtime.
+pub type SimulatedWriter = Weak<Mutex<SimulatedState>>;
 
-/// The writer of a running journal. The task owns it, so that it ends with the task's runtime.
-pub type SimulatedWriter = Weak<Mutex<JournalWriter>>;
+/// The writer, and the groups that have not returned to it, by their numbers.
+pub struct SimulatedState {
+    writer: JournalWriter,
+    running: BTreeMap<u64, GroupWrite>,
+}
+
+impl SimulatedState {
+    /// Returns the number of the next group, and whether the disk is slow.
+    fn begin(&mut self) -> Result<(u64, bool), Pause> {
+        let write = self.writer.begin_when_due()?;
+        let number = write.group.number;
+        self.running.insert(number, write);
+        Ok((number, self.writer.is_disk_slow()))
+    }
+}
 
 impl OpenedJournal {
     /// Starts the journal's task.
@@ -32,31 +48,46 @@ impl OpenedJournal {
     pub fn start(self, sink: Box<dyn DurableSink>) -> io::Result<Journal> {
         let writer = self.into_writer(sink);
         let journal = writer.journal();
-        let writer = Arc::new(Mutex::new(writer));
+        let writer = Arc::new(Mutex::new(SimulatedState { writer, running: BTreeMap::new() }));
         *journal.shared.simulated_writer.lock() = Arc::downgrade(&writer);
         tokio::spawn(run(writer));
         Ok(journal)
     }
 }
 
-async fn run(writer: Arc<Mutex<JournalWriter>>) {
-    let shared = Arc::clone(&writer.lock().shared);
+async fn run(state: Arc<Mutex<SimulatedState>>) {
+    let (shared, finished) = (Arc::clone(&state.lock().writer.shared), Arc::new(Notify::new()));
     loop {
         // Discards the time of earlier calls, which can be those of another machine whose disk hangs.
         blocking(|| ()).await;
-        let progress = writer.lock().advance_step();
-        match progress {
-            StepProgress::Written
-            | StepProgress::Synced
-            | StepProgress::Done(StepOutcome::Durable) => wait_for_disk_time().await,
-            StepProgress::Done(StepOutcome::Idle) => wait_for_submissions(&shared).await,
-            StepProgress::Done(StepOutcome::WaitingForSpace) => sleep(FULL_DISK_BACKOFF).await,
-            StepProgress::Done(StepOutcome::Stopped) => break,
+        let next = state.lock().begin();
+        // The time for the header of a new file.
+        wait_for_disk_time().await;
+        match next {
+            Ok((number, is_slow)) => {
+                let write = write(Arc::clone(&state), number, Arc::clone(&finished));
+                if is_slow { drop(tokio::spawn(write)) } else { write.await }
+            }
+            Err(Pause::UntilSubmission) => wait_for_submissions(&shared, &finished).await,
+            Err(Pause::For(time)) => drop(timeout(time, finished.notified()).await),
+            Err(Pause::Stopped) => break,
         }
     }
 }
 
-async fn wait_for_submissions(shared: &JournalShared) {
+async fn write(state: Arc<Mutex<SimulatedState>>, number: u64, finished: Arc<Notify>) {
+    let advance = |state: Arc<Mutex<SimulatedState>>| {
+        move || state.lock().running.get_mut(&number).is_some_and(GroupWrite::advance)
+    };
+    while blocking(advance(Arc::clone(&state))).await {}
+    let mut state = state.lock();
+    if let Some(write) = state.running.remove(&number) {
+        state.writer.finish(write);
+    }
+    finished.notify_one();
+}
+
+async fn wait_for_submissions(shared: &JournalShared, finished: &Notify) {
     let mut must_check_disk = None;
     let woken = poll_fn(|cx| {
         if must_check_disk.is_some() && !shared.queue.lock().writer_asleep {
@@ -67,14 +98,24 @@ async fn wait_for_submissions(shared: &JournalShared) {
         if must_check_disk.is_some() { Poll::Pending } else { Poll::Ready(()) }
     });
     // The timeout applies even when the disk is not low: simulated wake-ups cost nothing.
-    let _ = timeout(FREE_SPACE_CHECK_INTERVAL, woken).await;
+    let _ = timeout(FREE_SPACE_CHECK_INTERVAL, async {
+        tokio::select! {
+            biased;
+            () = woken => {}
+            () = finished.notified() => {}
+        }
+    })
+    .await;
     shared.queue.lock().writer_asleep = false;
 }
 
 /// Steps a stopping journal until it has stopped.
 pub fn run_to_stop(writer: &SimulatedWriter) {
     if let Some(writer) = writer.upgrade() {
-        let mut writer = writer.lock();
+        let SimulatedState { writer, running } = &mut *writer.lock();
+        for write in std::mem::take(running).into_values() {
+            writer.finish(write);
+        }
         while writer.step() != StepOutcome::Stopped {}
     }
 }

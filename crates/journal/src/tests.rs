@@ -1,6 +1,7 @@
 mod damage;
 mod formats;
 mod harness;
+mod in_flight;
 mod threads;
 mod writing;
 
@@ -21,6 +22,7 @@ fn journal_agrees_with_model_after_every_crash() {
         ("clean shutdowns", counts.clean_stops),
         ("recycled files", counts.files_recycled),
         ("repeated flush records", counts.flush_records_repeated),
+        ("overlapping groups", counts.overlapping_groups),
         ("refused reservations", counts.refused),
     ] {
         let replays_one_seed = counts.operations < 60_000;
@@ -69,4 +71,16 @@ fn recycling_of_unflushed_records_is_detected() {
 #[test]
 fn missing_repeat_of_vote_is_detected() {
     assert_detected("forget_vote");
+}
+
+#[test]
+fn faults_with_groups_in_flight_are_detected() {
+    for mutation in [
+        "report_out_of_order",
+        "hide_groups_in_flight",
+        "share_file_handle",
+        "rewrite_only_last_group",
+    ] {
+        assert_detected(mutation);
+    }
 }

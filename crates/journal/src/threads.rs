@@ -1,22 +1,19 @@
-//! Journal threads on a real machine: one writes groups, one prepares files.
+//! Journal threads on a real machine: one builds groups, some write them to a slow disk, one prepares files.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::task::{Wake, Waker};
 use std::thread::{self, Thread};
-use std::time::Duration;
 
-use parking_lot::MutexGuard;
+use parking_lot::Mutex;
 
-use crate::commit_delay::CommitDelay;
+use crate::group_write::GroupWrite;
 use crate::open::OpenedJournal;
+use crate::pacing::Pause;
 use crate::reservation::FREE_SPACE_CHECK_INTERVAL;
-use crate::shared::{JournalShared, RunState, SubmissionQueue};
-use crate::writer::{JournalWriter, StepOutcome, StepProgress};
+use crate::shared::JournalShared;
+use crate::writer::JournalWriter;
 use crate::{DurableSink, Journal};
-
-/// Delay before the writer retries a write to a full disk.
-const FULL_DISK_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Waker that unparks a thread.
 struct ThreadWaker(Thread);
@@ -45,7 +42,7 @@ impl OpenedJournal {
             .spawn(move || preparer.run(disk.as_ref(), direct_io))?;
         writer.files.prepare_next();
         let writer_thread =
-            thread::Builder::new().name("journal".into()).spawn(move || run(&mut writer))?;
+            thread::Builder::new().name("journal".into()).spawn(move || run(writer))?;
         let waker = Waker::from(Arc::new(ThreadWaker(writer_thread.thread().clone())));
         journal.shared.queue.lock().writer_waker = Some(waker);
         // A submission before this point found no waker, and the writer may already sleep.
@@ -55,45 +52,47 @@ impl OpenedJournal {
     }
 }
 
-fn run(writer: &mut JournalWriter) {
-    let mut delay = CommitDelay::default();
-    loop {
-        let outcome = match writer.advance_step() {
-            StepProgress::Written => continue,
-            StepProgress::Synced => {
-                delay.synced(writer.shared.queue.lock().waiting);
-                continue;
+/// Runs groups itself while the disk is fast, because passing one to another thread costs two wake-ups.
+fn run(writer: JournalWriter) {
+    let shared = Arc::clone(&writer.shared);
+    let (writer, own) = (Mutex::new(writer), thread::current());
+    let (sender, receiver) = mpsc::channel::<GroupWrite>();
+    let receiver = Mutex::new(receiver);
+    let work = || {
+        for mut write in std::iter::from_fn(|| receiver.lock().recv().ok()) {
+            write.run();
+            writer.lock().finish(write);
+            own.unpark();
+        }
+    };
+    thread::scope(|scope| {
+        // The workers end when the sender is dropped.
+        let (sender, mut workers) = (sender, 0);
+        loop {
+            let (next, is_slow, in_flight) = {
+                let mut writer = writer.lock();
+                (writer.begin_when_due(), writer.is_disk_slow(), writer.in_flight.len())
+            };
+            match next {
+                Ok(mut write) => {
+                    if is_slow && workers < in_flight {
+                        let builder = thread::Builder::new().name("journal-write".into());
+                        workers += usize::from(builder.spawn_scoped(scope, work).is_ok());
+                    }
+                    if is_slow && workers >= in_flight {
+                        // Cannot fail: the receiver outlives this loop.
+                        let _ = sender.send(write);
+                    } else {
+                        write.run();
+                        writer.lock().finish(write);
+                    }
+                }
+                Err(Pause::UntilSubmission) => wait_for_submissions(&shared),
+                Err(Pause::For(time)) => thread::park_timeout(time),
+                Err(Pause::Stopped) => break,
             }
-            StepProgress::Done(outcome) => outcome,
-        };
-        match outcome {
-            StepOutcome::Durable => {}
-            StepOutcome::Idle => wait_for_submissions(&writer.shared),
-            StepOutcome::WaitingForSpace => thread::park_timeout(FULL_DISK_BACKOFF),
-            StepOutcome::Stopped => break,
         }
-        // A full group gains nothing from a wait.
-        if writer.queue.is_empty() {
-            delay_commit(&writer.shared, &mut delay, writer.group_time);
-        }
-    }
-}
-
-/// Waits for further submissions, if `delay` expects them. Records of the class `Metadata` never wait.
-fn delay_commit(shared: &JournalShared, delay: &mut CommitDelay, group_time: Duration) {
-    let is_urgent =
-        |queue: &SubmissionQueue| !queue.metadata.is_empty() || queue.state != RunState::Running;
-    let mut queue = shared.queue.lock();
-    if is_urgent(&queue) {
-        return;
-    }
-    let Some((expected, time)) = delay.begin(queue.waiting, group_time) else { return };
-    (queue.writer_asleep, queue.wake_at) = (true, expected);
-    MutexGuard::unlocked(&mut queue, || thread::park_timeout(time));
-    (queue.writer_asleep, queue.wake_at) = (false, 0);
-    if !is_urgent(&queue) {
-        delay.end(queue.waiting >= expected);
-    }
+    });
 }
 
 fn wait_for_submissions(shared: &JournalShared) {

@@ -1,15 +1,17 @@
-//! Journal writer: builds a group, writes it, syncs it and reports it durable; one group at a time.
+//! Journal writer: builds groups, and reports them as durable in their order.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use chronik_types::Monotonic;
 
 use crate::fair_queue::FairQueue;
 use crate::files::JournalFiles;
 use crate::frame::FRAME_BYTES;
-use crate::group::{DurableEffect, Group};
+use crate::group::DurableEffect;
+use crate::group_write::{GroupWrite, Stage};
 use crate::shared::{JournalShared, RunState};
 use crate::writer_error::WriterError;
 use crate::{DurableGroup, DurableSink, Journal, JournalError};
@@ -20,9 +22,9 @@ const SLOW_SYNC_MICROS: u64 = 1_000_000;
 /// Outcome of one step of the writer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepOutcome {
-    /// A group became durable.
+    /// A group was synced.
     Durable,
-    /// Nothing is queued.
+    /// Nothing is queued, or it must wait for the groups in flight.
     Idle,
     /// The disk is full; retry the step later.
     WaitingForSpace,
@@ -30,23 +32,13 @@ pub enum StepOutcome {
     Stopped,
 }
 
-/// The completed part of a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StepProgress {
-    /// A group was written; the next part syncs it.
-    Written,
-    /// A group was synced; the next part reports it.
-    Synced,
-    /// The step is complete.
-    Done(StepOutcome),
-}
-
 /// State machine of the journal, driven by a thread, a test or a simulation.
 ///
 /// # Invariants
 ///
-/// - At most one group is written and not yet synced.
-/// - No group is reported durable before its sync has returned.
+/// - The groups in flight have consecutive numbers, and are in the current file.
+/// - No group is reported durable before its sync and those of all earlier groups have returned.
+/// - After a failed sync, no further group is reported.
 pub struct JournalWriter {
     pub(crate) shared: Arc<JournalShared>,
     pub(crate) files: JournalFiles,
@@ -56,28 +48,31 @@ pub struct JournalWriter {
     pub(crate) group_time: Duration,
     /// The last vote, repeated at the start of every file.
     pub(crate) vote: Option<Bytes>,
-    /// The group that is being written, or that waits for disk space.
-    pending: Option<PendingGroup>,
-    /// Whether the journal ends with a seal, or is empty.
+    /// The groups that are built and not yet reported durable, oldest first.
+    pub(crate) in_flight: VecDeque<InFlight>,
+    /// Whether the last group is a seal, or the journal is empty.
     sealed: bool,
-    stopped: bool,
+    pub(crate) stopped: bool,
 }
 
-/// A group that is built and not yet reported durable.
-struct PendingGroup {
-    group: Group,
-    /// The group seals the journal.
-    is_seal: bool,
-    stage: GroupStage,
-    write_micros: u64,
-    sync_micros: u64,
+pub(crate) struct InFlight {
+    number: u64,
+    bytes: u32,
+    /// The start of its last attempt.
+    pub since: Monotonic,
+    /// Set by [`JournalWriter::finish`].
+    returned: Option<GroupWrite>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum GroupStage {
-    Built,
-    Written,
-    Synced,
+impl InFlight {
+    fn is_synced(&self) -> bool {
+        self.returned.as_ref().is_some_and(|write| matches!(write.stage, Stage::Synced))
+    }
+
+    /// Whether the full disk has refused it.
+    pub fn is_refused(&self) -> bool {
+        self.returned.is_some() && !self.is_synced()
+    }
 }
 
 impl JournalWriter {
@@ -89,7 +84,17 @@ impl JournalWriter {
         sink: Box<dyn DurableSink>,
     ) -> Self {
         let (queue, group_time) = (FairQueue::default(), Duration::ZERO);
-        Self { shared, files, sink, queue, group_time, vote, pending: None, sealed, stopped: false }
+        Self {
+            shared,
+            files,
+            sink,
+            queue,
+            group_time,
+            vote,
+            in_flight: VecDeque::new(),
+            sealed,
+            stopped: false,
+        }
     }
 
     /// A handle of this journal.
@@ -100,45 +105,68 @@ impl JournalWriter {
 
     /// Writes one group of queued submissions and makes it durable.
     pub fn step(&mut self) -> StepOutcome {
-        loop {
-            if let StepProgress::Done(outcome) = self.advance_step() {
-                return outcome;
-            }
+        match self.begin() {
+            Ok(write) => self.finish(write),
+            Err(outcome) => outcome,
         }
     }
 
-    /// Does one part of [`JournalWriter::step`], so that a simulation can let time pass between the
-    /// parts.
-    pub fn advance_step(&mut self) -> StepProgress {
+    /// Builds the next group, or returns the one that the full disk has refused. The caller can run
+    /// it without the writer, and must pass it to [`Self::finish`].
+    ///
+    /// # Errors
+    ///
+    /// The reason why no group can begin now.
+    pub fn begin(&mut self) -> Result<GroupWrite, StepOutcome> {
         if self.stopped {
-            return StepProgress::Done(StepOutcome::Stopped);
+            return Err(StepOutcome::Stopped);
         }
-        let in_flight =
-            self.pending.as_ref().is_some_and(|pending| pending.stage != GroupStage::Built);
-        let stopping = if in_flight {
-            false
-        } else {
-            self.check_free_space();
-            self.take_submissions()
+        self.check_free_space();
+        let stopping = self.take_submissions();
+        let since = self.shared.clock.monotonic();
+        let write = match self.in_flight.iter_mut().find(|flight| flight.is_refused()) {
+            Some(refused) => {
+                refused.since = since;
+                refused.returned.take()
+            }
+            None => self.next_write(stopping, since).map_err(|error| self.handle_error(error))?,
         };
-        let outcome = match self.advance(stopping) {
-            Ok(progress) => return progress,
-            Err(WriterError::DiskFull) if stopping => {
-                // The queued submissions were not acknowledged, so the journal can stop without
-                // writing them.
-                self.stop();
-                StepOutcome::Stopped
-            }
-            Err(WriterError::DiskFull) => {
-                self.shared.queue.lock().waiting_for_space = true;
-                StepOutcome::WaitingForSpace
-            }
-            Err(WriterError::Failed(error)) => {
-                self.fail(&error);
-                StepOutcome::Stopped
+        self.publish_oldest_write();
+        write.ok_or(if self.stopped { StepOutcome::Stopped } else { StepOutcome::Idle })
+    }
+
+    /// Runs the rest of a group. Reports it, and those after it that are synced, unless an earlier one is in flight.
+    pub fn finish(&mut self, mut write: GroupWrite) -> StepOutcome {
+        if self.stopped {
+            return StepOutcome::Stopped;
+        }
+        write.run();
+        let error = match std::mem::replace(&mut write.stage, Stage::Built) {
+            Stage::Failed(error) => Some(error),
+            synced => {
+                write.stage = synced;
+                None
             }
         };
-        StepProgress::Done(outcome)
+        let number = write.group.number;
+        if let Some(flight) = self.in_flight.iter_mut().find(|flight| flight.number == number) {
+            if error.is_none() {
+                let time = self.shared.clock.monotonic().since(flight.since);
+                self.group_time = (self.group_time * 7 + time) / 8;
+            }
+            flight.returned = Some(write);
+        }
+        if let Some(error) = error {
+            return self.handle_error(error);
+        }
+        while let Some(write) = self.take_durable() {
+            self.complete(write);
+        }
+        if self.sealed {
+            self.stop();
+            return StepOutcome::Stopped;
+        }
+        StepOutcome::Durable
     }
 
     /// Moves submissions from the shared queue to the writer's. Returns whether the journal is
@@ -150,73 +178,71 @@ impl JournalWriter {
         queue.state == RunState::Stopping
     }
 
-    fn advance(&mut self, stopping: bool) -> Result<StepProgress, WriterError> {
-        if self.pending.is_none() {
-            let group = self.next_group()?;
-            self.set_pending(group, false);
+    fn next_write(
+        &mut self,
+        stopping: bool,
+        since: Monotonic,
+    ) -> Result<Option<GroupWrite>, WriterError> {
+        if self.sealed && !self.in_flight.is_empty() {
+            return Ok(None);
         }
-        if self.pending.is_none() && stopping {
+        let mut group = self.next_group()?;
+        if group.is_some() {
+            self.sealed = false;
+        } else if stopping && self.in_flight.is_empty() {
             if self.sealed {
                 self.stop();
-                return Ok(StepProgress::Done(StepOutcome::Stopped));
+                return Ok(None);
             }
             self.ensure_file_space(FRAME_BYTES + 1)?;
-            let seal = self.seal_group();
-            self.set_pending(seal, true);
+            (group, self.sealed) = (self.seal_group(), true);
         }
-        self.advance_pending()
+        Ok(group.and_then(|group| {
+            let handle = self.files.allocate(&group)?;
+            self.in_flight.push_back(InFlight {
+                number: group.number,
+                bytes: group.padded,
+                since,
+                returned: None,
+            });
+            Some(GroupWrite::new(group, handle, Arc::clone(&self.shared.clock)))
+        }))
     }
 
-    fn set_pending(&mut self, group: Option<Group>, is_seal: bool) {
-        let stage = GroupStage::Built;
-        self.pending = group.map(|group| PendingGroup {
-            group,
-            is_seal,
-            stage,
-            write_micros: 0,
-            sync_micros: 0,
-        });
+    /// Removes the oldest group in flight, if it is synced.
+    fn take_durable(&mut self) -> Option<GroupWrite> {
+        let at = self.in_flight.iter().position(InFlight::is_synced);
+        let at = at.filter(|at| *at == 0 || crate::mutations::report_out_of_order())?;
+        self.in_flight.remove(at)?.returned
     }
 
-    /// Moves the pending group to its next stage: written, synced, reported.
-    fn advance_pending(&mut self) -> Result<StepProgress, WriterError> {
-        let Some(pending) = &mut self.pending else {
-            return Ok(StepProgress::Done(StepOutcome::Idle));
-        };
-        let clock = &self.shared.clock;
-        match pending.stage {
-            GroupStage::Built => {
-                let begin = clock.monotonic();
-                self.shared.stats.lock().writing_since = Some(begin);
-                self.files.write(&pending.group)?;
-                pending.stage = GroupStage::Written;
-                pending.write_micros = micros(clock.monotonic().since(begin));
-                Ok(StepProgress::Written)
-            }
-            GroupStage::Written => {
-                let begin = clock.monotonic();
-                self.files.sync(&pending.group)?;
-                pending.stage = GroupStage::Synced;
-                pending.sync_micros = micros(clock.monotonic().since(begin));
-                self.sealed = pending.is_seal;
-                Ok(StepProgress::Synced)
-            }
-            GroupStage::Synced => {
-                let Some(pending) = self.pending.take() else {
-                    return Ok(StepProgress::Done(StepOutcome::Idle));
-                };
-                self.complete(pending.group, pending.write_micros, pending.sync_micros);
-                if pending.is_seal {
-                    self.stop();
-                    return Ok(StepProgress::Done(StepOutcome::Stopped));
+    fn publish_oldest_write(&self) {
+        self.shared.stats.lock().writing_since = self.in_flight.front().map(|flight| flight.since);
+    }
+
+    fn handle_error(&mut self, error: WriterError) -> StepOutcome {
+        match error {
+            WriterError::DiskFull => {
+                let mut queue = self.shared.queue.lock();
+                if queue.state != RunState::Stopping {
+                    queue.waiting_for_space = true;
+                    return StepOutcome::WaitingForSpace;
                 }
-                Ok(StepProgress::Done(StepOutcome::Durable))
+                drop(queue);
+                // The queued submissions were not acknowledged, so the journal can stop without
+                // writing them.
+                self.stop();
             }
+            WriterError::Failed(error) => self.fail(&error),
         }
+        StepOutcome::Stopped
     }
 
     /// Applies a durable group to the table of logs, reports it, and releases its space.
-    fn complete(&mut self, group: Group, write_micros: u64, sync_micros: u64) {
+    fn complete(&mut self, write: GroupWrite) {
+        let GroupWrite { group, handle, write_time, sync_time, .. } = write;
+        let (write_micros, sync_micros) = (micros(write_time), micros(sync_time));
+        self.files.release(handle);
         if !group.effects.is_empty() {
             let mut table = self.shared.table.lock();
             for (log, lsn, effect) in group.effects {
@@ -226,17 +252,15 @@ impl JournalWriter {
                 }
             }
         }
-        let time = Duration::from_micros(write_micros.saturating_add(sync_micros));
-        self.group_time = (self.group_time * 7 + time) / 8;
-        let submissions = group.records.chunk_by(|a, b| a.ticket == b.ticket).count();
+
         let records = group.records.len() as u64;
         if records > 0 {
             self.sink.group_durable(DurableGroup { lsn: group.lsn, records: group.records });
         }
         self.retire_files();
+        self.publish_oldest_write();
         {
             let mut stats = self.shared.stats.lock();
-            stats.writing_since = None;
             stats.groups += 1;
             stats.syncs += 1;
             stats.records += records;
@@ -252,11 +276,13 @@ impl JournalWriter {
             stats.files_recycled = self.files.recycled;
             stats.direct = self.files.direct_io.enabled;
         }
-        let used = self.files.used_bytes();
+        // The reservations of the groups in flight are not released yet.
+        let in_flight: u64 = self.in_flight.iter().map(|flight| u64::from(flight.bytes)).sum();
+        let used = self.files.used_bytes().saturating_sub(in_flight);
         let notify = {
             let mut queue = self.shared.queue.lock();
             queue.reserved = queue.reserved.saturating_sub(group.cost);
-            queue.waiting = queue.waiting.saturating_sub(submissions);
+
             queue.used = used;
             queue.waiting_for_space = false;
             std::mem::take(&mut queue.reservation_refused)

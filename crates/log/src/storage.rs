@@ -151,7 +151,7 @@ impl Storage {
         options.journal.data_dirs = vec![dir.to_owned()];
         options.journal.dir = dir.join(VOLUME_JOURNAL);
         options.journal.directory_id = id;
-        options.journal.newest_format = true;
+        options.journal.format = chronik_journal::JournalFormat::V3;
         options
     }
 

@@ -344,6 +344,11 @@ impl Volume {
         Ok((storage, completions, report))
     }
 
+    /// See [`Journal::raise_format`].
+    pub fn raise_journal_format(&self, format: chronik_journal::JournalFormat) {
+        self.shared.journal.raise_format(format);
+    }
+
     /// Opens a volume with a journal that writes only when it is stepped, for tests and
     /// simulations. [`JournalCompletions::drain`] processes the results of a step.
     ///

@@ -15,6 +15,8 @@ use chronik_controller::{
 };
 use chronik_core::node::versioned_text;
 use chronik_env::Env;
+use chronik_journal::JournalFormat;
+use chronik_log::Volume;
 use chronik_metadata::MetadataImage;
 use chronik_peer::Peers;
 use chronik_raft::CommittedImage;
@@ -63,6 +65,15 @@ impl FeatureFile {
         self.level(RECORD_VERSION) >= JOURNAL_2_LEVEL
     }
 
+    /// The newest journal format that every release which supports these levels reads.
+    pub fn journal_format(&self) -> JournalFormat {
+        match self.level(RECORD_VERSION) {
+            RECOVERY_LEVEL.. => JournalFormat::V3,
+            JOURNAL_2_LEVEL.. => JournalFormat::V2,
+            _ => JournalFormat::V1,
+        }
+    }
+
     /// Whether the cluster has ended the way back to one journal for all data directories.
     pub fn has_volumes(&self) -> bool {
         self.level(RECORD_VERSION) >= RECOVERY_LEVEL
@@ -79,6 +90,7 @@ impl FeatureFile {
         mut self,
         env: Env,
         peers: Peers,
+        primary: Volume,
         mut committed: watch::Receiver<CommittedImage>,
     ) {
         loop {
@@ -96,6 +108,7 @@ impl FeatureFile {
                 // The next start writes it again.
                 tracing::warn!(file = %self.path.display(), %error, "failed to write the feature levels");
             }
+            primary.raise_journal_format(self.journal_format());
         }
     }
 

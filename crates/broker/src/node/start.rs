@@ -265,8 +265,12 @@ impl Starting {
         if self.data_directories.gives_up {
             write_list()?;
         }
-        let follow_features =
-            self.features.follow(env.clone(), self.peers.clone(), metadata.committed());
+        let follow_features = self.features.follow(
+            env.clone(),
+            self.peers.clone(),
+            storage.primary().clone(),
+            metadata.committed(),
+        );
         tokio::spawn(tasks::until(stopped.clone(), follow_features));
         let mut registry = prometheus_client::registry::Registry::default();
         let metrics = CoreMetrics::register(&mut registry);
@@ -505,7 +509,7 @@ fn storage_options(
     journal.group_bytes_max = options.journal_group_max_bytes;
     journal.recycle = options.journal_recycle;
     journal.direct = options.journal_direct_io;
-    journal.newest_format = features.has_left_version_1();
+    journal.format = features.journal_format();
     journal.free_bytes_floor = options.free_bytes_floor;
     journal.data_dirs.clone_from(&log_dirs);
     let mut storage = chronik_log::Options::new(log_dirs, journal);

@@ -13,7 +13,9 @@ use crate::crc::salted;
 use crate::file_header::{FileHeader, HEADER_BYTES, HeaderBlock, VERSION, read_block};
 use crate::frame::{FRAME_BYTES, FrameHeader};
 use crate::group::GroupBuilder;
-use crate::{Damage, FlushRecord, JournalRecord, LogId, Lsn, check_format, entry, skip_damage};
+use crate::{
+    Damage, FlushRecord, JournalFormat, JournalRecord, LogId, Lsn, check_format, entry, skip_damage,
+};
 
 const LOG: LogId = LogId(7);
 const PARTITION: TopicPartition = TopicPartition { topic_id: TopicId(Uuid([3; 16])), partition: 4 };
@@ -71,6 +73,7 @@ fn group(records: &[JournalRecord], encode: impl Fn(&JournalRecord) -> Vec<u8>) 
         directory_bytes: directory.len() as u32,
         count: records.len() as u32 + 1,
         directory_crc: salted(salt, &directory),
+        in_flight: 0,
     };
     [&frame.encode()[..], &directory, &payloads].concat()
 }
@@ -145,11 +148,14 @@ fn next_version(test: &mut TestJournal) -> u32 {
 
 #[test]
 fn written_versions_match_their_golden_files() {
-    for (version, golden) in [(1, "journal/version-1-long"), (VERSION, "journal/version-2")] {
+    for (version, golden) in
+        [(1, "journal/version-1-long"), (2, "journal/version-2"), (VERSION, "journal/version-3")]
+    {
         let header = header(&TestJournal::new(1), version);
         chronik_golden::check(golden, "file header", &header.encode()[..512]);
         let mut builder =
             GroupBuilder::new(header.sequence, header.salt, HEADER_BYTES, header.first_group);
+        builder.in_flight = if version >= 3 { 2 } else { 0 };
         builder.add_vote(Bytes::from_static(b"vote"));
         builder.add_mapping(LOG, PARTITION);
         for record in records(Offset(9), PURGED) {
@@ -196,10 +202,12 @@ fn a_short_flush_record_is_not_taken_for_a_long_one_of_the_same_length() {
 fn the_previous_release_can_read_new_files_until_the_upgrade_is_finished() {
     let mut test = journal_with(1, &group(&records(Offset(9), PURGED), long));
     assert_eq!(next_version(&mut test), 1);
-    test.options.newest_format = true;
-    assert_eq!(next_version(&mut test), 2);
-    test.options.newest_format = false;
-    assert_eq!(next_version(&mut test), 2);
+    for format in [JournalFormat::V2, JournalFormat::V3] {
+        test.options.format = format;
+        assert_eq!(next_version(&mut test), format as u32);
+        test.options.format = JournalFormat::V1;
+        assert_eq!(next_version(&mut test), format as u32);
+    }
 }
 
 #[test]

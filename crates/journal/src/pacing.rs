@@ -1,0 +1,59 @@
+//! When the next group begins, if others are in flight.
+//!
+//! A submission should wait for one sync, not for the running one and then for its own. But volumes limit their
+//! operations, and a burst must not take all handles at once. So groups begin at even distances, which grow with the
+//! latency of the disk.
+
+use std::time::Duration;
+
+use crate::file_header::GROUPS_IN_FLIGHT_MAX;
+use crate::group_write::GroupWrite;
+use crate::writer::{JournalWriter, StepOutcome};
+
+/// Delay before the writer retries a write to a full disk.
+const FULL_DISK_BACKOFF: Duration = Duration::from_millis(100);
+/// Allows 2,000 groups per second, where a small cloud volume has 3,000 operations.
+const DISTANCE_MIN: Duration = Duration::from_micros(500);
+/// A faster disk takes less time for a second sync than threads take to pass a group on.
+const SLOW_GROUP_TIME: Duration = Duration::from_micros(750);
+
+/// Why no group begins now. Each pause also ends when a group finishes.
+pub enum Pause {
+    UntilSubmission,
+    For(Duration),
+    Stopped,
+}
+
+impl JournalWriter {
+    /// Whether groups take so long that the next one should not wait for the previous one.
+    pub(crate) fn is_disk_slow(&self) -> bool {
+        self.group_time > SLOW_GROUP_TIME
+    }
+
+    /// [`Self::begin`], unless it is too early.
+    pub(crate) fn begin_when_due(&mut self) -> Result<GroupWrite, Pause> {
+        let delay = self.delay();
+        if !delay.is_zero() {
+            return Err(Pause::For(delay));
+        }
+        self.begin().map_err(|outcome| match outcome {
+            StepOutcome::Stopped => Pause::Stopped,
+            StepOutcome::Idle if self.queue.is_empty() => Pause::UntilSubmission,
+            StepOutcome::Idle | StepOutcome::Durable | StepOutcome::WaitingForSpace => {
+                Pause::For(FULL_DISK_BACKOFF)
+            }
+        })
+    }
+
+    fn delay(&self) -> Duration {
+        let Some(newest) = self.in_flight.back().filter(|_| !self.stopped) else {
+            return Duration::ZERO;
+        };
+        let handles = u32::try_from(GROUPS_IN_FLIGHT_MAX).unwrap_or(u32::MAX);
+        let due = match self.in_flight.iter().find(|flight| flight.is_refused()) {
+            Some(refused) => refused.since.after(FULL_DISK_BACKOFF),
+            None => newest.since.after(DISTANCE_MIN.max(self.group_time / handles)),
+        };
+        due.since(self.shared.clock.monotonic())
+    }
+}

@@ -1,0 +1,85 @@
+//! Tests of several groups in flight.
+
+use std::path::Path;
+
+use chronik_env::CrashKind;
+
+use super::harness::{TestJournal, append, batch};
+use crate::file_header::{GROUPS_IN_FLIGHT_MAX, HEADER_BYTES};
+use crate::{
+    GroupWrite, InspectItem, JournalFormat, JournalOpenError, LogId, StepOutcome, inspect,
+};
+
+const FIRST_FILE: &str = "/data/journal/0000000000.journal";
+
+fn journal(format: JournalFormat) -> (TestJournal, LogId) {
+    let mut test = TestJournal::new(1);
+    test.journal().raise_format(format);
+    let log = test.new_log();
+    (test, log)
+}
+
+fn begin(test: &mut TestJournal, log: LogId, offset: i64) -> Option<GroupWrite> {
+    test.submit(log, vec![append(offset, batch(offset, 10))]);
+    test.writer.begin().ok()
+}
+
+#[test]
+fn only_the_newest_format_has_several_groups_in_flight() {
+    for (format, limit) in [(JournalFormat::V2, 1), (JournalFormat::V3, GROUPS_IN_FLIGHT_MAX)] {
+        let (mut test, log) = journal(format);
+        let writes: Vec<_> = (0..9).filter_map(|offset| begin(&mut test, log, offset)).collect();
+        assert_eq!(writes.len(), limit);
+    }
+}
+
+#[test]
+fn a_synced_group_waits_for_the_earlier_one_whose_stall_stays_visible() {
+    let (mut test, log) = journal(JournalFormat::V3);
+    let first = begin(&mut test, log, 0).unwrap();
+    let since = test.journal().stats().writing_since;
+    test.clock.advance(std::time::Duration::from_secs(1));
+    let second = begin(&mut test, log, 1).unwrap();
+    test.writer.finish(second);
+    assert!(test.reports.lock().groups.is_empty());
+    assert_eq!(test.journal().stats().writing_since, since);
+    test.writer.finish(first);
+    assert_eq!(test.reports.lock().groups.len(), 2);
+    assert_eq!(test.journal().stats().writing_since, None);
+}
+
+#[test]
+fn a_shutdown_seals_the_journal_after_the_groups_in_flight() {
+    let (mut test, log) = journal(JournalFormat::V3);
+    let write = begin(&mut test, log, 0).unwrap();
+    test.journal().shutdown();
+    assert_eq!(test.writer.step(), StepOutcome::Idle);
+    assert_eq!(test.writer.finish(write), StepOutcome::Durable);
+    assert_eq!(test.writer.step(), StepOutcome::Stopped);
+    assert!(test.reopen(CrashKind::PowerCut).clean);
+}
+
+#[test]
+fn an_invalid_group_is_damage_only_if_a_later_one_names_it_as_durable() {
+    for has_proof in [false, true] {
+        let (mut test, log) = journal(JournalFormat::V3);
+        let writes = [0, 1].map(|offset| begin(&mut test, log, offset).unwrap());
+        for write in writes {
+            test.writer.finish(write);
+        }
+        if has_proof {
+            test.submit(log, vec![append(2, batch(2, 10))]);
+            test.step();
+        }
+        test.disk.crash(CrashKind::PowerCut);
+        test.disk.flip_bits(Path::new(FIRST_FILE), u64::from(HEADER_BYTES) + 70, 1).unwrap();
+        let mut has_gap = false;
+        let mut visit = |item| has_gap |= matches!(item, InspectItem::Gap { .. });
+        inspect(&test.disk, &test.options.dir, &mut visit).unwrap();
+        assert_eq!(has_gap, has_proof);
+        match test.try_open() {
+            Ok((recovered, _)) => assert!(!has_proof && recovered.logs.is_empty()),
+            Err(error) => assert!(has_proof && matches!(error, JournalOpenError::Corrupt { .. })),
+        }
+    }
+}
