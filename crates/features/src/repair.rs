@@ -134,6 +134,8 @@ pub struct Totals {
     pub checked_bytes: u64,
     pub repaired_records: u64,
     pub skipped_records: u64,
+    /// The check was not completed, because the data directory is offline.
+    pub was_offline: bool,
 }
 
 impl Repairs {

@@ -211,6 +211,13 @@ fn a_node_serves_its_other_replicas_until_a_volume_returns() {
             leaders.contains(&format!("orders-{offline}")) && !leaders.contains("first"),
             "{leaders}"
         );
+        let verified = node.shell("chronik partition verify orders", &machine.0.0);
+        let is_named = verified.text.contains(&format!("orders-{offline} is offline"));
+        assert!(
+            verified.code != 0 && is_named && verified.text.contains("Checked 2 replicas"),
+            "{}",
+            verified.text
+        );
         for command in ["cluster health", "partition dirs"] {
             let output = node.shell(&format!("chronik {command}"), &machine.0.0);
             assert!(

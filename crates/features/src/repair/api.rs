@@ -1,9 +1,11 @@
 //! DescribeLogDirs with `damage_action`: starts checks and repairs of replicas, and reports their state.
+//! The `results` of a response name the replicas that are offline, and so are not checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use chronik_protocol::messages::{
-    DescribeLogDirsCheck, DescribeLogDirsDamage, DescribeLogDirsRequest, DescribeLogDirsResponse,
+    DescribeLogDirsCheck, DescribeLogDirsDamage, DescribeLogDirsPartition, DescribeLogDirsRequest,
+    DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 use chronik_types::internal_topics::METADATA_TOPIC;
 use chronik_types::{ErrorCode, Offset, TopicPartition};
@@ -53,9 +55,17 @@ pub fn handle(
         }
     }
     let count = |count: u64| i64::try_from(count).unwrap_or(i64::MAX);
-    let mut checks = BTreeMap::new();
+    let (mut checks, mut offline) = (BTreeMap::new(), Vec::new());
     for (topic, tp) in replicas {
         let (is_running, totals) = repairs.report(tp);
+        if !is_running && (totals.was_offline || repairs.core.storage.is_offline(tp)) {
+            let partition =
+                DescribeLogDirsPartition { partition_index: tp.partition, ..Default::default() };
+            offline.push(DescribeLogDirsTopic {
+                name: topic.to_string().into(),
+                partitions: vec![partition],
+            });
+        }
         let check = DescribeLogDirsCheck {
             topic: topic.to_string().into(),
             partition_index: tp.partition,
@@ -72,6 +82,14 @@ pub fn handle(
         if let Some(check) = checks.get_mut(&damaged.tp) {
             check.damage.push(damage(damaged));
         }
+    }
+    if !offline.is_empty() {
+        let error_code = ErrorCode::KafkaStorageError.code();
+        response.results.push(DescribeLogDirsResult {
+            error_code,
+            topics: offline,
+            ..Default::default()
+        });
     }
     response.checks = checks.into_values().collect();
     response

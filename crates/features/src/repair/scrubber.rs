@@ -104,7 +104,9 @@ async fn open(repairs: &Arc<Repairs>, tp: TopicPartition) -> Option<Arc<Log>> {
     match chronik_env::blocking(move || opening.core.partitions.replica_by_id(tp)).await {
         Ok(partition) => Some(Arc::clone(&partition.log)),
         Err(error) => {
-            if error.code == chronik_types::ErrorCode::KafkaStorageError {
+            if repairs.core.storage.is_offline(tp) {
+                repairs.count(tp, |totals| totals.was_offline = true);
+            } else if error.code == chronik_types::ErrorCode::KafkaStorageError {
                 repairs.request(tp, |_| ());
             }
             None
@@ -121,9 +123,8 @@ async fn scrub(
 ) -> Option<Offset> {
     log.volume().unless_offline(scrub_online(repairs, log, offset, rate)).await.unwrap_or_else(
         || {
-            // An operator must not take it as verified. The task of the log reports that it cannot be checked.
             if rate.is_none() {
-                repairs.request(log.partition(), |log| log.suspects.extend([offset]));
+                repairs.count(log.partition(), |totals| totals.was_offline = true);
             }
             None
         },

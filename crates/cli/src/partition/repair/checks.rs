@@ -1,6 +1,6 @@
 //! Checks and repairs on the nodes: starts them, and waits for their results.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -67,7 +67,7 @@ pub(super) struct Damage {
 pub(super) struct Checks {
     by_node: BTreeMap<i32, Vec<PartitionName>>,
     results: BTreeMap<(String, i32, i32), Replica>,
-    /// The nodes that have not responded, and the errors.
+    /// The nodes that have not responded or have offline replicas, and the errors.
     failures: BTreeMap<i32, String>,
 }
 
@@ -155,8 +155,24 @@ impl Checks {
                 "this needs a newer version of Chronik Stream; Apache Kafka has no such request";
             return Err(Failure::new(Exit::Failed, message).help(help));
         }
+        let offline = response.results.iter().flat_map(|result| &result.topics);
+        let offline: BTreeSet<_> = offline
+            .flat_map(|topic| {
+                topic.partitions.iter().map(|one| (&*topic.name, one.partition_index))
+            })
+            .collect();
+        if let Some((topic, partition)) = offline.first() {
+            let why = format!(
+                "the data directory of {topic}-{partition} is offline; see `chronik cluster health`"
+            );
+            self.failures.insert(node, why);
+        }
         let mut running = Vec::new();
         for check in &response.checks {
+            if check.damage.is_empty() && offline.contains(&(&*check.topic, check.partition_index))
+            {
+                continue;
+            }
             let (topic, partition) = (check.topic.to_string(), check.partition_index);
             if check.is_running {
                 running.push(PartitionName::new(topic, partition));
