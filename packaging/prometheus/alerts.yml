@@ -75,7 +75,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: a disk is full"
           description: >-
-            The node accepts no records. Follow the section "Full disks" of docs/operations.md.
+            The node accepts no records for this disk. Follow the section "Full disks" of docs/operations.md.
 
       - alert: ChronikFlushStalled
         expr: max by (job) (chronik_problems{kind="disk_stalled"}) > 0

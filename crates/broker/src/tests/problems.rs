@@ -189,7 +189,9 @@ fn only_lasting_problems_are_announced() {
 #[test]
 fn disks_and_certificates_are_reported_before_they_fail() {
     let kind = |problem: Option<Problem>| problem.map(|problem| problem.kind).unwrap_or_default();
-    let space = |free| kind(local::space(BrokerId(1), Path::new("/d"), free, 1_100, 100));
+    let space = |free| kind(local::space(BrokerId(1), Path::new("/d"), free, 1_100, 100, true));
+    let one_of_two = local::space(BrokerId(1), Path::new("/d"), 99, 1_100, 100, false).unwrap();
+    assert!(one_of_two.text.ends_with("no records for the replicas there."));
     assert_eq!(
         [200, 199, 100, 99].map(space),
         ["", "disk_nearly_full", "disk_nearly_full", "disk_full"]

@@ -159,6 +159,7 @@ fn awaited_replicas(monitoring: &Monitoring) -> Option<Problem> {
 fn disk_space(monitoring: &Monitoring) -> Option<Problem> {
     let (options, disk) = (&monitoring.core.options, &monitoring.core.env.disk);
     let full = monitoring.core.storage.full_disk();
+    let is_alone = monitoring.core.storage.volumes().len() == 1;
     let online = options.log_dirs.iter().filter(|dir| !monitoring.core.storage.is_dir_offline(dir));
     let problems = online.chain(&options.journal_dir).filter_map(|directory| {
         // If the filesystem does not report its free space, there is no limit.
@@ -166,7 +167,7 @@ fn disk_space(monitoring: &Monitoring) -> Option<Problem> {
         // A full disk stays so until it has a margin above the floor.
         let floor =
             if full.as_ref() == Some(directory) { u64::MAX } else { options.free_bytes_floor };
-        let problem = space(options.node_id, directory, free, total, floor)?;
+        let problem = space(options.node_id, directory, free, total, floor, is_alone)?;
         (problem.is(&DISK_FULL) || is_little(monitoring, free)).then_some((free, problem))
     });
     problems.min_by_key(|(free, _)| *free).map(|(_, problem)| problem)
@@ -183,16 +184,19 @@ fn is_little(monitoring: &Monitoring, free: u64) -> bool {
         || free < logs.iter().filter_map(size).sum::<u64>()
 }
 
+/// `is_alone`: the node has no other volume.
 pub fn space(
     node: BrokerId,
     directory: &Path,
     free: u64,
     total: u64,
     floor: u64,
+    is_alone: bool,
 ) -> Option<Problem> {
     let disk = format!("The disk of node {node} ({})", directory.display());
     if free < floor {
-        let text = format!("{disk} is full, so the node accepts no records.");
+        let scope = if is_alone { "" } else { " for the replicas there" };
+        let text = format!("{disk} is full, so the node accepts no records{scope}.");
         return Some(Problem::of_node(&DISK_FULL, node, text));
     }
     // The floor is not usable.
