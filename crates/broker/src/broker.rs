@@ -13,13 +13,13 @@ use chronik_features::Features;
 use chronik_monitoring::Monitoring;
 use chronik_monitoring::event_log::EventLog;
 use chronik_security::quota::Quota;
-use chronik_types::{BrokerId, Uuid};
+use chronik_types::{BrokerId, TopicPartition, Uuid};
 use tokio::sync::Semaphore;
 
 use crate::authentication::scram_sessions::ScramSessions;
 use crate::authentication::token_keys::ProviderKeys;
 use crate::fetch_sessions::FetchSessions;
-use crate::librdkafka::LostBrokers;
+use crate::librdkafka::{CoordinatorSearches, LostBrokers};
 use crate::producer_ids::ProducerIds;
 use crate::request::context::RequestContext;
 use crate::request::quotas::ClientQuotas;
@@ -38,6 +38,7 @@ pub(crate) struct Broker {
     pub fetch_sessions: FetchSessions,
     pub producer_ids: ProducerIds,
     pub lost_brokers: LostBrokers,
+    pub coordinator_searches: CoordinatorSearches,
     pub scram_sessions: ScramSessions,
     pub quotas: ClientQuotas,
     /// The keys of identity providers, by the name of the listener.
@@ -77,6 +78,8 @@ impl Broker {
             let provider = sasl.identity_provider.clone()?;
             Some((listener.clone(), Arc::new(ProviderKeys::new(env.clone(), provider))))
         });
+        let has_records =
+            core.storage.written_logs().iter().any(|tp| *tp != TopicPartition::METADATA);
         Self {
             features: Features::new(&core, &coordinators, features),
             monitoring: Monitoring::new(&coordinators, events, registry),
@@ -84,6 +87,7 @@ impl Broker {
             fetch_sessions: FetchSessions::new(options.fetch_session_slots),
             producer_ids: ProducerIds::default(),
             lost_brokers: LostBrokers::new(options.node_id, core.now()),
+            coordinator_searches: CoordinatorSearches::new(has_records.then(|| core.now())),
             scram_sessions: ScramSessions::default(),
             quotas: ClientQuotas::new(options.controller().quota_windows("quota.window.")),
             token_keys: token_keys.collect(),

@@ -8,7 +8,8 @@
 //! - FindCoordinator has failed three times.
 //!
 //! [`wake_if_stuck`] causes the event. That fails if it closes the only connection for searches, because the next one
-//! opens within the second in which librdkafka does not search again. So [`LostBrokers`] avoids both cases where it can.
+//! opens within the second in which librdkafka does not search again. [`LostBrokers`] makes it rarely necessary, and
+//! [`CoordinatorSearches`] causes a better event after a restart.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,7 +24,10 @@ const LISTED_FOR: Duration = Duration::from_secs(9);
 /// The time after a start in which partitions can lack leaders because all nodes have restarted.
 const ELECTIONS_TAKE: Duration = Duration::from_secs(30);
 
-/// librdkafka searches for a coordinator at most once a second, so it would ignore an earlier event.
+/// librdkafka searches for a group coordinator at most once a second, and ignores earlier events.
+const SEARCH_INTERVAL: Duration = Duration::from_millis(1_200);
+
+/// Well above [`SEARCH_INTERVAL`], so that short pauses of an application do not close its connection.
 const STUCK_AFTER: Duration = Duration::from_secs(3);
 
 /// If the client is librdkafka, closes the connection as soon as it is idle. For responses after which the client can be
@@ -73,12 +77,48 @@ impl LostBrokers {
         let is_recent = now.since(lost_at) < LISTED_FOR;
         (is_recent || broker == self.own) && client.is_some_and(is_librdkafka)
     }
+}
 
-    /// The broker that `client` gets as the coordinator of a group that has none, as Kafka names a former leader after a
-    /// restart. It responds with NOT_COORDINATOR, after which librdkafka searches again by a timer.
-    pub fn stand_in(&self, client: Option<&ClientSoftware>, now: Monotonic) -> Option<BrokerId> {
-        let is_starting = now.since(self.started) < ELECTIONS_TAKE;
-        (is_starting && client.is_some_and(is_librdkafka)).then_some(self.own)
+/// The searches of transactional producers on librdkafka soon after a restart of this node.
+///
+/// Such a producer connects to a broker, fails to find its group coordinator, and then connects to its transaction
+/// coordinator. That last event must come late enough to start another search, and this one must not fail.
+pub(crate) struct CoordinatorSearches {
+    /// `None` for a new node, so that the brokers of tests are not slower.
+    restarted: Option<Monotonic>,
+    /// The first search for a transaction coordinator, by the ID of its connection.
+    first: Mutex<BTreeMap<u64, Monotonic>>,
+}
+
+impl CoordinatorSearches {
+    pub fn new(restarted: Option<Monotonic>) -> Self {
+        Self { restarted, first: Mutex::default() }
+    }
+
+    /// Records a search for a transaction coordinator, and returns whether it must fail. librdkafka repeats it by a timer.
+    pub fn is_too_early(
+        &self,
+        connection: u64,
+        client: Option<&ClientSoftware>,
+        now: Monotonic,
+    ) -> bool {
+        let mut first = self.first.lock();
+        if !self.applies(now) {
+            first.clear();
+            return false;
+        }
+        client.is_some_and(is_librdkafka)
+            && now.since(*first.entry(connection).or_insert(now)) < SEARCH_INTERVAL
+    }
+
+    /// Whether this node names itself as the coordinator of a group that has none. After its NOT_COORDINATOR, a producer
+    /// searches again by a timer. Other clients on librdkafka do not: its admin calls fail or crash.
+    pub fn stands_in(&self, connection: u64, now: Monotonic) -> bool {
+        self.applies(now) && self.first.lock().contains_key(&connection)
+    }
+
+    fn applies(&self, now: Monotonic) -> bool {
+        self.restarted.is_some_and(|restarted| now.since(restarted) < ELECTIONS_TAKE)
     }
 }
 
@@ -111,12 +151,17 @@ mod tests {
     }
 
     #[test]
-    fn only_librdkafka_gets_a_stand_in_and_only_after_a_start() {
+    fn after_a_restart_only_transactional_producers_on_librdkafka_wait_and_get_a_stand_in() {
         let at = |seconds| Monotonic(Duration::from_secs(seconds));
         let client = |name: &str| ClientSoftware { name: name.to_owned(), version: String::new() };
-        let brokers = LostBrokers::new(BrokerId(3), at(50));
-        assert_eq!(brokers.stand_in(Some(&client("librdkafka")), at(79)), Some(BrokerId(3)));
-        assert_eq!(brokers.stand_in(Some(&client("librdkafka")), at(80)), None);
-        assert_eq!(brokers.stand_in(Some(&client("apache-kafka-java")), at(50)), None);
+        let (librdkafka, java) = (client("librdkafka"), client("apache-kafka-java"));
+        let searches = CoordinatorSearches::new(Some(at(50)));
+        let is_too_early = |seconds| searches.is_too_early(1, Some(&librdkafka), at(seconds));
+        assert_eq!([60, 61, 62].map(is_too_early), [true, true, false]);
+        assert!(!searches.is_too_early(2, Some(&java), at(60)));
+        assert_eq!([1, 2, 3].map(|id| searches.stands_in(id, at(79))), [true, false, false]);
+        assert!(!searches.stands_in(1, at(80)));
+        assert!(!searches.is_too_early(4, Some(&librdkafka), at(80)));
+        assert!(!CoordinatorSearches::new(None).is_too_early(1, Some(&librdkafka), at(0)));
     }
 }

@@ -87,10 +87,15 @@ async fn find<'r>(ctx: &RequestContext, key_type: i8, key: Cow<'r, str>) -> Coor
         let image = broker.image();
         image.topic_named(topic).and_then(|t| Some(t.partitions.get(partition)?.leader))
     };
+    let (searches, connection) = (&broker.coordinator_searches, &ctx.connection);
+    if key_type == TRANSACTION
+        && searches.is_too_early(connection.id, connection.software(), broker.now())
+    {
+        return error(key, ErrorCode::CoordinatorNotAvailable, None);
+    }
     let endpoint = leader.and_then(|leader| broker.endpoint_of(leader, ctx)).or_else(|| {
-        let client = ctx.connection.software().filter(|_| key_type == GROUP);
-        let stand_in = broker.lost_brokers.stand_in(client, broker.now())?;
-        broker.endpoint_of(stand_in, ctx)
+        (key_type == GROUP && searches.stands_in(connection.id, broker.now())).then_some(())?;
+        broker.endpoint_of(broker.options.node_id, ctx)
     });
     match endpoint {
         Some(node) => Coordinator {
