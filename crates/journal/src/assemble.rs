@@ -56,7 +56,10 @@ impl JournalWriter {
         let bytes = u32::try_from(group_bytes + vote_bytes).unwrap_or(u32::MAX);
         let next_log = self.shared.table.lock().next_log();
         let format = *self.shared.format.lock();
-        self.files.start_next(format, padded(bytes), next_log.0)?;
+        self.shared.stats.lock().writing_since = Some(self.shared.clock.monotonic());
+        let started = self.files.start_next(format, padded(bytes), next_log.0);
+        self.publish_oldest_write();
+        started?;
         self.publish_live_files();
         Ok(())
     }

@@ -23,7 +23,6 @@ pub struct FairQueue {
 }
 
 impl FairQueue {
-    #[cfg(not(chronik_sim))]
     pub fn is_empty(&self) -> bool {
         self.metadata.is_empty() && self.arrivals.is_empty() && self.rotation.is_empty()
     }

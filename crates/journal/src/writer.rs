@@ -216,7 +216,7 @@ impl JournalWriter {
         self.in_flight.remove(at)?.returned
     }
 
-    fn publish_oldest_write(&self) {
+    pub(crate) fn publish_oldest_write(&self) {
         self.shared.stats.lock().writing_since = self.in_flight.front().map(|flight| flight.since);
     }
 

@@ -1,8 +1,10 @@
 //! Tests of several groups in flight.
 
 use std::path::Path;
+use std::sync::Arc;
 
-use chronik_env::CrashKind;
+use chronik_env::{CrashKind, DiskFault};
+use parking_lot::Mutex;
 
 use super::harness::{TestJournal, append, batch};
 use crate::file_header::{GROUPS_IN_FLIGHT_MAX, HEADER_BYTES};
@@ -82,4 +84,19 @@ fn an_invalid_group_is_damage_only_if_a_later_one_names_it_as_durable() {
             Err(error) => assert!(has_proof && matches!(error, JournalOpenError::Corrupt { .. })),
         }
     }
+}
+
+#[test]
+fn the_start_of_a_file_counts_as_a_write_that_can_stall() {
+    let (mut test, log) = journal(JournalFormat::V3);
+    let (journal, seen) = (test.journal(), Arc::new(Mutex::new(Vec::new())));
+    let calls = Arc::clone(&seen);
+    test.submit(log, vec![append(0, batch(0, 10))]);
+    test.disk.set_hook(move |_| {
+        calls.lock().push(journal.stats().writing_since.is_some());
+        DiskFault::None
+    });
+    test.step();
+    test.disk.clear_faults();
+    assert!(seen.lock().len() > 4 && !seen.lock().contains(&false), "{seen:?}");
 }
