@@ -270,7 +270,9 @@ impl Repairs {
         let mut damaged = self.metadata.damaged();
         for (&tp, SuspectLog { since, segments, failure, .. }) in &self.state.lock().logs {
             let entry = |damage, obstacle| DamagedLog { tp, since: *since, damage, obstacle };
-            damaged.extend(failure.clone().map(|why| entry(None, Some(Obstacle::Failed(why)))));
+            // An offline directory is a problem of its own.
+            let failure = failure.clone().filter(|_| !self.core.storage.is_offline(tp));
+            damaged.extend(failure.map(|why| entry(None, Some(Obstacle::Failed(why)))));
             for DamagedSegment { damage, obstacle } in segments.values() {
                 let ranges = damage.iter().cloned();
                 damaged.extend(ranges.map(|damage| entry(Some(damage), obstacle.clone())));

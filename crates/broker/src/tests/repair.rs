@@ -10,9 +10,10 @@ use chronik_controller::{
     FeatureUpdate, OPERATIONS_LEVEL, RECORD_VERSION, Request, Response, TransferLeadership,
     UpdateFeatures,
 };
-use chronik_env::{Disk as _, DiskFault, OpenMode};
+use chronik_env::{Disk as _, DiskCallKind, DiskFault, OpenMode};
 use chronik_features::repair::Obstacle;
 use chronik_features::repair::progress_file::Pass;
+use chronik_log::VolumeHealth;
 use chronik_protocol::batch::batches;
 use chronik_protocol::codec::Records;
 use chronik_protocol::header::decode_response;
@@ -24,6 +25,7 @@ use crate::Broker;
 use crate::testing::{Cluster, append, content, eventually, replicated, send};
 
 const RECORDS: i64 = 20;
+const EIO: i32 = 5;
 const ENOSPC: i32 = 28;
 
 /// A partition whose records are only in segments.
@@ -189,6 +191,29 @@ async fn records_are_skipped_only_on_request_and_if_all_replicas_lack_them() {
     let empty = batches(&test.content).flatten().filter(|(header, _)| header.record_count == 0);
     assert_eq!(empty.map(|(header, _)| header.base_offset).collect::<Vec<_>>(), [Offset(5)]);
     test.becomes_intact(2).await;
+    test.cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn records_are_not_skipped_while_a_replica_is_on_a_disk_that_is_away() {
+    let test = Test::start(&[1, 2]).await;
+    test.damage(1, 5);
+    test.cluster.disk(2).set_hook(|call| match call.kind {
+        DiskCallKind::Read => DiskFault::Fail(EIO),
+        _ => DiskFault::None,
+    });
+    _ = test.cluster.broker(2).storage.primary().set_health(VolumeHealth::Stalled);
+    let (leader, tp) = (Arc::clone(test.cluster.broker(1)), test.tp);
+    assert_eq!(test.fetch(&leader, 5).await, Err(ErrorCode::KafkaStorageError));
+    let unavailable = [(5, 6, Some(Obstacle::Unavailable(BrokerId(2))))];
+    eventually("the wait for node 2", || test.damage_on(1) == unavailable).await;
+    leader.features.repairs.skip(tp, Offset(5)..Offset(6));
+    eventually("the end of the request", || !leader.features.repairs.report(tp).0).await;
+    assert_eq!(test.damage_on(1), unavailable);
+
+    test.cluster.disk(2).clear_faults();
+    _ = test.cluster.broker(2).storage.primary().set_health(VolumeHealth::Working);
+    test.becomes_intact(1).await;
     test.cluster.stop().await;
 }
 

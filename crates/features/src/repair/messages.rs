@@ -61,6 +61,13 @@ async fn read_own(
 ) -> Result<(ReplicaState, IntactBatches), ErrorCode> {
     let ReadIntact { topic_id, partition, from, end, max_bytes } = request;
     let tp = TopicPartition { topic_id, partition };
+    // A disk that is away makes all its records look damaged, although they can return with it.
+    let check_online =
+        || match repairs.core.storage.is_offline(tp) || repairs.core.disk_health().is_stalled() {
+            true => Err(ErrorCode::KafkaStorageError),
+            false => Ok(()),
+        };
+    check_online()?;
     if !repairs.core.storage.is_written(tp) {
         return Ok(Default::default());
     }
@@ -70,6 +77,7 @@ async fn read_own(
     let max_bytes = max_bytes.clamp(1, READ_BYTES_MAX) as usize;
     let copy = repairs.core.reader.run(move || log.read_intact(from..end, max_bytes)).await;
     let copy = copy.map_err(|_| ErrorCode::KafkaStorageError)?;
+    check_online()?;
     let state = ReplicaState {
         purged_end: copy.version.purged_end,
         generation: copy.version.generation,
@@ -113,7 +121,7 @@ async fn read_tier(
     })
 }
 
-/// Reads from the replica on `node`. `None` if it does not respond, or cannot open its log.
+/// Reads from the replica on `node`. `None` if it does not respond, or its log is offline or cannot be opened.
 pub(super) async fn read(
     repairs: &Repairs,
     (node, tp): (BrokerId, TopicPartition),
