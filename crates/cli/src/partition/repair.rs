@@ -77,7 +77,8 @@ pub(super) async fn verify(context: &Context, args: &VerifyArgs) -> Result<()> {
     checks.run(&client, DescribeLogDirsRequest::VERIFY).await?;
     let bytes = units::bytes(checks.replicas().map(|replica| replica.checked_bytes).sum());
     let replicas = plural(checks.replicas().count(), "replica");
-    let is_intact = checks.replicas().all(|replica| replica.damage.is_empty());
+    let is_intact =
+        checks.is_complete() && checks.replicas().all(|replica| replica.damage.is_empty());
     let result = if is_intact { " They are intact." } else { "" };
     finish(context, checks, &format!("Checked {replicas} with {bytes} in segments.{result}"))
 }
@@ -160,6 +161,9 @@ fn finish(context: &Context, checks: Checks, summary: &str) -> Result<()> {
                     &format!("\n  {topic}-{partition} on node {node}: {offsets}{file}: {reason}");
             }
         }
+        for (node, why) in &failures {
+            message += &format!("\n  not checked on node {node}: {why}");
+        }
         let lost = damaged.iter().find(|row| row.damage.iter().any(|damage| damage.is_lost));
         let Replica { topic, partition, .. } = lost.unwrap_or(first);
         let help = match lost {
@@ -174,7 +178,7 @@ fn finish(context: &Context, checks: Checks, summary: &str) -> Result<()> {
         Some((node, why)) => Err(Failure::new(
             Exit::Partial,
             format!(
-                "the replicas on {} were not checked; node {node}: {why}",
+                "replicas on {} were not checked; node {node}: {why}",
                 plural(failures.len() + 1, "node")
             ),
         )),

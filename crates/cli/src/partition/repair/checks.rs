@@ -93,6 +93,11 @@ impl Checks {
         self.results.values()
     }
 
+    /// Whether all nodes have checked all their replicas.
+    pub fn is_complete(&self) -> bool {
+        self.failures.is_empty()
+    }
+
     pub fn into_results(self) -> (Vec<Replica>, Vec<(i32, String)>) {
         (self.results.into_values().collect(), self.failures.into_iter().collect())
     }
@@ -162,8 +167,12 @@ impl Checks {
             })
             .collect();
         if let Some((topic, partition)) = offline.first() {
+            let others = match offline.len() - 1 {
+                0 => String::new(),
+                count => format!(", like that of {count} more"),
+            };
             let why = format!(
-                "the data directory of {topic}-{partition} is offline; see `chronik cluster health`"
+                "the data directory of {topic}-{partition} is offline{others}; see `chronik cluster health`"
             );
             self.failures.insert(node, why);
         }
