@@ -165,8 +165,9 @@ fn disk_space(monitoring: &Monitoring) -> Option<Problem> {
         // If the filesystem does not report its free space, there is no limit.
         let (free, total) = (disk.free_bytes(directory).ok()?, disk.total_bytes(directory).ok()?);
         // A full disk stays so until it has a margin above the floor.
-        let floor =
-            if full.as_ref() == Some(directory) { u64::MAX } else { options.free_bytes_floor };
+        // It can be the journal in this directory.
+        let is_full = full.as_ref().is_some_and(|full| full.starts_with(directory));
+        let floor = if is_full { u64::MAX } else { options.free_bytes_floor };
         let problem = space(options.node_id, directory, free, total, floor, is_alone)?;
         (problem.is(&DISK_FULL) || is_little(monitoring, free)).then_some((free, problem))
     });
