@@ -34,6 +34,8 @@ pub enum InspectItem {
         position: u32,
         /// Bytes with padding.
         bytes: u32,
+        /// The number of groups before it that it does not prove to be durable.
+        in_flight: u32,
         /// One line per entry.
         entries: Vec<String>,
     },
@@ -42,6 +44,13 @@ pub enum InspectItem {
         /// Position in the file, in bytes.
         position: u32,
         /// The position of the later group.
+        later: u32,
+    },
+    /// The group at `position` is torn. Recovery discards it and those that were in flight after it.
+    Torn {
+        /// Position in the file, in bytes.
+        position: u32,
+        /// The position of the first later group.
         later: u32,
     },
     /// The end of the valid groups of the file.
@@ -57,12 +66,18 @@ impl fmt::Display for InspectItem {
             Self::File { path, bytes, header } => {
                 write!(f, "{} ({bytes} bytes): {header}", path.display())
             }
-            Self::Group { number, position, bytes, entries } => {
+            Self::Group { number, position, bytes, entries, .. } => {
                 write!(f, "  {position:>10} group {number}, {bytes} bytes")?;
                 entries.iter().try_for_each(|entry| write!(f, "\n             {entry}"))
             }
             Self::Gap { position, later } => {
                 write!(f, "  {position:>10} DAMAGED: the next valid group is at {later}")
+            }
+            Self::Torn { position, later } => {
+                write!(
+                    f,
+                    "  {position:>10} end: a torn group; those in flight after it, from {later} on, are discarded"
+                )
             }
             Self::End { position } => write!(f, "  {position:>10} end"),
         }
@@ -116,8 +131,8 @@ fn inspect_groups(
     loop {
         if let Some(group) = reader.group(position, number)? {
             let entries = group.entries.iter().map(describe_entry).collect();
-            let bytes = group.header.padded();
-            visit(InspectItem::Group { number, position, bytes, entries });
+            let (bytes, in_flight) = (group.header.padded(), group.header.in_flight);
+            visit(InspectItem::Group { number, position, bytes, in_flight, entries });
             (position, number) = (position + bytes, number + 1);
             continue;
         }
@@ -126,8 +141,10 @@ fn inspect_groups(
                 visit(InspectItem::Gap { position, later });
                 (position, number) = (later, group);
             }
-            _ => {
-                visit(InspectItem::End { position });
+            later => {
+                visit(later.map_or(InspectItem::End { position }, |(later, _)| {
+                    InspectItem::Torn { position, later }
+                }));
                 return Ok(());
             }
         }

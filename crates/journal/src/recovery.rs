@@ -153,7 +153,13 @@ fn scan_file(
         }
         // The next group is missing or invalid. In the newest file this is a torn write, unless a
         // later group proves that this one was durable.
-        if end.is_none() && !reader.was_durable(position, number).map_err(io)? {
+        let later = reader.find_later_group(position, last_group).map_err(io)?;
+        if end.is_none()
+            && (later.is_none() || !reader.was_durable(position, number).map_err(io)?)
+        {
+            if later.is_some() {
+                tracing::warn!(path = ?file.path, position, "journal groups in flight after a torn one are discarded");
+            }
             break;
         }
         if !is_accepted {
@@ -161,7 +167,7 @@ fn scan_file(
             return Err(JournalOpenError::Corrupt { path: file.path.clone(), damage, reason });
         }
         scan.skipped = true;
-        match reader.find_later_group(position, last_group).map_err(io)? {
+        match later {
             Some(later) => (position, number) = later,
             None => break,
         }

@@ -57,7 +57,7 @@ pub enum JournalError {
         error: Arc<io::Error>,
     },
     /// A sync failed. The page cache and the disk may differ from now on.
-    #[error("failed to sync the journal file {path:?}: {error}; the broker must stop")]
+    #[error("failed to sync the journal file {path:?}: {error}")]
     Sync {
         /// The file or directory.
         path: PathBuf,

@@ -75,10 +75,15 @@ fn an_invalid_group_is_damage_only_if_a_later_one_names_it_as_durable() {
         }
         test.disk.crash(CrashKind::PowerCut);
         test.disk.flip_bits(Path::new(FIRST_FILE), u64::from(HEADER_BYTES) + 70, 1).unwrap();
-        let mut has_gap = false;
-        let mut visit = |item| has_gap |= matches!(item, InspectItem::Gap { .. });
-        inspect(&test.disk, &test.options.dir, &mut visit).unwrap();
-        assert_eq!(has_gap, has_proof);
+        let mut items = Vec::new();
+        inspect(&test.disk, &test.options.dir, &mut |item| items.push(item)).unwrap();
+        let (position, later) = (HEADER_BYTES, 2 * HEADER_BYTES);
+        let expected = if has_proof {
+            InspectItem::Gap { position, later }
+        } else {
+            InspectItem::Torn { position, later }
+        };
+        assert_eq!(items[1], expected);
         match test.try_open() {
             Ok((recovered, _)) => assert!(!has_proof && recovered.logs.is_empty()),
             Err(error) => assert!(has_proof && matches!(error, JournalOpenError::Corrupt { .. })),

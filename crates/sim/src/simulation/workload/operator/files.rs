@@ -69,21 +69,23 @@ pub fn damage_metadata(machine: &Machine, rng: &Rng) {
 pub fn damage_journal(machine: &Machine, rng: &Rng) {
     let (mut groups, mut file, mut logs) = (Vec::new(), PathBuf::new(), BTreeSet::<String>::new());
     let mapping = format!(" is {}", TopicPartition::METADATA);
+    let mut proven_below = 0;
     let mut visit = |item| match item {
         InspectItem::File { path, .. } => (file, logs) = (path, BTreeSet::new()),
-        InspectItem::Group { number, position, entries, .. } => {
+        InspectItem::Group { number, position, in_flight, entries, .. } => {
+            proven_below = proven_below.max(number - u64::from(in_flight));
             let mapped = entries.iter().filter_map(|entry| entry.strip_suffix(&mapping));
             logs.extend(mapped.map(|log| format!("{log} append")));
             let is_metadata = |entry: &String| logs.iter().any(|log| entry.starts_with(log));
             groups.push((number, entries.iter().any(is_metadata), file.clone(), position));
         }
-        InspectItem::Gap { .. } | InspectItem::End { .. } => {}
+        InspectItem::Gap { .. } | InspectItem::Torn { .. } | InspectItem::End { .. } => {}
     };
     let disk = machine.disk.borrow().clone();
     chronik_journal::inspect(&disk, Path::new(JOURNAL_DIR), &mut visit).expect("the disk works");
     groups.sort();
-    // Damage in the last group looks like a write that a crash has interrupted.
-    groups.pop();
+    // Damage in the last group, or one in flight with it, looks like a write that a crash has interrupted.
+    groups.retain(|(number, ..)| *number < proven_below);
     let mut groups = groups.split_off(groups.len().saturating_sub(RECENT_GROUPS));
     if rng.chance(0.5) && groups.iter().any(|(_, has_metadata, ..)| *has_metadata) {
         groups.retain(|(_, has_metadata, ..)| *has_metadata);
