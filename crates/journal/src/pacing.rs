@@ -1,4 +1,4 @@
-//! When the next group begins, if others are in flight.
+//! Pacing: the time at which the next group begins, if others are in flight.
 //!
 //! A submission should wait for one sync, not for the running one and then for its own. But volumes limit their
 //! operations, and a burst must not take all handles at once. So groups begin at even distances, which grow with the
