@@ -7,7 +7,7 @@ use std::fmt;
 pub enum ErrorKind {
     /// The input breaks a rule of its format or schema.
     Invalid,
-    /// The input is beyond one of the [limits](crate::limits).
+    /// The input is beyond one of the [limits](crate::limits), or valid but without a form in JSON.
     Limit,
 }
 

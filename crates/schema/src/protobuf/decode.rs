@@ -43,7 +43,7 @@ impl Decoder<'_> {
                 let last = own.last().filter(|_| field.kind == Kind::Scalar(Scalar::Double));
                 if last.is_some_and(|item| !f64::from_bits(item.bits).is_finite()) {
                     // It would return as a string.
-                    return Err(Error::invalid("JSON has no such number for a Value"));
+                    return Err(Error::limit("JSON has no such number for a Value"));
                 }
                 return self.single(field, own, depth);
             }

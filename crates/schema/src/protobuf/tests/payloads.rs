@@ -128,6 +128,16 @@ fn well_known_types_are_readable() {
 }
 
 #[test]
+fn a_value_that_is_not_finite_is_valid_but_has_no_json() {
+    let schema = holder("google.protobuf.Value");
+    for number in [f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
+        let bytes = [&[10, 9, 17][..], &number.to_le_bytes()].concat();
+        assert_eq!(schema.validate(&first(&bytes)), Ok(()));
+        assert_eq!(schema.decode(&first(&bytes)).unwrap_err().kind(), crate::ErrorKind::Limit);
+    }
+}
+
+#[test]
 fn the_json_of_other_tools_encodes() {
     let shop = with_references(SHOP, SHOP_REFERENCES);
     let theirs = r#"{"token":"-_8","orderId":"12","createdAt":"2026-02-01T01:00:00+01:00",
