@@ -42,7 +42,9 @@ fn input(rng: &Rng, samples: &[Vec<u8>]) -> Vec<u8> {
 fn run_target(name: &str, inputs: u64) {
     let (run, samples) = (target(name), samples(name));
     samples.iter().for_each(|sample| run(sample));
-    let seed = Rng::from_os().u64();
+    // As for property tests: CI sets the seed, and so does the repetition of a failure.
+    let chosen = std::env::var("PROPTEST_RNG_SEED").map(|seed| seed.parse().expect("a seed"));
+    let seed = chosen.unwrap_or_else(|_| Rng::from_os().u64());
     // Shown when the test fails.
     println!("{name}: seed {seed}");
     let rng = Rng::from_seed(seed);
