@@ -80,6 +80,14 @@ impl NewestAborted {
         Some(found)
     }
 
+    /// Those of them that the list contains, and the offset below which their markers are only in files.
+    /// Another reader can have extended the list to below `from`. An earlier transaction would make a
+    /// consumer skip the committed records of its producer.
+    fn part_between(&self, from: Offset, end: Offset) -> Option<(Offset, Vec<AbortedTransaction>)> {
+        let from = from.max(self.from);
+        Some((from, self.between(from, end)?))
+    }
+
     /// Adds all transactions with a marker in `markers`, which were read from files, unless there
     /// are too many or the list has changed meanwhile.
     fn prepend(&mut self, markers: &Range<Offset>, older: &[AbortedTransaction]) {
@@ -131,8 +139,7 @@ impl Log {
             }
             let (view, newest) = self.segment_view_with(from, |written| {
                 written.producers.loaded()?;
-                let newest = written.newest_aborted();
-                Some((newest.from, newest.between(newest.from, end)?))
+                written.newest_aborted().part_between(from, end)
             })?;
             let Some((newest_from, newest)) = newest else { continue };
             if let Some(mut found) = self.read_aborted(&view, from..newest_from, end)? {
@@ -198,4 +205,27 @@ impl Log {
 fn ordered(mut aborted: Vec<AbortedTransaction>) -> Vec<AbortedTransaction> {
     aborted.sort_by_key(|transaction| (transaction.first_offset, transaction.last_offset));
     aborted
+}
+
+#[cfg(test)]
+mod tests {
+    use chronik_types::ProducerId;
+
+    use super::*;
+
+    #[test]
+    fn a_lookup_gets_no_earlier_transaction_that_another_reader_has_loaded() {
+        let aborted = |first| AbortedTransaction {
+            producer_id: ProducerId(1),
+            first_offset: Offset(first),
+            last_offset: Offset(first + 4),
+            last_stable_offset: Offset(first + 5),
+        };
+        let mut newest = NewestAborted::new(Offset(20));
+        newest.extend(Some(aborted(25)));
+        let part = |newest: &NewestAborted| newest.part_between(Offset(10), Offset(30));
+        assert_eq!(part(&newest), Some((Offset(20), vec![aborted(25)])));
+        newest.prepend(&(Offset(0)..Offset(20)), &[aborted(5), aborted(15)]);
+        assert_eq!(part(&newest), Some((Offset(10), vec![aborted(15), aborted(25)])));
+    }
 }
