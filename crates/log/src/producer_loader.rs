@@ -167,10 +167,8 @@ impl ProducerLoader {
                 let control = header.attributes.is_control();
                 let begins = header.attributes.is_transactional()
                     && !producers.is_in_transaction(header.producer_id);
-                if verifies || control || begins {
-                    scan.verify(at, &header)?;
-                }
-                let batch = if control { scan.batch(at, &header)? } else { Vec::new() };
+                let is_read = verifies || control || begins;
+                let batch = if is_read { scan.batch(at, &header)? } else { Vec::new() };
                 if let Some(ended) = producers.apply(&header, parse_marker(&header, &batch), now) {
                     loaded.aborted.extend(aborted(&ended, producers.first_open_transaction()));
                     loaded.ended.push(ended);

@@ -62,7 +62,7 @@ impl<'a> DerivedIndexes<'a> {
             SegmentScan::new(&file, &path, self.segment.bytes, bytes).starting_at(self.end);
         while let Some((at, header)) = scan.next()? {
             if self.verifies {
-                scan.verify(at, &header)?;
+                scan.batch(at, &header)?;
             }
             self.segment.add_header(&mut self.write, &header, self.config);
             self.has_transactions |= header.attributes.is_transactional();

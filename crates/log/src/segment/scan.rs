@@ -89,17 +89,13 @@ impl<'a> SegmentScan<'a> {
         check_end(self.path, self.end, self.passed, end)
     }
 
-    /// Reads the complete batch that [`SegmentScan::next`] has returned.
+    /// Reads the complete batch that [`SegmentScan::next`] has returned, and checks its checksum.
     pub(crate) fn batch(&self, at: u64, header: &BatchHeader) -> Result<Vec<u8>, DiskError> {
         let mut bytes = vec![0; header.batch_bytes as usize];
         self.file.read_exact_at(&mut bytes, at).map_err(DiskError::io(self.path))?;
+        verify_crc(&bytes)
+            .map_err(|_| DiskError::corrupt(self.path, at, "the checksum of the batch is wrong"))?;
         Ok(bytes)
-    }
-
-    /// Checks the checksum of the batch that [`SegmentScan::next`] has returned.
-    pub(crate) fn verify(&self, at: u64, header: &BatchHeader) -> Result<(), DiskError> {
-        verify_crc(&self.batch(at, header)?)
-            .map_err(|_| DiskError::corrupt(self.path, at, "the checksum of the batch is wrong"))
     }
 
     fn has_header(&self) -> bool {

@@ -302,7 +302,7 @@ impl SegmentView {
         let mut max = -1;
         while let Some((at, header)) = scan.next()? {
             if header.last_offset() >= from {
-                scan.verify(at, &header)?;
+                scan.batch(at, &header)?;
                 max = max.max(header.max_record_timestamp());
             }
         }

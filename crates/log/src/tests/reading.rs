@@ -1,14 +1,15 @@
 //! Tests of reads from segments.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use chronik_env::{DiskCallKind, DiskFault, SimDisk};
-use chronik_protocol::batch::batches;
-use chronik_types::Offset;
+use chronik_protocol::batch::{HEADER_BYTES, batches};
+use chronik_types::{Offset, Timestamp};
 
 use super::flushing::TestStorage;
-use crate::{LogConfig, LogRead, ReadLimit, SegmentRead};
+use crate::{LogConfig, LogRead, ReadError, ReadLimit, SegmentRead};
 
 /// A log whose batches have values of these sizes, and are only in a segment.
 fn flushed(sizes: &[usize]) -> TestStorage {
@@ -54,6 +55,25 @@ fn a_read_returns_all_batches_that_fit_and_reads_little_of_the_next() {
             assert_eq!(read(max_bytes).bytes, bytes);
             let unused = last_read.load(Ordering::Relaxed) - bytes as u64;
             assert!(unused <= LogConfig::default().index_interval_bytes, "{unused} of {max_bytes}");
+        }
+    }
+}
+
+#[test]
+fn a_lookup_by_timestamp_reports_a_damaged_record_as_damage_of_its_segment() {
+    let test = flushed(&[100, 100]);
+    let path = Path::new("/data/a/topic-0/00000000000000000000.log");
+    let end = test.log.end();
+    let lookups =
+        [test.log.offset_for_timestamp(Timestamp(0), end), test.log.offset_of_max_timestamp(end)];
+    for lookup in lookups {
+        assert_eq!(lookup.clone().run().unwrap().unwrap().offset, Offset::ZERO);
+        for at in HEADER_BYTES as u64..HEADER_BYTES as u64 + 10 {
+            test.disk.flip_bits(path, at, 2).unwrap();
+            let found = lookup.clone().run();
+            let Err(ReadError::Disk(error)) = found else { panic!("byte {at}: {found:?}") };
+            assert_eq!(error.damaged_segment(), Some(Offset::ZERO));
+            test.disk.flip_bits(path, at, 2).unwrap();
         }
     }
 }
