@@ -104,7 +104,14 @@ fn print_failures(outcome: &Outcome) {
     const LINES_PER_FAILURE: usize = 25;
     const LINES_MAX: usize = 100;
     let mut left = 0;
-    let failures = outcome.output.lines().filter(|line| {
+    // Tests that passed, and the frames of a backtrace, would use up the lines before the next failure.
+    let is_noise = |line: &str| {
+        let frame = line.trim_start().split_once(": ").map(|(number, _)| number.parse::<u8>());
+        line.ends_with(" ... ok")
+            || line.starts_with("             at ")
+            || matches!(frame, Some(Ok(_)))
+    };
+    let failures = outcome.output.lines().filter(|line| !is_noise(line)).filter(|line| {
         let is_failure = MARKS.iter().any(|mark| line.contains(mark));
         left = if is_failure { LINES_PER_FAILURE } else { left.saturating_sub(1) };
         left > 0
