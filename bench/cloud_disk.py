@@ -10,7 +10,7 @@ from pathlib import Path
 
 from runner.common import REPOSITORY, command
 
-SIZE = "8G"
+SIZE = "12G"
 # The limits of cgroups version 1 apply to a device, also to the kernel's own writes.
 THROTTLE = Path("/sys/fs/cgroup/blkio")
 SECTOR_BYTES = 512
@@ -25,11 +25,6 @@ class Disk:
 
     sync_delay_ms: int = 0
     mb_per_s: int = 0
-
-    def __str__(self) -> str:
-        rate = f"{self.mb_per_s} MB/s" if self.mb_per_s else ""
-        delay = f"syncs {self.sync_delay_ms} ms slower" if self.sync_delay_ms else ""
-        return ", ".join(filter(None, [rate, delay])) or "fast"
 
 
 @dataclass

@@ -2,7 +2,6 @@
 
 import sys
 import time
-from typing import Any
 
 import load
 from real_clients import Producer
@@ -17,16 +16,10 @@ KILL_AFTER_S = 3
 SEND_AFTER_KILL_S = 4
 
 
-def measure(cluster: load.LoadedCluster) -> dict[str, Any]:
-    """Kills a node that is not the active controller, starts it again, and kills the controller."""
-    result, node = kill_a_leader(cluster, is_controller=False)
-    cluster.nodes[node - 1].start()
-    return {"failover": result, "controller_failover": kill_a_leader(cluster, is_controller=True)[0]}
-
-
-def kill_a_leader(cluster: load.LoadedCluster, is_controller: bool) -> tuple[dict[str, Any], int]:
+def measure(cluster: load.LoadedCluster, is_controller: bool) -> dict[str, float]:
+    """Kills a leader, and starts it again. Returns the interruption of each producer in seconds."""
     single, leader = find_topic(cluster, is_controller)
-    topic = f"spread-{is_controller}"
+    topic = f"spread-{time.monotonic_ns()}"
     await_state("three replicas in sync", lambda: len(cluster.run("partition", "list", single)[0]["in_sync"]) == 3, 120, every_s=0.2)
     cluster.create_topic(topic, PARTITIONS)
     loads = {"java": ("java", single), "librdkafka": ("librdkafka", topic), "librdkafka_single": ("librdkafka", single)}
@@ -37,22 +30,17 @@ def kill_a_leader(cluster: load.LoadedCluster, is_controller: bool) -> tuple[dic
         sys.exit(f"{cluster.system}: the controller has changed by itself; the machine is overloaded")
     killed = time.time()
     cluster.nodes[leader - 1].kill()
-    result: dict[str, Any] = {}
-    slowest: dict[float, float] = {}
-    for name, producer in producers.items():
-        samples = [(planned - killed, latency) for planned, latency in producer.samples()]
-        # The records in flight belong to the interruption.
-        result[name] = max(latency for planned, latency in samples if planned > -0.1) / 1000
-        for planned, latency in samples:
-            slowest[round(planned, 1)] = max(latency, slowest.get(round(planned, 1), 0))
-    return result | {"interruption_s": max(result.values()), "slowest": sorted(slowest.items())}, leader
+    # The records in flight belong to the interruption.
+    result = {name: max(ms for planned, ms in producer.samples() if planned > killed - 0.1) / 1000 for name, producer in producers.items()}
+    cluster.nodes[leader - 1].start()
+    return result
 
 
 def find_topic(cluster: load.LoadedCluster, is_controller: bool) -> tuple[str, int]:
     """Creates topics with one partition, until one has the wanted leader."""
     controller = cluster.run("cluster", "status")["leader"]
-    for number in range(50):
-        topic = f"failover-{is_controller}-{number}"
+    for _ in range(50):
+        topic = f"single-{time.monotonic_ns()}"
         cluster.create_topic(topic, 1)
         leader = cluster.run("partition", "list", topic)[0]["leader"]
         if (leader == controller) == is_controller:

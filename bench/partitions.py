@@ -4,7 +4,7 @@
     bench/partitions.py [--partitions 1000000] [--per-topic 1000] [--rounds 3]
 
 Every partition has three replicas, and a tenth of the topics have a record in each. A round kills a node that is not the controller and then the
-controller; at the end all nodes are killed. Fails if a partition lacks an acknowledged record or does not return, but not for a missed goal.
+controller; at the end all nodes are killed. Fails if a partition lacks an acknowledged record or does not return.
 """
 
 import argparse
@@ -62,11 +62,11 @@ def fail_over(table: rig.Table, cluster: MeasuredCluster, sample: list[str], is_
     begin = time.monotonic()
     node.kill()
     write(other, sample, every=50)
-    table.add(f"failover, {what}", "at most 3 s", "s", time.monotonic() - begin)
+    table.add(f"failover, {what}", "s", time.monotonic() - begin)
     begin = time.monotonic()
     node.start()
     cluster.await_in_sync(every_s=1)
-    table.add("restart until all replicas are in sync", "at most 30 s", "s", time.monotonic() - begin)
+    table.add("restart until all replicas are in sync", "s", time.monotonic() - begin)
 
 
 def measure(table: rig.Table, cluster: MeasuredCluster, options: argparse.Namespace) -> None:
@@ -75,8 +75,8 @@ def measure(table: rig.Table, cluster: MeasuredCluster, options: argparse.Namesp
     topics = create(cluster, options.partitions, options.per_topic)
     written, idle = topics[: len(topics) // 10], topics[len(topics) // 10 :]
     write(cluster.nodes[0], written)
-    table.add("creation and first records", "", "s", time.monotonic() - begin)
-    table.add("resident memory of a node after that", "", "MB", max(node.rss() for node in cluster.nodes))
+    table.add("creation and first records", "s", time.monotonic() - begin)
+    table.add("resident memory of a node after that", "MB", max(node.rss() for node in cluster.nodes))
     times: dict[str, list[float]] = {}
     peaks: dict[int, float] = {}
     console = ["/api/v1/overview", "/api/v1/topics?limit=150"]
@@ -90,21 +90,21 @@ def measure(table: rig.Table, cluster: MeasuredCluster, options: argparse.Namesp
         # Each failure must move a third of the leaderships.
         begin = time.monotonic()
         rig.client(cluster.nodes[0], "--timeout", "60s", "partition", "elect", "--yes")
-        table.add("election of the preferred leaders", "", "s", time.monotonic() - begin)
+        table.add("election of the preferred leaders", "s", time.monotonic() - begin)
     note_memory(cluster, peaks)
     cluster.kill()
     begin = time.monotonic()
     cluster.start()
     cluster.await_in_sync(every_s=1)
-    table.add("all nodes killed: restart until in sync", "", "s", time.monotonic() - begin)
+    table.add("all nodes killed: restart until in sync", "s", time.monotonic() - begin)
     if write(cluster.nodes[0], written) < 1:
         sys.exit("a partition has lost its acknowledged record")
     note_memory(cluster, peaks)
-    table.add("peak memory of the node with the console", "under 1,000 MB", "MB", peaks.pop(1))
-    table.add("peak memory of the other nodes", "under 1,000 MB", "MB", max(peaks.values()))
+    table.add("peak memory of the node with the console", "MB", peaks.pop(1))
+    table.add("peak memory of the other nodes", "MB", max(peaks.values()))
     for path in [*console, "/metrics"]:
         for seconds in times.get(path) or sys.exit(f"{path} has never responded"):
-            table.add(f"response of `{path}`", "", "ms", 1000 * seconds)
+            table.add(f"response of `{path}`", "ms", 1000 * seconds)
 
 
 def main() -> None:
@@ -118,7 +118,7 @@ def main() -> None:
     rig.build()
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
         try:
-            measure(table, MeasuredCluster(pathlib.Path(folder), ["worker.threads=0"]), options)
+            measure(table, MeasuredCluster(pathlib.Path(folder)), options)
         finally:
             rig.end_all()
             table.print()

@@ -18,12 +18,11 @@ def number(value):
     return f"{value:.1f}" if abs(value) >= 10 else f"{value:.2f}"
 
 
-def cell(values, bold=False):
+def cell(values):
     """The median with its range, as text."""
     if not values:
         return "–"
     median, low, high = map(number, spread(values))
-    median = f"**{median}**" if bold else median
     return median if low == high else f"{median} ({low} to {high})"
 
 

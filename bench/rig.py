@@ -9,25 +9,26 @@ import socket
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 import urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT / "tests/clients"))
-BUILT = ROOT / "target/dist/chronik"
+BUILT = ROOT / "target/release/chronik"
 # CHRONIK_BIN selects another program, with chronik-bench beside it.
 SERVER = pathlib.Path(os.environ.get("CHRONIK_BIN", BUILT)).absolute()
 BENCH = next((path for path in [SERVER.with_name("chronik-bench")] if path.exists()), BUILT.with_name("chronik-bench"))
 TICKS = os.sysconf("SC_CLK_TCK")
-STALL_US = 10_000
+STALL_MS = 20
 STARTED = []
 
 
-def build():
+def build(with_bench=True):
     if SERVER != BUILT:
         return
-    command = ["cargo", "build", "--quiet", "--profile", "dist", "--bin", "chronik", "--bin", "chronik-bench"]
-    subprocess.run([*command, "-p", "chronik-server", "-p", "chronik-bench"], cwd=ROOT, check=True)
+    command = ["cargo", "build", "--quiet", "--release", "--bin", "chronik", "-p", "chronik-server"]
+    subprocess.run([*command, *["--bin", "chronik-bench", "-p", "chronik-bench"] * with_bench], cwd=ROOT, check=True)
 
 
 def free_port():
@@ -46,11 +47,6 @@ def cpu_seconds(pid):
     return (int(fields[11]) + int(fields[12])) / TICKS
 
 
-def written_bytes(pid):
-    """Bytes that a process has written to disks, or to the page cache for a disk."""
-    return int(re.search(r"^write_bytes: (\d+)", pathlib.Path(f"/proc/{pid}/io").read_text(), re.M)[1])
-
-
 def steal_seconds():
     """CPU time that the host gave to other virtual machines."""
     return int(pathlib.Path("/proc/stat").read_text().split()[8]) / TICKS
@@ -59,8 +55,8 @@ def steal_seconds():
 class Broker:
     """A chronik-server process."""
 
-    def __init__(self, directory, overrides=(), program=SERVER):
-        self.dir, self.program = pathlib.Path(directory), program
+    def __init__(self, directory, overrides=()):
+        self.dir = pathlib.Path(directory)
         self.port, self.admin = free_port(), free_port()
         # Later overrides have precedence.
         self.overrides = [f"listeners=PLAINTEXT://127.0.0.1:{self.port}", f"admin.listener=127.0.0.1:{self.admin}", *overrides]
@@ -68,7 +64,7 @@ class Broker:
         self.process = None
 
     def launch(self):
-        command = [str(self.program), "start", "--data-dir", str(self.dir / "data")]
+        command = [str(SERVER), "start", "--data-dir", str(self.dir / "data")]
         for override in self.overrides:
             command += ["--override", override]
         log = open(self.dir / "broker.log", "ab")
@@ -95,10 +91,6 @@ class Broker:
         self.process.send_signal(signal.SIGKILL)
         self.process.wait()
 
-    def pause(self):
-        """The process responds to nothing and refuses no connection, like a host that has failed."""
-        self.process.send_signal(signal.SIGSTOP)
-
     def alive(self):
         return self.process is not None and self.process.poll() is None
 
@@ -114,13 +106,6 @@ class Broker:
 
     def rss(self, field="VmRSS"):
         return resident_mb(self.process.pid, field)
-
-    def cpu_seconds(self):
-        return cpu_seconds(self.process.pid)
-
-    def threads_and_files(self):
-        proc = pathlib.Path(f"/proc/{self.process.pid}")
-        return len(list((proc / "task").iterdir())), len(list((proc / "fd").iterdir()))
 
     def metric(self, name):
         with urllib.request.urlopen(f"http://127.0.0.1:{self.admin}/metrics", timeout=10) as response:
@@ -142,34 +127,27 @@ def number(text, pattern):
     return float(found[1].replace(",", ""))
 
 
-def produce(port, producers, seconds, in_flight=1, size=1024):
-    out = bench("produce", "--bootstrap", f"127.0.0.1:{port}", "--producers", producers, "--seconds", seconds, "--in-flight", in_flight, "--bytes", size)
-    return number(out, r"([\d.,]+)/s"), number(out, r"p50 ([\d.,]+)")
-
-
 def client(broker, *words):
     command = [SERVER, "-b", broker.address, "-f", "json", *map(str, words)]
     return subprocess.run(command, capture_output=True, check=True).stdout
 
 
-def produce_at_rate(broker, topic, seconds, rate):
-    """Returns the number of records and their p99 in ms. There is no warm-up, so that all records and their CPU time are counted."""
-    result = json.loads(client(broker, "bench", "produce", topic, "--rate", rate, "--for", f"{seconds}s", "--warm-up", "0s"))
-    return result["records"], result["latency_ms"]["p99"]
-
-
-def floors(directory, seconds, nodes=None):
-    """Limits of the machine, medians in µs: fdatasync, round trip; with `nodes` also a replicated append with a response after the leader's
-    sync and after a quorum."""
-    out = bench("floors", "--dir", directory, "--seconds", seconds, *(["--nodes", nodes] if nodes else []))
-    return [float(value.replace(",", "")) for value in re.findall(r"p50 ([\d.,]+)", out)]
+def sync_times_ms(directory, seconds):
+    """The sorted durations of writes of 4 KiB with fdatasync."""
+    times, end = [], time.monotonic() + seconds
+    with tempfile.TemporaryFile(dir=directory) as file:
+        while (begin := time.monotonic()) < end:
+            os.pwrite(file.fileno(), bytes(4096), 0)
+            os.fdatasync(file)
+            times.append(1000 * (time.monotonic() - begin))
+    return sorted(times)
 
 
 def await_quiet_disk(directory, attempts=8):
     """After gigabytes of writes, some disks stall all programs for several seconds."""
     os.sync()
     for _ in range(attempts):
-        if number(bench("hand-overs", "--dir", directory, "--seconds", 2), r"p99\.9 ([\d.,]+)") < STALL_US:
+        if sync_times_ms(directory, 2)[-1] < STALL_MS:
             return
 
 
@@ -177,16 +155,16 @@ class Table:
     def __init__(self):
         self.rows = {}
 
-    def add(self, what, goal, unit, value):
-        row = self.rows.setdefault(what, {"goal": goal, "unit": unit, "values": []})
+    def add(self, what, unit, value):
+        row = self.rows.setdefault(what, {"unit": unit, "values": []})
         row["values"].append(value)
 
     def print(self):
-        print("\n| what | goal | median | minimum to maximum | count |\n|---|---|---|---|---|")
+        print("\n| what | median | minimum to maximum | count |\n|---|---|---|---|")
         for what, row in self.rows.items():
             values, unit = row["values"], row["unit"]
             shown = lambda v: f"{v:,.0f}" if abs(v) >= 100 else f"{v:.3g}"
-            print(f"| {what} | {row['goal']} | {shown(statistics.median(values))} {unit} | {shown(min(values))} to {shown(max(values))} | {len(values)} |")
+            print(f"| {what} | {shown(statistics.median(values))} {unit} | {shown(min(values))} to {shown(max(values))} | {len(values)} |")
 
 
 def end_all():

@@ -22,7 +22,7 @@ impl<E: std::error::Error> From<E> for Failed {
     }
 }
 
-/// Repetitions of a failed request, for example while a new leader or coordinator starts.
+/// Repetitions of a failed request, for example while a new leader starts.
 pub struct Retries {
     begin: Instant,
 }
@@ -40,9 +40,4 @@ impl Retries {
         tokio::time::sleep(RETRY_BACKOFF).await;
         Ok(())
     }
-}
-
-/// Checks the error code of a response.
-pub fn check_code(request: &str, code: i16) -> Result<(), Failed> {
-    if code == 0 { Ok(()) } else { Err(Failed(format!("{request} failed: error {code}"))) }
 }

@@ -1,6 +1,5 @@
-//! Latency and throughput of produce requests.
+//! Produce requests, and their latency.
 
-use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
@@ -9,7 +8,7 @@ use chronik_protocol::batch::BatchBuilder;
 use chronik_protocol::codec::Records;
 use chronik_protocol::header;
 use chronik_protocol::messages::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use chronik_types::{HostPort, Timestamp};
+use chronik_types::Timestamp;
 
 use crate::cluster;
 use crate::failed::{Failed, Retries};
@@ -17,85 +16,31 @@ use crate::stats::Times;
 
 /// The newest version with topic names, so that no metadata request is necessary.
 pub const PRODUCE_VERSION: i16 = 12;
+const VALUE_BYTES: usize = 1024;
+const WARM_UP: Duration = Duration::from_secs(1);
 
-#[derive(Clone, Copy)]
-pub struct Load {
-    pub producers: usize,
-    pub in_flight: usize,
-    pub bytes: usize,
-    pub acks: i16,
-    pub replication_factor: i16,
-    pub warmup: Duration,
-    pub measured: Duration,
-}
-
-pub async fn run(bootstrap: SocketAddr, load: Load) -> Result<(), Failed> {
+/// Writes one record after the other to a new topic.
+pub async fn run(bootstrap: SocketAddr, measured: Duration) -> Result<(), Failed> {
     let topic = format!("bench-produce-{}", std::process::id());
-    let factor = load.replication_factor;
-    let leaders = cluster::create_topic(bootstrap, &topic, load.producers, factor).await?;
-    let mut tasks = Vec::new();
-    for (partition, leader) in leaders.into_iter().enumerate() {
-        tasks.push(tokio::spawn(produce(leader.address, topic.clone(), partition, load)));
-    }
-    let mut times = Vec::new();
-    for task in tasks {
-        times.extend(task.await??);
-    }
-    let times = Times::new(times);
-    println!(
-        "{} producers, {} in flight, {} bytes, acks={}: {}",
-        load.producers,
-        load.in_flight,
-        load.bytes,
-        load.acks,
-        times.line(load.measured)
-    );
-    Ok(())
-}
-
-/// Runs one producer. Returns the latencies of the requests that complete within the measured time.
-async fn produce(
-    to: HostPort,
-    topic: String,
-    partition: usize,
-    load: Load,
-) -> Result<Vec<Duration>, Failed> {
-    let connection = cluster::connect(&to).await?;
-    let request = one_record(&connection, &topic, partition, load.bytes, load.acks)?;
+    let leaders = cluster::create_topic(bootstrap, &topic, 1, 1).await?;
+    let leader = leaders.first().ok_or_else(|| Failed("the topic has no leader".into()))?;
+    let connection = cluster::connect(&leader.address).await?;
+    let mut builder = BatchBuilder::new();
+    builder.append(now()?, None, Some(&[b'v'; VALUE_BYTES]), &[])?;
+    let batch = builder.build()?;
+    let request = connection.encode(PRODUCE_VERSION, &request(&topic, 0, 1, &batch)?)?;
     // A new leader accepts writes after a short delay.
     write_with_retries(&connection, &request).await?;
-    let begin = Instant::now();
-    let (from, until) = (begin + load.warmup, begin + load.warmup + load.measured);
-    let mut sent = VecDeque::new();
-    let mut times = Vec::new();
-    loop {
-        while sent.len() < load.in_flight && Instant::now() < until {
-            sent.push_back((Instant::now(), connection.start(&request).await?));
-        }
-        let Some((at, pending)) = sent.pop_front() else { return Ok(times) };
-        let response = connection.receive(pending).await?;
-        let now = Instant::now();
-        check(&response)?;
-        if now >= from && now < until {
-            times.push(now - at);
+    let (begin, mut times) = (Instant::now(), Vec::new());
+    while begin.elapsed() < WARM_UP + measured {
+        let sent = Instant::now();
+        write(&connection, &request).await?;
+        if sent - begin >= WARM_UP {
+            times.push(sent.elapsed());
         }
     }
-}
-
-/// A request that writes one record.
-pub fn one_record(
-    connection: &Connection,
-    topic: &str,
-    partition: usize,
-    bytes: usize,
-    acks: i16,
-) -> Result<EncodedRequest, Failed> {
-    let mut builder = BatchBuilder::new();
-    let value: Vec<u8> = (0..bytes).map(|at| (at * 31 % 251) as u8).collect();
-    builder.append(now()?, None, Some(&value), &[])?;
-    let batch = builder.build()?;
-    let request = request(topic, partition, acks, &batch)?;
-    Ok(connection.encode(PRODUCE_VERSION, &request)?)
+    println!("{}", Times::new(times).line(measured));
+    Ok(())
 }
 
 /// A request that writes `batch`.
@@ -115,7 +60,7 @@ pub fn request<'a>(
 }
 
 /// Sends a request and checks the response.
-pub async fn write(connection: &Connection, request: &EncodedRequest) -> Result<(), Failed> {
+async fn write(connection: &Connection, request: &EncodedRequest) -> Result<(), Failed> {
     let pending = connection.start(request).await?;
     check(&connection.receive(pending).await?)
 }

@@ -10,11 +10,6 @@ pub fn cpu_time() -> Duration {
     Duration::try_from(time).unwrap_or_default()
 }
 
-/// CPU time of all threads of this process.
-pub fn process_cpu_time() -> Duration {
-    Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default()
-}
-
 /// Sorted latencies of a run.
 pub struct Times(Vec<Duration>);
 

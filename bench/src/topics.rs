@@ -30,9 +30,6 @@ pub struct Load {
     /// Prefix of the topic names.
     #[arg(long, default_value = "bench")]
     pub prefix: String,
-    /// Send the requests to the bootstrap broker, which forwards them, instead of the active controller.
-    #[arg(long)]
-    pub forwarded: bool,
     /// Delete the topics afterwards.
     #[arg(long)]
     pub delete: bool,
@@ -43,8 +40,12 @@ pub async fn run(bootstrap: SocketAddr, load: Load) -> Result<(), Failed> {
     let start = Arc::new(Barrier::new(load.clients + 1));
     let mut tasks = Vec::new();
     for client in 0..load.clients {
-        let to = if load.forwarded { cluster::host_port(bootstrap) } else { controller.clone() };
-        tasks.push(tokio::spawn(create(to, load.clone(), client, Arc::clone(&start))));
+        tasks.push(tokio::spawn(create(
+            controller.clone(),
+            load.clone(),
+            client,
+            Arc::clone(&start),
+        )));
     }
     start.wait().await;
     let begin = Instant::now();

@@ -165,7 +165,6 @@ const SOAK: Lane = &[
         "env BROKER=kafka cargo test --workspace --test program transcripts::",
     )
     .needs(&["programs", "kafka"]),
-    // With the profile `dist`, which it builds.
     Stage::new("partitions", 90, "bench/partitions.py"),
     Stage::new("metrics-scale", 20, "tests/console/run --scrapes").needs(&["console"]),
     Stage::new("console-scale", 90, "tests/console/run --scale").needs(&["console"]),
