@@ -21,7 +21,6 @@ from runner.process import Process, free_ports
 MINIO = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chronik/minio-2025.01.20/bin/minio"
 BUCKET, REGION, ACCESS_KEY, SECRET_KEY = "records", "us-east-1", "chronik-test", "chronik-test-secret"
 TIMEOUT_S = 120
-LINK_CHUNK_BYTES = 64 << 10
 ERRORS = {403: "AccessDenied", 503: "SlowDown"}
 
 
@@ -116,9 +115,7 @@ class Proxy(ThreadingHTTPServer):
         """With `signs`, the proxy replaces the signatures, which MinIO refuses from a node with a shifted clock."""
         super().__init__(("127.0.0.1", 0), Forwarder)
         self.store, self.signs, self.requests, self.lock = store, signs, Counter(), threading.Lock()
-        self.fault, self.affected, self.delay_s, self.changed = None, 0, 0, threading.Condition()
-        # For benchmarks: the bytes per second of all responses together, and a function that selects writes for a 503.
-        self.rate, self.link, self.throttles, self.sent, self.received, self.puts, self.most_puts = None, threading.Lock(), None, 0, 0, 0, 0
+        self.fault, self.affected, self.changed = None, 0, threading.Condition()
         self.settings = {
             "remote.log.storage.url": f"s3://{BUCKET}", "remote.log.storage.endpoint": f"http://127.0.0.1:{self.server_port}",
             "remote.log.storage.region": REGION, "remote.log.storage.access.key": ACCESS_KEY, "remote.log.storage.secret.key": SECRET_KEY,
@@ -173,20 +170,13 @@ class Forwarder(BaseHTTPRequestHandler):
         with proxy.lock:
             proxy.requests[operation, folder[1] if folder else ""] += 1
             proxy.affected += fault is not None
-            proxy.received += length
-            if operation == "put" and proxy.throttles and proxy.throttles(self.path):
-                fault = "503"
         if fault in ("503", f"deny {operation}"):
             status = 503 if fault == "503" else 403
             return self.respond(status, [], f"<Error><Code>{ERRORS[status]}</Code><Message>a fault of the test</Message></Error>".encode())
         with proxy.changed:
             proxy.changed.wait_for(lambda: proxy.fault != "hanging")
-        with proxy.lock:
-            proxy.puts += operation == "put"
-            proxy.most_puts = max(proxy.most_puts, proxy.puts)
-        time.sleep(1 if fault == "slow" else proxy.delay_s)
-        with proxy.lock:
-            proxy.puts -= operation == "put"
+        if fault == "slow":
+            time.sleep(1)
         headers = {name.lower(): value for name, value in self.headers.items()}
         if proxy.signs:
             headers |= signed(self.command, self.path, headers["host"], body)
@@ -206,12 +196,4 @@ class Forwarder(BaseHTTPRequestHandler):
                 self.send_header(name, value)
         self.send_header("Content-Length", str(len(content)))
         self.end_headers()
-        if not (rate := self.server.rate):
-            self.wfile.write(content)
-            return
-        for at in range(0, len(content), LINK_CHUNK_BYTES):
-            chunk = content[at:at + LINK_CHUNK_BYTES]
-            with self.server.link:
-                time.sleep(len(chunk) / rate)
-                self.server.sent += len(chunk)
-            self.wfile.write(chunk)
+        self.wfile.write(content)
