@@ -277,6 +277,23 @@ impl SegmentView {
         scan.check_end(viewed.end).map(|()| None)
     }
 
+    /// The header of the batch that contains `offset`. Damage to its records does not matter.
+    fn header_at(
+        &self,
+        viewed: &ViewedSegment,
+        offset: Offset,
+    ) -> Result<Option<BatchHeader>, DiskError> {
+        let path = path_of(&self.dir, viewed.segment.base, "log");
+        let file = self.shared.files.read(&path)?;
+        let mut scan = self.scan_before(&file, &path, viewed, offset)?;
+        while let Some((_, header)) = scan.next()? {
+            if header.last_offset() >= offset {
+                return Ok(Some(header));
+            }
+        }
+        scan.check_end(viewed.end).map(|()| None)
+    }
+
     /// Checks that the first segment contains `from`.
     pub(crate) fn check_start(&self, from: Offset) -> Result<(), DiskError> {
         match self.segments.first().filter(|first| first.segment.base > from) {
@@ -326,9 +343,7 @@ impl SegmentView {
             header.last_offset() == offset && header.max_timestamp == entry.timestamp
         };
         let is_within = (base..viewed.end).contains(&offset);
-        if is_within
-            && self.find(viewed, offset, |_| true)?.is_some_and(|(header, _)| is_named(&header))
-        {
+        if is_within && self.header_at(viewed, offset)?.as_ref().is_some_and(is_named) {
             return Ok(offset);
         }
         self.suspect_indexes(viewed);

@@ -5,11 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use chronik_env::{DiskCallKind, DiskFault, SimDisk};
-use chronik_protocol::batch::{HEADER_BYTES, batches};
-use chronik_types::{Offset, Timestamp};
+use chronik_journal::WriteClass;
+use chronik_protocol::batch::{BatchBuilder, HEADER_BYTES, assign_base_offset, batches};
+use chronik_types::{LeaderEpoch, Offset, Timestamp};
 
 use super::flushing::TestStorage;
 use crate::{LogConfig, LogRead, ReadError, ReadLimit, SegmentRead};
+
+const SEGMENT: &str = "/data/a/topic-0/00000000000000000000.log";
 
 /// A log whose batches have values of these sizes, and are only in a segment.
 fn flushed(sizes: &[usize]) -> TestStorage {
@@ -62,7 +65,7 @@ fn a_read_returns_all_batches_that_fit_and_reads_little_of_the_next() {
 #[test]
 fn a_lookup_by_timestamp_reports_a_damaged_record_as_damage_of_its_segment() {
     let test = flushed(&[100, 100]);
-    let path = Path::new("/data/a/topic-0/00000000000000000000.log");
+    let path = Path::new(SEGMENT);
     let end = test.log.end();
     let lookups =
         [test.log.offset_for_timestamp(Timestamp(0), end), test.log.offset_of_max_timestamp(end)];
@@ -76,4 +79,26 @@ fn a_lookup_by_timestamp_reports_a_damaged_record_as_damage_of_its_segment() {
             test.disk.flip_bits(path, at, 2).unwrap();
         }
     }
+}
+
+#[test]
+fn a_lookup_by_timestamp_needs_no_records_of_the_batch_that_the_index_names() {
+    let mut test = TestStorage::open(SimDisk::new(1));
+    test.log.set_config(Arc::new(LogConfig { index_interval_bytes: 1, ..LogConfig::default() }));
+    let mut ends = vec![0];
+    for offset in 0..3 {
+        let mut builder = BatchBuilder::new();
+        builder.append(Timestamp(10 * offset), None, Some(b"value"), &[]).unwrap();
+        let mut batch = builder.build().unwrap();
+        assign_base_offset(&mut batch, Offset(offset), LeaderEpoch(0));
+        ends.push(ends.last().unwrap() + batch.len() as u64);
+        let mut permit = test.storage.try_admit(WriteClass::Client, batch.len()).unwrap();
+        test.log.append_at(&mut permit, batch).unwrap();
+    }
+    test.sync_journal();
+    test.storage.flush_all().unwrap();
+    test.sync_journal();
+    test.disk.flip_bits(Path::new(SEGMENT), ends[2] - 2, 1).unwrap();
+    let found = test.log.offset_for_timestamp(Timestamp(15), test.log.end()).run();
+    assert_eq!(found.unwrap().unwrap().offset, Offset(2));
 }
