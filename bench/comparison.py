@@ -15,34 +15,34 @@ class Row(NamedTuple):
 
 LATENCY = Row("latency at 1,000 records/s, p50, ms", "latency", "p50_ms")
 JAVA = Row("Java, 24 partitions, MB/s", "java-24")
-MANY = Row("librdkafka, 2,000 partitions, MB/s", "librdkafka-2000")
 LARGE = Row("large batches, MB/s", "large")
-MEMORY = Row("memory after all loads, MB", "node", "loaded_mb")
+MEMORY = Row("memory after all loads, MiB", "node", "loaded_mb")
 WRITES = [
     LATENCY,
     Row("the same, p99, ms", "latency", "p99_ms"),
     Row("Java, 1 partition, MB/s", "java-1"),
+    Row("its write operations per GB", "java-1", "operations_per_gb"),
     JAVA,
     Row("its bytes written per byte", "java-24", "bytes_per_byte"),
+    Row("its CPU seconds per GB", "java-24", "cpu_s_per_gb"),
     Row("librdkafka, 6 partitions, MB/s", "librdkafka-6"),
-    MANY,
-    Row("its disk writes per GB", "librdkafka-2000", "operations_per_gb"),
+    Row("librdkafka, 2,000 partitions, MB/s", "librdkafka-2000"),
+    Row("its write operations per GB", "librdkafka-2000", "operations_per_gb"),
 ]
 ROWS = {
     "fast": [
-        *WRITES[:4],
-        Row("its CPU seconds per GB", "java-24", "cpu_s_per_gb"),
-        *WRITES[5:],
+        *WRITES,
         LARGE,
         Row("their CPU seconds per GB", "large", "cpu_s_per_gb"),
         Row("six readers together, MB/s", "readers"),
         Row("their CPU seconds per GB", "readers", "cpu_s_per_gb"),
-        Row("memory after the start, MB", "node", "idle_mb"),
+        Row("memory after the start, MiB", "node", "idle_mb"),
         MEMORY,
         Row("start until ready, s", "node", "ready_s"),
     ],
     "cloud": WRITES,
 }
+HEADLINES = {"fast": [JAVA, LARGE], "cloud": [LATENCY, JAVA]}
 KILLS = {"kill-leader": "a leader", "kill-controller": "a leader and controller"}
 
 
@@ -84,6 +84,6 @@ class Results:
     def headlines(self) -> str:
         """The table of the README, with the default settings of both systems."""
         defaults = SETUPS["fast"].targets
-        rows = [(f"{setup} disk: {row.text}", setup, row) for setup in ROWS for row in (LATENCY, JAVA, MANY, LARGE) if row in ROWS[setup]]
-        rows += [(MEMORY.text, "fast", MEMORY), ("seconds without writes after `kill -9` of a leader", "failover", Row("", "kill-leader", "java"))]
+        rows = [(f"{setup} disk: {row.text}", setup, row) for setup, chosen in HEADLINES.items() for row in chosen]
+        rows += [(MEMORY.text, "fast", MEMORY), ("three nodes: seconds without writes after `kill -9` of a leader", "failover", Row("", "kill-leader", "java"))]
         return table(["", "Chronik, on disk", "Kafka, page cache"], [[text, *self.cells(setup, row, defaults)] for text, setup, row in rows])

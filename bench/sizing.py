@@ -5,7 +5,6 @@ from statistics import median
 
 import report
 from comparison import Results
-from loads import CLOUD
 
 RATES_MB_PER_S = (10, 100, 1000)
 REPLICAS = 3
@@ -18,7 +17,7 @@ SECONDS_PER_DAY = 86_400
 def table(results: Results) -> str:
     write = median(results.values("replicated", "Chronik", "java-24", "cpu_s_per_gb"))
     read = median(results.values("fast", "Chronik", "readers", "cpu_s_per_gb"))
-    volume = CLOUD.mb_per_s / median(results.values("cloud", "Chronik", "java-24", "bytes_per_byte"))
+    volume = median(results.values("cloud", "Chronik", "java-24", "mb_per_s"))
     # The need for 1 MB/s. Each of the three nodes has at least one.
     counts = {
         f"cores: {report.number(write)} s per GB written to three nodes, {report.number(read)} per GB read": (write + READERS * read) / 1000,
