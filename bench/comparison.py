@@ -15,6 +15,7 @@ class Row(NamedTuple):
 
 LATENCY = Row("latency at 1,000 records/s, p50, ms", "latency", "p50_ms")
 JAVA = Row("Java, 24 partitions, MB/s", "java-24")
+MANY = Row("librdkafka, 2,000 partitions, MB/s", "librdkafka-2000")
 LARGE = Row("large batches, MB/s", "large")
 MEMORY = Row("memory after all loads, MiB", "node", "loaded_mb")
 WRITES = [
@@ -26,7 +27,7 @@ WRITES = [
     Row("its bytes written per byte", "java-24", "bytes_per_byte"),
     Row("its CPU seconds per GB", "java-24", "cpu_s_per_gb"),
     Row("librdkafka, 6 partitions, MB/s", "librdkafka-6"),
-    Row("librdkafka, 2,000 partitions, MB/s", "librdkafka-2000"),
+    MANY,
     Row("its write operations per GB", "librdkafka-2000", "operations_per_gb"),
 ]
 ROWS = {
@@ -42,7 +43,7 @@ ROWS = {
     ],
     "cloud": WRITES,
 }
-HEADLINES = {"fast": [JAVA, LARGE], "cloud": [LATENCY, JAVA]}
+HEADLINES = {"fast": [JAVA, MANY, LARGE], "cloud": [LATENCY, JAVA, MANY]}
 KILLS = {"kill-leader": "a leader", "kill-controller": "a leader and controller"}
 
 

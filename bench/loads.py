@@ -65,17 +65,19 @@ def warm_up(cluster: LoadedCluster, topic: str) -> None:
 class Load:
     run: Callable[[LoadedCluster, str], Result]
     partitions: int
-    # Fills the topic before the measurement.
+    # Uses the topic once before the measurements.
     prepare: Callable[[LoadedCluster, str], Result] | None = None
 
 
+# As with keys, each record goes to another partition.
+SPREAD = ["enable.idempotence=true", "sticky.partitioning.linger.ms=0"]
 LOADS = {
     "latency": Load(latency, 1),
     "java-1": Load(java, 1),
     "java-24": Load(java, 24),
     "librdkafka-6": Load(partial(librdkafka, 5, []), 6),
-    # As with keys, each record goes to another partition.
-    "librdkafka-2000": Load(partial(librdkafka, 12, ["enable.idempotence=true", "sticky.partitioning.linger.ms=0"]), 2000),
+    # The first load of a topic also pays for the files of its partitions.
+    "librdkafka-2000": Load(partial(librdkafka, 10, SPREAD), 2000, prepare=partial(librdkafka, 4, SPREAD)),
     "large": Load(partial(large_batches, 0, 4), 6),
     "sustained": Load(partial(large_batches, 10, 6), 6),
     "readers": Load(readers, 6, prepare=partial(large_batches, 0, 3)),

@@ -44,6 +44,8 @@ def run(setup: Setup, system: str, targets: list[str], loads: list[str]) -> list
         results = []
         for name in loads:
             cluster.create_topic(name, LOADS[name].partitions)
+            if prepare := LOADS[name].prepare:
+                prepare(cluster, name)
             for target in targets:
                 cluster.run("topic", "alter", name, "-y", "-c", TARGETS[target].setting)
                 figures = measure(cluster, volumes, name, LOADS[name])
@@ -55,8 +57,6 @@ def run(setup: Setup, system: str, targets: list[str], loads: list[str]) -> list
 
 
 def measure(cluster: LoadedCluster, volumes: list[Mounted], topic: str, load: Load) -> dict[str, float]:
-    if load.prepare:
-        load.prepare(cluster, topic)
     for discarded in range(ATTEMPTS):
         flush(cluster)
         os.sync()

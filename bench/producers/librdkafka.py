@@ -3,6 +3,7 @@
 import sys
 import time
 from functools import partial
+from threading import Thread
 
 from confluent_kafka import Producer  # type: ignore[import-not-found]
 
@@ -15,21 +16,27 @@ def fail(error: object, _: object) -> None:
 
 
 def at_rate(producer: Producer, topic: str, rate: int, seconds: int) -> None:
-    lines = []
+    lines, errors = [], []
 
-    def delivered(planned: float, error: object, message: object) -> None:
-        fail(error, message)
+    def delivered(planned: float, error: object, _: object) -> None:
+        errors.append(error)
         lines.append(f"{planned},{(time.time() - planned) * 1000}")
 
+    def poll() -> None:
+        while len(lines) < rate * seconds:
+            producer.poll(0.1)
+
+    # poll waits only for whole milliseconds, so it cannot also wait for the time of the next record.
+    poller = Thread(target=poll, daemon=True)
+    poller.start()
     begin = time.time()
     for number in range(rate * seconds):
         planned = begin + number / rate
-        while (left := planned - time.time()) > 0:
-            # poll waits only for whole milliseconds.
-            if not producer.poll(left) and left < 0.001:
-                time.sleep(left)
+        time.sleep(max(planned - time.time(), 0))
         producer.produce(topic, VALUE, on_delivery=partial(delivered, planned))
-    producer.flush()
+    poller.join()
+    for error in errors:
+        fail(error, None)
     print("\n".join(lines))
 
 
