@@ -15,6 +15,7 @@ pub(crate) mod feature_levels;
 pub(crate) mod identity;
 pub(crate) mod incarnations;
 mod journal_starts;
+mod kafka_directory;
 pub(crate) mod measurements;
 pub(crate) mod meta_properties;
 pub(crate) mod metadata_log;

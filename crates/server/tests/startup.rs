@@ -97,3 +97,37 @@ fn a_node_in_the_image_has_the_given_id_and_logs_the_lines_of_kafka() {
         assert!(stored.contains(&format!("cluster.id={ID}")), "{stored}");
     }
 }
+
+#[test]
+fn a_directory_of_kafka_is_refused_unless_the_node_has_used_it() {
+    let directory = Directory::new("of-kafka");
+    let [own, kafka] = ["own", "kafka"].map(|name| directory.0.join(name));
+    let node = Node::start(&own);
+    assert_eq!(node.shell("chronik produce orders kept", &directory.0).code, 0);
+    std::fs::create_dir_all(kafka.join("__cluster_metadata-0")).unwrap();
+    for id in ["4L6g3nShT-eMCtK--X86sw", "MkU3OEVBNTcwNTJENDM2Qk"] {
+        let meta =
+            format!("cluster.id={id}\ndirectory.id=AQEBAQEBAQEBAQEBAQEBAQ\nnode.id=1\nversion=1\n");
+        std::fs::write(kafka.join("meta.properties"), &meta).unwrap();
+        let start = "chronik start --data-dir kafka --override listeners=PLAINTEXT://127.0.0.1:0 \
+                     --override admin.listener=";
+        let refused = node.shell(start, &directory.0);
+        assert!(
+            refused.code == 1 && refused.text.contains("docs/migrating.md"),
+            "{}",
+            refused.text
+        );
+        assert_eq!(kafka.read_dir().unwrap().count(), 2);
+        assert_eq!(std::fs::read_to_string(kafka.join("meta.properties")).unwrap(), meta);
+    }
+    drop(node);
+    std::fs::create_dir(own.join("__cluster_metadata-0")).unwrap();
+    // The first releases wrote no list of the directories.
+    for has_list in [true, false] {
+        if !has_list {
+            std::fs::remove_file(own.join("directories")).unwrap();
+        }
+        let read = Node::start(&own).shell("chronik consume orders --all", &directory.0);
+        assert!(read.text.contains("kept"), "{}", read.text);
+    }
+}

@@ -26,7 +26,7 @@ use crate::node::meta_properties::MetaProperties;
 use crate::node::primary_directory::find_primary_directory;
 use crate::node::start::JOURNAL_DIR;
 use crate::node::unusable_volumes::{UnusableVolume, unusable_volumes};
-use crate::node::{feature_levels, incarnations};
+use crate::node::{feature_levels, incarnations, kafka_directory};
 
 /// The key with which an operator gives up data directories.
 const LOST_KEY: &str = "log.dirs.lost";
@@ -79,6 +79,9 @@ pub enum IdentityError {
         /// The value of this node.
         expected: String,
     },
+    /// The directory has the files of Apache Kafka.
+    #[error("{} is a data directory of Apache Kafka, whose files this program does not read; nothing was changed. Set log.dirs to an empty directory, or mount an empty volume. To keep the records, run Kafka with this one and copy them (docs/migrating.md)", .0.display())]
+    OfKafka(PathBuf),
     /// A journal could not be read.
     #[error(transparent)]
     Journal(#[from] JournalOpenError),
@@ -175,6 +178,9 @@ impl DataDirectories {
         (log_dirs, journal_dir): (&[PathBuf], Option<&Path>),
         configs: &ConfigMap,
     ) -> Result<Self, IdentityError> {
+        if let Some(dir) = kafka_directory::find(&*env.disk, log_dirs, journal_dir) {
+            return Err(IdentityError::OfKafka(dir.clone()));
+        }
         let given_up = given_up(configs);
         let unusable = unusable_volumes(&*env.disk, log_dirs, &given_up);
         let mut paths = log_dirs.to_vec();
