@@ -33,6 +33,7 @@ mod sources;
 pub use bootstrap_users::BootstrapUser;
 pub use connection_limits::{AcceptLimits, AddressLimits, ConnectionLimits};
 pub use error::{ConfigError, Origin};
+pub use image::DataDirectory;
 pub use node::{
     AdminListener, AdminUsers, Authorizer, ClientAuth, Cluster, ConsoleMode, Exposure, Groups,
     HostPort, HttpAddress, IdentityProvider, Journal, Listener, LogFormat, Memory, Network,

@@ -71,7 +71,10 @@ impl Settings {
             }
         }
         if image::is_image(&sources.environment) {
-            for (key, value) in image::defaults(&settings.values) {
+            if !["log.dirs", "log.dir"].iter().any(|key| settings.values.contains_key(*key)) {
+                settings.notices.extend(sources.image_data.notice());
+            }
+            for (key, value) in image::defaults(&settings.values, sources.image_data) {
                 settings.add(key.to_owned(), value.to_owned(), Origin::Image);
             }
         }

@@ -103,6 +103,8 @@ pub struct Sources {
     pub data_dir: Option<String>,
     /// The one of `log.dirs` that has the files of the node, if it is not the first.
     pub primary_dir: Option<PathBuf>,
+    /// The default of `log.dir` in the container image.
+    pub image_data: image::DataDirectory,
     /// The machine, for defaults.
     pub machine: Machine,
 }
@@ -118,7 +120,8 @@ impl Sources {
         config: Option<&Path>,
     ) -> Result<Self, UnreadableConfig> {
         let mut environment = env_vars();
-        let mounted = image::is_image(&environment).then_some(Path::new(image::MOUNTED_FILE));
+        let in_image = image::is_image(&environment);
+        let mounted = in_image.then_some(Path::new(image::MOUNTED_FILE));
         let file = match config.or(mounted).map(|path| ConfigFile::read(disk, path)) {
             Some(Err(UnreadableConfig::Io { error, .. }))
                 if config.is_none() && error.kind() == io::ErrorKind::NotFound =>
@@ -134,6 +137,7 @@ impl Sources {
                 reason: error.to_string(),
             })
         });
-        Ok(Self { file, environment, jaas_file, ..Self::default() })
+        let image_data = in_image.then(|| image::DataDirectory::find(disk)).unwrap_or_default();
+        Ok(Self { file, environment, jaas_file, image_data, ..Self::default() })
     }
 }
