@@ -89,10 +89,7 @@ const VARIABLES: &Table = &[
          sasl.password sasl.oauthbearer.client.id sasl.oauthbearer.client.secret",
         "they are settings of clients",
     ),
-    (
-        "client.users client.passwords",
-        "only Bitnami's scripts read them; bootstrap.scram.credentials creates the first users",
-    ),
+    ("client.users client.passwords", "they define users for SASL, but no listener has it"),
     (
         "inter.broker.user inter.broker.password controller.user controller.password",
         "only Bitnami's scripts read them; nodes authenticate each other with cluster.secret",

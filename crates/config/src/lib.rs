@@ -15,6 +15,7 @@
 //! (`chronik-metadata`), and the options of the other crates (`chronik-server` creates them from a
 //! [`NodeConfig`]).
 
+mod bitnami;
 mod bootstrap_users;
 mod connection_limits;
 mod credential_files;

@@ -42,6 +42,7 @@ pub use self::without_effect::warning_of_unused_keys;
 pub use chronik_types::HostPort;
 
 use self::{cluster::SESSION_TIMEOUT, values::Values};
+use crate::bitnami::ClientUsers;
 use crate::settings::{Setting, Settings};
 use crate::{BootstrapUser, ConfigError, Origin, Sources, bootstrap_users, image};
 
@@ -275,7 +276,8 @@ pub enum LogFormat {
 /// # Errors
 /// All errors, in the order of the sources.
 pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
-    let Settings { values: settings, mut errors, notices, .. } = Settings::read(sources);
+    let Settings { values: settings, mut errors, notices, client_users, .. } =
+        Settings::read(sources);
     let mut values = Values::new(&settings);
     values.notices = notices;
     without_effect::reject_dangerous(&mut values);
@@ -284,7 +286,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     let quorum = quorum::parse(&mut values);
     let own_voter = quorum.voters.iter().find(|voter| voter.id == node_id);
     let own_voter = own_voter.map(|voter| voter.address.clone());
-    let jaas = jaas_sections(sources);
+    let jaas = jaas_sections(sources, &client_users);
     let sections = jaas.as_deref().unwrap_or_default();
     let mut listeners =
         listeners::resolve(&mut values, roles, own_voter.as_ref(), &sources.machine, sections);
@@ -390,9 +392,13 @@ fn static_configs(settings: &BTreeMap<String, Setting>, values: &Values<'_>) -> 
 }
 
 /// The sections of the JAAS file.
-fn jaas_sections(sources: &Sources) -> Result<Vec<jaas::Section>, ConfigError> {
+fn jaas_sections(
+    sources: &Sources,
+    users: &ClientUsers,
+) -> Result<Vec<jaas::Section>, ConfigError> {
     let file = match &sources.jaas_file {
-        None => return Ok(Vec::new()),
+        None if users.is_empty() => return Ok(Vec::new()),
+        None => return Ok(users.jaas_sections()),
         Some(file) => file.as_ref().map_err(Clone::clone)?,
     };
     jaas::parse_file(&file.text).map_err(|error| {

@@ -6,8 +6,9 @@ use chronik_config_keys::{ConfigKey, broker_key};
 use chronik_types::Secret;
 
 use crate::{
-    ConfigError, Origin, Sources, environment, foreign_keys, image, properties, providers,
-    similar_keys,
+    ConfigError, Origin, Sources,
+    bitnami::{self, ClientUsers},
+    environment, foreign_keys, image, properties, providers, similar_keys,
 };
 
 /// Shown instead of a secret.
@@ -30,6 +31,7 @@ pub(crate) struct Settings {
     pub(crate) values: BTreeMap<String, Setting>,
     pub(crate) errors: Vec<ConfigError>,
     pub(crate) notices: Vec<String>,
+    pub(crate) client_users: ClientUsers,
     /// The keys and variables of other software, by the reason why they are ignored.
     foreign: BTreeMap<&'static str, Vec<String>>,
     declarations: BTreeMap<String, String>,
@@ -50,7 +52,10 @@ impl Settings {
                 }
             }
         }
-        for (variable, key, value) in environment::settings(&sources.environment) {
+        let (of_users, variables): (Vec<_>, Vec<_>) = environment::settings(&sources.environment)
+            .into_iter()
+            .partition(|(variable, ..)| [bitnami::USERS, bitnami::PASSWORDS].contains(variable));
+        for (variable, key, value) in variables {
             settings.add(key, value.to_owned(), Origin::Environment { variable: variable.into() });
         }
         for text in &sources.overrides {
@@ -78,10 +83,46 @@ impl Settings {
                 settings.add(key.to_owned(), value.to_owned(), Origin::Image);
             }
         }
+        if settings.has_sasl() {
+            settings.add_client_users(sources);
+        } else {
+            for (variable, key, value) in of_users {
+                settings.add_unknown(key, value, Origin::Environment { variable: variable.into() });
+            }
+        }
         for (reason, names) in std::mem::take(&mut settings.foreign) {
             settings.notices.push(format!("ignored: {}: {reason}", names.join(", ")));
         }
         settings
+    }
+
+    /// Whether a listener has a protocol with SASL.
+    fn has_sasl(&self) -> bool {
+        let value = |key: &str| self.values.get(key).map(|set| set.value.to_uppercase());
+        let protocols = value("listener.security.protocol.map").unwrap_or_default();
+        let protocols: BTreeMap<_, _> =
+            protocols.split(',').filter_map(|pair| pair.trim().split_once(':')).collect();
+        let listeners = value("listeners").or_else(|| value("advertised.listeners"));
+        listeners.unwrap_or_default().split(',').any(|listener| {
+            let name = listener.trim().split(':').next().unwrap_or_default();
+            protocols.get(name).unwrap_or(&name).trim().starts_with("SASL_")
+        })
+    }
+
+    fn add_client_users(&mut self, sources: &Sources) {
+        match ClientUsers::read(&sources.environment) {
+            Ok(users) if users.is_empty() => {}
+            Ok(users) => {
+                for (key, value) in users.defaults() {
+                    if let Some(known) = broker_key(key).filter(|_| !self.values.contains_key(key))
+                    {
+                        self.set(key.to_owned(), known, value, bitnami::origin());
+                    }
+                }
+                self.client_users = users;
+            }
+            Err(error) => self.errors.push(error),
+        }
     }
 
     fn syntax_error(&mut self, origin: Origin, reason: String) {

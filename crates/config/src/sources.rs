@@ -7,7 +7,7 @@ use std::{
 
 use chronik_env::{Disk, env_vars};
 
-use crate::{ConfigError, Origin, credential_files, environment, image, properties};
+use crate::{ConfigError, Origin, bitnami, credential_files, environment, image, properties};
 
 /// The maximum size of a configuration file.
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -131,13 +131,18 @@ impl Sources {
             file => file.transpose()?,
         };
         credential_files::resolve(&mut environment, disk)?;
-        let jaas_file = environment::jaas_path(&environment).map(|path| {
+        // Only Bitnami's scripts would write this one.
+        let is_generated =
+            |path: &&Path| path.starts_with(bitnami::DIRECTORY) && !disk.exists(path);
+        let jaas_path = environment::jaas_path(&environment).filter(|path| !is_generated(path));
+        let jaas_file = jaas_path.map(|path| {
             ConfigFile::read(disk, path).map_err(|error| ConfigError::Syntax {
                 origin: Origin::Environment { variable: "KAFKA_OPTS".to_owned() },
                 reason: error.to_string(),
             })
         });
-        let image_data = in_image.then(|| image::DataDirectory::find(disk)).unwrap_or_default();
+        let image_data =
+            if in_image { image::DataDirectory::find(disk) } else { Default::default() };
         Ok(Self { file, environment, jaas_file, image_data, ..Self::default() })
     }
 }

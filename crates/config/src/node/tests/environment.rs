@@ -48,7 +48,7 @@ fn other_variables_cause_a_notice_without_their_value() {
         ("KAFKA_ZOOKEEPER_SSL_CLIENT_ENABLE", "no ZooKeeper"),
         ("KAFKA_CFG_ZOOKEEPER_CONNECT", "no ZooKeeper"),
         ("KAFKA_CONFLUENT_SUPPORT_METRICS_ENABLE", "vendor"),
-        ("KAFKA_CLIENT_PASSWORDS", "bootstrap.scram.credentials"),
+        ("KAFKA_CLIENT_PASSWORDS", "no listener has it"),
     ] {
         let [notice] = &notices("", &format!("{variable}=${{x:hunter2}}"))[..] else {
             panic!("{variable}: not one notice")
@@ -139,6 +139,21 @@ fn the_variables_of_bitnami_set_keys() {
     let jaas = "listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config";
     assert_eq!(config.static_configs.keys().collect::<Vec<_>>(), [jaas, "num.partitions"]);
     assert_eq!(config.static_configs["num.partitions"], "3");
+}
+
+#[test]
+fn the_client_users_of_bitnami_have_all_mechanisms() {
+    let file = "listeners=CLIENT://:9092\nlistener.security.protocol.map=CLIENT:SASL_PLAINTEXT";
+    let variables = r#"KAFKA_CLIENT_USERS=ann,bob KAFKA_CLIENT_PASSWORDS=a"]\;b"#;
+    let config = parse(&with_variables(file, variables)).unwrap();
+    let sasl = config.listeners[0].sasl.as_ref().unwrap();
+    assert!(sasl.mechanisms.len() == 3 && !sasl.plain_users.is_empty());
+    let users = config.bootstrap_users.iter().map(|user| (&*user.name, user.password.expose()));
+    let (ann, bob) = (("ann", r#"a"]\"#), ("bob", "b"));
+    assert_eq!(users.collect::<Vec<_>>(), [ann, ann, bob, bob]);
+    assert!(error(file, "KAFKA_CLIENT_USERS=ann").contains("one password for each user"));
+    let unused = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,A:SASL_SSL";
+    assert!(parse(&with_variables(unused, variables)).unwrap().bootstrap_users.is_empty());
 }
 
 #[test]
