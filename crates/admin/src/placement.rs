@@ -14,7 +14,7 @@ use crate::{
     units::bytes,
 };
 
-/// A broker with less free space receives no replicas: the default of `journal.free.bytes.floor`.
+/// The default of `journal.free.bytes.floor`, or an eighth of a smaller disk, is not available for replicas.
 const FREE_BYTES_MIN: i64 = 256 << 20;
 
 /// The replicas of a cluster.
@@ -25,6 +25,7 @@ pub struct Placement {
     assignments: Vec<Reassignment>,
     /// The input of the planner for each of `assignments`.
     partitions: Vec<Partition>,
+    /// The space of each broker that is available for replicas.
     free_bytes: HashMap<i32, i64>,
 }
 
@@ -87,7 +88,8 @@ impl Placement {
         let (mut sizes, mut free_bytes) = (HashMap::new(), HashMap::new());
         for broker in &metadata.brokers {
             let Ok(directories) = sizes::of_broker(client, broker.id).await else { continue };
-            free_bytes.extend(directories.disk_free_bytes.map(|free| (broker.id, free)));
+            let floor = (directories.disk_total_bytes.unwrap_or(i64::MAX) / 8).min(FREE_BYTES_MIN);
+            free_bytes.extend(directories.disk_free_bytes.map(|free| (broker.id, free - floor)));
             for (name, bytes) in directories.replicas {
                 let size: &mut i64 = sizes.entry(name).or_default();
                 *size = bytes.max(*size);
@@ -137,7 +139,7 @@ impl Placement {
     /// Whether a broker can receive replicas.
     #[must_use]
     pub fn has_space(&self, broker: i32) -> bool {
-        self.free_bytes.get(&broker).is_none_or(|free| *free >= FREE_BYTES_MIN)
+        self.free_bytes.get(&broker).is_none_or(|free| *free >= 0)
     }
 
     /// The assignments of all partitions after a plan.
@@ -251,7 +253,7 @@ impl Placement {
             ));
         }
         let (growth, free) = (share.after.bytes - share.before.bytes, *self.free_bytes.get(&node)?);
-        (growth > free - FREE_BYTES_MIN).then(|| {
+        (growth > free).then(|| {
             format!(
                 "node {node} would receive {}, but has only {} free",
                 bytes(growth),

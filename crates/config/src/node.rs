@@ -13,6 +13,7 @@ mod listeners;
 mod node_authentication;
 mod quorum;
 mod registry_listener;
+mod resources;
 mod sasl;
 mod tier;
 mod tls;
@@ -35,6 +36,7 @@ pub use self::identity_provider::IdentityProvider;
 pub use self::listener_security::Authorizer;
 pub use self::node_authentication::NodeAuthentication;
 pub use self::registry_listener::RegistryListener;
+pub use self::resources::{Journal, Memory};
 pub use self::sasl::Sasl;
 pub use self::tier::Tier;
 pub use self::tls::{ClientAuth, Store, Tls, TlsVersions};
@@ -192,42 +194,6 @@ pub struct Network {
     pub failed_login_delay: Duration,
 }
 
-/// Memory limits, in bytes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Memory {
-    /// `memory.request.bytes`, or `queued.max.request.bytes`.
-    pub request_bytes: usize,
-    /// `memory.unflushed.bytes`.
-    pub unflushed_bytes: usize,
-    /// `memory.cached.bytes`.
-    pub cached_bytes: usize,
-    /// `memory.decompressed.batch.max.bytes`.
-    pub decompressed_batch_max_bytes: usize,
-    /// `memory.decompressed.bytes`.
-    pub decompressed_bytes: usize,
-    /// Limit for `log.cleaner.dedupe.buffer.size`: an eighth of the machine's memory.
-    pub key_map_bytes_max: usize,
-}
-
-/// Settings of the journal.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Journal {
-    /// `journal.dir`; by default in the primary directory.
-    pub dir: Option<PathBuf>,
-    /// `journal.file.bytes`.
-    pub file_bytes: u32,
-    /// `journal.max.bytes`.
-    pub max_bytes: u64,
-    /// `journal.group.max.bytes`.
-    pub group_max_bytes: u32,
-    /// `journal.recycle`.
-    pub recycle: bool,
-    /// `journal.direct.io`.
-    pub direct_io: bool,
-    /// `journal.free.bytes.floor`.
-    pub free_bytes_floor: u64,
-}
-
 /// Settings of consumer groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Groups {
@@ -332,8 +298,15 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     let log_dirs = log_dirs(&mut values);
     let environment = &sources.environment;
     let primary_dir = sources.primary_dir.as_ref().or(log_dirs.first());
-    let host =
-        tier::Host { roles, is_alone: only_voter, log_dirs: &log_dirs, primary_dir, environment };
+    let memory_bytes = sources.machine.memory_bytes;
+    let host = tier::Host {
+        roles,
+        is_alone: only_voter,
+        log_dirs: &log_dirs,
+        primary_dir,
+        environment,
+        memory_bytes,
+    };
     let tier = tier::resolve(&mut values, &host);
     let config = NodeConfig {
         node_id,
@@ -346,12 +319,12 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         console: console::mode(&values),
         oidc_client,
         log_dirs,
-        network: network(&mut values),
+        network: network(&mut values, memory_bytes),
         authorizer,
         exposures,
         bootstrap_users: bootstrap_users(&mut values),
-        memory: memory(&mut values, sources.machine.memory_bytes),
-        journal: journal(&mut values),
+        memory: resources::memory(&mut values, memory_bytes),
+        journal: resources::journal(&mut values, sources.machine.disk_bytes),
         tier,
         partition_metrics: values.flag("admin.metrics.partitions.enable"),
         metric_series_max: values.size("admin.metrics.series.max"),
@@ -440,7 +413,9 @@ fn log_dirs(values: &mut Values<'_>) -> Vec<PathBuf> {
     dirs.into_iter().map(PathBuf::from).collect()
 }
 
-fn network(values: &mut Values<'_>) -> Network {
+fn network(values: &mut Values<'_>, memory_bytes: u64) -> Network {
+    let request_max_bytes =
+        resources::memory_at_most(values, "socket.request.max.bytes", memory_bytes / 4);
     let idle = values.number("connections.max.idle.ms");
     let buffer = |key| NonZeroUsize::new(values.size(key));
     Network {
@@ -449,7 +424,7 @@ fn network(values: &mut Values<'_>) -> Network {
             receive_buffer_bytes: buffer("socket.receive.buffer.bytes"),
             send_buffer_bytes: buffer("socket.send.buffer.bytes"),
         },
-        request_max_bytes: values.size("socket.request.max.bytes"),
+        request_max_bytes,
         quota_windows: Windows {
             count: u32::try_from(values.count("quota.window.num")).unwrap_or(u32::MAX),
             length: Duration::from_secs(values.count("quota.window.size.seconds")),
@@ -460,51 +435,6 @@ fn network(values: &mut Values<'_>) -> Network {
             .map(Duration::from_millis),
         login_message_max_bytes: values.size("sasl.server.max.receive.size"),
         failed_login_delay: values.millis("connection.failed.authentication.delay.ms"),
-    }
-}
-
-/// Memory limits. The defaults for requests and unflushed records are fractions of the machine's memory,
-/// within fixed bounds. The default of the cache is constant, because a larger cache would only
-/// duplicate the page cache.
-fn memory(values: &mut Values<'_>, machine_bytes: u64) -> Memory {
-    const MIB: u64 = 1 << 20;
-    let request = (machine_bytes / 16).clamp(32 * MIB, 1024 * MIB);
-    let unflushed = (machine_bytes / 8).clamp(64 * MIB, 256 * MIB);
-    let decompressed = (machine_bytes / 32).clamp(128 * MIB, 2048 * MIB);
-    let queued = u64::try_from(values.number("queued.max.request.bytes")).ok().filter(|n| *n > 0);
-    let mut limit = |key: &'static str, default: u64| {
-        let bytes = values.set_number(key).unwrap_or(default);
-        values.derived.insert(key, bytes.to_string());
-        usize::try_from(bytes).unwrap_or(usize::MAX)
-    };
-    Memory {
-        request_bytes: limit("memory.request.bytes", queued.unwrap_or(request)),
-        unflushed_bytes: limit("memory.unflushed.bytes", unflushed),
-        decompressed_bytes: limit("memory.decompressed.bytes", decompressed),
-        cached_bytes: values.size("memory.cached.bytes"),
-        decompressed_batch_max_bytes: values.size("memory.decompressed.batch.max.bytes"),
-        key_map_bytes_max: usize::try_from(machine_bytes / 8).unwrap_or(usize::MAX),
-    }
-}
-
-fn journal(values: &mut Values<'_>) -> Journal {
-    let (file_bytes, max_bytes) =
-        (values.count("journal.file.bytes"), values.count("journal.max.bytes"));
-    if max_bytes < 4 * file_bytes {
-        let reason = format!(
-            "{max_bytes} is less than four times journal.file.bytes={file_bytes}; increase it or \
-             decrease journal.file.bytes"
-        );
-        values.reject("journal.max.bytes", reason);
-    }
-    Journal {
-        dir: values.set_text("journal.dir").map(PathBuf::from),
-        file_bytes: u32::try_from(file_bytes).unwrap_or(u32::MAX),
-        max_bytes,
-        group_max_bytes: u32::try_from(values.count("journal.group.max.bytes")).unwrap_or(u32::MAX),
-        recycle: values.flag("journal.recycle"),
-        direct_io: values.flag("journal.direct.io"),
-        free_bytes_floor: values.count("journal.free.bytes.floor"),
     }
 }
 

@@ -72,6 +72,8 @@ impl ConfigFile {
 pub struct Machine {
     /// Memory available to this process, in bytes.
     pub memory_bytes: u64,
+    /// The size of the smallest disk of the node, if it is known.
+    pub disk_bytes: Option<u64>,
     /// The host name, advertised if `listeners` has no host.
     pub host_name: Option<String>,
     /// A new random secret, which errors suggest for `cluster.secret`.
@@ -80,7 +82,7 @@ pub struct Machine {
 
 impl Default for Machine {
     fn default() -> Self {
-        Self { memory_bytes: 4 << 30, host_name: None, new_secret: String::new() }
+        Self { memory_bytes: 4 << 30, disk_bytes: None, host_name: None, new_secret: String::new() }
     }
 }
 
@@ -101,7 +103,7 @@ pub struct Sources {
     pub read_file: Option<ReadFile>,
     /// `--data-dir`, which is `log.dirs`.
     pub data_dir: Option<String>,
-    /// The one of `log.dirs` that has the files of the node, if it is not the first.
+    /// The one of `log.dirs` that has the files of the node; by default the first.
     pub primary_dir: Option<PathBuf>,
     /// The default of `log.dir` in the container image.
     pub image_data: image::DataDirectory,

@@ -23,7 +23,6 @@ use crate::reader::memory::FetchMemory;
 const SEGMENT_READS_MAX: usize = 16;
 
 /// See the module.
-#[derive(Default)]
 pub struct LogReader {
     segments: SegmentReads,
     memory: FetchMemory,
@@ -37,6 +36,11 @@ pub enum Source {
 }
 
 impl LogReader {
+    /// `fetch_bytes_max` is the memory for the records of all clients.
+    pub fn new(fetch_bytes_max: usize) -> Self {
+        Self { segments: SegmentReads::default(), memory: FetchMemory::new(fetch_bytes_max) }
+    }
+
     /// Reads records for this node or another one.
     pub async fn read(
         &self,

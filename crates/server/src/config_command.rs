@@ -40,7 +40,7 @@ pub(crate) fn load(args: &NodeArgs) -> Result<NodeConfig, NoConfig> {
         }
         None => None,
     };
-    let sources = Sources {
+    let mut sources = Sources {
         overrides: args.overrides.clone(),
         read_file: Some(|path| chronik_config::ConfigFile::read(&RealDisk, path)),
         data_dir,
@@ -50,13 +50,10 @@ pub(crate) fn load(args: &NodeArgs) -> Result<NodeConfig, NoConfig> {
     let config = chronik_config::parse(&sources).map_err(NoConfig::Wrong)?;
     // The commands that use the directories report an error.
     let journal_dir = config.journal.dir.as_deref();
-    match chronik_broker::find_primary_directory(disk, &config.log_dirs, journal_dir) {
-        Ok((primary, _)) if Some(&primary) != config.log_dirs.first() => {
-            let sources = Sources { primary_dir: Some(primary), ..sources };
-            chronik_config::parse(&sources).map_err(NoConfig::Wrong)
-        }
-        _ => Ok(config),
-    }
+    let primary = chronik_broker::find_primary_directory(disk, &config.log_dirs, journal_dir);
+    sources.primary_dir = primary.ok().map(|(primary, _)| primary);
+    sources.machine.disk_bytes = machine::smallest_disk(disk, &config);
+    chronik_config::parse(&sources).map_err(NoConfig::Wrong)
 }
 
 /// A key in the output.

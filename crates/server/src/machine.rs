@@ -1,6 +1,8 @@
 //! Properties of this machine: memory, host name, limit of open files.
 
-use chronik_config::Machine;
+use std::path::PathBuf;
+
+use chronik_config::{Machine, NodeConfig};
 use chronik_env::Disk;
 use rustix::{
     process::{Resource, Rlimit, getrlimit, setrlimit},
@@ -13,7 +15,16 @@ pub(crate) fn detect(disk: &dyn Disk) -> Machine {
     let memory_bytes = crate::cgroup::memory_limit(disk).map_or(total, |limit| limit.min(total));
     let host_name = uname().nodename().to_str().ok().map(str::to_owned);
     let host_name = host_name.filter(|name| !name.is_empty());
-    Machine { memory_bytes, host_name, new_secret: new_secret() }
+    Machine { memory_bytes, disk_bytes: None, host_name, new_secret: new_secret() }
+}
+
+/// The size of the smallest disk of a node. A directory that does not exist will be on the disk of its parent.
+pub(crate) fn smallest_disk(disk: &dyn Disk, config: &NodeConfig) -> Option<u64> {
+    let size = |dir: &PathBuf| {
+        let dir = std::path::absolute(dir).ok()?;
+        dir.ancestors().find_map(|path| disk.total_bytes(path).ok()).filter(|bytes| *bytes > 0)
+    };
+    config.log_dirs.iter().chain(&config.journal.dir).filter_map(size).min()
 }
 
 /// A random secret of 256 bits, as text.

@@ -167,6 +167,7 @@ pub(crate) fn broker(
         decompressed_batch_max_bytes: config.memory.decompressed_batch_max_bytes,
         decompression,
         key_map_bytes_max: config.memory.key_map_bytes_max,
+        fetch_bytes_max: config.memory.fetch_bytes,
         open_files_max: segment_files(config, open_files),
         unflushed_bytes_max: config.memory.unflushed_bytes,
         cached_bytes_max: config.memory.cached_bytes,

@@ -69,9 +69,9 @@ broker_table! { OWN;
     "journal.dir": String = None, Any, ReadOnly,
         "The directory of the journal. Default: journal in the one of log.dirs that was first at the first start. With this key, data directories get no journals of their own.";
     "journal.file.bytes": Int = Some("67108864"), AtLeast(16777216), ReadOnly,
-        "The size of a journal file. A larger batch gets a file of its own.";
+        "The size of a journal file. A larger batch gets a file of its own. The default is lower on a disk below 4 GiB.";
     "journal.max.bytes": Long = Some("1073741824"), AtLeast(67108864), ReadOnly,
-        "The maximum size of each journal. It limits the recovery time; appends wait while the journal is full. A batch can have at most a quarter of this size.";
+        "The maximum size of each journal. It limits the recovery time; appends wait while the journal is full. A batch can have at most a quarter of this size. The default is at most a quarter of the smallest disk.";
     "journal.group.max.bytes": Int = Some("4194304"), AtLeast(65536), ReadOnly,
         "The maximum size of a group commit: the bytes that are written and synced together.";
     "journal.recycle": Bool = Some("true"), Any, ReadOnly,
@@ -79,7 +79,7 @@ broker_table! { OWN;
     "journal.direct.io": Bool = Some("true"), Any, ReadOnly,
         "Whether the journal bypasses the page cache (O_DIRECT), which is faster. Without effect if the filesystem does not support it.";
     "journal.free.bytes.floor": Long = Some("268435456"), AtLeast(0), ReadOnly,
-        "The free disk space below which produce requests are rejected.";
+        "The free disk space below which produce requests are rejected. The default is at most 1/8 of the smallest disk.";
     "log.scrub.interval.ms": Long = Some("1209600000"), AtLeast(0), ReadOnly,
         "The interval in which all segments are read to find and repair damage. 0 disables this.";
     "log.scrub.bytes.per.second": Long = Some("8388608"), AtLeast(1), ReadOnly,
@@ -89,15 +89,15 @@ broker_table! { OWN;
     "write.caching": String = Some("false"), OneOfIgnoringCase(&["false", "true", "all"]), ClusterWide,
         "The default of the topic configuration write.caching: acknowledge records before they are on disk, on the leader (true) or on all replicas (all). A crash can then lose acknowledged records.";
     "memory.request.bytes": Long = None, AtLeast(1048576), ReadOnly,
-        "Memory for requests that are being received and handled. Default: 1/16 of the machine's memory, between 32 MiB and 1 GiB.";
+        "Memory for requests that are being received and handled. Default: 1/16 of the machine's memory, at most 1 GiB.";
     "memory.unflushed.bytes": Long = None, AtLeast(1048576), ReadOnly,
-        "Memory for records that are not yet in segment files; appends wait while it is full. Each data directory with a journal has an equal part. Default: 1/8 of the machine's memory, between 64 and 256 MiB.";
+        "Memory for records that are not yet in segment files; appends wait while it is full. Each data directory with a journal has an equal part. Default: 1/8 of the machine's memory, at most 256 MiB.";
     "memory.cached.bytes": Long = Some("33554432"), AtLeast(0), ReadOnly,
-        "Memory for recent records that are already in segment files; older records are read through the page cache.";
+        "Memory for recent records that are already in segment files; older records are read through the page cache. The default is at most 1/16 of the machine's memory.";
     "memory.decompressed.batch.max.bytes": Int = Some("104857600"), AtLeast(1048576), ReadOnly,
-        "The maximum decompressed size of a batch.";
+        "The maximum decompressed size of a batch. The default is at most 1/8 of the machine's memory.";
     "memory.decompressed.bytes": Long = None, AtLeast(1048576), ReadOnly,
-        "The decompressed bytes on which a node works at a time; further batches wait. Default: 1/32 of the machine's memory, between 128 MiB and 2 GiB.";
+        "The decompressed bytes on which a node works at a time; further batches wait. Default: 1/32 of the machine's memory, between 128 MiB and 2 GiB, but at most 1/8 of it.";
     "group.max.count": Int = Some("1000000"), AtLeast(1), ReadOnly,
         "The maximum number of groups in the cluster. Each partition of __consumer_offsets accepts new groups up to an equal share.";
     "transactional.id.max.count": Int = Some("10000000"), AtLeast(1), ReadOnly,

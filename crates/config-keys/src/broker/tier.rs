@@ -103,7 +103,7 @@ broker_table! { TIER;
     "remote.log.check.interval.ms": Long = Some("21600000"), AtLeast(1), ReadOnly,
         "The interval at which the leader of a partition checks that the object store has all its objects. A check takes two requests, and five more for 1,000 objects.";
     "memory.remote.upload.bytes": Long = Some("134217728"), AtLeast(16777216), ReadOnly,
-        "Memory for the objects that a broker uploads at the same time.";
+        "Memory for the objects that a broker uploads at the same time. The default is at most 1/8 of the machine's memory.";
     "memory.remote.bytes": Long = Some("268435456"), AtLeast(1048576), ReadOnly,
-        "Memory for records that are downloaded from the object store.";
+        "Memory for records that are downloaded from the object store. The default is at most 1/8 of the machine's memory.";
 }

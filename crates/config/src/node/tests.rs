@@ -229,6 +229,32 @@ fn memory_defaults_have_a_maximum() {
 }
 
 #[test]
+fn the_defaults_fit_a_small_container() {
+    let sized = |file: &str, memory_mib: u64, disk_mib: u64| {
+        let mut sources = sources(file, &[], &[]);
+        sources.machine.memory_bytes = memory_mib << 20;
+        sources.machine.disk_bytes = Some(disk_mib << 20);
+        parse(&sources)
+    };
+    for mib in [64, 128, 256, 512, 1024] {
+        let NodeConfig { memory, journal, .. } = sized("", mib, 4 * mib).unwrap();
+        let sum = memory.request_bytes
+            + memory.unflushed_bytes
+            + memory.cached_bytes
+            + memory.decompressed_bytes
+            + memory.fetch_bytes;
+        assert!(sum as u64 <= (mib << 20) / 2, "{mib} MiB: {memory:?}");
+        assert!(journal.max_bytes + journal.free_bytes_floor < 2 * (mib << 20), "{journal:?}");
+    }
+    let file = "memory.cached.bytes=99999999\njournal.file.bytes=33554432\njournal.free.bytes.floor=999999999";
+    let NodeConfig { memory, journal, .. } = sized(file, 64, 256).unwrap();
+    assert_eq!((memory.cached_bytes, journal.free_bytes_floor), (99_999_999, 999_999_999));
+    assert_eq!(journal.max_bytes, 128 << 20);
+    let errors = sized("", 63, 256).err().unwrap();
+    assert!(errors[0].to_string().contains("a node needs 64 MiB"), "{errors:?}");
+}
+
+#[test]
 fn placeholders_are_resolved_or_rejected() {
     const KEY: &str = "ssl.key.password";
     let file = "ssl.key.password=${env:A}-${own:/a:b}-${directory:/a:b}-${c}\n\

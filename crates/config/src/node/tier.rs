@@ -10,7 +10,7 @@ use std::{
 use chronik_env::store::StoreLocation;
 
 use self::bucket::{ACCESS_KEY, ENDPOINT, REGION, SECRET_KEY};
-use super::{Roles, values::Values};
+use super::{Roles, resources::memory_at_most, values::Values};
 
 pub(super) const URL: &str = "remote.log.storage.url";
 pub(super) const ENABLE: &str = "remote.log.storage.system.enable";
@@ -53,6 +53,7 @@ pub(super) struct Host<'h> {
     pub(super) log_dirs: &'h [PathBuf],
     pub(super) primary_dir: Option<&'h PathBuf>,
     pub(super) environment: &'h [(String, String)],
+    pub(super) memory_bytes: u64,
 }
 
 impl Host<'_> {
@@ -91,8 +92,12 @@ pub(super) fn resolve(values: &mut Values<'_>, host: &Host<'_>) -> Tier {
         delete_delay: values.millis("remote.log.delete.delay.ms"),
         catalog_interval: values.millis("remote.log.catalog.interval.ms"),
         check_interval: values.millis("remote.log.check.interval.ms"),
-        upload_bytes: values.size("memory.remote.upload.bytes"),
-        cache_bytes: values.size("memory.remote.bytes"),
+        upload_bytes: memory_at_most(
+            values,
+            "memory.remote.upload.bytes",
+            (host.memory_bytes / 8).max(16 << 20),
+        ),
+        cache_bytes: memory_at_most(values, "memory.remote.bytes", host.memory_bytes / 8),
     }
 }
 

@@ -85,6 +85,8 @@ pub struct Options {
     pub decompression: Arc<DecompressionBudget>,
     /// Limit for `log.cleaner.dedupe.buffer.size`, which depends on the memory of the machine.
     pub key_map_bytes_max: usize,
+    /// Memory for the records of Fetch responses that are read from segments.
+    pub fetch_bytes_max: usize,
     /// Maximum number of open segment and index files.
     pub open_files_max: usize,
     /// Maximum size of batches in memory that are not flushed to segments yet.

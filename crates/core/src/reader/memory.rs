@@ -10,21 +10,17 @@ use bytes::Bytes;
 use chronik_log::{FetchedBatches, ReadError, SegmentRead};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The memory for all clients.
-const BYTES_MAX: usize = 128 << 20;
 /// The size of a read without a reservation.
 const SHORT_READ_BYTES: usize = 64 << 10;
 
 /// See the module.
 pub(crate) struct FetchMemory(Arc<Semaphore>);
 
-impl Default for FetchMemory {
-    fn default() -> Self {
-        Self(Arc::new(Semaphore::new(BYTES_MAX)))
-    }
-}
-
 impl FetchMemory {
+    pub fn new(bytes_max: usize) -> Self {
+        Self(Arc::new(Semaphore::new(bytes_max)))
+    }
+
     /// Runs a read, which can be shortened.
     pub async fn read(
         &self,
@@ -81,7 +77,8 @@ mod tests {
 
     #[test]
     fn memory_is_reserved_until_the_records_are_dropped() {
-        let memory = FetchMemory::default();
+        const BYTES_MAX: usize = 1 << 20;
+        let memory = FetchMemory::new(BYTES_MAX);
         let chunks = vec![Bytes::from_static(b"one"), Bytes::from_static(b"two")];
         let mut fetched = FetchedBatches {
             chunks,

@@ -88,7 +88,12 @@ fn each_value_that_is_read_at_the_start_reaches_a_part_of_the_node() {
         let fields = fields.map(|(name, _)| name).filter(|name| !name.contains([' ', '(']));
         fields.filter(|name| !reads_field(&readers, name)).map(str::to_owned).collect()
     };
-    let config = ["config/src/node.rs", "config/src/node/cluster.rs", "config/src/node/tier.rs"];
+    let config = [
+        "config/src/node.rs",
+        "config/src/node/cluster.rs",
+        "config/src/node/resources.rs",
+        "config/src/node/tier.rs",
+    ];
     assert_eq!(unread(&config, &["server/src", BROKER, "net/src"]), NONE);
     assert_eq!(unread(&["core/src/node/options.rs"], &[BROKER]), NONE);
     assert_eq!(unread(&["net/src/options.rs"], &["net/src"]), NONE);
