@@ -172,7 +172,7 @@ pub(crate) async fn run(context: &Context, command: &BenchCommand) -> Result<()>
     let topic = topic::Topic::prepare(context, &client, args.topic.as_deref()).await?;
     let measured = tokio::select! {
         measured = measure(context, command, args, &client, &topic) => measured,
-        _ = tokio::signal::ctrl_c() => Err(Failure::other("interrupted")),
+        () = crate::interrupted() => Err(Failure::other("interrupted")),
     };
     topic.remove(&client).await?;
     measured

@@ -158,7 +158,7 @@ pub(crate) async fn run(context: &Context, args: &ConsumeArgs) -> Result<()> {
     }
     let result = tokio::select! {
         result = consumption.run() => result,
-        _ = tokio::signal::ctrl_c() => return Ok(()),
+        () = crate::interrupted() => return Ok(()),
         () = closed_pipe() => return Ok(()),
     };
     // The records before a failure are valid.

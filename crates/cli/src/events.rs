@@ -55,7 +55,7 @@ fn parse_object(text: &str) -> Result<String, &'static str> {
 pub(crate) async fn run(context: &Context, args: &EventsArgs) -> Result<()> {
     tokio::select! {
         result = print_all(context, args) => result,
-        _ = tokio::signal::ctrl_c() => Ok(()),
+        () = crate::interrupted() => Ok(()),
         () = closed_pipe() => Ok(()),
     }
 }

@@ -54,6 +54,7 @@ mod registry;
 mod schema;
 mod security;
 mod settings;
+mod signals;
 mod similarity;
 mod style;
 mod template;
@@ -75,6 +76,7 @@ pub use dev::DevNode;
 pub use exit::Exit;
 pub use failure::Failure;
 pub use output::{Format, Output};
+pub use signals::{end_on_signals, interrupted};
 
 use self::{args::Color, context::Context};
 

@@ -124,7 +124,7 @@ impl<'a> Moves<'a> {
         }
         let waited = tokio::select! {
             result = self.wait() => result,
-            _ = tokio::signal::ctrl_c() => Err(Failure::other("interrupted")),
+            () = crate::interrupted() => Err(Failure::other("interrupted")),
         };
         waited.map_err(|failure| {
             Failure::new(Exit::Partial, format!("{}; the moves continue", failure.message))

@@ -16,10 +16,11 @@ pub(crate) async fn watch(
     let Some(interval) = interval else { return print().await };
     let mut ticks = tokio::time::interval(interval.max(Duration::from_millis(100)));
     let mut closed = std::pin::pin!(closed_pipe());
+    let mut interrupted = std::pin::pin!(crate::interrupted());
     loop {
         tokio::select! {
             _ = ticks.tick() => {}
-            _ = tokio::signal::ctrl_c() => return Ok(()),
+            () = &mut interrupted => return Ok(()),
             () = &mut closed => return Ok(()),
         }
         if context.output.is_terminal() {

@@ -184,6 +184,6 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<(), Failu
     if !args.no_browser {
         chronik_cli::open_browser(&cluster.output, &url);
     }
-    let _ = tokio::signal::ctrl_c().await;
+    chronik_cli::interrupted().await;
     Ok(())
 }

@@ -57,6 +57,9 @@ pub fn main() -> std::process::ExitCode {
         return exit;
     }
     let (global, command) = Cli::from_process();
+    if !matches!(command, Command::Start(_) | Command::Dev(_)) {
+        chronik_cli::end_on_signals();
+    }
     let exit = match &command {
         Command::Start(node) => start::run(node),
         Command::Journal(command) => journal_command::run(command),

@@ -71,8 +71,7 @@ pub(super) async fn run(consumption: &mut Consumption<'_>, group: &str) -> Resul
         // A write that has completed comes before the end of the reader.
         biased;
         ended = member.read() => ended,
-        _ = tokio::signal::ctrl_c() => Ok(()),
-        () = terminated() => Ok(()),
+        () = crate::interrupted() => Ok(()),
         () = closed_pipe() => Ok(()),
     };
     let failed = member.failed + report(context, consumer.close().await);
@@ -84,14 +83,6 @@ pub(super) async fn run(consumption: &mut Consumption<'_>, group: &str) -> Resul
                 format!("the outcome of {} was not confirmed", plural(failed, "printed record"));
             Err(Failure::new(Exit::Partial, text).help("The group can deliver them again."))
         }
-    }
-}
-
-/// Completes at SIGTERM, with which scripts and service managers end workers.
-async fn terminated() {
-    match tokio::signal::unix::signal(tokio::signal::unix::SignalKind::terminate()) {
-        Ok(mut signal) => drop(signal.recv().await),
-        Err(_) => std::future::pending().await,
     }
 }
 

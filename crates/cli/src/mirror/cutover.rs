@@ -189,7 +189,7 @@ async fn complete(
     );
     tokio::select! {
         result = attempts(context, client, args, action, wait) => result,
-        _ = tokio::signal::ctrl_c() => Err(Failure::new(Exit::Partial, "interrupted").help(help)),
+        () = crate::interrupted() => Err(Failure::new(Exit::Partial, "interrupted").help(help)),
     }
 }
 

@@ -117,7 +117,7 @@ async fn apply(plan: &Plan<'_>, target: &Registry) -> Result<()> {
         register schemas.\nRepeat the command to continue. `chronik schema mode --set READWRITE` gives up.";
     let applied = tokio::select! {
         applied = plan.apply(target) => applied,
-        _ = tokio::signal::ctrl_c() => return Err(Failure::new(Exit::Partial, "interrupted").help(help)),
+        () = crate::interrupted() => return Err(Failure::new(Exit::Partial, "interrupted").help(help)),
     };
     match applied {
         Ok(errors) if errors.is_empty() => Ok(()),
