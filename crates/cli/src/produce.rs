@@ -30,6 +30,7 @@ use crate::{
     failure::{Failure, Result},
     files,
     lines::lines,
+    output::Output,
     records::parse::Item,
     topic::{existing, require},
     units::plural,
@@ -192,7 +193,11 @@ pub(crate) async fn run(context: &Context, args: &ProduceArgs) -> Result<()> {
         ..ProducerOptions::default()
     };
     let mut writer = Writer {
-        producer: if args.dry_run { None } else { Some(Producer::new(&client, options).await?) },
+        producer: if args.dry_run {
+            None
+        } else {
+            Some(producer(&client, options, &context.output).await?)
+        },
         client,
         context,
         encoding,
@@ -222,6 +227,27 @@ pub(crate) async fn run(context: &Context, args: &ProduceArgs) -> Result<()> {
         None => writer.write_lines(args, &form).await,
     };
     writer.finish(result).await
+}
+
+/// A producer that says why it retries, once for each reason in a row.
+///
+/// # Errors
+/// The cluster gives it no ID.
+pub async fn producer(
+    client: &Client,
+    options: ProducerOptions,
+    output: &Output,
+) -> Result<Producer<()>> {
+    let mut producer = Producer::new(client, options).await?;
+    let (output, mut reported) = (output.clone(), None);
+    producer.on_retry(move |partition, rejection| {
+        if reported.replace(rejection.code) != Some(rejection.code) {
+            let reason = Failure::from(rejection.clone().about(partition.to_string()));
+            let seconds = options.delivery_timeout.as_secs();
+            output.note(&format!("Retrying for up to {seconds} s: {reason}"));
+        }
+    });
+    Ok(producer)
 }
 
 /// Sends records and collects their offsets.

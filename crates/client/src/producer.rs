@@ -83,7 +83,10 @@ pub struct Producer<T> {
     buffered_bytes: usize,
     tasks: JoinSet<Results<PartitionName, Option<i64>>>,
     acknowledged: VecDeque<Acknowledgement<T>>,
+    on_retry: Option<RetryReport>,
 }
+
+type RetryReport = Box<dyn FnMut(&PartitionName, &Rejection) + Send + Sync>;
 
 /// The records of one partition.
 struct Queue<T> {
@@ -119,7 +122,16 @@ impl<T> Producer<T> {
             buffered_bytes: 0,
             tasks: JoinSet::new(),
             acknowledged: VecDeque::new(),
+            on_retry: None,
         })
+    }
+
+    /// Calls `report` when a batch has failed for the time limit of the client, and is sent again.
+    pub fn on_retry(
+        &mut self,
+        report: impl FnMut(&PartitionName, &Rejection) + Send + Sync + 'static,
+    ) {
+        self.on_retry = Some(Box::new(report));
     }
 
     /// Whether the caller should wait for acknowledgements before it appends more records.
@@ -226,6 +238,9 @@ impl<T> Producer<T> {
         let now = self.client.env().clock.monotonic();
         let in_time = batch.deadline.is_none_or(|deadline| now < deadline);
         if code.is_retriable() && in_time {
+            if let (Some(report), Err(rejection)) = (&mut self.on_retry, &result) {
+                report(partition, rejection);
+            }
             queue.waiting.push_front(batch);
             return;
         }
