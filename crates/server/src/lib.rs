@@ -32,6 +32,8 @@ mod logging;
 mod machine;
 mod net_metrics;
 mod options;
+#[cfg(feature = "cli")]
+mod permissions;
 mod process_metrics;
 #[cfg(feature = "cli")]
 mod quorum_command;

@@ -17,7 +17,7 @@ use tokio::{
     signal::unix::{Signal, SignalKind, signal},
 };
 
-use crate::{Running, StartError, config_command, logging::LogLevel, machine};
+use crate::{Running, StartError, config_command, logging::LogLevel, machine, permissions};
 
 /// Time limit for the detection of another node at the same address.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(1);
@@ -102,6 +102,7 @@ async fn run_node(config: &NodeConfig, level: LogLevel) -> Exit {
             Err(error) => {
                 let exit = not_started(&error);
                 explain_running_node(&error).await;
+                permissions::explain(config).inspect(|text| print_error(text));
                 return exit;
             }
         },
