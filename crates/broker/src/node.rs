@@ -115,6 +115,23 @@ impl Node {
             && (!broker.options.cluster.roles.broker || is_active())
     }
 
+    /// The number of replicas of this node that still must catch up with their leaders. New replicas of a move and those
+    /// of an offline directory do not count, and neither do partitions without a leader.
+    pub fn lagging_replicas(&self) -> impl Future<Output = usize> + Send + use<> {
+        let (me, image) =
+            (self.broker.options.node_id, self.broker.committed.borrow().image.clone());
+        chronik_env::blocking(move || {
+            let lagging = image.partitions().filter(|(_, _, partition)| {
+                let others =
+                    [&*partition.isr, partition.adding_replicas(), partition.offline_replicas()];
+                partition.has_leader()
+                    && partition.replicas.contains(&me)
+                    && !others.iter().any(|nodes| nodes.contains(&me))
+            });
+            lagging.count()
+        })
+    }
+
     /// Completes when the primary volume or the metadata quorum stops, for example after a failed fsync, and returns the
     /// reason. The node can then acknowledge no records, so the process must end.
     pub async fn stopped(&self) -> String {

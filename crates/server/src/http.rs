@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `GET /livez` | 200 while the process runs |
 //! | `GET /readyz` | 200 while the node accepts requests, otherwise 503 |
+//! | `GET /readyz?in_sync` | the same, after its replicas have caught up once |
 //! | `GET /metrics` | metrics in OpenMetrics format, for Prometheus; 404 with `admin.metrics.enable=false` |
 //! | `GET /loglevel`, `PUT /loglevel` with the level as body | the current level |
 //! | `POST /flush` | 200 when all records are in segment files |
@@ -15,7 +16,7 @@ use std::sync::Arc;
 
 use axum::{
     Router,
-    extract::{DefaultBodyLimit, Request, State},
+    extract::{DefaultBodyLimit, RawQuery, Request, State},
     http::{StatusCode, header::CONTENT_TYPE},
     middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Response},
@@ -26,7 +27,13 @@ use chronik_config::AdminUsers;
 use prometheus_client::encoding::text;
 use tokio::sync::RwLock;
 
-use crate::{access, console::Console, listener::Service, logging::LogLevel};
+use crate::{
+    access,
+    console::Console,
+    listener::Service,
+    logging::LogLevel,
+    readiness::{NOT_RUNNING, Readiness},
+};
 
 /// Size limit of request bodies.
 const BODY_BYTES_MAX: usize = 4096;
@@ -35,6 +42,7 @@ const BODY_BYTES_MAX: usize = 4096;
 #[derive(Clone)]
 pub(crate) struct Admin {
     pub node: Arc<RwLock<Option<Node>>>,
+    pub readiness: Readiness,
     pub level: LogLevel,
     pub serves_metrics: bool,
 }
@@ -84,15 +92,17 @@ async fn check_administrator(
     }
 }
 
-async fn ready(State(admin): State<Admin>) -> Response {
-    match &*admin.node.read().await {
-        Some(node) if node.is_ready() => "ok\n".into_response(),
-        _ => not_now(),
+async fn ready(State(admin): State<Admin>, RawQuery(query): RawQuery) -> Response {
+    let mut parameters = query.iter().flat_map(|query| query.split('&'));
+    let in_sync = parameters.any(|one| ["in_sync", "in_sync=", "in_sync=true"].contains(&one));
+    match admin.readiness.check(in_sync).await {
+        Ok(()) => "ok\n".into_response(),
+        Err(reason) => (StatusCode::SERVICE_UNAVAILABLE, reason + "\n").into_response(),
     }
 }
 
 fn not_now() -> Response {
-    (StatusCode::SERVICE_UNAVAILABLE, "the node is starting or stopping\n").into_response()
+    (StatusCode::SERVICE_UNAVAILABLE, format!("{NOT_RUNNING}\n")).into_response()
 }
 
 async fn metrics(State(admin): State<Admin>) -> Response {

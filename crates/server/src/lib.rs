@@ -38,6 +38,7 @@ mod process_metrics;
 #[cfg(feature = "cli")]
 mod quorum_command;
 mod quorum_discovery;
+mod readiness;
 mod registry;
 mod running;
 #[cfg(feature = "cli")]

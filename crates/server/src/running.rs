@@ -23,6 +23,7 @@ use crate::{
     options,
     process_metrics::ProcessMetrics,
     quorum_discovery,
+    readiness::Readiness,
     registry::{Prepared, RunningRegistry},
 };
 
@@ -87,6 +88,7 @@ impl Running {
     ) -> Result<Self, StartError> {
         let server = Server::bind(options::net(config, open_files), &env).await?;
         let node = Arc::new(RwLock::new(None));
+        let readiness = Readiness::new(&node);
         let decompression = DecompressionBudget::new(config.memory.decompressed_bytes);
         let (mut console_url, mut _admin) = (None, None);
         let connections_max = options::http_connections(open_files);
@@ -95,8 +97,12 @@ impl Running {
             let console =
                 console::of_node(&env, config, &server.listeners(), &node, &decompression);
             console_url = console.as_ref().and(options::console_url(config, Some(listener.port)));
-            let state =
-                Admin { node: Arc::clone(&node), level, serves_metrics: admin.serves_metrics };
+            let state = Admin {
+                node: Arc::clone(&node),
+                readiness: readiness.clone(),
+                level,
+                serves_metrics: admin.serves_metrics,
+            };
             let routes = http::routes(state, admin.users, console);
             _admin =
                 Some(listener.start("admin", http::service(routes, admin.users, connections_max)));
