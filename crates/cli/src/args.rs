@@ -257,6 +257,8 @@ pub enum Command {
     /// Inspect the metadata log of a stopped node, or recover from the loss of most voters
     #[command(subcommand)]
     Quorum(QuorumCommand),
+    /// Check that the node in this container is ready; the health check of the image
+    Healthcheck,
     /// Print the version
     Version,
 }

@@ -118,7 +118,10 @@ impl Cli {
             return Err("all -X must be on the same side of the command");
         }
         let is_local = match &self.command {
-            None | Some(Command::Start(_) | Command::Journal(_) | Command::Quorum(_)) => true,
+            None
+            | Some(
+                Command::Start(_) | Command::Journal(_) | Command::Quorum(_) | Command::Healthcheck,
+            ) => true,
             Some(Command::Config(args)) => args.local_node().is_some(),
             Some(_) => false,
         };
@@ -298,6 +301,7 @@ async fn dispatch(context: &Context, command: &Command) -> Result<(), Failure> {
         | Command::Quorum(_)
         | Command::Profile(_)
         | Command::Dev(_)
+        | Command::Healthcheck
         | Command::Console(_) => Ok(()),
     }
 }

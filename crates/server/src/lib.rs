@@ -24,6 +24,8 @@ mod cgroup;
 mod config_command;
 #[cfg_attr(not(feature = "console"), path = "no_console.rs")]
 mod console;
+#[cfg(feature = "cli")]
+mod healthcheck;
 mod http;
 #[cfg(feature = "cli")]
 mod journal_command;
@@ -71,6 +73,7 @@ pub fn main() -> std::process::ExitCode {
             Some(node) => config_command::run(node, &global),
             None => chronik_cli::run(&global, &command),
         },
+        Command::Healthcheck => chronik_cli::run_async(healthcheck::run()),
         Command::Console(args) => chronik_cli::run_async(console::run(&global, args)),
         _ => chronik_cli::run(&global, &command),
     };

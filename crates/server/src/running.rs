@@ -49,6 +49,7 @@ pub struct Running {
     node: Arc<RwLock<Option<Node>>>,
     listeners: Vec<Arc<ListenerInfo>>,
     console_url: Option<String>,
+    pub(crate) readiness: Readiness,
     /// Stops with this value, so that health checks get responses while the node stops.
     _admin: Option<Serving>,
     registry: Option<RunningRegistry>,
@@ -156,7 +157,16 @@ impl Running {
             None => None,
         };
         *node.write().await = Some(started);
-        Ok(Self { node, listeners, console_url, _admin, registry, stop_serving, serving })
+        Ok(Self {
+            node,
+            listeners,
+            console_url,
+            readiness,
+            _admin,
+            registry,
+            stop_serving,
+            serving,
+        })
     }
 
     /// The bound listeners, in the order of the configuration.

@@ -17,7 +17,9 @@ use tokio::{
     signal::unix::{Signal, SignalKind, signal},
 };
 
-use crate::{Running, StartError, config_command, logging::LogLevel, machine, permissions};
+use crate::{
+    Running, StartError, config_command, healthcheck, logging::LogLevel, machine, permissions,
+};
 
 /// Time limit for the detection of another node at the same address.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(1);
@@ -112,6 +114,9 @@ async fn run_node(config: &NodeConfig, level: LogLevel) -> Exit {
             return Exit::Done;
         }
     };
+    if config.in_image {
+        tokio::spawn(healthcheck::serve(running.readiness.clone()));
+    }
     print_ready_line(&running, config);
     if config.in_image {
         tracing::info!(

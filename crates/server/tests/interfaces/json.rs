@@ -138,7 +138,7 @@ const WITH_COMMON_FIELDS: [&str; 2] = ["bench", "why"];
 const NOT_RUN: &str = "\
     acl grant, acl revoke, cluster drain, cluster finish-upgrade, cluster remove, \
     cluster voters add, cluster voters remove, completion, config set, config unset, console, \
-    dev, group delete, group forget, journal inspect, journal skip, manual, \
+    dev, group delete, group forget, healthcheck, journal inspect, journal skip, manual, \
     mirror delete, mirror resume, mirror resync, partition elect, \
     partition move-dir, quorum inspect, quorum recover, \
     partition move, profile delete, profile import, profile set, profile use, \
