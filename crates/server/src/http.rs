@@ -5,24 +5,27 @@
 //! | `GET /livez` | 200 while the process runs |
 //! | `GET /readyz` | 200 while the node accepts requests, otherwise 503 |
 //! | `GET /readyz?in_sync` | the same, after its replicas have caught up once |
-//! | `GET /metrics` | metrics in OpenMetrics format, for Prometheus; 404 with `admin.metrics.enable=false` |
+//! | `GET /metrics` | metrics in OpenMetrics format, for Prometheus; 404 with `admin.metrics.enable=false`; 401 or 403 with `admin.metrics.login.enable` |
 //! | `GET /loglevel`, `PUT /loglevel` with the level as body | the current level |
 //! | `POST /flush` | 200 when all records are in segment files |
 //! | others | the web console |
 //!
 //! `access` specifies who can use them. The default address is the loopback interface.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use axum::{
-    Router,
+    Extension, Router,
     extract::{DefaultBodyLimit, RawQuery, Request, State},
-    http::{StatusCode, header::CONTENT_TYPE},
+    http::{
+        HeaderMap, StatusCode,
+        header::{AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE},
+    },
     middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Response},
     routing::{get, post},
 };
-use chronik_broker::Node;
+use chronik_broker::{HttpLogins, Node};
 use chronik_config::AdminUsers;
 use prometheus_client::encoding::text;
 use tokio::sync::RwLock;
@@ -30,7 +33,7 @@ use tokio::sync::RwLock;
 use crate::{
     access,
     console::Console,
-    listener::Service,
+    listener::{Peer, Service},
     logging::LogLevel,
     readiness::{NOT_RUNNING, Readiness},
 };
@@ -45,6 +48,8 @@ pub(crate) struct Admin {
     pub readiness: Readiness,
     pub level: LogLevel,
     pub serves_metrics: bool,
+    /// With `admin.metrics.login.enable`; set when the node has started.
+    pub metrics_logins: Option<Arc<OnceLock<HttpLogins>>>,
 }
 
 /// Serves the routes to those whom `access` accepts.
@@ -105,9 +110,40 @@ fn not_now() -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, format!("{NOT_RUNNING}\n")).into_response()
 }
 
-async fn metrics(State(admin): State<Admin>) -> Response {
+/// The response for a client that may not read the metrics.
+async fn refuse_metrics(
+    logins: Option<&HttpLogins>,
+    peer: &Peer,
+    headers: &HeaderMap,
+) -> Option<Response> {
+    let Some(logins) = logins else { return Some(not_now()) };
+    let principal = match headers.get(AUTHORIZATION).filter(|_| logins.has_users()) {
+        Some(header) => logins.log_in(header.as_bytes(), peer.address).await,
+        None => peer.certificate().cloned(),
+    };
+    let Some(principal) = principal else {
+        let challenge = [(WWW_AUTHENTICATE, r#"Basic realm="metrics", charset="UTF-8""#)];
+        let text =
+            "send the name and password of a user of this cluster (Basic), or a token (Bearer)\n";
+        return Some((StatusCode::UNAUTHORIZED, challenge, text).into_response());
+    };
+    let text = "the user may not describe the cluster; `chronik acl grant USER describe cluster` allows it\n";
+    let is_allowed = logins.may_describe_cluster(&principal, peer.address);
+    (!is_allowed).then(|| (StatusCode::FORBIDDEN, text).into_response())
+}
+
+async fn metrics(
+    State(admin): State<Admin>,
+    Extension(peer): Extension<Arc<Peer>>,
+    headers: HeaderMap,
+) -> Response {
     if !admin.serves_metrics {
         return (StatusCode::NOT_FOUND, "disabled by admin.metrics.enable\n").into_response();
+    }
+    if let Some(logins) = &admin.metrics_logins
+        && let Some(refusal) = refuse_metrics(logins.get(), &peer, &headers).await
+    {
+        return refusal;
     }
     let (registry, measured) = match &*admin.node.read().await {
         Some(node) => (node.registry(), node.measure()),

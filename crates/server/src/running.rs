@@ -2,7 +2,7 @@
 //!
 //! **Not here:** signals, exit codes, standard output (`start`).
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use chronik_broker::{Node, SchemaRegistry, Starting};
 use chronik_config::NodeConfig;
@@ -90,6 +90,9 @@ impl Running {
         let server = Server::bind(options::net(config, open_files), &env).await?;
         let node = Arc::new(RwLock::new(None));
         let readiness = Readiness::new(&node);
+        let metrics_login =
+            config.admin_listener.as_ref().and_then(|admin| admin.metrics_login.as_ref());
+        let metrics_logins = metrics_login.map(|_| Arc::new(OnceLock::new()));
         let decompression = DecompressionBudget::new(config.memory.decompressed_bytes);
         let (mut console_url, mut _admin) = (None, None);
         let connections_max = options::http_connections(open_files);
@@ -103,6 +106,7 @@ impl Running {
                 readiness: readiness.clone(),
                 level,
                 serves_metrics: admin.serves_metrics,
+                metrics_logins: metrics_logins.clone(),
             };
             let routes = http::routes(state, admin.users, console);
             _admin =
@@ -156,6 +160,10 @@ impl Running {
             Some(prepared) => prepared.start(&env, &started, connections_max).await,
             None => None,
         };
+        if let Some((logins, listeners)) = metrics_logins.zip(metrics_login) {
+            logins
+                .get_or_init(|| started.http_logins(listeners, options::handshake_threads(config)));
+        }
         *node.write().await = Some(started);
         Ok(Self {
             node,

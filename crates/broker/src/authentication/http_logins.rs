@@ -16,6 +16,7 @@ use chronik_core::audit::Kind;
 use chronik_metadata::ScramUser;
 use chronik_net::client_network;
 use chronik_security::Principal;
+use chronik_security::acl::{Action, CLUSTER, Operation, ResourceType};
 use chronik_security::sasl::{
     HttpCredentials, InvalidToken, LoginError, Mechanism, Password, ScramCredential, ScramMechanism,
 };
@@ -96,6 +97,17 @@ impl HttpLogins {
             }
         }
         result.ok()
+    }
+
+    /// Whether the user has the right to describe the cluster.
+    #[must_use]
+    pub fn may_describe_cluster(&self, principal: &Principal, peer: SocketAddr) -> bool {
+        let (operation, resource_type) = (Operation::Describe, ResourceType::Cluster);
+        self.broker.allows(
+            principal,
+            peer.ip(),
+            Action { operation, resource_type, resource: CLUSTER },
+        )
     }
 
     /// Records the login of a client with a certificate.

@@ -47,7 +47,36 @@ pub(super) async fn check(client: &Client, down: &[i32], report: &mut Report<'_>
     for finding in open_listeners(&settings) {
         report.warning(finding, "docs/security.md shows how to require a login.")?;
     }
+    if is_secured(&settings) && has_open_metrics(&settings) {
+        let finding = "/metrics names topics and groups to any host without a login";
+        report
+            .warning(finding, "Set admin.metrics.login.enable=true, and give Prometheus a user.")?;
+    }
     Ok(())
+}
+
+/// Whether the broker checks logins, certificates or rights.
+fn is_secured(settings: &[Setting]) -> bool {
+    settings.iter().any(|Setting { key, value, .. }| {
+        let value = value.as_deref().unwrap_or_default();
+        (key.ends_with("ssl.client.auth") && value == "required")
+            || (["authorizer.class.name", "sasl.enabled.mechanisms"].contains(&key.as_str())
+                && !value.is_empty())
+    })
+}
+
+/// Whether other hosts can read the metrics of a node of Chronik without a login.
+fn has_open_metrics(settings: &[Setting]) -> bool {
+    let value = |key| chronik_admin::settings::value(settings, key).unwrap_or_default().trim();
+    let address = value("admin.listener").rsplit("://").next().unwrap_or_default();
+    address.rsplit_once(':').is_some_and(|(host, _)| !is_loopback(host))
+        && value("admin.metrics.enable").eq_ignore_ascii_case("true")
+        && value("admin.metrics.login.enable").eq_ignore_ascii_case("false")
+}
+
+fn is_loopback(host: &str) -> bool {
+    let address = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
+    host == "localhost" || address.is_ok_and(|ip| ip.is_loopback())
 }
 
 /// Listeners for clients that accept other hosts without authentication, or receive passwords without encryption.
@@ -78,9 +107,7 @@ fn open_listeners(settings: &[Setting]) -> Vec<String> {
     let finding = |listener: &str| {
         let (name, address) = listener.trim().split_once("://")?;
         let (host, _) = address.rsplit_once(':')?;
-        let host = host.trim_matches(['[', ']']);
-        let is_loopback = host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback());
-        if host == "localhost" || is_loopback || is_controller(name) {
+        if is_loopback(host) || is_controller(name) {
             return None;
         }
         match protocol(name).as_str() {

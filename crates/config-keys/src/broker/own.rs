@@ -37,7 +37,9 @@ broker_table! { OWN;
     "admin.listener": String = Some("127.0.0.1:9644"), Any, ReadOnly,
         "The HTTP address for the web console, health and metrics, as host:port; empty disables it. With https://host:port it uses TLS with the keys ssl.* or listener.name.admin.ssl.*.";
     "admin.metrics.enable": Bool = Some("true"), Any, ReadOnly,
-        "Whether the admin listener serves /metrics, which requires no login.";
+        "Whether the admin listener serves /metrics.";
+    "admin.metrics.login.enable": Bool = Some("false"), Any, ReadOnly,
+        "Whether /metrics, which names topics and groups, requires the password, token or certificate of a user who may describe the cluster.";
     "admin.metrics.partitions.enable": Bool = Some("false"), Any, ReadOnly,
         "Whether /metrics has the size, the end offset and the lag of each partition, besides those of each topic.";
     "admin.metrics.series.max": Int = Some("2000"), AtLeast(0), ReadOnly,

@@ -1,12 +1,15 @@
 //! Settings of the admin listener: `admin.*`, its `ssl.*` keys, and `console.public`.
 
 use super::{
-    HttpAddress, Listener, http_address, listener_security::is_authenticated, values::Values,
+    HttpAddress, Listener, http_address,
+    listener_security::{is_authenticated, requires_certificates},
+    values::Values,
 };
 
 /// The name in keys such as `listener.name.admin.ssl.keystore.location`.
 pub(super) const NAME: &str = "ADMIN";
 const KEY: &str = "admin.listener";
+const METRICS_LOGIN: &str = "admin.metrics.login.enable";
 const PUBLIC: &str = "console.public";
 
 /// The HTTP listener for the web console, health checks and metrics.
@@ -18,6 +21,8 @@ pub struct AdminListener {
     pub users: AdminUsers,
     /// `admin.metrics.enable`.
     pub serves_metrics: bool,
+    /// With `admin.metrics.login.enable`, the names of the listeners whose passwords and tokens are accepted.
+    pub metrics_login: Option<Vec<String>>,
 }
 
 /// The users of the web console.
@@ -36,7 +41,17 @@ pub(super) fn resolve(values: &mut Values<'_>, listeners: &[Listener]) -> Option
     let users = users(values, listeners);
     let serves_metrics = values.flag("admin.metrics.enable");
     let address = http_address::resolve(values, KEY, NAME, true)?;
-    Some(AdminListener { address, users, serves_metrics })
+    let metrics_login = values.flag(METRICS_LOGIN).then(|| address.sasl_listeners(listeners));
+    if metrics_login.as_ref().is_some_and(Vec::is_empty)
+        && !requires_certificates(address.tls.as_deref())
+    {
+        let reason = format!(
+            "no user could log in; give clients a listener with SASL, or use https:// in {KEY} with \
+             listener.name.admin.ssl.client.auth=required"
+        );
+        values.reject(METRICS_LOGIN, reason);
+    }
+    Some(AdminListener { address, users, serves_metrics, metrics_login })
 }
 
 fn users(values: &mut Values<'_>, listeners: &[Listener]) -> AdminUsers {

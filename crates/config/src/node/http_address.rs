@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use super::{HostPort, Tls, tls, values::Values};
+use super::{
+    HostPort, Listener, Tls, listener_security::requires_certificates, tls, values::Values,
+};
 
 /// The address of an HTTP listener.
 #[derive(Clone)]
@@ -39,4 +41,16 @@ pub(super) fn resolve(
     let tls =
         (scheme == "https").then(|| tls::resolve(&mut values.for_listener(name), name, has_logins));
     Some(HttpAddress { key, host, port, tls: tls.flatten().map(Arc::new) })
+}
+
+impl HttpAddress {
+    /// The names of the listeners whose passwords and tokens are accepted at this address. A password alone must not be
+    /// sufficient where a certificate is required in addition.
+    pub(super) fn sasl_listeners(&self, listeners: &[Listener]) -> Vec<String> {
+        let has_certificates = requires_certificates(self.tls.as_deref());
+        let with_sasl = listeners.iter().filter(|one| one.is_for_clients() && one.sasl.is_some());
+        let accepted =
+            with_sasl.filter(|one| has_certificates || !requires_certificates(one.tls.as_deref()));
+        accepted.map(|listener| listener.name.clone()).collect()
+    }
 }

@@ -7,7 +7,7 @@
 
 use super::{
     HttpAddress, Listener, http_address,
-    listener_security::{is_authenticated, is_loopback, requires_certificates},
+    listener_security::{is_authenticated, is_loopback},
     values::Values,
 };
 
@@ -41,8 +41,8 @@ pub(super) fn resolve(
         }
         return None;
     }
-    let with_sasl = for_clients.clone().filter(|listener| listener.sasl.is_some());
-    let mut address = http_address::resolve(values, KEY, NAME, with_sasl.clone().next().is_some())?;
+    let has_sasl = for_clients.clone().any(|listener| listener.sasl.is_some());
+    let mut address = http_address::resolve(values, KEY, NAME, has_sasl)?;
     let requires_login = for_clients.clone().any(is_authenticated);
     let is_default = !values.is_set(KEY);
     let is_open = |listener: &Listener| listener.tls.is_none() && !is_loopback(&listener.host);
@@ -51,10 +51,6 @@ pub(super) fn resolve(
         address.host.clear();
         values.derived.insert(KEY, format!(":{}", address.port));
     }
-    // A password alone must not be sufficient where a certificate is required in addition.
-    let has_certificates = requires_certificates(address.tls.as_deref());
-    let accepted =
-        with_sasl.filter(|one| has_certificates || !requires_certificates(one.tls.as_deref()));
-    let sasl_listeners = accepted.map(|listener| listener.name.clone()).collect();
+    let sasl_listeners = address.sasl_listeners(listeners);
     Some(RegistryListener { address, is_default, requires_login, sasl_listeners })
 }
