@@ -31,6 +31,7 @@ use std::time::Duration;
 use chronik_core::node::volume_generations;
 use chronik_features::registry::SchemaRegistry;
 use chronik_monitoring::{event_log, metrics};
+use chronik_types::BrokerId;
 use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::registry::Registry;
@@ -61,6 +62,12 @@ impl Node {
     #[must_use]
     pub fn registry(&self) -> Arc<Mutex<Registry>> {
         Arc::clone(&self.registry)
+    }
+
+    /// The host at which the other nodes reach a broker.
+    #[must_use]
+    pub fn internal_host(&self, broker: BrokerId) -> Option<String> {
+        Some(self.broker.committed.borrow().image.broker(broker)?.internal.as_ref()?.host.clone())
     }
 
     /// The schema registry.

@@ -40,6 +40,25 @@ pub enum Topics<'a> {
     Created(&'a str),
 }
 
+/// The address at which this machine reaches a broker, if that advertises one for other machines.
+#[derive(Clone)]
+pub struct AddressMap(Arc<MapAddress>);
+
+type MapAddress = dyn Fn(&Broker) -> Option<HostPort> + Send + Sync;
+
+impl AddressMap {
+    /// `map` must not block.
+    pub fn new(map: impl Fn(&Broker) -> Option<HostPort> + Send + Sync + 'static) -> Self {
+        Self(Arc::new(map))
+    }
+}
+
+impl std::fmt::Debug for AddressMap {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("AddressMap")
+    }
+}
+
 /// A client of a cluster. Clones share their connections.
 #[derive(Clone)]
 pub struct Client {
@@ -66,7 +85,7 @@ struct Known {
     contact: HostPort,
     brokers: HashMap<i32, HostPort>,
     /// Addresses that this machine uses instead of advertised ones.
-    replacements: HashMap<HostPort, HostPort>,
+    addresses: Option<AddressMap>,
     controller: Option<i32>,
     /// The leader of each partition, by topic.
     leaders: HashMap<Arc<str>, Vec<Option<i32>>>,
@@ -83,7 +102,7 @@ impl Client {
         let known = Known {
             contact: address.clone(),
             brokers: HashMap::new(),
-            replacements: HashMap::new(),
+            addresses: None,
             controller: None,
             leaders: HashMap::new(),
         };
@@ -183,8 +202,8 @@ impl Client {
         let address = match known {
             Some(address) => address,
             None => {
-                let metadata = self.metadata(Topics::None).await?;
-                let address = metadata.broker(id).map(|broker| broker.address.clone());
+                self.metadata(Topics::None).await?;
+                let address = self.cluster.known.lock().brokers.get(&id).cloned();
                 // The broker has left the cluster, and any other one reports the current state.
                 let Some(address) = address else { return self.any().await };
                 address
@@ -301,9 +320,9 @@ impl Client {
         Ok((metadata, extracted))
     }
 
-    /// Uses another address than the advertised one, for a broker that advertises an address for other machines.
-    pub fn replace_address(&self, advertised: HostPort, reachable: HostPort) {
-        self.cluster.known.lock().replacements.insert(advertised, reachable);
+    /// Uses other addresses than the advertised ones.
+    pub fn map_addresses(&self, addresses: AddressMap) {
+        self.cluster.known.lock().addresses = Some(addresses);
     }
 
     /// Uses another login from now on, for example before a token expires. Requests that are already sent keep their
@@ -317,8 +336,8 @@ impl Client {
     pub(crate) fn set_known(&self, brokers: &[Broker]) {
         let mut known = self.cluster.known.lock();
         for broker in brokers {
-            let address =
-                known.replacements.get(&broker.address).unwrap_or(&broker.address).clone();
+            let mapped = known.addresses.as_ref().and_then(|map| (map.0)(broker));
+            let address = mapped.unwrap_or_else(|| broker.address.clone());
             known.brokers.insert(broker.id, address);
         }
     }

@@ -59,7 +59,7 @@ mod tasks;
 mod tls;
 mod tokens;
 
-pub use client::{Client, Options, Topics};
+pub use client::{AddressMap, Client, Options, Topics};
 pub use connection::{
     Connection, ConnectionOptions, EncodedRequest, Reply, Security, StartedRequest,
 };

@@ -49,10 +49,9 @@ use chronik_admin::{
     schemas::Registry,
     settings::{self, Target},
 };
-use chronik_client::{Client, Error};
+use chronik_client::{AddressMap, Client, Error};
 use chronik_env::Env;
 use chronik_security::sasl::Mechanism;
-use chronik_types::HostPort;
 
 pub use api::metadata::MetadataEntry;
 pub use chronik_admin::{
@@ -70,8 +69,8 @@ pub use traffic::NodeTraffic;
 pub struct Options {
     /// The cluster.
     pub client: chronik_client::Options,
-    /// The advertised address of the broker on this machine, and the one at which it is reachable from here.
-    pub own_address: Option<(HostPort, HostPort)>,
+    /// The addresses at which this machine reaches the brokers.
+    pub addresses: Option<AddressMap>,
     /// The mechanisms of the login, which can be none; `None` if the console needs no login.
     pub login: Option<Vec<Mechanism>>,
     /// The claim that names the user, if the password can be a token.
@@ -91,8 +90,8 @@ pub struct Options {
 impl Options {
     async fn connect(&self, env: &Env) -> Result<Client, Error> {
         let client = Client::connect(env, self.client.clone()).await?;
-        if let Some((advertised, reachable)) = self.own_address.clone() {
-            client.replace_address(advertised, reachable);
+        if let Some(addresses) = self.addresses.clone() {
+            client.map_addresses(addresses);
         }
         Ok(client)
     }

@@ -16,7 +16,7 @@ use chronik_env::{Env, blocking, http};
 use chronik_security::sasl::{
     ClientCredentials, InvalidToken, Mechanism, TokenKeys, TokenRules, TokenVerifier,
 };
-use chronik_types::{HostPort, Monotonic, Secret};
+use chronik_types::{Monotonic, Secret};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use tokio::sync::{Mutex, Semaphore};
@@ -43,8 +43,8 @@ pub struct IdentityProvider {
     pub scope: String,
     /// The listener for logins with access tokens.
     pub client: chronik_client::Options,
-    /// See [`Options::own_address`](crate::Options::own_address).
-    pub own_address: Option<(HostPort, HostPort)>,
+    /// See [`Options::addresses`](crate::Options::addresses).
+    pub addresses: Option<chronik_client::AddressMap>,
     /// The rules of this listener.
     pub rules: TokenRules,
 }

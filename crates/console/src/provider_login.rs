@@ -198,7 +198,7 @@ async fn complete(
     let credentials = tokens.credentials(&listener.rules);
     let user = credentials.user.clone();
     let mut options = sessions.options().clone();
-    (options.client, options.own_address) = (listener.client, listener.own_address);
+    (options.client, options.addresses) = (listener.client, listener.addresses);
     options.client.connection.security.login = Some(credentials);
     let client = options
         .connect(&sessions.env)

@@ -370,7 +370,7 @@ pub(crate) mod tests {
                 bootstrap: vec![HostPort { host: "h".to_owned(), port: 9092 }],
                 connection: ConnectionOptions::new("test", Duration::from_secs(1)),
             },
-            own_address: None,
+            addresses: None,
             login: Some(vec![Mechanism::Plain]),
             provider: None,
             is_read_only: false,

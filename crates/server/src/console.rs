@@ -2,26 +2,17 @@
 
 mod node_data;
 
-use std::{
-    net::{IpAddr, Ipv4Addr},
-    sync::Arc,
-    time::Duration,
-};
+use std::{net::Ipv4Addr, sync::Arc};
 
 use chronik_broker::Node;
 use chronik_cli::{ConsoleArgs, Failure, Global};
-use chronik_client::{ClientTls, ConnectionOptions, TlsSettings};
-use chronik_config::{
-    AdminUsers, ConsoleMode, HostPort, HttpAddress, Listener, NodeConfig, OidcClient, Store, Tls,
-};
+use chronik_client::AddressMap;
+use chronik_config::{AdminUsers, ConsoleMode, HttpAddress, Listener, NodeConfig, OidcClient};
 pub(crate) use chronik_console::{Console, run_filter_process};
 use chronik_console::{IdentityProvider, Options};
 use chronik_env::{DecompressionBudget, Env};
 use chronik_net::ListenerInfo;
-use chronik_security::{
-    key_store::{STORE_BYTES_MAX, StoreContents, parse_store},
-    sasl::Mechanism,
-};
+use chronik_security::sasl::Mechanism;
 use chronik_types::CONSOLE_CLIENT_ID;
 use tokio::sync::RwLock;
 
@@ -29,10 +20,9 @@ use self::node_data::NodeData;
 use crate::{
     http,
     listener::{HttpListener, HttpListenerError},
+    own_client,
 };
 
-/// Time limit of a request to the node.
-const TIMEOUT: Duration = Duration::from_secs(10);
 /// Limit of the connections of `chronik console`.
 const CONNECTIONS_MAX: usize = 256;
 
@@ -51,21 +41,29 @@ pub(crate) fn of_node(
     let listeners = config.listeners.iter().zip(bound);
     let usable = listeners.filter(|(listener, _)| listener.is_for_clients());
     // Passwords are checked by a listener with SASL. TLS is not necessary within this machine.
-    let (listener, bound) = usable.clone().min_by_key(|(listener, _)| {
+    let (listener, bound) = usable.clone().min_by_key(|(listener, bound)| {
         let accepts_passwords = mechanisms(listener).any(|one| one != Mechanism::OAuthBearer);
         let is_suitable = accepts_passwords || !needs_login;
-        (!is_suitable, needs_login && listener.sasl.is_none(), listener.tls.is_some())
+        let is_for_outside =
+            bound.advertised_port != bound.address.port() || bound.advertised_host == "localhost";
+        (
+            !is_suitable,
+            needs_login && listener.sasl.is_none(),
+            listener.tls.is_some(),
+            is_for_outside,
+        )
     })?;
+    let addresses = |bound: &ListenerInfo| own_client::addresses(config.node_id, bound, node);
     let provider = config.oidc_client.as_ref().and_then(|client| {
         let accepts_tokens =
             |listener| mechanisms(listener).any(|one| one == Mechanism::OAuthBearer);
         let accepting = usable.filter(|(listener, _)| accepts_tokens(listener));
         let (listener, bound) = accepting.min_by_key(|(listener, _)| listener.tls.is_some())?;
-        identity_provider(env, client, listener, bound)
+        identity_provider(env, client, listener, bound, addresses(bound))
     });
     let mut options = Options {
-        client: client_of(env, listener, bound),
-        own_address: Some(own_address(bound)),
+        client: own_client::options(env, CONSOLE_CLIENT_ID, listener, bound),
+        addresses: Some(addresses(bound)),
         login: needs_login.then(|| mechanisms(listener).collect()),
         subject_claim: (listener.sasl.as_ref())
             .and_then(|sasl| Some(sasl.identity_provider.as_ref()?.rules.subject_claim.clone())),
@@ -87,70 +85,28 @@ fn mechanisms(listener: &Listener) -> impl Iterator<Item = Mechanism> {
     mechanisms.map(|(mechanism, _)| *mechanism)
 }
 
-/// A client that uses this listener.
-fn client_of(env: &Env, listener: &Listener, bound: &ListenerInfo) -> chronik_client::Options {
-    let mut connection = ConnectionOptions::new(CONSOLE_CLIENT_ID, TIMEOUT);
-    connection.security.tls = listener.tls.as_ref().and_then(|tls| client_tls(env, tls));
-    chronik_client::Options { bootstrap: vec![reachable(bound)], connection }
-}
-
-/// The advertised address of the listener, and the one at which this machine reaches it.
-fn own_address(bound: &ListenerInfo) -> (HostPort, HostPort) {
-    let advertised = HostPort { host: bound.advertised_host.clone(), port: bound.advertised_port };
-    (advertised, reachable(bound))
-}
-
 /// The provider at which users of the console log in, whose tokens this listener accepts.
 fn identity_provider(
     env: &Env,
     client: &OidcClient,
     listener: &Listener,
     bound: &ListenerInfo,
+    addresses: AddressMap,
 ) -> Option<IdentityProvider> {
     Some(IdentityProvider {
         issuer: client.issuer.clone(),
         client_id: client.id.clone(),
         client_secret: client.secret.clone(),
         scope: client.scope.clone(),
-        client: client_of(env, listener, bound),
-        own_address: Some(own_address(bound)),
+        client: own_client::options(env, CONSOLE_CLIENT_ID, listener, bound),
+        addresses: Some(addresses),
         rules: listener.sasl.as_ref()?.identity_provider.as_ref()?.rules.clone(),
     })
-}
-
-/// Trusts the certificates of the listener itself.
-fn client_tls(env: &Env, tls: &Tls) -> Option<ClientTls> {
-    let read = |store: &Store| match store {
-        Store::File { path, password } => {
-            let bytes = env.disk.read(path, STORE_BYTES_MAX).ok()?;
-            parse_store(&bytes, password.as_ref(), tls.key_password.as_ref()).ok()
-        }
-        Store::Pem(text) => {
-            parse_store(text.expose().as_bytes(), None, tls.key_password.as_ref()).ok()
-        }
-    };
-    let stores = std::iter::once(&tls.key_store).chain(&tls.trust_store).filter_map(read);
-    let certificates = stores.flat_map(|store| {
-        store.keys.into_iter().flat_map(|entry| entry.chain).chain(store.trusted)
-    });
-    let trusted = StoreContents { keys: Vec::new(), trusted: certificates.collect() };
-    let settings = TlsSettings { trusted: Some(trusted), key: None, any_host_name: true };
-    let created = ClientTls::new(settings);
-    created.inspect_err(|error| tracing::warn!(%error, "the console cannot use TLS")).ok()
 }
 
 /// Access that other machines have without protection.
 fn warnings(config: &NodeConfig) -> Vec<String> {
     config.exposures.iter().map(|found| format!("Security: {}.", found.text)).collect()
-}
-
-/// The address at which this machine reaches the listener.
-fn reachable(bound: &ListenerInfo) -> HostPort {
-    let ip = match bound.address.ip() {
-        ip if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
-        ip => ip,
-    };
-    HostPort { host: ip.to_string(), port: bound.address.port() }
 }
 
 /// `chronik console`: serves the console of any cluster on this machine until Ctrl-C.
@@ -167,7 +123,7 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<(), Failu
         })?;
     let options = Options {
         client: cluster.options,
-        own_address: None,
+        addresses: None,
         login: None,
         provider: None,
         is_read_only: cluster.is_read_only || args.read_only,

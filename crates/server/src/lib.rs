@@ -35,6 +35,8 @@ mod machine;
 mod net_metrics;
 mod options;
 #[cfg(feature = "cli")]
+mod own_client;
+#[cfg(feature = "cli")]
 mod permissions;
 mod process_metrics;
 #[cfg(feature = "cli")]

@@ -47,12 +47,12 @@ export function Overview({ data }) {
 }
 
 /** @param {Cluster} cluster */
-function stateOf({ problems, nodes, active_nodes: active }) {
+function stateOf({ problems, incomplete, nodes, active_nodes: active }) {
   const causes = problems.filter((problem) => !problem.is_consequence).length;
   const found = causes === 0 ? "No problems." : `${plural(causes, "problem")}.`;
   const all = nodes === 1 ? "The node is active." : `All ${nodes} nodes are active.`;
   // The nodes are sampled less often than the problems, and "all active" must not contradict these.
-  if (active === nodes && problems.some((problem) => problem.is_outage)) return found;
+  if (active === nodes && (incomplete || problems.some((problem) => problem.is_outage))) return found;
   return `${found} ${active === nodes ? all : `${active} of ${plural(nodes, "node")} ${active === 1 ? "is" : "are"} active.`}`;
 }
 
