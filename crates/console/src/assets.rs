@@ -18,6 +18,7 @@ use rust_embed::{EmbeddedFile, RustEmbed};
 use crate::{
     bundle::{INDEX, MissingFile, bundle, bundle_styles},
     failure::ApiError,
+    prefix,
 };
 
 /// The place in `index.html` that is replaced by the address of the files.
@@ -62,7 +63,7 @@ pub(crate) async fn serve(request: Request<Body>) -> Response {
     match path.strip_prefix("/assets/").and_then(|path| path.split_once('/')) {
         Some((_, name)) => asset(name, is_compressed),
         None if path.starts_with("/assets/") => missing(),
-        None => document(),
+        None => document(prefix::of(request.headers())),
     }
 }
 
@@ -125,10 +126,10 @@ fn compress(bytes: &[u8]) -> Option<Vec<u8>> {
     encoder.finish().ok()
 }
 
-fn document() -> Response {
+fn document(prefix: &str) -> Response {
     let Some(index) = Files::get(INDEX) else { return missing() };
     let text = String::from_utf8_lossy(&index.data);
-    let text = text.replace(PLACEHOLDER, &format!("/assets/{}", hash()));
+    let text = text.replace(PLACEHOLDER, &format!("{prefix}/assets/{}", hash()));
     let policy = policy(&text);
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8")),

@@ -27,6 +27,7 @@ mod failure;
 mod history;
 mod mirrors;
 mod own_node;
+mod prefix;
 mod problems;
 mod provider;
 mod provider_login;

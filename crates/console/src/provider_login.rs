@@ -24,6 +24,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
     failure::{ApiError, Result},
+    prefix,
     provider::{IdentityProvider, LoginValues, Provider, SharedTokens, Tokens},
     session::{Session, Sessions, is_wrong_login, random_text},
     view::View,
@@ -78,12 +79,12 @@ impl ProviderLogins {
     }
 
     /// Starts a login. Returns its state and the address at which the user continues.
-    async fn start(&self, origin: &str) -> Result<(String, ProviderAddress)> {
+    async fn start(&self, console_url: &str) -> Result<(String, ProviderAddress)> {
         let login = LoginValues {
             state: random_text()?,
             nonce: random_text()?,
             code_verifier: Secret::new(random_text()?),
-            redirect_uri: format!("{origin}{CALLBACK_PAGE}"),
+            redirect_uri: format!("{console_url}{CALLBACK_PAGE}"),
         };
         let url = self.provider.login_url(&login).await?;
         let (now, state) = (self.env.clock.monotonic(), login.state.clone());
@@ -178,7 +179,8 @@ pub(crate) fn routes() -> OpenApiRouter<Arc<Sessions>> {
 async fn start(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) -> Result<Response> {
     let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok());
     let origin = origin.ok_or_else(|| ApiError::invalid("the header Origin is missing"))?;
-    let (state, address) = sessions.provider()?.start(origin).await?;
+    let (state, address) =
+        sessions.provider()?.start(&format!("{origin}{}", prefix::of(&headers))).await?;
     // The login replaces the state by the ID of the session.
     let cookie = sessions.set_cookie(&state, &headers, LOGIN_TIMEOUT);
     Ok(([(SET_COOKIE, cookie)], Json(address)).into_response())

@@ -33,6 +33,7 @@ use crate::{
     Options,
     api::{DONE, Done},
     failure::{ApiError, Result},
+    prefix,
     provider::{SharedTokens, Tokens, subject_of},
     provider_login::{self, ProviderLogins},
     view::View,
@@ -276,9 +277,9 @@ impl Sessions {
             true => "; Secure",
             false => "",
         };
-        let (name, seconds) = (self.cookie(), max_age.as_secs());
+        let (name, path, seconds) = (self.cookie(), prefix::of(headers), max_age.as_secs());
         let cookie =
-            format!("{name}={id}; Path=/; HttpOnly; SameSite=Lax; Max-Age={seconds}{secure}");
+            format!("{name}={id}; Path={path}/; HttpOnly; SameSite=Lax; Max-Age={seconds}{secure}");
         HeaderValue::try_from(cookie).unwrap_or(HeaderValue::from_static(""))
     }
 }

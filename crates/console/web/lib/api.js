@@ -1,5 +1,7 @@
 // Requests to the API of the console.
 
+import { PREFIX } from "./prefix.js";
+
 export const BASE = "/api/v1";
 
 /** The event after which the session must be read again. */
@@ -50,7 +52,7 @@ export async function send(method, path, body = {}) {
 export async function open(path, init) {
   let response;
   try {
-    response = await fetch(BASE + path, init);
+    response = await fetch(PREFIX + BASE + path, init);
   } catch (error) {
     if (init.signal?.aborted) throw error;
     throw new Failure("The node that serves this console does not respond.", {

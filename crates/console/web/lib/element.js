@@ -1,6 +1,7 @@
 // Creation of elements with checked properties. Preact's own `h` accepts unknown ones.
 
 import { h } from "preact";
+import { PREFIX } from "./prefix.js";
 
 /** @typedef {import("preact").ComponentChildren} Children */
 /** @typedef {import("preact").JSX.IntrinsicElements} Elements */
@@ -14,7 +15,9 @@ import { h } from "preact";
  * @returns {import("preact").VNode}
  */
 export function el(tag, properties, ...children) {
-  return h(/** @type {string} */ (tag), /** @type {any} */ (properties ?? null), ...children);
+  const given = /** @type {any} */ (properties ?? null);
+  const isOwnLink = tag === "a" && given?.href?.startsWith("/");
+  return h(/** @type {string} */ (tag), isOwnLink ? { ...given, href: PREFIX + given.href } : given, ...children);
 }
 
 /**

@@ -1,8 +1,11 @@
 // The current URL, and navigation without loading a document.
 
 import { signal } from "@preact/signals";
+import { PREFIX } from "./prefix.js";
 
-const read = () => ({ path: location.pathname, query: new URLSearchParams(location.search) });
+/** @param {{ pathname: string }} url */
+const pathOf = (url) => url.pathname.slice(PREFIX.length) || "/";
+const read = () => ({ path: pathOf(location), query: new URLSearchParams(location.search) });
 
 /** The current URL. */
 export const place = signal(read());
@@ -10,7 +13,7 @@ export const place = signal(read());
 /** @param {string} url @param {{ replace?: boolean }} [options] `replace`: no new entry in the browser's history */
 export function navigate(url, { replace = false } = {}) {
   const path = place.value.path;
-  history[replace ? "replaceState" : "pushState"](null, "", url);
+  history[replace ? "replaceState" : "pushState"](null, "", PREFIX + url);
   place.value = read();
   if (place.value.path !== path) scrollTo(0, 0);
 }
@@ -36,8 +39,8 @@ export function startNavigation() {
     const link = event.target instanceof Element ? event.target.closest("a") : null;
     const modified = event.ctrlKey || event.metaKey || event.shiftKey || event.altKey || event.button !== 0;
     if (!link || modified || event.defaultPrevented || link.target || link.download || link.origin !== location.origin) return;
-    if (link.pathname.startsWith("/api/")) return;
+    if (pathOf(link).startsWith("/api/")) return;
     event.preventDefault();
-    navigate(link.pathname + link.search);
+    navigate(pathOf(link) + link.search);
   });
 }

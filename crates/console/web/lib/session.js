@@ -40,7 +40,7 @@ export async function login(user, password) {
 /** Leaves the console for the login at the identity provider. */
 export async function loginAtProvider() {
   const address = /** @type {import("../api").ProviderAddress} */ (await send("POST", "/login/provider"));
-  sessionStorage.setItem(URL_BEFORE, location.pathname + location.search);
+  sessionStorage.setItem(URL_BEFORE, place.value.path + location.search);
   location.assign(address.url);
 }
 

@@ -2,6 +2,7 @@
 
 import { useMemo, useState } from "preact/hooks";
 import { BASE } from "../../lib/api.js";
+import { PREFIX } from "../../lib/prefix.js";
 import { command } from "../../lib/command.js";
 import { useOnce } from "../../lib/data.js";
 import { el, use } from "../../lib/element.js";
@@ -87,7 +88,7 @@ function Actions({ topic, record, address }) {
     sameKey && el("a", { href: sameKey }, "Records with this key"),
     writable.value && el("button", { class: "link", onClick: () => openDialog(Produce, { topic, record }) }, "Produce again"),
     value && el("a", { href: `${BASE}${address}?download=value`, download: "" }, "Download"),
-    use(CopyButton, { link: true, label: "Copy link", text: location.origin + page }),
+    use(CopyButton, { link: true, label: "Copy link", text: location.origin + PREFIX + page }),
     use(CopyButton, {
       link: true,
       label: "Copy command",
