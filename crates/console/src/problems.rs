@@ -144,7 +144,7 @@ pub(crate) fn problems(
 ) -> Vec<Problem> {
     let has_list = matches!(reported, Reported::List(_));
     let mut problems: Vec<_> = match reported {
-        Reported::List(list) => list.into_iter().map(Problem::listed).collect(),
+        Reported::List(list) => join_store_outages(list).into_iter().map(Problem::listed).collect(),
         Reported::Unavailable => {
             symptoms(snapshot).problems().into_iter().map(Problem::listed).collect()
         }
@@ -159,6 +159,31 @@ pub(crate) fn problems(
     let warning = |text: &String| Problem::new(Severity::Warn, text.clone(), "", "");
     problems.extend(warnings.iter().map(warning));
     problems
+}
+
+/// Each node reports the object store for itself, with a text that begins with `Node 1: `.
+fn join_store_outages(list: Vec<list::Problem>) -> Vec<list::Problem> {
+    const KINDS: [&str; 3] = ["tier_unavailable", "tier_foreign_catalog", "tier_behind"];
+    let mut joined: Vec<list::Problem> = Vec::new();
+    for problem in list {
+        let is_same = |first: &&mut list::Problem| {
+            (&first.kind, &first.remedy) == (&problem.kind, &problem.remedy)
+                && KINDS.contains(&&*first.kind)
+        };
+        let Some(first) = joined.iter_mut().find(is_same) else {
+            joined.push(problem);
+            continue;
+        };
+        first.objects.extend(problem.objects);
+        first.objects.sort();
+        first.objects.dedup();
+        first.topic_count = first.topics().count().max(first.topic_count).max(problem.topic_count);
+        first.since_ms = first.since_ms.into_iter().chain(problem.since_ms).min();
+        let nodes: Vec<_> = first.nodes().map(|node| node.to_string()).collect();
+        let reason = first.text.split_once(": ").map_or(&*first.text, |(_, reason)| reason);
+        first.text = format!("Nodes {}: {reason}", nodes.join(", "));
+    }
+    joined
 }
 
 /// Encodes a name for a URL, because group IDs can contain any character.
@@ -239,4 +264,32 @@ fn groups(snapshot: &Snapshot, history: &History) -> Vec<Problem> {
         Problem::new(Severity::Warn, text, &format!("/groups/{}", encode(id)), &command)
     };
     slow.into_iter().take(GROUPS_MAX).map(problem).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_outage_of_the_store_is_one_problem() {
+        let of = |kind: &str, node: i64, topic: &str| list::Problem {
+            id: format!("{kind}/{node}"),
+            kind: kind.to_owned(),
+            severity: list::Severity::Warn,
+            text: format!("Node {node}: a request has failed: timeout"),
+            since_ms: Some(10 - node),
+            objects: vec![format!("node/{node}"), format!("topic/{topic}")],
+            topic_count: 1,
+            remedy: String::new(),
+            command: None,
+            cause: None,
+        };
+        let outage =
+            [(1, "a"), (2, "b"), (3, "a")].map(|(node, topic)| of("tier_unavailable", node, topic));
+        let others = [of("disk_full", 1, "a"), of("disk_full", 2, "a")];
+        let joined = join_store_outages([&outage[..], &others].concat());
+        assert_eq!(joined[0].text, "Nodes 1, 2, 3: a request has failed: timeout");
+        assert_eq!((joined[0].topic_count, joined[0].since_ms), (2, Some(7)));
+        assert_eq!(joined[1..], others);
+    }
 }

@@ -19,11 +19,11 @@ import { Moves } from "./nodes/moves.js";
 /** How often the nodes measure their disk times. */
 const DISK_TIMES_MS = 10_000;
 
-/** @param {import("../api").DiskTimes[]} disks @returns {import("../parts/table.js").Column<NodeRow>[]} */
-const columns = (disks) => [
+/** @param {import("../api").DiskTimes[]} disks @param {boolean} isAnyInactive @returns {import("../parts/table.js").Column<NodeRow>[]} */
+const columns = (disks, isAnyInactive) => [
   { title: "NODE", width: 64, cell: (row) => use(RowLink, { href: `/configuration?node=${row.node}`, name: String(row.node) }) },
-  { title: "STATE", width: 160, cell: (row) => (row.active ? "Active" : el("span", { class: "bad" }, "! Does not respond")) },
-  { title: "ADDRESS", code: true, cell: (row) => row.address ?? UNKNOWN },
+  { title: "STATE", width: isAnyInactive ? 160 : 72, cell: (row) => (row.active ? "Active" : el("span", { class: "bad" }, "! Does not respond")) },
+  { title: "ADDRESS", code: true, cell: (row) => el("span", { class: "wrapped" }, row.address ?? UNKNOWN) },
   { title: "RACK", width: 64, from: 1100, cell: (row) => row.rack ?? UNKNOWN },
   { title: "VOTER", width: 68, from: 720, cell: (row) => (row.controller ? "Yes" : "No") },
   { title: "PARTITIONS", width: 104, number: true, from: 720, cell: (row) => count(row.partitions) },
@@ -46,7 +46,7 @@ export function Nodes() {
   return [
     use(Head, { title: "Nodes", state: data.value && state, children: canRebalance && rebalanceButton() }),
     use(Moves, {}),
-    whenLoaded(data, (rows) => table({ label: "Nodes", columns: columns(times.value?.disks ?? []), rows, id: (row) => row.node })),
+    whenLoaded(data, (rows) => table({ label: "Nodes", columns: columns(times.value?.disks ?? [], inactive > 0), rows, id: (row) => row.node })),
     use(Clients, {}),
   ];
 }
