@@ -7,6 +7,7 @@ use clap_complete::ArgValueCandidates;
 
 use crate::{
     acl::AclCommand,
+    apply::{self, ApplyArgs},
     bench::BenchCommand,
     cluster::ClusterCommand,
     completion::{self, Shell},
@@ -187,6 +188,9 @@ pub enum Command {
     /// List, create, change and delete topics
     #[command(subcommand, alias = "topics")]
     Topic(TopicCommand),
+    /// Create and change topics, users, rights, quotas, group settings and schemas so that they match a file
+    #[command(after_help = apply::HELP)]
+    Apply(ApplyArgs),
     /// Write records to a topic
     Produce(ProduceArgs),
     /// Read records: the newest 10, then new ones

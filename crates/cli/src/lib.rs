@@ -16,6 +16,7 @@
 //! **Not here:** starting nodes and reading their journal (`chronik-server`).
 
 mod acl;
+mod apply;
 mod args;
 mod bench;
 mod browser;
@@ -69,6 +70,7 @@ mod why;
 use chronik_admin::{extent, lag, sizes, sum, units};
 use clap::{CommandFactory, FromArgMatches, error::ErrorKind, parser::ValueSource};
 
+pub use apply::Setup;
 pub use args::{Cli, Command, ConsoleArgs, Global, JournalCommand, NodeArgs, QuorumCommand};
 pub use browser::open_browser;
 pub use columns::{Align, Cell, Column};
@@ -275,6 +277,7 @@ fn block_on(command: impl Future<Output = Result<(), Failure>>) -> Result<(), Fa
 async fn dispatch(context: &Context, command: &Command) -> Result<(), Failure> {
     match command {
         Command::Topic(command) => topic::run(context, command).await,
+        Command::Apply(args) => apply::run(context, args).await,
         Command::Produce(args) => produce::run(context, args).await,
         Command::Consume(args) => consume::run(context, args).await,
         Command::Schema(args) => schema::run(context, args).await,

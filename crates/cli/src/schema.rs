@@ -21,6 +21,7 @@ use chronik_registry::api::SchemaBody;
 use chronik_types::internal_topics::SCHEMAS;
 use clap::{Args, Subcommand};
 
+pub(crate) use self::settings::parse_level;
 use crate::{
     context::Context,
     exit::Exit,

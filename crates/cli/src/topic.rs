@@ -1,12 +1,11 @@
 //! `chronik topic`: topics of the cluster.
 
 mod alter;
-mod apply;
 mod create;
 mod delete;
 mod describe;
 mod list;
-mod replicas;
+pub(crate) mod replicas;
 mod select;
 mod trim;
 
@@ -16,7 +15,7 @@ pub(crate) use chronik_admin::topics::{NewTopic, create_topic, delete_topics};
 pub(crate) use describe::ids;
 pub(crate) use select::{existing, find_one, require};
 
-use crate::{context::Context, failure::Result};
+use crate::{apply, context::Context, failure::Result};
 
 /// A command for topics.
 #[derive(Debug, Subcommand)]
@@ -31,6 +30,7 @@ pub enum TopicCommand {
     /// Add partitions, or change the number of replicas or settings
     Alter(alter::AlterArgs),
     /// Create and change topics so that they match a file
+    #[command(after_help = apply::TOPIC_HELP)]
     Apply(apply::ApplyArgs),
     /// Delete topics with all their records
     #[command(visible_alias = "rm")]
@@ -45,7 +45,7 @@ pub(crate) async fn run(context: &Context, command: &TopicCommand) -> Result<()>
         TopicCommand::Create(args) => create::run(context, args).await,
         TopicCommand::Describe(args) => describe::run(context, args).await,
         TopicCommand::Alter(args) => alter::run(context, args).await,
-        TopicCommand::Apply(args) => apply::run(context, args).await,
+        TopicCommand::Apply(args) => apply::run_for_topics(context, args).await,
         TopicCommand::Delete(args) => delete::run(context, args).await,
         TopicCommand::Trim(args) => trim::run(context, args).await,
     }

@@ -105,6 +105,12 @@ fn invalid(file: &Path, cause: impl std::fmt::Display) -> Failure {
 }
 
 impl SchemaFile {
+    /// Its subject, and those of its imports.
+    pub fn subjects(&self) -> impl Iterator<Item = &str> {
+        let own = self.imports.iter().chain([&self.main]).map(|source| source.subject.as_str());
+        own.chain(self.references.values().map(|reference| reference.subject.as_str()))
+    }
+
     /// Reads and checks the file for a subject. Imports without a file are searched in the registry.
     pub async fn read(
         env: &Env,

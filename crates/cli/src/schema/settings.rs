@@ -57,7 +57,7 @@ fn candidates(values: &[impl ToString]) -> Vec<CompletionCandidate> {
     values.iter().map(|value| CompletionCandidate::new(value.to_string())).collect()
 }
 
-fn parse_level(text: &str) -> Result<Level, String> {
+pub(crate) fn parse_level(text: &str) -> Result<Level, String> {
     text.replace('-', "_").parse().map_err(|error: chronik_registry::Error| error.message)
 }
 

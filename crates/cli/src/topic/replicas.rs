@@ -14,7 +14,7 @@ use crate::{
 const MIN_IN_SYNC: &str = "min.insync.replicas";
 
 /// A new number of replicas.
-pub(super) struct Request<'a> {
+pub(crate) struct Request<'a> {
     pub topics: &'a [&'a str],
     pub count: usize,
     /// The settings that the same command changes.
@@ -23,12 +23,12 @@ pub(super) struct Request<'a> {
 }
 
 /// The lowest number of replicas of a partition.
-pub(super) fn count(topic: &Topic) -> usize {
+pub(crate) fn count(topic: &Topic) -> usize {
     topic.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(0)
 }
 
 /// The moves for a request. Fails if there are too few brokers, or if fewer copies than required would remain.
-pub(super) async fn plan<'a>(
+pub(crate) async fn plan<'a>(
     context: &'a Context,
     client: &'a Client,
     request: Request<'_>,

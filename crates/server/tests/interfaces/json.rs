@@ -22,7 +22,7 @@ use crate::{
 /// Arguments of a command, and a text in its output when the cluster has the state that shows the fields.
 type Sample = (&'static str, &'static str);
 
-const FILES: [(&str, &str); 7] = [
+const FILES: [(&str, &str); 8] = [
     // Values with the schema IDs 1 and 99, of which the registry has the first.
     (
         "framed.json",
@@ -32,6 +32,10 @@ const FILES: [(&str, &str); 7] = [
     ("order.avsc", r#"["Line", "int"]"#),
     ("other.avsc", r#"["string"]"#),
     ("password", "secret"),
+    (
+        "setup.yaml",
+        "{topics: [{name: new}], quotas: [{entity: user, limits: {request_percentage: 1}}]}",
+    ),
     (
         "record.json",
         r#"{"key": {"base64": "/w=="}, "value": {"base64": "/w=="}, "headers": [{"key": {"base64": "/w=="}, "value": {"base64": "/w=="}}]}"#,
@@ -59,6 +63,7 @@ const PREPARATION: [&str; 11] = [
 const HEALTHY: &[Sample] = &[
     ("acl explain ann read topic:orders", "\"entry\": {"),
     ("acl list", "ann"),
+    ("apply setup.yaml --dry-run", "request_percentage"),
     ("bench produce orders --rate 100 --for 300ms --warm-up 0s", "p50"),
     ("cluster health", ""),
     ("cluster rebalance --dry-run", "after"),

@@ -1,0 +1,272 @@
+//! `chronik apply` and `chronik topic apply`: change a cluster so that it matches a file.
+//!
+//! **Invariants**
+//! - Nothing is changed before the whole file is checked and compared.
+//! - Only `--prune` deletes, only what a section of the file could name, and only after all other changes have succeeded.
+
+mod access;
+mod change;
+mod file;
+mod limits;
+mod schemas;
+mod topics;
+
+use std::{
+    fmt,
+    path::{Path, PathBuf},
+};
+
+use chronik_admin::schemas::Registry;
+use chronik_client::{Client, ConnectionOptions};
+use chronik_env::Env;
+use chronik_security::acl::Acl;
+use clap::Args;
+use serde::Serialize;
+
+use self::{change::Kind, file::WantedFile};
+use crate::{
+    context::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+    units::plural,
+};
+
+pub(crate) const HELP: &str = "\
+Example of a file:
+  topics:  [{name: orders, partitions: 6, replicas: 3, config: {retention.ms: 7d}}]
+  users:   [{name: ann, password_env: ANN_PASSWORD}, {name: bob, password_file: bob.txt}]
+  acls:    [{user: ann, operations: [read, write], resource: 'topic:orders*'}]
+  quotas:  [{entity: user/ann, limits: {producer_byte_rate: 10MB}}]
+  groups:  [{name: billing, config: {consumer.session.timeout.ms: 50s}}]
+  schemas: [{subject: orders-value, file: order.avsc, compatibility: FULL}]
+
+What the file does not name stays unchanged, unless `--prune` is set and the file has its section.";
+
+pub(crate) const TOPIC_HELP: &str = "\
+Example of a file:
+  topics:
+  - name: orders
+    partitions: 6
+    replicas: 3
+    config:
+      retention.ms: 7d
+
+Topics and settings that the file does not name stay unchanged, unless `--prune` is set.";
+
+/// Arguments of `apply` and `topic apply`.
+#[derive(Args, Debug)]
+pub struct ApplyArgs {
+    /// YAML or JSON file
+    file: PathBuf,
+    /// Delete objects and reset settings that the file does not name
+    #[arg(long)]
+    prune: bool,
+    /// Only show the differences
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Add,
+    Prune,
+    /// Like `Add`, but a topic keeps its replicas and its additional partitions, which an operator has chosen since.
+    Start,
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Change {
+    Topic(topics::Change),
+    Other(change::Change),
+}
+
+impl Change {
+    fn is_deletion(&self) -> bool {
+        match self {
+            Self::Topic(change) => matches!(change, topics::Change::Delete { .. }),
+            Self::Other(change) => change.kind == Kind::Delete,
+        }
+    }
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Topic(change) => change.fmt(f),
+            Self::Other(change) => change.fmt(f),
+        }
+    }
+}
+
+#[derive(Default)]
+struct Plan {
+    changes: Vec<Change>,
+    /// Passwords that cannot be compared. They are set again, but are no differences.
+    passwords: Vec<change::Change>,
+}
+
+/// Compares the sections of a file with a cluster.
+struct Planner<'a> {
+    client: &'a Client,
+    connection: &'a ConnectionOptions,
+    mode: Mode,
+    plan: Plan,
+}
+
+impl Planner<'_> {
+    fn add(&mut self, change: change::Change) {
+        self.plan.changes.push(Change::Other(change));
+    }
+}
+
+/// A checked file, with its passwords.
+pub struct Setup {
+    file: WantedFile,
+    users: Vec<access::User>,
+    acls: Vec<Acl>,
+    quotas: limits::Quotas,
+}
+
+impl Setup {
+    /// Reads a file of `chronik apply`.
+    ///
+    /// # Errors
+    /// It is invalid, or a password is missing.
+    pub fn read(env: &Env, path: &Path) -> Result<Self> {
+        let file = WantedFile::read(env, path)?;
+        let (users, acls) = (access::read_users(env, &file)?, access::read_acls(&file)?);
+        Ok(Self { users, acls, quotas: limits::read_quotas(&file)?, file })
+    }
+
+    /// Applies the file to a cluster that has just started. Returns a line for each change.
+    ///
+    /// # Errors
+    /// A change has failed. The others remain.
+    pub async fn apply_at_start(
+        &self,
+        client: &Client,
+        connection: &ConnectionOptions,
+        registry: Option<&Registry>,
+    ) -> Result<Vec<String>> {
+        let plan = self.plan(client, connection, registry, Mode::Start).await?;
+        let line = |change: &Change| anstream::adapter::strip_str(&change.to_string()).to_string();
+        let lines = plan.changes.iter().map(line).collect();
+        self.execute(None, client, plan).await.map(|()| lines)
+    }
+
+    pub(crate) fn topics(&self) -> impl Iterator<Item = &str> {
+        self.file.topics.iter().flatten().map(|topic| topic.name.as_str())
+    }
+
+    /// Rights come before users, so that a user who can log in has them.
+    async fn plan(
+        &self,
+        client: &Client,
+        connection: &ConnectionOptions,
+        registry: Option<&Registry>,
+        mode: Mode,
+    ) -> Result<Plan> {
+        let Self { file, users, acls, quotas } = self;
+        let mut planner = Planner { client, connection, mode, plan: Plan::default() };
+        if let Some(wanted) = &file.topics {
+            let changes = topics::plan(client, wanted, mode).await?;
+            planner.plan.changes.extend(changes.into_iter().map(Change::Topic));
+        }
+        if file.schemas.is_some() {
+            let registry = registry
+                .ok_or_else(|| file.invalid("schemas", "the schema registry is disabled"))?;
+            planner.schemas(registry, file).await?;
+        }
+        planner.groups(file.groups.as_deref().unwrap_or_default()).await?;
+        if file.quotas.is_some() {
+            planner.quotas(quotas).await?;
+        }
+        if file.acls.is_some() {
+            planner.acls(acls).await?;
+        }
+        if file.users.is_some() {
+            planner.users(users).await?;
+        }
+        planner.plan.changes.sort_by_key(Change::is_deletion);
+        Ok(planner.plan)
+    }
+
+    async fn execute(&self, context: Option<&Context>, client: &Client, plan: Plan) -> Result<()> {
+        let changes: Vec<_> =
+            plan.passwords.into_iter().map(Change::Other).chain(plan.changes).collect();
+        let (total, wanted) = (changes.len(), self.file.topics.as_deref().unwrap_or_default());
+        let (mut failures, mut may_delete) = (Vec::new(), true);
+        for change in changes {
+            let is_deletion = change.is_deletion();
+            let result = match change {
+                _ if is_deletion && !may_delete => Err(Failure::other(format!(
+                    "{change}: skipped, because another change has failed"
+                ))),
+                Change::Topic(change) => topics::apply(context, client, wanted, change).await,
+                Change::Other(change) => change.apply(client).await,
+            };
+            may_delete &= is_deletion || result.is_ok();
+            failures.extend(result.err());
+        }
+        Failure::summary(failures, total)
+    }
+}
+
+/// `topic apply`.
+pub(crate) async fn run_for_topics(context: &Context, args: &ApplyArgs) -> Result<()> {
+    let setup = Setup::read(&context.env, &args.file)?;
+    if !setup.file.has_only_topics() {
+        let message = format!("{} has more than topics", args.file.display());
+        return Err(Failure::new(Exit::Configuration, message).help("Use `chronik apply`."));
+    }
+    run_with(context, args, &setup).await
+}
+
+pub(crate) async fn run(context: &Context, args: &ApplyArgs) -> Result<()> {
+    run_with(context, args, &Setup::read(&context.env, &args.file)?).await
+}
+
+async fn run_with(context: &Context, args: &ApplyArgs, setup: &Setup) -> Result<()> {
+    let (client, output) = (context.client().await?, &context.output);
+    let registry = setup.file.schemas.as_ref().map(|_| context.registry()).transpose()?;
+    let mode = if args.prune { Mode::Prune } else { Mode::Add };
+    let plan = setup.plan(&client, context.connection_options(), registry.as_ref(), mode).await?;
+    let has_changes = !plan.changes.is_empty();
+    if !has_changes {
+        output.note("No differences.");
+    }
+    output.object(&plan.changes, || {
+        plan.changes.iter().map(|change| format!("{change}\n")).collect()
+    })?;
+    if !plan.passwords.is_empty() {
+        let count = plural(plan.passwords.len(), "password");
+        output.note(&format!(
+            "{count} cannot be compared without a login with SCRAM, and will be set again."
+        ));
+    }
+    if args.dry_run || !has_changes && plan.passwords.is_empty() {
+        return Ok(());
+    }
+    match plan.changes.iter().filter(|change| change.is_deletion()).count() {
+        0 => context.confirm_change("Apply these changes.", args.yes)?,
+        deleted => {
+            let effect = match setup.file.has_only_topics() {
+                true => format!("{deleted} topics will be deleted with all records."),
+                false => format!(
+                    "{} will be deleted, topics with all records.",
+                    plural(deleted, "object")
+                ),
+            };
+            context.confirm_loss(&effect, &deleted.to_string(), args.yes)?;
+        }
+    }
+    setup.execute(Some(context), &client, plan).await?;
+    if has_changes {
+        output.note("Applied.");
+    }
+    Ok(())
+}

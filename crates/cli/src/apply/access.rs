@@ -1,0 +1,181 @@
+//! The users and rights of a file.
+
+use std::collections::BTreeMap;
+
+use chronik_admin::{
+    acls::{self, Entry, Grant, parse_host, parse_operation, parse_principal},
+    users::{self, DEFAULT_MECHANISM},
+};
+use chronik_client::{ConnectFailure, Connection};
+use chronik_env::{Env, env_var};
+use chronik_security::{
+    acl::{Acl, Host, Permission, WILDCARD},
+    sasl::{ClientCredentials, Mechanism, ScramMechanism},
+};
+use chronik_types::Secret;
+
+use super::{
+    Mode, Planner,
+    change::{Action, Change, Kind},
+    file::{WantedAcl, WantedFile, WantedUser},
+};
+use crate::{failure::Result, files};
+
+const PASSWORD_BYTES_MAX: u64 = 4096;
+
+/// A user of the file, with the password.
+pub(super) struct User {
+    name: String,
+    password: Secret,
+    mechanisms: Vec<ScramMechanism>,
+}
+
+pub(super) fn read_users(env: &Env, file: &WantedFile) -> Result<Vec<User>> {
+    let read = |user: &WantedUser| {
+        read_user(env, file, user)
+            .map_err(|reason| file.invalid(format!("user {}", user.name), reason))
+    };
+    file.users.iter().flatten().map(read).collect()
+}
+
+fn read_user(env: &Env, file: &WantedFile, user: &WantedUser) -> Result<User, String> {
+    let password = match (&user.password_env, &user.password_file) {
+        (Some(name), None) => {
+            env_var(name).ok_or_else(|| format!("the variable {name} is not set"))?
+        }
+        (None, Some(path)) => {
+            let path = file.resolve(path);
+            let text = files::read_text(env, &path, PASSWORD_BYTES_MAX);
+            let text = text.map_err(|error| format!("{}: {error}", path.display()))?;
+            text.trim_end_matches(['\r', '\n']).to_owned()
+        }
+        _ => return Err("set either password_env or password_file".to_owned()),
+    };
+    if password.is_empty() {
+        return Err("the password is empty".to_owned());
+    }
+    let mechanism = |name: &String| match Mechanism::from_name(&name.to_uppercase()) {
+        Some(Mechanism::Scram(mechanism)) => Ok(mechanism),
+        _ => Err(format!("the mechanism {name} is neither SCRAM-SHA-256 nor SCRAM-SHA-512")),
+    };
+    let mut mechanisms = user.mechanisms.iter().map(mechanism).collect::<Result<Vec<_>, _>>()?;
+    mechanisms.extend(mechanisms.is_empty().then_some(DEFAULT_MECHANISM));
+    mechanisms.sort();
+    mechanisms.dedup();
+    Ok(User { name: user.name.clone(), password: Secret::new(password), mechanisms })
+}
+
+pub(super) fn read_acls(file: &WantedFile) -> Result<Vec<Acl>> {
+    let mut all = Vec::new();
+    for acl in file.acls.iter().flatten() {
+        let about = format!("acl of {} for {}", acl.user, acl.resource);
+        all.extend(read_acl(acl).map_err(|reason| file.invalid(about, reason))?);
+    }
+    Ok(all)
+}
+
+fn read_acl(acl: &WantedAcl) -> Result<Vec<Acl>, String> {
+    if acl.operations.is_empty() {
+        return Err("it has no operations".to_owned());
+    }
+    let grant = Grant {
+        principal: parse_principal(&acl.user)?,
+        operations: acl
+            .operations
+            .iter()
+            .map(|text| parse_operation(text))
+            .collect::<Result<_, _>>()?,
+        resource: acl.resource.parse()?,
+        host: parse_host(acl.host.as_deref().unwrap_or(WILDCARD))?,
+        permission: if acl.deny { Permission::Deny } else { Permission::Allow },
+    };
+    Ok(grant.entries())
+}
+
+impl Planner<'_> {
+    pub(super) async fn users(&mut self, wanted: &[User]) -> Result<()> {
+        let mut existing = users::read(self.client).await?;
+        let own = self.connection.security.login.as_ref().map(|login| login.user.clone());
+        for user in wanted {
+            let User { name, password, mechanisms } = user;
+            let (object, old) = (format!("user {name}"), existing.remove(name).unwrap_or_default());
+            let set = Action::SetPassword(name.clone(), password.clone(), mechanisms.clone());
+            let has_all = mechanisms.iter().all(|mechanism| old.contains(mechanism));
+            let is_current = if has_all { self.has_password(user).await } else { Some(false) };
+            let change = match old.is_empty() {
+                true => Change::new(Kind::Create, object.clone(), set),
+                false => Change::of_key(object.clone(), ("password".to_owned(), None, None), set),
+            };
+            match is_current {
+                Some(true) => {}
+                Some(false) => self.add(change),
+                None => self.plan.passwords.push(change),
+            }
+            let superfluous = old.into_iter().filter(|mechanism| !mechanisms.contains(mechanism));
+            for mechanism in superfluous.filter(|_| self.mode == Mode::Prune).collect::<Vec<_>>() {
+                let action = Action::DeletePasswords(name.clone(), vec![mechanism]);
+                self.add(Change::new(
+                    Kind::Delete,
+                    format!("{object} {}", mechanism.name()),
+                    action,
+                ));
+            }
+        }
+        // The deletion of the own user would end the connection of this command.
+        existing.retain(|name, _| self.mode == Mode::Prune && Some(name) != own.as_ref());
+        for (name, mechanisms) in existing {
+            self.add(Change::new(
+                Kind::Delete,
+                format!("user {name}"),
+                Action::DeletePasswords(name, mechanisms),
+            ));
+        }
+        Ok(())
+    }
+
+    /// Whether the user can log in; `None` if the listener has none of the mechanisms. A cluster tells nothing else.
+    async fn has_password(&self, user: &User) -> Option<bool> {
+        self.connection.security.login.as_ref()?;
+        let mut options = self.connection.clone();
+        options.security.tokens = None;
+        let mut is_current = None;
+        for mechanism in user.mechanisms.iter().copied().map(Mechanism::Scram) {
+            let (user, password) = (user.name.clone(), user.password.clone());
+            options.security.login = Some(ClientCredentials { mechanism, user, password });
+            match Connection::open(&self.client.contact(), &options)
+                .await
+                .map_err(|error| error.reason)
+            {
+                Ok(_) => is_current = Some(true),
+                Err(ConnectFailure::Login(reason)) if reason.contains("Authentication failed") => {
+                    return Some(false);
+                }
+                Err(_) => {}
+            }
+        }
+        is_current
+    }
+
+    pub(super) async fn acls(&mut self, wanted: &[Acl]) -> Result<()> {
+        // An address has several spellings.
+        let by_meaning = |acls: &[Acl]| -> BTreeMap<Acl, Acl> {
+            let host = |acl: &Acl| {
+                Host::parse(&acl.host).map_or(acl.host.clone(), |host| host.to_string().into())
+            };
+            acls.iter().map(|acl| (Acl { host: host(acl), ..acl.clone() }, acl.clone())).collect()
+        };
+        let object = |acl: &Acl| format!("acl {}", Entry::from(acl).text());
+        let mut existing = by_meaning(&acls::read(self.client).await?);
+        for (meaning, acl) in by_meaning(wanted) {
+            if existing.remove(&meaning).is_none() {
+                self.add(Change::new(Kind::Create, object(&acl), Action::Grant(acl)));
+            }
+        }
+        if self.mode == Mode::Prune {
+            for acl in existing.into_values() {
+                self.add(Change::new(Kind::Delete, object(&acl), Action::Revoke(acl)));
+            }
+        }
+        Ok(())
+    }
+}

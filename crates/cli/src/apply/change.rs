@@ -1,0 +1,120 @@
+//! Changes of users, rights, quotas, groups and schemas.
+
+use std::fmt;
+
+use chronik_admin::{
+    acls::{self, Entry},
+    quotas::{self, Entity},
+    schemas::Registry,
+    settings::{self, Target},
+    users,
+};
+use chronik_client::{Client, Results};
+use chronik_registry::api::{Config, Level};
+use chronik_security::{acl::Acl, sasl::ScramMechanism};
+use chronik_types::Secret;
+use serde::Serialize;
+
+use super::file::Difference;
+use crate::{
+    failure::Result,
+    schema::{file::SchemaFile, plain, register::register},
+    style,
+};
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Kind {
+    Create,
+    Set,
+    Delete,
+}
+
+/// One difference between the file and the cluster.
+#[derive(Serialize)]
+pub(super) struct Change {
+    #[serde(rename = "change")]
+    pub kind: Kind,
+    /// Its type and name, such as `user ann`.
+    object: String,
+    key: Option<String>,
+    old: Option<String>,
+    new: Option<String>,
+    #[serde(skip)]
+    action: Action,
+}
+
+/// The request that makes a change.
+pub(super) enum Action {
+    SetPassword(String, Secret, Vec<ScramMechanism>),
+    DeletePasswords(String, Vec<ScramMechanism>),
+    Grant(Acl),
+    Revoke(Acl),
+    SetQuota(Entity, String, Option<f64>),
+    SetKey(Target, String, Option<String>),
+    Register(Registry, Box<SchemaFile>),
+    SetLevel(Registry, String, Level),
+    DeleteSubject(Registry, String),
+}
+
+impl Change {
+    pub fn new(kind: Kind, object: String, action: Action) -> Self {
+        Self { kind, object, key: None, old: None, new: None, action }
+    }
+
+    pub fn of_key(object: String, (key, old, new): Difference, action: Action) -> Self {
+        Self { kind: Kind::Set, object, key: Some(key), old, new, action }
+    }
+
+    pub async fn apply(self, client: &Client) -> Result<()> {
+        match self.action {
+            Action::SetPassword(user, password, mechanisms) => {
+                users::set_password(client, &user, &password, &mechanisms).await?;
+            }
+            Action::DeletePasswords(user, mechanisms) => {
+                users::delete(client, &user, &mechanisms).await?
+            }
+            Action::Grant(acl) => check(acls::add(client, vec![acl]).await?)?,
+            Action::Revoke(acl) => check(acls::remove(client, vec![acl]).await?)?,
+            Action::SetQuota(entity, key, value) => {
+                quotas::alter(client, &entity, &[(&key, value)], false).await?;
+            }
+            Action::SetKey(target, key, value) => {
+                settings::alter(client, &target, &[(key, value)], false).await?
+            }
+            Action::Register(registry, file) => drop(register(&registry, &file, false).await?),
+            Action::SetLevel(registry, subject, level) => {
+                let config = Config { compatibility_level: Some(level), ..Config::default() };
+                registry.set_config(&subject, &config).await?;
+            }
+            Action::DeleteSubject(registry, subject) => {
+                registry.delete(&subject, None, false).await?
+            }
+        }
+        Ok(())
+    }
+}
+
+fn check(results: Results<Acl, ()>) -> Result<()> {
+    for (acl, result) in results {
+        result.map_err(|rejection| rejection.about(Entry::from(&acl).text()))?;
+    }
+    Ok(())
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (sign, style) = match self.kind {
+            Kind::Create => ('+', style::GOOD),
+            Kind::Set => ('~', style::WARN),
+            Kind::Delete => ('-', style::BAD),
+        };
+        write!(f, "{style}{sign} {}{style:#}", plain(&self.object))?;
+        let [old, new] = [&self.old, &self.new].map(|value| value.as_deref().unwrap_or("default"));
+        match &self.key {
+            Some(key) if self.old == self.new => write!(f, " {key}"),
+            Some(key) => write!(f, " {key} {old} -> {new}"),
+            None => Ok(()),
+        }
+    }
+}

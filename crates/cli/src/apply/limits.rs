@@ -1,0 +1,68 @@
+//! The quotas and the group settings of a file.
+
+use std::collections::BTreeMap;
+
+use chronik_admin::{
+    quotas::{self, Entity, parse_quota},
+    settings::{self, Target},
+};
+
+use super::{
+    Mode, Planner,
+    change::{Action, Change},
+    file::{WantedFile, WantedGroup, WantedQuota},
+};
+use crate::failure::Result;
+
+/// Values by entity and key.
+pub(super) type Quotas = BTreeMap<(Entity, String), f64>;
+
+pub(super) fn read_quotas(file: &WantedFile) -> Result<Quotas> {
+    let mut all = Quotas::new();
+    for WantedQuota { entity: name, limits } in file.quotas.iter().flatten() {
+        let invalid = |reason: String| file.invalid(format!("quota {name}"), reason);
+        let entity: Entity = name.parse().map_err(invalid)?;
+        for (key, value) in limits.pairs() {
+            let (key, value) = parse_quota(&format!("{key}={value}")).map_err(invalid)?;
+            all.insert((entity.clone(), key), value);
+        }
+    }
+    Ok(all)
+}
+
+impl Planner<'_> {
+    pub(super) async fn quotas(&mut self, wanted: &Quotas) -> Result<()> {
+        let existing = quotas::read(self.client).await?.into_iter();
+        let existing =
+            existing.filter_map(|one| Some(((one.entity.parse().ok()?, one.key), one.value)));
+        let existing: Quotas = existing.collect();
+        let superfluous =
+            existing.keys().filter(|name| self.mode == Mode::Prune && !wanted.contains_key(*name));
+        for name @ (entity, key) in wanted.keys().chain(superfluous).collect::<Vec<_>>() {
+            let [old, new] = [&existing, wanted].map(|quotas| quotas.get(name).copied());
+            if old != new {
+                let [old_text, new_text] =
+                    [old, new].map(|value| value.map(|value| value.to_string()));
+                let action = Action::SetQuota(entity.clone(), key.clone(), new);
+                self.add(Change::of_key(
+                    format!("quota {entity}"),
+                    (key.clone(), old_text, new_text),
+                    action,
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn groups(&mut self, wanted: &[WantedGroup]) -> Result<()> {
+        for WantedGroup { name, config } in wanted {
+            let target = Target::Group(name.clone());
+            let current = settings::describe_one(self.client, &target).await?;
+            for (key, old, new) in config.differences(&current, self.mode) {
+                let action = Action::SetKey(target.clone(), key.clone(), new.clone());
+                self.add(Change::of_key(target.to_string(), (key, old, new), action));
+            }
+        }
+        Ok(())
+    }
+}
