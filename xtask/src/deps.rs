@@ -155,6 +155,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "peer",
             "broker",
             "client",
+            "admin",
             "cli",
             "console",
         ],

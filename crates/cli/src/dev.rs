@@ -27,13 +27,15 @@ use self::{
     ports::Ports,
 };
 use crate::{
+    apply::Setup,
     args::Global,
     cluster,
     columns::{Align, Cell, Column},
     failure::{Failure, Result},
     lines::lines,
     output::Output,
-    style,
+    properties::Properties,
+    registry, style,
     units::plural,
 };
 
@@ -66,6 +68,9 @@ pub struct DevArgs {
     /// Create a topic, such as orders, orders:3 or orders:3:cleanup.policy=compact; can be repeated
     #[arg(long = "topic", value_name = "TOPIC", value_parser = topics::parse)]
     topics: Vec<NewTopic>,
+    /// Apply a file of `chronik apply` before the addresses are printed
+    #[arg(long, value_name = "FILE")]
+    apply: Option<PathBuf>,
     /// Set a configuration key of all nodes; can be repeated
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = plan::parse_override)]
     overrides: Vec<(String, String)>,
@@ -158,6 +163,7 @@ async fn serve(
     args: &DevArgs,
     directory: &Path,
 ) -> Result<()> {
+    let setup = args.apply.as_deref().map(|path| Setup::read(env, path)).transpose()?;
     let mut ports = Ports::default();
     let plans = plan::plan(env, args, directory, &mut ports)?;
     let starting = plans.into_iter().map(|plan| Node::start(env, output, cleanup, plan));
@@ -172,6 +178,15 @@ async fn serve(
     let connect = || Client::connect(env, options.clone());
     if !args.topics.is_empty() {
         topics::create(&connect().await?, &options, &args.topics).await?;
+    }
+    if let (Some(setup), Some(first)) = (setup, nodes.values().next()) {
+        let url =
+            first.plan.registry_port.map_or(registry::NONE.to_owned(), |_| first.plan.registry());
+        let properties = Properties::from([(registry::URL.to_owned(), url)]);
+        let found = registry::locate(env, &properties, &options.bootstrap, TIMEOUT, false)?;
+        let (client, registry) = (connect().await?, found.map(|found| found.registry));
+        setup.apply_at_start(&client, &options.connection, registry.as_ref()).await?;
+        topics::await_leaders(&client, &options, &setup.topics().collect::<Vec<_>>()).await?;
     }
     show(output, &mut nodes)?;
     introduce(output, nodes.values().next().map(|node| &node.plan), directory);

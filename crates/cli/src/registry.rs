@@ -23,7 +23,7 @@ const TOKEN: &str = "bearer.auth.token";
 /// The properties of TLS are those of Kafka with this prefix.
 const PREFIX: &str = "schema.registry.";
 /// The URL that disables the registry.
-const NONE: &str = "none";
+pub(crate) const NONE: &str = "none";
 const DEFAULT_PORT: u16 = 8081;
 /// Limit of the hosts at which a registry is guessed. Each can cost a timeout.
 const GUESSES_MAX: usize = 3;

@@ -15,6 +15,7 @@ mod quorum;
 mod registry_listener;
 mod resources;
 mod sasl;
+mod setup;
 mod tier;
 mod tls;
 mod values;
@@ -38,6 +39,7 @@ pub use self::node_authentication::NodeAuthentication;
 pub use self::registry_listener::RegistryListener;
 pub use self::resources::{Journal, Memory};
 pub use self::sasl::Sasl;
+pub use self::setup::SetupFile;
 pub use self::tier::Tier;
 pub use self::tls::{ClientAuth, Store, Tls, TlsVersions};
 pub use self::without_effect::warning_of_unused_keys;
@@ -77,6 +79,8 @@ pub struct NodeConfig {
     pub authorizer: Option<Authorizer>,
     /// `bootstrap.scram.credentials`.
     pub bootstrap_users: Vec<BootstrapUser>,
+    /// `setup.file`.
+    pub setup_file: Option<SetupFile>,
     /// Memory limits.
     pub memory: Memory,
     /// The journal.
@@ -308,6 +312,9 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         memory_bytes,
     };
     let tier = tier::resolve(&mut values, &host);
+    let bootstrap_users = bootstrap_users(&mut values);
+    let setup_file =
+        setup::resolve(&mut values, &listeners.all, authorizer.as_ref(), &bootstrap_users);
     let config = NodeConfig {
         node_id,
         rack: values.set_text("broker.rack"),
@@ -322,7 +329,8 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         network: network(&mut values, memory_bytes),
         authorizer,
         exposures,
-        bootstrap_users: bootstrap_users(&mut values),
+        bootstrap_users,
+        setup_file,
         memory: resources::memory(&mut values, memory_bytes),
         journal: resources::journal(&mut values, sources.machine.disk_bytes),
         tier,

@@ -83,10 +83,7 @@ struct InProcess {
 impl Transport for InProcess {
     fn send(&self, request: Request) -> BoxFuture<'_, Result<(u16, Vec<u8>), String>> {
         Box::pin(async move {
-            let (path, query) = request.target.split_once('?').unwrap_or((&request.target, ""));
-            let body = request.body.as_deref().unwrap_or_default().as_bytes();
-            let response = match chronik_registry::Request::parse(request.method, path, query, body)
-            {
+            let response = match request.parse() {
                 Ok(parsed) => {
                     let call =
                         self.node.call_registry(self.principal.clone(), self.address, parsed);

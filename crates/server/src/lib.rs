@@ -46,6 +46,8 @@ mod readiness;
 mod registry;
 mod running;
 #[cfg(feature = "cli")]
+mod setup;
+#[cfg(feature = "cli")]
 mod start;
 
 #[cfg(feature = "cli")]

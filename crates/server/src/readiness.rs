@@ -14,20 +14,31 @@ pub(crate) const NOT_RUNNING: &str = "the node is starting or stopping";
 #[derive(Clone)]
 pub(crate) struct Readiness {
     node: Arc<RwLock<Option<Node>>>,
+    /// Whether `setup.file` is still to be applied.
+    pub awaits_setup: Arc<AtomicBool>,
     /// Whether all replicas have been in sync since the start. It stays so: otherwise, a load under which each node lags in
     /// one partition would take all nodes out of their Service.
     has_caught_up: Arc<AtomicBool>,
 }
 
 impl Readiness {
-    pub fn new(node: &Arc<RwLock<Option<Node>>>) -> Self {
-        Self { node: Arc::clone(node), has_caught_up: Arc::default() }
+    pub fn new(node: &Arc<RwLock<Option<Node>>>, awaits_setup: bool) -> Self {
+        Self {
+            node: Arc::clone(node),
+            awaits_setup: Arc::new(awaits_setup.into()),
+            has_caught_up: Arc::default(),
+        }
     }
 
     /// The reason why the node is not ready. With `in_sync`, it must also have caught up once.
     pub async fn check(&self, in_sync: bool) -> Result<(), String> {
         let node = self.node.read().await;
         let running = node.as_ref().filter(|node| node.is_ready()).ok_or(NOT_RUNNING)?;
+        if self.awaits_setup.load(Relaxed) {
+            return Err(
+                "setup.file is not applied yet; the log of the node has the reason".to_owned()
+            );
+        }
         if !in_sync || self.has_caught_up.load(Relaxed) {
             return Ok(());
         }

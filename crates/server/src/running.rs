@@ -46,7 +46,7 @@ pub enum StartError {
 
 /// A running node.
 pub struct Running {
-    node: Arc<RwLock<Option<Node>>>,
+    pub(crate) node: Arc<RwLock<Option<Node>>>,
     listeners: Vec<Arc<ListenerInfo>>,
     console_url: Option<String>,
     pub(crate) readiness: Readiness,
@@ -89,7 +89,7 @@ impl Running {
     ) -> Result<Self, StartError> {
         let server = Server::bind(options::net(config, open_files), &env).await?;
         let node = Arc::new(RwLock::new(None));
-        let readiness = Readiness::new(&node);
+        let readiness = Readiness::new(&node, config.setup_file.is_some());
         let metrics_login =
             config.admin_listener.as_ref().and_then(|admin| admin.metrics_login.as_ref());
         let metrics_logins = metrics_login.map(|_| Arc::new(OnceLock::new()));

@@ -4,6 +4,7 @@ use std::{
     io::{self, Write},
     num::NonZeroUsize,
     process,
+    sync::atomic::Ordering::Relaxed,
     time::Duration,
 };
 
@@ -19,6 +20,7 @@ use tokio::{
 
 use crate::{
     Running, StartError, config_command, healthcheck, logging::LogLevel, machine, permissions,
+    setup::PendingSetup,
 };
 
 /// Time limit for the detection of another node at the same address.
@@ -96,8 +98,16 @@ async fn run_node(config: &NodeConfig, level: LogLevel) -> Exit {
         Ok(signals) => signals,
         Err(error) => return not_started(&error),
     };
+    let env = Env::real();
+    let setup = match PendingSetup::read(&env, config) {
+        Ok(setup) => setup,
+        Err(failure) => {
+            print_error(&format_args!("setup.file: {failure}"));
+            return Exit::Configuration;
+        }
+    };
     let open_files = machine::raise_open_files();
-    let starting = Running::start(Env::real(), config, open_files, Some(level));
+    let starting = Running::start(env.clone(), config, open_files, Some(level));
     let running = tokio::select! {
         started = starting => match started {
             Ok(running) => running,
@@ -117,15 +127,21 @@ async fn run_node(config: &NodeConfig, level: LogLevel) -> Exit {
     if config.in_image {
         tokio::spawn(healthcheck::serve(running.readiness.clone()));
     }
-    print_ready_line(&running, config);
-    if config.in_image {
-        tracing::info!(
-            "ready; for tools that wait for Kafka's log: [KafkaServer id={}] started, Kafka Server started, \
-             Transitioning from RECOVERY to RUNNING",
-            config.node_id
-        );
-    }
-    run_until_stopped(running, signals).await
+    let serve = async {
+        if let Some(setup) = setup {
+            setup.apply(&env, &running).await;
+            running.readiness.awaits_setup.store(false, Relaxed);
+        }
+        print_ready_line(&running, config);
+        std::future::pending().await
+    };
+    let signal = tokio::select! {
+        biased;
+        signal = serve => signal,
+        reason = running.failed() => exit_after_failure(&reason),
+        signal = signals.next() => signal,
+    };
+    stop(running, signal, signals).await
 }
 
 /// Prints the line that reports that clients can connect.
@@ -151,13 +167,16 @@ fn print_ready_line(running: &Running, config: &NodeConfig) {
         addresses.join(",")
     );
     let _ = stdout.flush();
+    if config.in_image {
+        tracing::info!(
+            "ready; for tools that wait for Kafka's log: [KafkaServer id={}] started, Kafka Server started, \
+             Transitioning from RECOVERY to RUNNING",
+            config.node_id
+        );
+    }
 }
 
-async fn run_until_stopped(running: Running, mut signals: Signals) -> Exit {
-    let signal = tokio::select! {
-        reason = running.failed() => exit_after_failure(&reason),
-        signal = signals.next() => signal,
-    };
+async fn stop(running: Running, signal: &str, mut signals: Signals) -> Exit {
     tracing::info!("received {signal}; stopping the node (a second signal stops it immediately)");
     tokio::spawn(async move {
         let name = signals.next().await;

@@ -26,6 +26,7 @@ class Broker:
 
     Args:
         topics: names with their numbers of partitions, or texts such as "orders" and "users:3:cleanup.policy=compact".
+        apply: a file of `chronik apply` with topics, users, rights, quotas, group settings and schemas.
         config: keys of Kafka's `server.properties` with their values.
         nodes: the size of the cluster, from 1 to 9.
         timeout: the time limit of the start, in seconds.
@@ -42,12 +43,14 @@ class Broker:
         self,
         *,
         topics: Mapping[str, int] | Iterable[str] = (),
+        apply: str | os.PathLike[str] | None = None,
         config: Mapping[str, object] | None = None,
         nodes: int = 1,
         timeout: float = 60,
     ) -> None:
         command = [str(find_program()), "dev", "--port=0", "--until-eof", "--format=json", f"--nodes={nodes}"]
         command += [f"--topic={topic}" for topic in _topic_arguments(topics)]
+        command += [f"--apply={os.fspath(apply)}"] if apply else []
         command += [f"--override={key}={_property(value)}" for key, value in (config or {}).items()]
         # These variables are meant for the application under test, or for another broker.
         foreign = ("KAFKA_", "CHRONIK_", "CLUSTER_ID")

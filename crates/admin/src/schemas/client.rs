@@ -27,6 +27,18 @@ pub struct Request {
     pub body: Option<String>,
 }
 
+impl Request {
+    /// The request for a registry in this process.
+    ///
+    /// # Errors
+    /// The response to an invalid request.
+    pub fn parse(&self) -> Result<chronik_registry::Request, chronik_registry::Error> {
+        let (path, query) = self.target.split_once('?').unwrap_or((&self.target, ""));
+        let body = self.body.as_deref().unwrap_or_default().as_bytes();
+        chronik_registry::Request::parse(self.method, path, query, body)
+    }
+}
+
 /// The connection to a registry, with the credentials of one user.
 pub trait Transport: Send + Sync {
     /// Returns the HTTP status and the body, or the reason why there is no response.

@@ -44,11 +44,20 @@ pub(super) async fn create(client: &Client, cluster: &Options, topics: &[NewTopi
         }
     }
     let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
+    await_leaders(client, cluster, &names).await
+}
+
+/// Waits until every node knows the leaders of the topics.
+pub(super) async fn await_leaders(
+    client: &Client,
+    cluster: &Options,
+    names: &[&str],
+) -> Result<()> {
     let all_known = async {
         for address in &cluster.bootstrap {
             let options = Options { bootstrap: vec![address.clone()], ..cluster.clone() };
             let node = Client::connect(client.env(), options).await?;
-            while !has_leaders(&node, &names).await? {
+            while !has_leaders(&node, names).await? {
                 tokio::time::sleep(CHECK_INTERVAL).await;
             }
         }

@@ -28,6 +28,8 @@ broker_table! { OWN;
         "Whether every client can use resources without access control entries.";
     "bootstrap.scram.credentials": Password = None, Any, ReadOnly,
         "The first users of a new cluster, as SCRAM-SHA-512=[name=NAME,password=PASSWORD], separated by commas.";
+    "setup.file": String = None, Any, ReadOnly,
+        "A file of `chronik apply`, which the node applies at each start before it reports to be ready. It deletes nothing.";
     "cluster.id": String = None, Any, ReadOnly,
         "The ID of a new cluster whose only controller is also a broker, as 22 characters of base64. Other clusters have a random ID.";
     "cluster.secret": Password = None, Any, ReadOnly,

@@ -19,6 +19,11 @@ impl PlainUsers {
         self.0.is_empty()
     }
 
+    /// The names with their passwords.
+    pub fn iter(&self) -> impl Iterator<Item = (&String, &Secret)> {
+        self.0.iter()
+    }
+
     /// Whether the password is that of the user. The time does not depend on whether the user exists.
     pub(super) fn accepts(&self, user: &str, password: &str) -> bool {
         let expected = self.0.get(user);

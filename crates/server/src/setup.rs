@@ -1,0 +1,94 @@
+//! `setup.file`: the node applies it before it reports to be ready. It serves clients meanwhile, and so does not block the
+//! start of the other nodes.
+
+use std::{net::Ipv4Addr, sync::Arc, time::Duration};
+
+use chronik_admin::schemas::{Registry, Request, Transport};
+use chronik_broker::{MetaProperties, SchemaRegistry};
+use chronik_cli::{Failure, Setup};
+use chronik_client::Client;
+use chronik_config::{NodeConfig, SetupFile};
+use chronik_env::Env;
+use chronik_security::Principal;
+use futures_util::future::BoxFuture;
+
+use crate::{Running, own_client};
+
+const CLIENT_ID: &str = "chronik-setup";
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// A node with data is ready after this time in any case. Otherwise a file that no longer fits the cluster would keep
+/// all nodes out of service after a power failure.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A file that has been read.
+pub(crate) struct PendingSetup<'c> {
+    config: &'c NodeConfig,
+    file: &'c SetupFile,
+    setup: Setup,
+    is_restart: bool,
+}
+
+impl<'c> PendingSetup<'c> {
+    /// Called before the node has changed its directories.
+    pub fn read(env: &Env, config: &'c NodeConfig) -> Result<Option<Self>, Failure> {
+        let Some(file) = &config.setup_file else { return Ok(None) };
+        let is_restart =
+            config.log_dirs.iter().any(|dir| env.disk.exists(&MetaProperties::path(dir)));
+        Ok(Some(Self { config, file, setup: Setup::read(env, &file.path)?, is_restart }))
+    }
+
+    /// Repeats after a failure: other nodes can be missing, or apply the same file at the same time.
+    pub async fn apply(&self, env: &Env, running: &Running) {
+        let (path, begin, mut reported) =
+            (self.file.path.display(), env.clock.monotonic(), String::new());
+        loop {
+            let failure = match self.try_once(env, running).await {
+                Ok(changes) => {
+                    return changes.iter().for_each(|change| tracing::info!("{path}: {change}"));
+                }
+                Err(failure) => failure.to_string(),
+            };
+            if self.is_restart && env.clock.monotonic().since(begin) >= RESTART_TIMEOUT {
+                return tracing::error!(
+                    "{path} is not applied; correct it, and run `chronik apply`: {failure}"
+                );
+            }
+            if failure != reported {
+                tracing::warn!(
+                    "the node is not ready until {path} is applied; retrying: {failure}"
+                );
+                reported = failure;
+            }
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    async fn try_once(&self, env: &Env, running: &Running) -> Result<Vec<String>, Failure> {
+        let SetupFile { listener, login, principal, .. } = self.file;
+        let found = self.config.listeners.iter().zip(running.listeners()).nth(*listener);
+        let (listener, bound) = found.ok_or_else(|| Failure::other("the listener is not bound"))?;
+        let mut options = own_client::options(env, CLIENT_ID, listener, bound);
+        options.connection.security.login.clone_from(login);
+        let client = Client::connect(env, options.clone()).await?;
+        client.map_addresses(own_client::addresses(self.config.node_id, bound, &running.node));
+        let registry = running.schema_registry().await.map(|registry| {
+            Registry::new("the schema registry", Arc::new(InProcess(registry, principal.clone())))
+        });
+        self.setup.apply_at_start(&client, &options.connection, registry.as_ref()).await
+    }
+}
+
+/// The registry of this node, which needs no listener.
+struct InProcess(SchemaRegistry, Principal);
+
+impl Transport for InProcess {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<(u16, Vec<u8>), String>> {
+        Box::pin(async move {
+            let response = match request.parse() {
+                Ok(parsed) => self.0.call(&self.1, Ipv4Addr::LOCALHOST.into(), parsed).await,
+                Err(error) => error.into(),
+            };
+            Ok((response.status, response.body.into_bytes()))
+        })
+    }
+}
