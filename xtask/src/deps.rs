@@ -41,6 +41,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "registry",
         ],
     ),
+    ("kafka-tools", &["types", "protocol", "env", "security", "client", "admin", "cli"]),
     ("console", &["types", "protocol", "env", "security", "client", "admin", "schema", "registry"]),
     // The core and monitoring know no feature: neither `features` nor their pure crates.
     (
@@ -158,6 +159,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "admin",
             "cli",
             "console",
+            "kafka-tools",
         ],
     ),
 ];

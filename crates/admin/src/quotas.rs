@@ -18,7 +18,7 @@ pub const ENTITY: &str = "user/NAME, client/ID, user/NAME,client/ID or ip/ADDRES
 
 /// An entity with quotas: Kafka's types and the names; `None` is the default.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Entity(Vec<(&'static str, Option<String>)>);
+pub struct Entity(pub Vec<(&'static str, Option<String>)>);
 
 /// The names of the types on the command line and in the protocol.
 const TYPES: [(&str, &str); 3] = [("user", "user"), ("client", "client-id"), ("ip", "ip")];

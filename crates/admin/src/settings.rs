@@ -56,7 +56,8 @@ impl fmt::Display for Target {
 
 impl Target {
     /// The resource type and name in the protocol.
-    fn resource(&self) -> (i8, String) {
+    #[must_use]
+    pub fn resource(&self) -> (i8, String) {
         match self {
             Self::Topic(name) => (2, name.clone()),
             Self::Broker(id) => (4, id.to_string()),

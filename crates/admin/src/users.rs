@@ -15,7 +15,7 @@ use utoipa::ToSchema;
 use crate::Result;
 
 /// The number of iterations that Kafka's tools use.
-const ITERATIONS: NonZeroU32 = NonZeroU32::new(ITERATIONS_MIN.unsigned_abs()).unwrap();
+pub const ITERATIONS: NonZeroU32 = NonZeroU32::new(ITERATIONS_MIN.unsigned_abs()).unwrap();
 /// The mechanism of new users.
 pub const DEFAULT_MECHANISM: ScramMechanism = ScramMechanism::Sha512;
 
@@ -49,6 +49,19 @@ impl User {
 /// # Errors
 /// See [`chronik_client::Error`].
 pub async fn read(client: &Client) -> Result<Users> {
+    let users = read_with_iterations(client).await?.into_iter();
+    Ok(users
+        .map(|(user, all)| (user, all.into_iter().map(|(mechanism, _)| mechanism).collect()))
+        .collect())
+}
+
+/// The same, with the iterations of each mechanism.
+///
+/// # Errors
+/// See [`chronik_client::Error`].
+pub async fn read_with_iterations(
+    client: &Client,
+) -> Result<BTreeMap<String, Vec<(ScramMechanism, i32)>>> {
     let request = DescribeUserScramCredentialsRequest { users: None };
     let reply = client.call(&request).await?;
     let response = reply.decode()?;
@@ -56,7 +69,8 @@ pub async fn read(client: &Client) -> Result<Users> {
         .map_err(|rejection| rejection.about("users"))?;
     let users = response.results.iter().map(|user| {
         let mechanisms = user.credential_infos.iter();
-        let mechanisms = mechanisms.filter_map(|info| ScramMechanism::from_code(info.mechanism));
+        let mechanisms = mechanisms
+            .filter_map(|info| Some((ScramMechanism::from_code(info.mechanism)?, info.iterations)));
         (user.user.to_string(), mechanisms.collect())
     });
     Ok(users.collect())
@@ -92,13 +106,27 @@ pub async fn set_password(
     password: &Secret,
     mechanisms: &[ScramMechanism],
 ) -> Result<()> {
+    set_password_with(client, user, password, mechanisms, ITERATIONS).await
+}
+
+/// The same, with this number of iterations.
+///
+/// # Errors
+/// See [`chronik_client::Error`].
+pub async fn set_password_with(
+    client: &Client,
+    user: &str,
+    password: &Secret,
+    mechanisms: &[ScramMechanism],
+    iterations: NonZeroU32,
+) -> Result<()> {
     let upsertions = mechanisms.iter().map(|mechanism| {
         let salt = base_36(&client.env().rng.bytes::<32>());
-        let salted = salt_password(*mechanism, password, &salt, ITERATIONS);
+        let salted = salt_password(*mechanism, password, &salt, iterations);
         ScramCredentialUpsertion {
             name: user.into(),
             mechanism: mechanism.code(),
-            iterations: ITERATIONS_MIN,
+            iterations: iterations.get().cast_signed(),
             salt: salt.into(),
             salted_password: salted.into(),
         }

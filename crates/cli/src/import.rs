@@ -5,14 +5,16 @@
 
 mod rpk;
 
-use std::path::Path;
+use std::{path::Path, time::Duration};
 
+use chronik_client::{ConnectionOptions, Options};
 use chronik_config::properties as java;
 use chronik_env::Env;
 
 use crate::{
     exit::Exit,
     failure::{Failure, Result},
+    files,
     properties::{self, BOOTSTRAP, Properties},
     registry,
     security::{self, PROTOCOL},
@@ -105,6 +107,37 @@ pub(crate) fn convert(
     unused.sort();
     unused.dedup();
     Ok(Imported { bootstrap, properties, unused, registry_fault })
+}
+
+/// The options of a client with the properties of a file and with `changes`, and the properties that they do not cover.
+///
+/// # Errors
+/// The file or the addresses are invalid, or a store cannot be read.
+pub fn client_options(
+    env: &Env,
+    (bootstrap, client_id): (&str, &str),
+    file: Option<&Path>,
+    changes: &[(String, String)],
+) -> Result<(Options, Properties)> {
+    /// The defaults of Java's clients.
+    const TIMEOUT: Duration = Duration::from_secs(30);
+    const FILE_BYTES_MAX: u64 = 4 << 20;
+    let read = |path: &Path| {
+        let text = files::read_text(env, path, FILE_BYTES_MAX);
+        parse(&text.map_err(|error| invalid(format!("{}: {error}", path.display())))?)
+    };
+    let mut entries = file.map(read).transpose()?.unwrap_or_default();
+    entries.extend_from_slice(changes);
+    let mut properties = Properties::new();
+    let unused = select(&entries, &mut properties)?;
+    expand_login_module(&mut properties)?;
+    let bootstrap = properties::parse_bootstrap(bootstrap, &mut properties)?;
+    let client_id = properties.get("client.id").map_or(client_id, String::as_str);
+    let mut connection =
+        ConnectionOptions::new(client_id, properties::timeout(&properties).unwrap_or(TIMEOUT));
+    connection.security = security::resolve(env, &properties)?;
+    entries.retain(|(name, _)| unused.contains(name));
+    Ok((Options { bootstrap, connection }, entries.into_iter().collect()))
 }
 
 /// The entries of a file of Java, or of librdkafka, in which a backslash is an ordinary character.

@@ -77,7 +77,10 @@ pub use columns::{Align, Cell, Column};
 pub use dev::DevNode;
 pub use exit::Exit;
 pub use failure::Failure;
+pub use import::client_options;
+pub use lines::lines;
 pub use output::{Format, Output};
+pub use produce::producer;
 pub use signals::{end_on_signals, interrupted};
 
 use self::{args::Color, context::Context};

@@ -37,7 +37,8 @@ enum Encoding {
 }
 
 /// Reads lines of a file or of standard input. A thread reads, because both can block.
-pub(crate) fn lines(path: Option<&Path>, is_raw: bool) -> mpsc::Receiver<Chunk> {
+#[must_use]
+pub fn lines(path: Option<&Path>, is_raw: bool) -> mpsc::Receiver<Chunk> {
     let (sender, receiver) = mpsc::channel(CHUNKS_AHEAD);
     let path = path.map(Path::to_owned);
     thread::spawn(move || {

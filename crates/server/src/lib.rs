@@ -62,7 +62,7 @@ pub use running::{Running, StartError};
 pub fn main() -> std::process::ExitCode {
     use chronik_cli::{Cli, Command};
 
-    if let Some(exit) = console::run_filter_process() {
+    if let Some(exit) = console::run_filter_process().or_else(chronik_kafka_tools::run_if_named) {
         return exit;
     }
     let (global, command) = Cli::from_process();
