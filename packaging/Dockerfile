@@ -1,22 +1,35 @@
 # Container image: `docker build -f packaging/Dockerfile -t chronik .`, then `docker run -p 9092:9092 chronik`.
-# The variables and files of Apache Kafka's image configure it; see docs/installing.md.
+# Needs BuildKit, the default since Docker 23. See docs/installing.md.
 
-FROM rust:1.95.0-slim-bookworm AS build
+# `--build-arg PROGRAM=prebuilt` takes ./chronik instead of compiling it.
+ARG PROGRAM=compiled
+
+FROM rust:1.95.0-slim-bookworm AS compiled
+ARG PROFILE=dist
 WORKDIR /source
 COPY . .
-RUN cargo build --profile dist --bin chronik && strip target/dist/chronik
+# The caches keep the dependencies between builds. Cargo compares the times of files, so our own are made newer.
+RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/source/target,sharing=locked \
+  find crates -name '*.rs' -exec touch {} + \
+  && cargo build --locked --profile "$PROFILE" --bin chronik && strip -o /chronik "target/$PROFILE/chronik"
+
+FROM scratch AS prebuilt
+COPY chronik /chronik
+
+FROM $PROGRAM AS program
 
 FROM debian:bookworm-slim
-# HTTPS requests to an identity provider need the certificates of the public authorities.
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/*
+# HTTPS requests need the certificates of the public authorities. Health checks of Compose files use curl and nc.
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates curl netcat-openbsd && rm -rf /var/lib/apt/lists/*
 COPY packaging/image /tmp/image
 RUN /tmp/image/install && rm -r /tmp/image
-COPY --from=build /source/target/dist/chronik /usr/bin/chronik
-USER chronik
+COPY --from=program --chmod=755 /chronik /usr/bin/chronik
+USER 1000
 WORKDIR /var/lib/chronik
 VOLUME /var/lib/chronik
 # Selects the defaults in crates/config/src/image.rs. KAFKA_* variables here would override a mounted file.
 ENV CHRONIK_IMAGE=true
 EXPOSE 9092 8081
+HEALTHCHECK --interval=5s --timeout=10s --start-period=10m CMD ["chronik", "healthcheck"]
 ENTRYPOINT ["chronik-entrypoint"]
 CMD ["start"]

@@ -19,7 +19,7 @@ const PROGRAMS: &[(&str, &str)] = &[
 const STEPS: &[&[Lane]] = &[
     &[&[TESTS]],
     &[
-        &[CLIENTS, FIXTURE],
+        &[CLIENTS, FIXTURE, IMAGE],
         &[
             DIFFERENTIAL,
             AUTHORIZATION,
@@ -62,6 +62,7 @@ const TIER: Stage = suite("tier", "tests/tier/run", &["clients", "minio"]);
 const SCHEMAS: Stage = suite("schemas", "tests/schemas/run", &["programs", "schemas"]);
 const RELEASES: Stage = suite("releases", "tests/upgrade/run --fixtures", &["programs", "clients"]);
 const FIXTURE: Stage = suite("fixture", "tests/packages/run fixture", &["clients"]);
+const IMAGE: Stage = suite("image", "tests/packages/run image", &["programs", "clients"]);
 const CONSOLE: Stage = suite("console", "tests/console/run", &["console"]);
 const CHAOS: Stage = suite("chaos", "tests/chaos/run", &["programs", "clients"]);
 const OUTAGES: Stage =
@@ -157,6 +158,11 @@ const SOAK: Lane = &[
     Stage::new("wheel", 60, "tests/packages/run wheel").needs(&["programs"]),
     Stage::new("cargo-install", 60, "tests/packages/run cargo").needs(&["programs"]),
     Stage::new("deb", 90, "tests/packages/run deb").needs(&["programs", "cargo-deb"]),
+    suite(
+        "kafka-tools",
+        "env TOOLS=kafka PYTEST_ADDOPTS=-kkafka_tools tests/packages/run image",
+        &["programs", "clients"],
+    ),
     Stage::new("macos", 30, "tests/macos"),
     Stage::new("tls", 60, "tests/tls/run"),
     Stage::new(

@@ -9,8 +9,15 @@ use crate::settings::Setting;
 /// The image sets this variable to `true`.
 const VARIABLE: &str = "CHRONIK_IMAGE";
 
-/// The file that Kafka's image reads, if it is mounted.
-pub(crate) const MOUNTED_FILE: &str = "/mnt/shared/config/server.properties";
+/// The files that the images of Apache and Bitnami read. The first that exists is the default of `--config`.
+pub(crate) const FILES: [&str; 3] = [
+    "/mnt/shared/config/server.properties",
+    "/bitnami/kafka/config/server.properties",
+    "/opt/bitnami/kafka/config/server.properties",
+];
+/// The same for the JAAS file.
+pub(crate) const JAAS_FILES: [&str; 2] =
+    ["/bitnami/kafka/config/kafka_jaas.conf", "/opt/bitnami/kafka/config/kafka_jaas.conf"];
 
 /// The image has a volume for this directory. It has no name, so `docker compose down` and `up` replace it.
 const OWN_DATA: &str = "/var/lib/chronik/data";

@@ -123,21 +123,19 @@ impl Sources {
     ) -> Result<Self, UnreadableConfig> {
         let mut environment = env_vars();
         let in_image = image::is_image(&environment);
-        let mounted = in_image.then_some(Path::new(image::MOUNTED_FILE));
-        let file = match config.or(mounted).map(|path| ConfigFile::read(disk, path)) {
-            Some(Err(UnreadableConfig::Io { error, .. }))
-                if config.is_none() && error.kind() == io::ErrorKind::NotFound =>
-            {
-                None
-            }
-            file => file.transpose()?,
+        let mounted = |paths: &[&'static str]| {
+            paths.iter().map(|path| Path::new(*path)).find(|path| in_image && disk.exists(path))
         };
+        let file = config
+            .or(mounted(&image::FILES))
+            .map(|path| ConfigFile::read(disk, path))
+            .transpose()?;
         credential_files::resolve(&mut environment, disk)?;
         // Only Bitnami's scripts would write this one.
         let is_generated =
             |path: &&Path| path.starts_with(bitnami::DIRECTORY) && !disk.exists(path);
         let jaas_path = environment::jaas_path(&environment).filter(|path| !is_generated(path));
-        let jaas_file = jaas_path.map(|path| {
+        let jaas_file = jaas_path.or(mounted(&image::JAAS_FILES)).map(|path| {
             ConfigFile::read(disk, path).map_err(|error| ConfigError::Syntax {
                 origin: Origin::Environment { variable: "KAFKA_OPTS".to_owned() },
                 reason: error.to_string(),

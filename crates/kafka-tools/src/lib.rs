@@ -2,7 +2,7 @@
 //! tool, with or without `.sh`, makes the program that tool.
 //!
 //! **Invariants**
-//! - Results and exit codes are those of Kafka's tools; `tests/kafka-tools` compares them. Errors have our texts.
+//! - Results and exit codes are those of Kafka's tools; `tests/packages/image` compares them. Errors have our texts.
 //! - A flag that is not covered fails, and the error names our own command.
 //!
 //! **Not here:** the requests (`admin`, `client`), and the properties of clients (`cli`).
