@@ -16,7 +16,12 @@ jobs:
     uses: ./.github/workflows/ci.yml
 
   packages:
-    runs-on: ubuntu-24.04
+    strategy:
+      matrix:
+        include:
+          - { architecture: amd64, runner: ubuntu-24.04 }
+          - { architecture: arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     # The programs need at least the C library that they were built with: that of Debian 12.
     container: rust:1-bookworm
@@ -40,41 +45,71 @@ jobs:
           cp LICENSE README.md CHANGELOG.md "$name"
           tar -czf "assets/$name.tar.gz" "$name"
           cp target/debian/chronik_*.deb assets
-          cd assets
-          sha256sum chronik* >SHA256SUMS
+      - name: Build the wheel
+        run: |
+          apt-get update -qq && apt-get install -y -qq --no-install-recommends python3-venv
+          python3 -m venv /tmp/maturin
+          /tmp/maturin/bin/pip install 'maturin[patchelf]>=1.9,<2'
+          /tmp/maturin/bin/maturin build --profile dist --out assets
       - uses: actions/upload-artifact@v7
         with:
-          name: assets
+          name: assets-${{ matrix.architecture }}
           path: assets
           if-no-files-found: error
 
-  publish:
+  images:
     needs: [ci, packages]
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    strategy:
+      matrix:
+        include:
+          - { architecture: amd64, runner: ubuntu-24.04 }
+          - { architecture: arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
     permissions:
-      contents: write
+      contents: read
       packages: write
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - name: Build the image
-        run: |
-          image=ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}
-          docker build --file packaging/Dockerfile --tag "$image" .
-          docker run --rm "$image" --version
-          echo "IMAGE=$image" >>"$GITHUB_ENV"
       - uses: actions/download-artifact@v8
         with:
-          name: assets
+          name: assets-${{ matrix.architecture }}
           path: assets
-      - name: Publish the image and the files
+      - name: Build the image with the program of the archive, and publish it
         env:
+          ARCHITECTURE: ${{ matrix.architecture }}
           GH_TOKEN: ${{ github.token }}
         run: |
+          image=ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}-$ARCHITECTURE
+          tar -xzf assets/chronik-*.tar.gz --strip-components=1 --wildcards '*/chronik'
+          docker build --file packaging/Dockerfile --build-arg PROGRAM=prebuilt --tag "$image" .
+          docker run --rm "$image" --version
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          docker push "$IMAGE"
+          docker push "$image"
+
+  publish:
+    needs: images
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write
+      packages: write
+    steps:
+      - uses: actions/download-artifact@v8
+        with:
+          pattern: assets-*
+          merge-multiple: true
+      - name: Publish the image for both architectures, and the files
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          image=ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
+          sha256sum chronik* >SHA256SUMS
           changes=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md
-          gh release create "$GITHUB_REF_NAME" assets/* --verify-tag --title "Chronik Stream ${GITHUB_REF_NAME#v}" \
-            --notes "Read the [changes]($changes) before an upgrade. Container image: \`$IMAGE\`."
+          gh release create "$GITHUB_REF_NAME" ./* --verify-tag --title "Chronik Stream ${GITHUB_REF_NAME#v}" \
+            --notes "Read the [changes]($changes) before an upgrade. Container image: \`$image\`."
