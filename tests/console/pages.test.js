@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { accessibilityFindings, launch, openPage } from "./browser.js";
 import { Cluster, startWithLogin, USER } from "./cluster.js";
 import { startIdentityProvider } from "./identity-provider.js";
+import { startProxy } from "./proxy.js";
 
 const WAIT_MS = 60_000;
 const FIRST_VIEW_BYTES_MAX = 120_000;
@@ -69,6 +70,29 @@ test("each page works in light, dark and narrow windows", async () => {
     await page.locator("main").getByText(text).first().waitFor({ timeout: WAIT_MS });
     await checkForms(page, name);
   }
+  assert.deepEqual(errors, []);
+  await page.context().close();
+});
+
+test("the console works under a prefix behind nginx, and shows whole addresses", async (context) => {
+  const proxy = await startProxy(cluster.url, "/tools/kafka");
+  context.after(proxy.stop);
+  const { page, errors } = await openPage(browser, proxy.url, { viewport: { width: 1360, height: 900 } });
+  await page.goto("/tools/kafka/topics/orders/messages");
+  await page.locator("main").getByText(/"amount"/).first().waitFor({ timeout: WAIT_MS });
+  const outside = await page.locator('a[href^="/"]:not([href^="/tools/kafka/"])').count();
+  assert.equal(outside, 0);
+  await page.getByRole("link", { name: /^Nodes/ }).click();
+  await page.reload();
+  assert.equal(new URL(page.url()).pathname, "/tools/kafka/nodes");
+  const address = page.getByRole("cell", { name: /^127\.0\.0\.1:/ }).first();
+  await address.waitFor({ timeout: WAIT_MS });
+  const isCut = await address.evaluate((cell) => {
+    cell.firstElementChild?.replaceChildren("kafka-1.kafka-nodes.production.svc:9092");
+    return cell.scrollWidth > cell.clientWidth;
+  });
+  await page.screenshot({ path: `${screenshots}nodes-behind-proxy.png` });
+  assert.equal(isCut, false);
   assert.deepEqual(errors, []);
   await page.context().close();
 });

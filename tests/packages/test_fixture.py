@@ -121,3 +121,13 @@ def test_the_report_of_a_failed_test_contains_the_log(tmp_path, folder):
     run = subprocess.run([sys.executable, "-m", "pytest"], cwd=tmp_path, capture_output=True, text=True, check=False)
     assert "Captured log of chronik" in run.stdout and "storage opened" in run.stdout
     assert not list(folder.glob("chronik-*"))
+
+
+def test_a_file_is_applied(tmp_path):
+    (tmp_path / "order.avsc").write_text('"string"')
+    (tmp_path / "setup.yaml").write_text("{topics: [{name: orders, partitions: 3}], schemas: [{subject: orders-value, file: order.avsc}]}")
+    with Broker(apply=tmp_path / "setup.yaml") as broker:
+        assert topics_of(broker)["orders"] == 3
+        assert b"orders-value" in urllib.request.urlopen(f"{broker.schema_registry_url}/subjects", timeout=TIMEOUT_S).read()
+    with pytest.raises(StartError, match="missing.yaml"):
+        Broker(apply=tmp_path / "missing.yaml")

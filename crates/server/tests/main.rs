@@ -9,12 +9,14 @@
     reason = "a test fails where a value is unexpected"
 )]
 
+mod apply;
 mod best_copy;
 mod client;
 mod cluster;
 mod command_line;
 mod compatibility;
 mod console;
+mod containers;
 mod dev;
 mod diagnosis;
 mod directories;

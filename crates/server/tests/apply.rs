@@ -1,0 +1,154 @@
+//! `chronik apply`, and `setup.file`.
+
+use crate::program::{Directory, Node, SETTINGS, free_port};
+
+const FILE: &str = "
+topics: [{name: orders, partitions: 2}]
+users: [{name: ann, password_file: ann.txt}]
+acls: [{user: ann, operations: [read, write], resource: 'topic:orders*'}]
+quotas: [{entity: user/ann, limits: {producer_byte_rate: 1MB}}]
+groups: [{name: billing, config: {consumer.session.timeout.ms: 50s}}]
+schemas: [{subject: orders-value, file: order.avsc, compatibility: FULL}]
+";
+
+fn login(user: &str, password: &str) -> String {
+    format!(
+        "-X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=SCRAM-SHA-512 -X sasl.username={user} -X sasl.password={password}"
+    )
+}
+
+fn with_files(name: &str) -> Directory {
+    let directory = Directory::new(name);
+    for (name, text) in [("setup.yaml", FILE), ("ann.txt", "first\n"), ("order.avsc", "\"string\"")]
+    {
+        std::fs::write(directory.0.join(name), text).unwrap();
+    }
+    directory
+}
+
+#[track_caller]
+fn expect(node: &Node, directory: &Directory, command: &str, code: i32, text: &str) -> String {
+    let output = node.shell(command, &directory.0);
+    assert!(
+        output.code == code && output.text.contains(text),
+        "{command}: {}\n{}",
+        output.code,
+        output.text
+    );
+    output.text
+}
+
+#[test]
+fn a_file_is_applied_once_and_deletes_only_with_prune() {
+    let directory = with_files("apply");
+    let registry = format!("schema.registry.listener=127.0.0.1:{}", free_port());
+    let settings =
+        [&SETTINGS[..], &["listeners=PLAINTEXT://127.0.0.1:0", "admin.listener=", &registry]]
+            .concat();
+    let node = Node::start_with(&directory.0.join("data"), &settings);
+    let run = |command: &str, code, text: &str| expect(&node, &directory, command, code, text);
+    let planned = "+ orders partitions=2
+~ schema orders-value compatibility default -> FULL
++ schema orders-value order.avsc
+~ group billing consumer.session.timeout.ms 45000 -> 50000
+~ quota user/ann producer_byte_rate default -> 1000000
++ acl allow User:ann read topic:orders*
++ acl allow User:ann write topic:orders*
++ user ann
+";
+    run("chronik apply setup.yaml --dry-run", 0, planned);
+    run("chronik apply setup.yaml", 0, planned);
+    run("chronik apply setup.yaml", 0, "No differences.\n1 password cannot be compared");
+    run("chronik topic apply setup.yaml", 3, "Use `chronik apply`");
+    for (file, code, text) in [
+        (
+            "{topics: [{name: new}], users: [{name: bob, password_env: MISSING}]}",
+            3,
+            "MISSING is not set",
+        ),
+        ("{topics: [{name: new}], users: [{name: bob, password: secret}]}", 3, "password_env"),
+        (
+            "{topics: [{name: new}], acls: [{user: a, operations: [eat], resource: cluster}]}",
+            3,
+            "use one of",
+        ),
+        (
+            "{topics: [{name: new}], schemas: [{subject: orders-value, file: int.avsc}]}",
+            10,
+            "cannot be a new version",
+        ),
+        ("{topics: [{name: new, replicas: 3}]}", 1, "- orders: skipped"),
+        ("{}", 3, "it has no topics"),
+    ] {
+        run(
+            &format!(
+                "echo '\"int\"' >int.avsc; echo '{file}' >bad.yaml; chronik apply bad.yaml --prune --yes"
+            ),
+            code,
+            text,
+        );
+    }
+    run(
+        "echo '{users: [], acls: [], quotas: [], schemas: [], groups: [{name: billing}]}' >less.yaml",
+        0,
+        "",
+    );
+    run("chronik apply less.yaml", 0, "No differences.");
+    run("chronik apply less.yaml --prune", 2, "4 objects will be deleted");
+    run("chronik apply less.yaml --prune --yes", 0, "Applied.");
+    run("chronik apply less.yaml --prune", 0, "No differences.");
+    let topics = run("chronik topic list", 0, "orders");
+    assert!(!topics.contains("new"), "{topics}");
+}
+
+#[test]
+fn a_secured_node_applies_its_file_before_it_is_ready() {
+    let directory = with_files("setup-file");
+    let file = format!("setup.file={}", directory.0.join("setup.yaml").display());
+    let port = free_port();
+    let admin = format!("admin.listener=127.0.0.1:{port}");
+    let settings = [
+        "listeners=SASL_PLAINTEXT://127.0.0.1:0",
+        "sasl.enabled.mechanisms=SCRAM-SHA-512",
+        "bootstrap.scram.credentials=SCRAM-SHA-512=[name=admin,password=root]",
+        SETTINGS[0],
+        "super.users=User:admin",
+        "admin.metrics.login.enable=true",
+        &admin,
+        &file,
+    ];
+    let node = Node::start_with(&directory.0.join("data"), &settings);
+    let (root, produce) = (login("admin", "root"), |password| {
+        format!("chronik produce orders x {}", login("ann", password))
+    });
+    expect(&node, &directory, &produce("first"), 0, "Produced");
+    expect(&node, &directory, &format!("chronik topic alter orders -p 3 -y {root}"), 0, "");
+    // In Base64: admin:root, admin:none and ann:first.
+    for (credentials, status) in
+        [("YWRtaW46cm9vdA==", 200), ("YWRtaW46bm9uZQ==", 401), ("YW5uOmZpcnN0", 403), ("", 401)]
+    {
+        let request =
+            format!("GET /metrics HTTP/1.0\\r\\nAuthorization: Basic {credentials}\\r\\n\\r\\n");
+        let send =
+            format!("exec 3<>/dev/tcp/127.0.0.1/{port}; printf '{request}' >&3; head -1 <&3");
+        expect(&node, &directory, &send, 0, &format!("HTTP/1.0 {status}"));
+    }
+    drop(node);
+
+    std::fs::write(directory.0.join("ann.txt"), "second").unwrap();
+    let node = Node::start_with(&directory.0.join("data"), &settings);
+    let run = |command: &str, code, text: &str| expect(&node, &directory, command, code, text);
+    run(&produce("second"), 0, "Produced");
+    run("echo '{users: [{name: ann, password_env: P}]}' >users.yaml", 0, "");
+    assert_eq!(
+        run(&format!("P=second chronik apply users.yaml --prune {root}"), 0, ""),
+        "No differences.\n"
+    );
+    run(&format!("P=third chronik apply users.yaml {root}"), 0, "~ user ann password\n");
+    let without_super_user = "chronik config --override setup.file=f --override super.users=User:a";
+    run(
+        &format!("{without_super_user} --override {}", SETTINGS[0]),
+        3,
+        "the login of a super user",
+    );
+}
