@@ -163,6 +163,7 @@ const SOAK: Lane = &[
         "env TOOLS=kafka PYTEST_ADDOPTS=-kkafka_tools tests/packages/run image",
         &["programs", "clients"],
     ),
+    suite("helm", "tests/packages/run helm", &["helm"]),
     Stage::new("macos", 30, "tests/macos"),
     Stage::new("tls", 60, "tests/tls/run"),
     Stage::new(

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: chronik
-description: Chronik Stream, a Kafka-compatible cluster of three nodes.
+description: Chronik Stream, a Kafka-compatible cluster.
 type: application
 version: 0.11.0
 # Node IDs come from the numbers of the pods, which older versions do not provide.

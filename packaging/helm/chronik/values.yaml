@@ -1,5 +1,13 @@
-# The image of packaging/Dockerfile.
-image: chronik:latest
+# The number of nodes. The first three are the controllers; of fewer nodes, the first. A new node receives its share of the
+# replicas. A lower number first drains the last node, one at a time, and is refused for a controller.
+replicaCount: 3
+
+# The image of packaging/Dockerfile; also as one text, such as registry.example/chronik:0.11.0.
+image:
+  repository: chronik
+  tag: latest
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
 
 # The security protocol of the listener for clients: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.
 protocol: PLAINTEXT
@@ -12,20 +20,89 @@ protocol: PLAINTEXT
 #   bootstrap.scram.credentials=SCRAM-SHA-512=[name=admin,password=change-me]
 properties: ""
 
+# The content of a file of `chronik apply`, which the nodes apply before they are ready. Passwords and schemas come from
+# extraEnv or /etc/chronik/files. Example: {topics: [{name: orders, partitions: 6}]}
+setup: {}
+
 # An existing Secret whose files appear in /etc/chronik/files, such as keys and certificates. The certificate of the
 # nodes needs the names that the notes of the installation show.
 filesSecret: ""
+
+# The name of a file in that Secret with the client properties of a super user. With TLS or logins, a lower replicaCount
+# needs it.
+adminProperties: ""
 
 # The secret that the nodes share, at least 32 characters. Empty: created by the first installation and kept by upgrades.
 # Set it if the manifests are rendered without access to the cluster, for example by Argo CD.
 clusterSecret: ""
 
-# The volume of each node. An empty class selects the default of the cluster.
-storage:
+# The volume of each node. Kubernetes does not let an upgrade change it. An empty class selects the default of the cluster.
+# storage.size and storage.className are other names, and have precedence.
+persistence:
   size: 20Gi
-  className: ""
+  storageClass: ""
+storage: {}
 
 # Requests and limits of each node.
 resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 2Gi }
+
+# Access from outside Kubernetes, through a Service for each node. It has the same protocol as the listener inside.
+external:
+  # Empty, NodePort or LoadBalancer.
+  type: ""
+  # The port of a load balancer, and that of the first node with NodePort. The others follow it.
+  port: 9094
+  firstNodePort: 31092
+  # The advertised host of each node, or a domain in which the pods have their names: kafka-1.DOMAIN. Without both,
+  # NodePort advertises the address of the machine.
+  hosts: []
+  domain: ""
+  annotations: {}
+  loadBalancerSourceRanges: []
+
+# Sets broker.rack to this label of the machine, such as topology.kubernetes.io/zone, so that the replicas of a partition are
+# in different zones. The chart then creates a ClusterRole that reads nodes.
+rackLabel: ""
+
+nodeSelector: {}
+tolerations: []
+affinity: {}
+priorityClassName: ""
+# Empty: different machines and zones, where that is possible.
+topologySpreadConstraints: []
+
+podAnnotations: {}
+podLabels: {}
+# Any user works. On OpenShift, set runAsUser and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+
+# Annotations give the nodes an identity at a cloud, for tiered storage. The default name is that of the release.
+serviceAccount:
+  create: false
+  name: ""
+  annotations: {}
+
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# Objects of the Prometheus Operator. `endpoint` adds fields such as basicAuth.
+serviceMonitor:
+  enabled: false
+  labels: {}
+  endpoint: {}
+prometheusRule:
+  enabled: false
+  labels: {}

@@ -14,3 +14,36 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- else if regexMatch `(?m)^\s*(listener\.name\.registry\.)?ssl\.keystore\.` .Values.properties }}https
 {{- end }}
 {{- end }}
+
+{{- define "chronik.voters" -}}
+{{ ternary 3 1 (ge (int .Values.replicaCount) 3) }}
+{{- end }}
+
+{{- define "chronik.serviceAccount" -}}
+{{ .Values.serviceAccount.name | default (ternary .Release.Name "default" (or .Values.serviceAccount.create (ne .Values.rackLabel ""))) }}
+{{- end }}
+
+{{- /* The fields that all containers have. */}}
+{{- define "chronik.container" -}}
+{{- $image := .Values.image }}
+{{- if kindIs "string" $image -}}
+image: {{ $image | quote }}
+imagePullPolicy: IfNotPresent
+{{- else -}}
+image: {{ printf "%s:%s" $image.repository (toString $image.tag) | quote }}
+imagePullPolicy: {{ $image.pullPolicy }}
+{{- end }}
+securityContext: {{ toJson .Values.securityContext }}
+{{- end }}
+
+{{- /* The fields that all pods have. */}}
+{{- define "chronik.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext: {{ toJson .Values.podSecurityContext }}
+{{- range $name := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
+{{- with get $.Values $name }}
+{{ $name }}: {{ toJson . }}
+{{- end }}
+{{- end }}
+{{- end }}

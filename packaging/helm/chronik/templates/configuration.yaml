@@ -7,15 +7,22 @@ metadata:
 stringData:
   server.properties: |
     {{- $domain := include "chronik.domain" . }}
-    process.roles=broker,controller
     controller.listener.names=CONTROLLER
-    listener.security.protocol.map=CONTROLLER:PLAINTEXT,{{ .Values.protocol }}:{{ .Values.protocol }}
+    listener.security.protocol.map=CONTROLLER:PLAINTEXT,NODES:PLAINTEXT,EXTERNAL:{{ .Values.protocol }},{{ .Values.protocol }}:{{ .Values.protocol }}
     controller.quorum.voters=
-    {{- range $i, $id := list 1 2 3 }}{{ if $i }},{{ end }}{{ $id }}@{{ $.Release.Name }}-{{ $id }}.{{ $domain }}:9093{{ end }}
+    {{- range $i, $id := untilStep 1 (include "chronik.voters" . | add1 | int) 1 }}{{ if $i }},{{ end }}{{ $id }}@{{ $.Release.Name }}-{{ $id }}.{{ $domain }}:9093{{ end }}
     admin.listener=:9644
     {{- with include "chronik.registryScheme" . }}
     schema.registry.listener={{ . }}://:8081
     {{- end }}
-    default.replication.factor=3
-    min.insync.replicas=2
+    default.replication.factor={{ min .Values.replicaCount 3 }}
+    min.insync.replicas={{ ternary 2 1 (ge (int .Values.replicaCount) 3) }}
+    auto.partition.rebalance.enable=true
+    auto.partition.rebalance.dead.broker.ms=-1
+    {{- if .Values.setup }}
+    setup.file=/etc/chronik/setup.yaml
+    {{- end }}
     {{- .Values.properties | trim | nindent 4 }}
+  {{- with .Values.setup }}
+  setup.yaml: {{ toJson . | quote }}
+  {{- end }}

@@ -1,0 +1,36 @@
+{{- $external := .Values.external }}
+{{- if $external.type }}
+{{- if and $external.hosts (lt (len $external.hosts) (int .Values.replicaCount)) }}
+{{- fail "external.hosts needs a host for each node" }}
+{{- end }}
+{{- if and (eq $external.type "LoadBalancer") (not $external.hosts) (not $external.domain) }}
+{{- fail "the nodes must advertise the names of their load balancers; set external.domain or external.hosts" }}
+{{- end }}
+{{- range $index := until (int .Values.replicaCount) }}
+{{- $pod := printf "%s-%d" $.Release.Name (add1 $index) }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $pod }}-external
+  labels: {{- include "chronik.labels" $ | nindent 4 }}
+  {{- $name := ternary (dict "external-dns.alpha.kubernetes.io/hostname" (print $pod "." $external.domain)) dict (ne $external.domain "") }}
+  annotations: {{ merge dict $external.annotations $name | toJson }}
+spec:
+  type: {{ $external.type }}
+  # A node that is catching up can already lead partitions.
+  publishNotReadyAddresses: true
+  {{- with $external.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
+  selector:
+    statefulset.kubernetes.io/pod-name: {{ $pod }}
+  ports:
+    - name: kafka
+      port: {{ $external.port }}
+      targetPort: external
+      {{- if eq $external.type "NodePort" }}
+      nodePort: {{ add $external.firstNodePort $index }}
+      {{- end }}
+{{- end }}
+{{- end }}
