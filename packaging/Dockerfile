@@ -1,5 +1,5 @@
 # Container image: `docker build -f packaging/Dockerfile -t chronik .`, then `docker run -p 9092:9092 chronik`.
-# Needs BuildKit, the default since Docker 23. See docs/installing.md.
+# Needs BuildKit, the default since Docker 23. See docs/containers.md.
 
 # `--build-arg PROGRAM=prebuilt` takes ./chronik instead of compiling it.
 ARG PROGRAM=compiled
