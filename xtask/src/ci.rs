@@ -38,6 +38,7 @@ const STEPS: &[&[Lane]] = &[
 /// The stages beside all steps. `checks` locks the folder of the debug build, so it starts long after `tests`.
 const BACKGROUND: Lane = &[
     Stage::new("lint", 30, ".ci/lint").needs(&["lint"]).background(),
+    Stage::new("site", 10, "docs/build").needs(&["mdbook"]).background(),
     Stage::new("sim", 60, "cargo xtask sim --quick").background(),
     Stage::new("checks", 40, "cargo xtask check").background(),
 ];
