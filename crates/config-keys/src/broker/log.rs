@@ -79,7 +79,7 @@ broker_table! { LOG;
     "log.message.timestamp.after.max.ms": Long = Some("3600000"), AtLeast(0), ClusterWide,
         "The maximum time by which the timestamp of a record can be after the time of the broker.";
     "log.dir.failure.timeout.ms": Long = Some("30000"), AtLeast(1), ReadOnly,
-        "Accepted for compatibility: a node stops at once if a data directory fails.";
+        "Accepted for compatibility: the replicas of a failed directory go offline at once.";
     "num.recovery.threads.per.data.dir": Int = Some("2"), AtLeast(1), ClusterWide,
         "Accepted for compatibility: recovery uses all cores.";
     "message.max.bytes": Int = Some("1048588"), AtLeast(0), ClusterWide,
