@@ -31,6 +31,8 @@ pub struct JournalOptions {
     /// three quarters, and the class `Metadata` all of them and the same number of bytes beyond
     /// `max_bytes`.
     pub reserve_bytes: u64,
+    /// Memory for the files that recovery reads ahead. If two files do not fit, it reads group by group.
+    pub recovery_buffer_bytes: usize,
     /// Free bytes of the filesystem below which the journal refuses clients.
     pub free_bytes_floor: u64,
     /// The directories to which the records are flushed. `free_bytes_floor` applies to them too.
@@ -71,6 +73,7 @@ impl JournalOptions {
             max_bytes: 1 << 30,
             group_bytes_max: 4 << 20,
             reserve_bytes: 128 << 20,
+            recovery_buffer_bytes: 256 << 20,
             free_bytes_floor: 256 << 20,
             data_dirs: Vec::new(),
             recycle: true,

@@ -62,9 +62,16 @@ struct FileScanJob<'a> {
     restores: bool,
 }
 
-/// The groups of one file, with their positions.
+/// A valid group of a file.
+struct FoundGroup {
+    position: u32,
+    group: ReadGroup,
+    /// Whether accepted damage was skipped before it in the same file.
+    follows_damage: bool,
+}
+
+/// Result of reading one file.
 struct FileScan {
-    groups: Vec<(u32, ReadGroup)>,
     bytes_read: u64,
     restored: Vec<Damage>,
     skipped: bool,
@@ -113,9 +120,13 @@ fn scan_files(
     let last_groups = files.iter().skip(1).map(|next| Some(next.header.previous_last_group));
     let jobs = files.iter().zip(last_groups.chain([None]));
     let jobs = jobs.map(|(file, last_group)| FileScanJob { file, last_group, restores });
-    if files.iter().map(|file| u64::from(file.bytes)).sum::<u64>() < PARALLEL_BYTES_MIN {
+    if files.iter().map(|file| u64::from(file.bytes)).sum::<u64>() < PARALLEL_BYTES_MIN
+        || options.recovery_buffer_bytes / PARALLEL_FILES < options.file_bytes as usize
+    {
         for job in jobs {
-            scan.add_file(&job, scan_file(disk, &job, accepted)?)?;
+            scan.last_groups.clear();
+            let file = scan_file(disk, &job, accepted, |found| scan.add_group(&job, found))?;
+            scan.end_file(&job, file);
         }
     } else {
         scan.scan_in_parallel(disk, jobs, accepted)?;
@@ -126,17 +137,17 @@ fn scan_files(
     Ok(scan)
 }
 
-/// Reads the valid groups of one file.
+/// Reads the valid groups of one file, and passes each to `add`.
 fn scan_file(
     disk: &dyn Disk,
     job: &FileScanJob<'_>,
     accepted: &AcceptedDamage,
+    mut add: impl FnMut(FoundGroup) -> Result<(), JournalOpenError>,
 ) -> Result<FileScan, JournalOpenError> {
     let FileScanJob { file, last_group: end, restores } = job;
     let io = |error| JournalOpenError::Io { path: file.path.clone(), error };
     let mut reader = FileReader::open(disk, &file.path, file.header).map_err(io)?;
-    let mut scan =
-        FileScan { groups: Vec::new(), bytes_read: 0, restored: Vec::new(), skipped: false };
+    let mut scan = FileScan { bytes_read: 0, restored: Vec::new(), skipped: false };
     let (mut position, mut number) = (HEADER_BYTES, file.header.first_group);
     let mut last_group = file.header.previous_last_group;
     while end.is_none_or(|end| last_group < end) {
@@ -148,7 +159,7 @@ fn scan_file(
             let group_position = position;
             last_group = number;
             (position, number) = (position + group.header.padded(), number + 1);
-            scan.groups.push((group_position, group));
+            add(FoundGroup { position: group_position, group, follows_damage: scan.skipped })?;
             continue;
         }
         // The next group is missing or invalid. In the newest file this is a torn write, unless a
@@ -177,7 +188,7 @@ fn scan_file(
 }
 
 impl JournalScan {
-    /// Reads [`PARALLEL_FILES`] files at a time and adds them in order.
+    /// Reads [`PARALLEL_FILES`] whole files into memory at a time and adds them in order.
     fn scan_in_parallel<'a>(
         &mut self,
         disk: &dyn Disk,
@@ -192,8 +203,12 @@ impl JournalScan {
                 {
                     let path = job.file.path.clone();
                     let work = move || {
-                        let scan = scan_file(disk, &job, accepted);
-                        (job, scan)
+                        let mut groups = Vec::new();
+                        let file = scan_file(disk, &job, accepted, |found| {
+                            groups.push(found);
+                            Ok(())
+                        });
+                        (job, groups, file)
                     };
                     let builder = thread::Builder::new().name("journal-read".into());
                     let thread = builder.spawn_scoped(scope, work);
@@ -203,40 +218,45 @@ impl JournalScan {
                 let Some(oldest) = running.pop_front() else {
                     return Ok(());
                 };
-                let (job, scan) = oldest.join().unwrap_or_else(|panic| resume_unwind(panic));
-                self.add_file(&job, scan?)?;
+                let (job, groups, file) =
+                    oldest.join().unwrap_or_else(|panic| resume_unwind(panic));
+                self.last_groups.clear();
+                groups.into_iter().try_for_each(|found| self.add_group(&job, found))?;
+                self.end_file(&job, file?);
             }
         })
     }
 
-    /// Replays the groups of the next file.
-    fn add_file(&mut self, job: &FileScanJob<'_>, scan: FileScan) -> Result<(), JournalOpenError> {
-        self.skipped |= scan.skipped;
-        self.restored.extend(scan.restored);
-        self.bytes_read += scan.bytes_read;
-        self.last_groups.clear();
-        for (position, group) in scan.groups {
-            self.last_group_number = group.header.group;
-            if group.layout == Layout::Short {
-                self.format = self.format.max(JournalFormat::V2);
-            }
-            let rewrites_all = !crate::mutations::rewrite_only_last_group();
-            self.last_groups
-                .retain(|last| rewrites_all && !group.header.follows_durable(last.number));
-            let (number, bytes) = (group.header.group, group.bytes.clone());
-            self.last_groups.push_back(LastGroup { number, position, bytes });
-            match self.replay.apply_group(group) {
-                // After skipped damage a record may refer to a log whose mapping was lost.
-                Err(reason) if !self.skipped => {
-                    let damage = Damage::Group { file: job.file.header.sequence, position };
-                    let path = job.file.path.clone();
-                    return Err(JournalOpenError::Corrupt { path, damage, reason });
-                }
-                _ => {}
-            }
+    /// Replays the next group.
+    fn add_group(
+        &mut self,
+        job: &FileScanJob<'_>,
+        found: FoundGroup,
+    ) -> Result<(), JournalOpenError> {
+        let FoundGroup { position, group, follows_damage } = found;
+        self.last_group_number = group.header.group;
+        if group.layout == Layout::Short {
+            self.format = self.format.max(JournalFormat::V2);
         }
+        let rewrites_all = !crate::mutations::rewrite_only_last_group();
+        self.last_groups.retain(|last| rewrites_all && !group.header.follows_durable(last.number));
+        let (number, bytes) = (group.header.group, group.bytes.clone());
+        self.last_groups.push_back(LastGroup { number, position, bytes });
+        match self.replay.apply_group(group) {
+            // After skipped damage a record may refer to a log whose mapping was lost.
+            Err(reason) if !self.skipped && !follows_damage => {
+                let damage = Damage::Group { file: job.file.header.sequence, position };
+                Err(JournalOpenError::Corrupt { path: job.file.path.clone(), damage, reason })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn end_file(&mut self, job: &FileScanJob<'_>, file: FileScan) {
+        self.skipped |= file.skipped;
+        self.restored.extend(file.restored);
+        self.bytes_read += file.bytes_read;
         self.last_group_number = self.last_group_number.max(job.last_group.unwrap_or(0));
-        Ok(())
     }
 
     /// Makes the recovered data durable: after a crash between a write and its sync, the data can

@@ -17,8 +17,7 @@ pub struct RecoveredLog {
     pub partition: TopicPartition,
     /// The last flush record.
     pub flushed: Option<FlushRecord>,
-    /// The records that `flushed` does not cover, in order. Batches are slices of read buffers of
-    /// several megabytes; keeping one batch keeps its whole buffer in memory.
+    /// The records that `flushed` does not cover, in order.
     pub records: Vec<(Lsn, JournalRecord)>,
     /// Whether the log was dropped; the owner must finish its deletion.
     pub dropped: bool,
@@ -48,6 +47,8 @@ impl JournalReplay {
     pub fn apply_group(&mut self, group: ReadGroup) -> Result<(), &'static str> {
         self.sealed = false;
         for LocatedEntry { position, entry, payload } in group.entries {
+            // A slice would keep its read buffer of several megabytes in memory.
+            let payload = Bytes::copy_from_slice(&payload);
             let lsn = Lsn { file: group.header.file, position };
             match entry {
                 Entry::Mapping { log, partition } => self.apply_mapping(log, partition)?,

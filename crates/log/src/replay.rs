@@ -116,11 +116,9 @@ impl ReplayedLog {
         if header.base_offset != base || header.last_offset_delta < 0 {
             return Err(unreadable());
         }
-        // The batch is a slice of a large read buffer, which would stay allocated until the flush.
-        let bytes = Bytes::copy_from_slice(batch);
         self.epochs.assign(header.leader_epoch, base);
         self.end = header.next_offset();
-        self.tail.push(TailBatch::new(&header, bytes, batch.len()));
+        self.tail.push(TailBatch::new(&header, batch.clone(), batch.len()));
         Ok(())
     }
 }

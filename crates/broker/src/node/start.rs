@@ -507,6 +507,7 @@ fn storage_options(
     journal.max_bytes = options.journal_max_bytes;
     journal.reserve_bytes = journal.reserve_bytes.min(journal.max_bytes / 4);
     journal.group_bytes_max = options.journal_group_max_bytes;
+    journal.recovery_buffer_bytes = options.unflushed_bytes_max;
     journal.recycle = options.journal_recycle;
     journal.direct = options.journal_direct_io;
     journal.format = features.journal_format();
