@@ -93,7 +93,13 @@ impl ResetArgs {
                 partitions.iter().map(|name| (name.clone(), Position::Time(time))).collect();
             for (name, found) in client.list_offsets(request, Isolation::ReadUncommitted).await? {
                 let found = found.map_err(|rejection| rejection.about(name.to_string()))?;
-                by_time.extend(found.map(|found| (name, found.offset)));
+                match found {
+                    Some(found) => drop(by_time.insert(name, found.offset)),
+                    None => print(&format!(
+                        "Warn: Partition {} from topic {} is empty. Falling back to latest known offset.",
+                        name.partition, name.topic
+                    ))?,
+                }
             }
         }
         let mut moves = Vec::new();

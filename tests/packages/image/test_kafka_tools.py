@@ -3,6 +3,7 @@
 With TOOLS=kafka, the commands are those of Apache Kafka. With UPDATE=1 in addition, their results are written to the file.
 """
 
+import difflib
 import os
 import re
 import subprocess
@@ -40,7 +41,7 @@ def result(command, folder):
         print(command, done.stdout, done.stderr)
         return f"exit code {done.returncode}\n"
     text = re.sub(r"(?<=TopicId: )\S+", "ID", re.sub(" +", " ", done.stdout))
-    lines = [line.rstrip(" ") for line in text.splitlines() if line.strip()]
+    lines = [line.strip(" ") for line in text.splitlines() if line.strip()]
     return "".join(f"{line}\n" for line in (lines if "console-consumer" in command else sorted(lines)))
 
 
@@ -58,4 +59,5 @@ def test_the_tools_have_the_results_of_kafka(start, tmp_path):
     if os.environ.get("TOOLS") == "kafka" and "UPDATE" in os.environ:
         TRANSCRIPT.write_text(found)
     else:
-        assert found.splitlines() == expected.splitlines()
+        difference = "".join(difflib.unified_diff(expected.splitlines(True), found.splitlines(True)))
+        assert not difference, difference
