@@ -293,6 +293,11 @@ impl SharedVolume {
         }
     }
 
+    /// Whether this run has made a group of the journal durable.
+    pub(crate) fn has_durable_group(&self) -> bool {
+        self.current_file.load(Ordering::Relaxed) > 0
+    }
+
     /// Records that the journal is durable up to `lsn`.
     pub(crate) fn record_durable_lsn(&self, lsn: Lsn) {
         self.current_file.fetch_max(lsn.file, Ordering::Relaxed);

@@ -10,6 +10,7 @@
 //! - Only acknowledged appends wait in memory, for at most [`Options::cached_time`](crate::Options::cached_time).
 //! - No record of an open transaction, and no marker, is acknowledged before it is durable: a crash would remove a
 //!   part of a committed transaction, or a marker that its coordinator does not repeat.
+//! - Nothing is acknowledged early before this run has written to the journal: the seal of the last run would hide the loss.
 //! - The first append of a log is journaled. The directory of a deleted log is replaced only after that.
 //!
 //! **Not here:** the withheld appends and their order in the journal (`direct_write`), the consequences of a crash for
@@ -117,6 +118,7 @@ impl Log {
         state.written.as_ref().is_some_and(|written| {
             // During a change of the volume it can be unknown for long which journal keeps the log.
             written.deferred.is_none()
+                && self.shared.has_durable_group()
                 && written.producers.loaded().is_some_and(|p| p.first_open_transaction().is_none())
                 && written.transactions.markers_are_durable(state.offsets.durable())
                 && written.tail.bytes(state.offsets.durable(), state.offsets.end()) <= bytes_max

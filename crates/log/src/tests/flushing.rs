@@ -123,6 +123,12 @@ impl TestStorage {
         self.completions.drain();
     }
 
+    /// Makes the first write of this run durable, before which nothing is acknowledged early.
+    pub(super) fn unseal(&mut self) {
+        self.storage.shared.journal.save_vote(bytes::Bytes::from_static(b"vote"));
+        self.sync_journal();
+    }
+
     fn copy_forward(&self) -> Option<usize> {
         self.storage.shared.copy_forward(&self.log, usize::MAX)
     }
@@ -401,6 +407,7 @@ fn log_is_not_copied_within_the_journal_during_its_flush() {
 #[test]
 fn write_caching_waits_for_a_disk_that_is_behind() {
     let mut test = TestStorage::open(SimDisk::new(1));
+    test.unseal();
     test.log.set_config(Arc::new(LogConfig {
         write_caching: crate::WriteCaching::Leader,
         ..LogConfig::default()

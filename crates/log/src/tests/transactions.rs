@@ -271,6 +271,7 @@ fn stale_markers_are_rejected() {
 #[test]
 pub(super) fn transactions_are_not_acknowledged_before_they_are_durable() {
     let mut test = open();
+    test.unseal();
     test.log.set_config(Arc::new(LogConfig {
         write_caching: crate::WriteCaching::Leader,
         ..LogConfig::default()

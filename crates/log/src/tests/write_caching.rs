@@ -204,3 +204,19 @@ pub(super) fn successor_does_not_remove_a_log_whose_deletion_is_not_durable() {
     let test = TestStorage::open(test.disk);
     assert_eq!(test.log.check_derived_files(Offset::ZERO).unwrap(), 0);
 }
+
+#[test]
+fn nothing_is_acknowledged_early_while_the_journal_ends_with_the_seal_of_the_last_run() {
+    for write_caching in [WriteCaching::Leader, WriteCaching::All] {
+        let mut test = open();
+        test.storage.shutdown();
+        test.sync_journal();
+        let mut test = test.crash();
+        test.log.set_config(Arc::new(LogConfig { write_caching, ..LogConfig::default() }));
+        test.append(1);
+        assert!(test.acknowledged() < Offset(2));
+        test.sync_journal();
+        test.append(1);
+        assert_eq!(test.acknowledged(), Offset(3));
+    }
+}
