@@ -153,6 +153,7 @@ impl SharedVolume {
 
     /// Renames a copy. After a failure it is unknown which name it has, so the volume stops.
     fn rename_copy(&self, from: &Path, to: &Path) -> Result<(), DiskError> {
+        self.check_mounted()?;
         rename_durably(&self.env, from, to).inspect_err(|error| {
             self.stop(format!("failed to move a log to another data directory: {error}"));
         })

@@ -146,6 +146,7 @@ impl<'s> FlushFiles<'s> {
     /// Syncs everything that was written.
     pub(crate) fn sync(self) -> Result<(), DiskError> {
         self.early_syncs?;
+        self.shared.check_mounted()?;
         let disk = &self.shared.env.disk;
         if !mutations::leave_out_segment_sync() {
             try_concurrently(disk.concurrent_syncs(), &self.files, |(path, file)| {
@@ -250,6 +251,7 @@ impl<'s> FlushFiles<'s> {
     }
 
     fn make_dir(&mut self, plan: &FlushPlan, dir: &Path) -> Result<(), DiskError> {
+        self.shared.check_mounted()?;
         self.shared.env.disk.create_dir_all(dir).map_err(DiskError::io(dir))?;
         self.parents.extend(dir.parent().map(Path::to_path_buf));
         self.dirs.insert(dir.to_path_buf());

@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use crate::dirs::is_replaced;
 use crate::error::{DiskError, ReadError};
-use crate::volume::Volume;
+use crate::volume::{SharedVolume, Volume};
 
 /// Whether a volume that has not stopped completes writes. The owner of the volume determines that.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -18,7 +19,31 @@ pub enum VolumeHealth {
     Stalled,
 }
 
+impl SharedVolume {
+    /// See [`Volume::check_mounted`].
+    pub(crate) fn check_mounted(&self) -> Result<(), DiskError> {
+        let Some(dir) = self.dirs.paths().into_iter().find(|dir| is_replaced(&self.env, dir))
+        else {
+            return Ok(());
+        };
+        let reason =
+            std::io::Error::other("its file .lock has disappeared; was the disk unmounted?");
+        let error = DiskError::io(&dir)(reason);
+        self.stop(error.to_string());
+        Err(error)
+    }
+}
+
 impl Volume {
+    /// Stops the volume if a data directory was unmounted. The journal has open files, and would otherwise refer to
+    /// segments on another disk.
+    ///
+    /// # Errors
+    /// One that names the directory.
+    pub fn check_mounted(&self) -> Result<(), DiskError> {
+        self.shared.check_mounted()
+    }
+
     /// The data directories.
     #[must_use]
     pub fn dirs(&self) -> Vec<PathBuf> {

@@ -160,7 +160,16 @@ async fn probe_regularly(core: &Core, directory: &Path) {
         let pending = PendingProbe { since: core.now(), error: None };
         probes.lock().entry(directory.to_owned()).or_insert(pending);
         let (disk, file) = (Arc::clone(&core.env.disk), directory.join(PROBE_FILE));
-        match chronik_env::blocking(move || probe(&*disk, &file)).await {
+        let volume = core
+            .storage
+            .volumes()
+            .into_iter()
+            .find(|it| it.dirs().iter().any(|own| own == directory));
+        let check = move || {
+            volume.iter().try_for_each(Volume::check_mounted).map_err(io::Error::other)?;
+            probe(&*disk, &file)
+        };
+        match chronik_env::blocking(check).await {
             Err(error)
                 if !matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) =>
             {

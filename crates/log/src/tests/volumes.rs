@@ -497,3 +497,19 @@ pub(super) fn a_volume_that_returns_gives_up_logs_that_were_created_again() {
     node.storage.resolve_conflicts();
     assert_eq!([tp(0), tp(1)].map(|partition| verified_end(&node.open(partition))), [2, 8]);
 }
+
+#[test]
+fn a_volume_that_is_unmounted_stops_and_keeps_its_records() {
+    let mut node = Node::start(&SimDisk::new(1)).unwrap();
+    append(&node.create_in(B, tp(0)), 8);
+    let (mounted, detached) = (Path::new(B), Path::new("/data/detached"));
+    node.sync_all();
+    node.disk.rename(mounted, detached).unwrap();
+    node.disk.create_dir_all(mounted).unwrap();
+    node.flush();
+    assert!(node.storage.is_offline(tp(0)) && node.disk.read_dir(mounted).unwrap().is_empty());
+    let disk = node.crash(CrashKind::Process);
+    disk.remove_dir_all(mounted).unwrap();
+    disk.rename(detached, mounted).unwrap();
+    assert_eq!(verified_end(&Node::start(&disk).unwrap().open(tp(0))), 8);
+}
