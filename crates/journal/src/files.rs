@@ -28,6 +28,9 @@ use crate::writer_error::WriterError;
 /// Suffix of journal files, which are named `<slot>.journal`.
 pub const SUFFIX: &str = ".journal";
 
+/// The size of a new file if the disk has no space for a whole one. The deletions that free space need the journal.
+const SMALL_FILE_BYTES: u32 = 256 << 10;
+
 /// A file that recovery must read.
 #[derive(Clone, Debug)]
 pub struct LiveFile {
@@ -169,10 +172,20 @@ impl JournalFiles {
             // Retried below, where the writer can wait for space.
             Some(Err(WriterError::DiskFull)) | None => {}
         }
-        let mut file = self.new_file();
-        file.bytes = file.bytes.max(bytes_min);
-        let file =
-            create_file(self.disk.as_ref(), &mut self.direct_io, &file.path, file.bytes, || true)?;
+        let FreeFile { path, bytes } = self.new_file();
+        let mut create = |bytes: u32| {
+            create_file(
+                self.disk.as_ref(),
+                &mut self.direct_io,
+                &path,
+                bytes.max(bytes_min),
+                || true,
+            )
+        };
+        let file = match create(bytes) {
+            Err(WriterError::DiskFull) if bytes > SMALL_FILE_BYTES => create(SMALL_FILE_BYTES),
+            created => created,
+        }?;
         self.next_slot += 1;
         Ok(file)
     }

@@ -14,6 +14,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use chronik_core::node::volume_generations;
 use chronik_core::node::volume_list::VolumeList;
@@ -28,6 +29,9 @@ use crate::mutations;
 use crate::node::background;
 use crate::node::identity::{DataDirectories, IdentityError};
 use crate::node::start::StartError;
+
+/// The node starts without a volume whose journal takes longer for a write.
+const JOURNAL_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// See the module.
 pub(super) struct Volumes {
@@ -211,9 +215,12 @@ impl Volumes {
         }
         let storage = self.storage.clone();
         blocking(move || storage.resolve_conflicts()).await;
-        for volume in volumes {
-            // `record_start` finds the volumes that have stopped.
-            _ = volume.until_journaled().await;
+        // `record_start` finds the volumes that have stopped.
+        _ = self.storage.primary().until_journaled().await;
+        for volume in volumes.iter().skip(1) {
+            if tokio::time::timeout(JOURNAL_TIMEOUT, volume.until_journaled()).await.is_err() {
+                volume.fail("its journal accepts no writes; the disk is full or hangs".to_owned());
+            }
         }
     }
 

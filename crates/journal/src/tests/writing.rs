@@ -429,3 +429,16 @@ fn dropped_log_is_recovered_as_dropped() {
     assert!(recovery.logs[&log].dropped && recovery.logs[&log].records.is_empty());
     assert!(test.journal().new_log(chronik_types::TopicPartition::METADATA) > log);
 }
+
+#[test]
+fn disk_without_space_for_a_whole_file_gets_a_small_one() {
+    let mut test = TestJournal::new(1);
+    (test.options.file_bytes, test.options.first_file_bytes, test.options.max_bytes) =
+        (1 << 20, 1 << 20, 4 << 20);
+    test.reopen(CrashKind::Process);
+    let log = test.new_log();
+    test.submit(log, vec![append(0, batch(0, 8))]);
+    test.disk.set_capacity(600 << 10);
+    assert_eq!(test.writer.step(), StepOutcome::Durable);
+    assert_eq!(recovered_records(&mut test, log), 1);
+}
