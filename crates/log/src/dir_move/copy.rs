@@ -24,6 +24,7 @@ use crate::mutations;
 use crate::segment::{SEGMENT_SUFFIXES, Segment, file_name, parse_file_name};
 use crate::storage::Storage;
 use crate::volume::Volume;
+use crate::volume_health::VolumeHealth;
 
 /// The size of one read and write.
 const CHUNK_BYTES: u64 = 1 << 20;
@@ -295,6 +296,10 @@ impl DirMove {
         let Some(storage) = self.storage.clone().filter(|_| !log.lock().closed) else {
             return Ok(DirMoveStep::Ended);
         };
+        // A handover would stop a volume that still counts as stalled.
+        if [log.volume(), &target].iter().any(|volume| volume.health() == VolumeHealth::Stalled) {
+            return Ok(DirMoveStep::Busy);
+        }
         if !handover::fits(&log.lock(), &target) {
             self.flush();
             return Ok(DirMoveStep::Busy);

@@ -85,7 +85,11 @@ impl Handover {
     ) -> Option<Self> {
         let _routes = storage.lock_routes();
         let state = &mut *log.lock();
-        if !is_current(state) || !fits(state, target) || log.shared.is_stopped() {
+        if !is_current(state)
+            || !fits(state, target)
+            || log.volume().is_offline()
+            || target.is_offline()
+        {
             return None;
         }
         let (source, partition) = (log.volume().clone(), log.partition);

@@ -513,3 +513,23 @@ fn a_volume_that_is_unmounted_stops_and_keeps_its_records() {
     disk.rename(detached, mounted).unwrap();
     assert_eq!(verified_end(&Node::start(&disk).unwrap().open(tp(0))), 8);
 }
+
+#[test]
+fn a_handover_waits_for_the_end_of_a_stall() {
+    for (from, to) in [(A, B), (B, A)] {
+        let mut node = Node::start(&SimDisk::new(1)).unwrap();
+        let log = node.create_in(from, tp(0));
+        append(&log, 8);
+        node.flush();
+        node.storage.request_dir_move(tp(0), "topic", Path::new(to)).unwrap();
+        let second = node.storage.volumes().pop().unwrap();
+        _ = second.set_health(VolumeHealth::Stalled);
+        let mut moving = node.storage.begin_dir_move(Arc::clone(&log));
+        let steps: Vec<_> = (0..20).map(|_| moving.step(1 << 20).unwrap()).collect();
+        assert_eq!((steps.last(), second.failure()), (Some(&DirMoveStep::Busy), None));
+        _ = second.set_health(VolumeHealth::Working);
+        drop(moving);
+        node.complete_move(&log);
+        assert_eq!(verified_end(&log), 8);
+    }
+}
