@@ -84,13 +84,13 @@ impl Affected<'_> {
         let verb = if partitions.len() == 1 { "has" } else { "have" };
         let nodes = stopped.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         let reason = match stopped {
-            [] => "although nodes with all records are active".to_owned(),
+            [] => "although the nodes are active".to_owned(),
             [_] => format!("because node {nodes} is not active"),
             _ => format!("because nodes {nodes} are not active"),
         };
         let text = format!("{} {verb} no leader, {reason}.", self.name(partitions));
         let finding = Finding { evidence: self.names(partitions), ..Finding::new(text) };
-        finding.command(&["cluster", "status"])
+        finding.command(&["cluster", if stopped.is_empty() { "health" } else { "status" }])
     }
 
     fn rejecting(&self, partitions: &[i32], min_in_sync: usize) -> Finding {
@@ -201,7 +201,7 @@ mod tests {
     #[test]
     fn partitions_without_a_leader_are_first() {
         let expected = [
-            "t-1 has no leader, although nodes with all records are active.",
+            "t-1 has no leader, although the nodes are active.",
             "2 partitions have no leader, because node 3 is not active.",
             "Node 3 is not active, so its replica of t-0 is not in sync.",
         ];

@@ -40,7 +40,7 @@ kinds! {
         "chronik topic list --sort size";
     DISK_STALLED: "disk_stalled", Bad,
         "Check the disk and the kernel log of the machine. Other replicas take over where enough of them are in \
-         sync. If the disk does not recover, replace it (docs/operations.md#replace-a-disk-or-a-node).";
+         sync. If the disk does not recover, replace it (docs/operations.md#a-failed-disk).";
     DIRECTORY_OFFLINE: "directory_offline", Bad,
         "Repair or mount the disk, and restart the node. If it is lost, replace it \
          (docs/operations.md#a-failed-disk).";

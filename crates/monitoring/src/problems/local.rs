@@ -7,7 +7,7 @@ use std::path::Path;
 use chronik_controller::{OverriddenSetting, StoredIn, overridden_settings};
 use chronik_core::controller::unclean_recovery::Waiting;
 use chronik_core::problem::{Problem, by_count, name_nodes};
-use chronik_log::VolumeHealth;
+use chronik_log::{Volume, VolumeHealth};
 use chronik_types::{BrokerId, Timestamp, TopicPartition};
 
 use super::kinds::{
@@ -109,36 +109,67 @@ fn offline_directories(monitoring: &Monitoring) -> Vec<Problem> {
         Problem::of_node(kind, node, text.replace(char::is_control, " "))
             .subject(core.options.log_dirs.iter().position(|own| own == dir).unwrap_or(0))
     };
-    let mut problems = Vec::new();
-    for (dir, reason) in core.storage.failed_dirs() {
-        let mut problem = problem(
-            &DIRECTORY_OFFLINE,
-            &dir,
-            &format!("is offline: {}", reason.trim_end_matches('.')),
-        );
-        if let Some(id) = core.storage.directory_id(&dir) {
+    let with_last_resort = |kind, dir: &Path, what: &str| {
+        let mut problem = problem(kind, dir, what);
+        if let Some(id) = core.storage.directory_id(dir) {
             problem.remedy = format!(
                 "{} To give up its records, empty it and start once with log.dirs.lost={}.",
                 problem.remedy, id.0
             );
         }
-        problems.push(problem);
+        problem
+    };
+    let mut problems = Vec::new();
+    for (dir, reason) in core.storage.failed_dirs() {
+        let what = format!("is offline: {}", reason.trim_end_matches('.'));
+        problems.push(with_last_resort(&DIRECTORY_OFFLINE, &dir, &what));
     }
     for volume in core.storage.volumes().iter().skip(1).filter(|volume| volume.failure().is_none())
     {
-        let what = match (volume.health(), core.disk_watch.stalled_directory(volume, core.now())) {
-            (VolumeHealth::Working, _) => continue,
-            (VolumeHealth::Recovered, _) => {
-                "has just recovered. Its replicas wait before they return".to_owned()
+        let Some(dir) = volume.dirs().pop() else { continue };
+        problems.push(match volume.health() {
+            VolumeHealth::Working => continue,
+            VolumeHealth::Recovered => problem(
+                &DISK_STALLED,
+                &dir,
+                "has just recovered. Its replicas wait before they return",
+            ),
+            VolumeHealth::Stalled => {
+                let error = core
+                    .disk_watch
+                    .stalled_directory(volume, core.now())
+                    .and_then(|(_, error)| error);
+                let error = error.map(|error| format!(": {error}")).unwrap_or_default();
+                let only = only_replicas(monitoring, volume).unwrap_or_default();
+                with_last_resort(
+                    &DISK_STALLED,
+                    &dir,
+                    &format!("does not complete writes{error}{only}"),
+                )
             }
-            (VolumeHealth::Stalled, Some((_, Some(error)))) => {
-                format!("does not complete writes: {error}")
-            }
-            (VolumeHealth::Stalled, _) => "does not complete writes".to_owned(),
-        };
-        problems.extend(volume.dirs().first().map(|dir| problem(&DISK_STALLED, dir, &what)));
+        });
     }
     problems
+}
+
+/// Names the partitions without another in-sync replica. They keep their leader in a stall, so no other problem does.
+fn only_replicas(monitoring: &Monitoring, volume: &Volume) -> Option<String> {
+    let (core, image) = (&monitoring.core, monitoring.core.image());
+    let mut only = core.storage.partitions_on(volume).into_iter().filter(|tp| {
+        image
+            .partition(*tp)
+            .is_some_and(|state| state.isr.iter().all(|id| *id == core.options.node_id))
+    });
+    let first = only.next()?;
+    let others = match only.count() {
+        0 => String::new(),
+        count => format!(" and of {count} more"),
+    };
+    let topic = &image.topic(first.topic_id)?.name;
+    Some(format!(
+        ". It has the only complete replica of partition {topic}-{}{others}",
+        first.partition
+    ))
 }
 
 /// Partitions whose election waits for replicas that could be the best. Only the leader of the quorum knows them.

@@ -82,7 +82,8 @@ impl Link {
                 }
             }
         }
-        if let Some(error) = refusal {
+        if let Some(error) = refusal.filter(|_| self.core.client_log.allows(&*self.core.env.clock))
+        {
             let leader = self.inbox.leader;
             tracing::warn!(%leader, %error, "no append capacity for replicated records");
         }
