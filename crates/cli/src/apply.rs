@@ -1,7 +1,7 @@
 //! `chronik apply` and `chronik topic apply`: change a cluster so that it matches a file.
 //!
 //! **Invariants**
-//! - Nothing is changed before the whole file is checked and compared.
+//! - Nothing is changed before the whole file is read and compared.
 //! - Only `--prune` deletes, only what a section of the file could name, and only after all other changes have succeeded.
 
 mod access;
@@ -73,7 +73,7 @@ pub struct ApplyArgs {
 enum Mode {
     Add,
     Prune,
-    /// Like `Add`, but a topic keeps its replicas and its additional partitions, which an operator has chosen since.
+    /// Only creates what is missing. A restart must not revert a retention or a password that an operator has changed.
     Start,
 }
 

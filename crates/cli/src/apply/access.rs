@@ -99,6 +99,9 @@ impl Planner<'_> {
         for user in wanted {
             let User { name, password, mechanisms } = user;
             let (object, old) = (format!("user {name}"), existing.remove(name).unwrap_or_default());
+            if self.mode == Mode::Start && !old.is_empty() {
+                continue;
+            }
             let set = Action::SetPassword(name.clone(), password.clone(), mechanisms.clone());
             let has_all = mechanisms.iter().all(|mechanism| old.contains(mechanism));
             let is_current = if has_all { self.has_password(user).await } else { Some(false) };

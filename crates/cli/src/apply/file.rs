@@ -115,7 +115,9 @@ impl Config {
         let mut differences = Vec::new();
         for (key, new) in self.pairs() {
             let old = chronik_admin::settings::value(current, &key);
-            if old != Some(new.as_str()) {
+            let is_kept =
+                mode == Mode::Start && current.iter().any(|one| one.key == key && one.is_own());
+            if old != Some(new.as_str()) && !is_kept {
                 differences.push((key, old.map(str::to_owned), Some(new)));
             }
         }

@@ -40,7 +40,7 @@ impl Planner<'_> {
             existing.keys().filter(|name| self.mode == Mode::Prune && !wanted.contains_key(*name));
         for name @ (entity, key) in wanted.keys().chain(superfluous).collect::<Vec<_>>() {
             let [old, new] = [&existing, wanted].map(|quotas| quotas.get(name).copied());
-            if old != new {
+            if old != new && (old.is_none() || self.mode != Mode::Start) {
                 let [old_text, new_text] =
                     [old, new].map(|value| value.map(|value| value.to_string()));
                 let action = Action::SetQuota(entity.clone(), key.clone(), new);

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, fmt};
 
 use chronik_admin::topics::{NewTopic, add_partitions, create_topic, delete_topics};
 use chronik_client::{Client, Error, Topic, Topics};
+use chronik_types::internal_topics::SCHEMAS;
 use serde::Serialize;
 
 use super::{Mode, file::WantedTopic};
@@ -79,7 +80,7 @@ pub(super) async fn plan(
     mode: Mode,
 ) -> Result<Vec<Change>> {
     let metadata = client.metadata(Topics::All).await?;
-    let existing: Vec<&Topic> = metadata.topics.iter().filter(|topic| !topic.is_internal).collect();
+    let existing: Vec<&Topic> = metadata.topics.iter().collect();
     let named = |topic: &&&Topic| wanted.iter().any(|wanted| *wanted.name == *topic.name);
     let targets: Vec<Target> =
         existing.iter().filter(named).map(|topic| Target::Topic(topic.name.to_string())).collect();
@@ -109,8 +110,10 @@ fn compare(
             changes.push(Change::Create { topic: name.clone(), partitions, replicas, config });
             continue;
         };
+        if mode == Mode::Start {
+            continue;
+        }
         if let Some(new) = want.replicas.and_then(|new| usize::try_from(new).ok())
-            && mode != Mode::Start
             && topic.partitions.iter().any(|partition| partition.replicas.len() != new)
         {
             changes.push(Change::SetReplicas {
@@ -121,7 +124,7 @@ fn compare(
         }
         let old = topic.partitions.len();
         match want.partitions {
-            Some(new) if usize::try_from(new).unwrap_or(0) < old && mode != Mode::Start => {
+            Some(new) if usize::try_from(new).unwrap_or(0) < old => {
                 let message =
                     format!("topic {name} has {old} partitions, which cannot be reduced to {new}");
                 return Err(Failure::new(Exit::Configuration, message));
@@ -142,7 +145,9 @@ fn compare(
     }
     let is_wanted = |topic: &&&Topic| wanted.iter().any(|want| *want.name == *topic.name);
     if mode == Mode::Prune {
-        let superfluous = existing.iter().filter(|topic| !is_wanted(topic));
+        let superfluous = existing
+            .iter()
+            .filter(|topic| !is_wanted(topic) && !topic.is_internal && *topic.name != *SCHEMAS);
         changes.extend(superfluous.map(|topic| Change::Delete { topic: topic.name.to_string() }));
     }
     Ok(changes)
@@ -222,7 +227,8 @@ mod tests {
         let current =
             vec![setting("retention.ms", "5", "topic"), setting("segment.ms", "7", "default")];
         let settings = BTreeMap::from([("a".to_owned(), current)]);
-        let changes = compare(&wanted.topics.unwrap(), &[&a, &b], &settings, mode)?;
+        let changes =
+            compare(&wanted.topics.unwrap(), &[&a, &b, &topic(SCHEMAS, 1)], &settings, mode)?;
         let plain = |change: &Change| anstream::adapter::strip_str(&change.to_string()).to_string();
         Ok(changes.iter().map(plain).collect())
     }
@@ -242,9 +248,12 @@ mod tests {
             ["~ a replicas 1 -> 3"]
         );
         assert!(
-            shown("topics: [{name: a, partitions: 1, replicas: 3}]", Mode::Start)
-                .unwrap()
-                .is_empty()
+            shown(
+                "topics: [{name: a, partitions: 1, replicas: 3, config: {retention.ms: 1}}]",
+                Mode::Start
+            )
+            .unwrap()
+            .is_empty()
         );
         let pruned = ["~ a retention.ms 5 -> default", "- b"];
         assert_eq!(shown("topics: [{name: a}]", Mode::Prune).unwrap(), pruned);
