@@ -123,6 +123,8 @@ struct Consumer<'a> {
     options: ReadOptions,
     /// The position in a partition without a committed offset.
     default: Position,
+    /// `enable.auto.commit`.
+    commits: bool,
     count: u64,
     count_max: u64,
     /// The offset after the last printed record of each partition.
@@ -185,7 +187,7 @@ impl Consumer<'_> {
             |offset: i64| Committed { offset, leader_epoch: -1, metadata: String::new() };
         let offsets: GroupOffsets =
             self.next.iter().map(|(name, offset)| (name.clone(), committed(*offset))).collect();
-        if offsets.is_empty() {
+        if offsets.is_empty() || !self.commits {
             return Ok(());
         }
         for (partition, result) in member.commit(&offsets).await? {
@@ -245,6 +247,7 @@ pub(crate) async fn run(args: Args) -> Result {
         .flatten()
         .any(|text| text == "earliest");
     let timeout = connection::timeout(&mut others)?;
+    let commits = others.take("enable.auto.commit", true)?;
     others.ignore_others();
     let (client, has_printed) = (connection::connect(options, timeout).await?, Notify::new());
     let isolation =
@@ -254,6 +257,7 @@ pub(crate) async fn run(args: Args) -> Result {
         formatter,
         options: ReadOptions { isolation, ..ReadOptions::default() },
         default: if args.from_beginning || is_from_start { Position::Start } else { Position::End },
+        commits,
         count: 0,
         count_max: args
             .max_messages

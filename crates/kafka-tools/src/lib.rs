@@ -52,10 +52,7 @@ pub fn run_if_named() -> Option<ExitCode> {
 fn run<A: Parser>(words: Vec<String>, own: &str, tool: impl AsyncFnOnce(A) -> Result) -> bool {
     chronik_cli::end_on_signals();
     // Kafka's parser also accepts the start of a name.
-    let command = A::command()
-        .version(env!("CARGO_PKG_VERSION"))
-        .infer_long_args(true)
-        .args_override_self(true);
+    let command = A::command().version(env!("CARGO_PKG_VERSION")).infer_long_args(true);
     match command.try_get_matches_from(words).and_then(|found| A::from_arg_matches(&found)) {
         Ok(args) => chronik_cli::run_async(tool(args)) == Exit::Done,
         Err(error) => {
