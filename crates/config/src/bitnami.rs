@@ -24,7 +24,8 @@ impl ClientUsers {
             let items = values.flat_map(|(_, value)| value.split([',', ';', ' ']));
             items.filter(|item| !item.is_empty()).collect::<Vec<_>>()
         });
-        if users.len() != passwords.len() {
+        // Without passwords, other keys can define the users.
+        if !passwords.is_empty() && users.len() != passwords.len() {
             let (users, passwords) = (users.len(), passwords.len());
             let reason = format!(
                 "the number of names, {users}, differs from that in {PASSWORDS}, {passwords}; set one password for \

@@ -151,7 +151,12 @@ fn the_client_users_of_bitnami_have_all_mechanisms() {
     let users = config.bootstrap_users.iter().map(|user| (&*user.name, user.password.expose()));
     let (ann, bob) = (("ann", r#"a"]\"#), ("bob", "b"));
     assert_eq!(users.collect::<Vec<_>>(), [ann, ann, bob, bob]);
-    assert!(error(file, "KAFKA_CLIENT_USERS=ann").contains("one password for each user"));
+    assert!(
+        error(file, "KAFKA_CLIENT_USERS=ann,bob KAFKA_CLIENT_PASSWORDS=a")
+            .contains("one password for each user")
+    );
+    let scram = format!("{file}\nsasl.enabled.mechanisms=SCRAM-SHA-512");
+    assert!(parse(&with_variables(&scram, "KAFKA_CLIENT_USERS=ann")).is_ok());
     let unused = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,A:SASL_SSL";
     assert!(parse(&with_variables(unused, variables)).unwrap().bootstrap_users.is_empty());
 }
