@@ -75,7 +75,12 @@ test("each page works in light, dark and narrow windows", async () => {
 });
 
 test("the console works under a prefix behind nginx, and shows whole addresses", async (context) => {
-  const proxy = await startProxy(cluster.url, "/tools/kafka");
+  const closed = await startProxy(cluster.url, "/tools/kafka");
+  context.after(closed.stop);
+  assert.equal((await fetch(`${closed.url}/tools/kafka/api/v1/topics`)).status, 403);
+  const open = await Cluster.start(["--traffic", "--override", "console.public=true"], 1);
+  context.after(() => open.stop());
+  const proxy = await startProxy(open.url, "/tools/kafka");
   context.after(proxy.stop);
   const { page, errors } = await openPage(browser, proxy.url, { viewport: { width: 1360, height: 900 } });
   await page.goto("/tools/kafka/topics/orders/messages");

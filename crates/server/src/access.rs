@@ -58,6 +58,8 @@ fn reason_to_reject(
     if FOR_MONITORING.contains(&path) {
         return None;
     }
+    // A proxy on this machine passes on the `Host` that a client of any machine has chosen.
+    let is_local = is_local && !headers.contains_key("x-forwarded-prefix");
     if !is_local && users == AdminUsers::Local {
         return Some(
             "other machines can only use /livez, /readyz and /metrics, because clients need no login; see console.public",
@@ -145,6 +147,18 @@ mod tests {
             accepts(access, true, Method::GET, "/api/v1/topics", "127.0.0.1:1", "http://a");
         assert!(foreign_read, "browsers do not show the response to the foreign page");
         assert!(!accepts(access, true, Method::GET, "/api/v1/topics", "evil.example", ""));
+    }
+
+    #[test]
+    fn clients_of_a_proxy_are_other_machines() {
+        let mut headers = HeaderMap::new();
+        headers.insert("x-forwarded-prefix", HeaderValue::from_static("/kafka"));
+        let accepts = |users| reason_to_reject(users, true, &Method::GET, "/", &headers).is_none();
+        assert!(
+            !accepts(AdminUsers::Local)
+                && accepts(AdminUsers::LoggedIn)
+                && accepts(AdminUsers::Public)
+        );
     }
 
     #[test]
