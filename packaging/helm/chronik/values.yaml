@@ -1,4 +1,4 @@
-# The number of nodes. The first three are the controllers; of fewer nodes, the first. A new node receives its share of the
+# The number of nodes. The first three are the controllers. A new node receives its share of the
 # replicas. A lower number first drains the last node, one at a time, and is refused for a controller.
 replicaCount: 3
 

@@ -16,7 +16,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
 {{- define "chronik.voters" -}}
-{{ ternary 3 1 (ge (int .Values.replicaCount) 3) }}
+{{ min .Values.replicaCount 3 }}
 {{- end }}
 
 {{- define "chronik.serviceAccount" -}}
@@ -30,7 +30,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 image: {{ $image | quote }}
 imagePullPolicy: IfNotPresent
 {{- else -}}
-image: {{ printf "%s:%s" $image.repository (toString $image.tag) | quote }}
+image: {{ printf "%s:%s" $image.repository (toString (ternary $image.tag (int64 $image.tag) (kindIs "string" $image.tag))) | quote }}
 imagePullPolicy: {{ $image.pullPolicy }}
 {{- end }}
 securityContext: {{ toJson .Values.securityContext }}

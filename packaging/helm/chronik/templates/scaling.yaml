@@ -1,4 +1,6 @@
 {{- /* The first job drains the node that a lower replicaCount would end; if it fails, Helm changes nothing. The second one removes that node. */}}
+{{- $before := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "spec" "replicas" 0 }}
+{{- $shrinks := gt (int $before) (int .Values.replicaCount) }}
 {{- range $phase := list "pre" "post" }}
 ---
 apiVersion: batch/v1
@@ -37,15 +39,16 @@ spec:
               }
               {{- if eq $phase "pre" }}
               exists() { getent hosts "{{ $.Release.Name }}-$1.{{ include "chronik.domain" $ }}" >/dev/null; }
-              exists "$NODE" || exit 0
-              if ((NODE <= 3)) && exists 3; then echo "nodes 1 to 3 are controllers; replicaCount must stay at least 3"; exit 1; fi
-              if exists $((NODE + 1)); then echo "lower replicaCount by one node at a time"; exit 1; fi
+              # A pod that is pending has no name, and Argo CD renders without the earlier number.
+              {{ $shrinks }} || exists "$NODE" || exit 0
+              if ((NODE <= 3)); then echo "nodes 1 to 3 are controllers, and cannot be removed"; exit 1; fi
+              if (({{ $before }} > NODE)) || exists $((NODE + 1)); then echo "lower replicaCount by one node at a time"; exit 1; fi
               connect
               chronik cluster drain "$NODE" --wait --yes
               {{- else }}
               connect
               # Usually there is no such node.
-              timeout 120 chronik cluster remove "$NODE" --wait --yes || true
+              timeout 120 chronik cluster remove "$NODE" --wait --yes || {{ not $shrinks }}
               {{- end }}
           volumeMounts:
             - { name: work, mountPath: /work }
