@@ -8,7 +8,7 @@ stringData:
   server.properties: |
     {{- $domain := include "chronik.domain" . }}
     controller.listener.names=CONTROLLER
-    listener.security.protocol.map=CONTROLLER:PLAINTEXT,NODES:PLAINTEXT,EXTERNAL:{{ .Values.protocol }},{{ .Values.protocol }}:{{ .Values.protocol }}
+    listener.security.protocol.map=CONTROLLER:PLAINTEXT,EXTERNAL:{{ .Values.protocol }},{{ .Values.protocol }}:{{ .Values.protocol }}
     controller.quorum.voters=
     {{- range $i, $id := untilStep 1 (include "chronik.voters" . | add1 | int) 1 }}{{ if $i }},{{ end }}{{ $id }}@{{ $.Release.Name }}-{{ $id }}.{{ $domain }}:9093{{ end }}
     admin.listener=:9644

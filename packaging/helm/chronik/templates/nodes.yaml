@@ -74,9 +74,7 @@ spec:
                 KAFKA_LISTENERS+=,CONTROLLER://:9093
               else
                 KAFKA_PROCESS_ROLES=broker
-                KAFKA_LISTENERS+=,NODES://:9093
-                KAFKA_ADVERTISED_LISTENERS+=,NODES://$POD_HOST:9093
-                KAFKA_INTER_BROKER_LISTENER_NAME=NODES
+                KAFKA_INTER_BROKER_LISTENER_NAME={{ .Values.protocol }}
               fi
               {{- if $external.type }}
               {{- if $external.hosts }}
