@@ -44,8 +44,8 @@ pub(crate) fn of_node(
     let (listener, bound) = usable.clone().min_by_key(|(listener, bound)| {
         let accepts_passwords = mechanisms(listener).any(|one| one != Mechanism::OAuthBearer);
         let is_suitable = accepts_passwords || !needs_login;
-        let is_for_outside =
-            bound.advertised_port != bound.address.port() || bound.advertised_host == "localhost";
+        let is_for_outside = bound.advertised_port != bound.address.port()
+            || ["localhost", "127.0.0.1", "::1"].contains(&&*bound.advertised_host);
         (
             !is_suitable,
             needs_login && listener.sasl.is_none(),
