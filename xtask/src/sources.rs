@@ -14,8 +14,9 @@ const OUTSIDE: &[&str] = &[
     "thread::sleep(",
     "spawn_blocking(",
 ];
-/// Path prefixes where they are allowed.
-const ALLOWED: &[&str] = &["crates/env/", "crates/sim/", "xtask/", "bench/", "tests/"];
+/// Path prefixes where they are allowed. The signal thread must end the process also if the runtime is blocked.
+const ALLOWED: &[&str] =
+    &["crates/env/", "crates/cli/src/signals.rs", "crates/sim/", "xtask/", "bench/", "tests/"];
 
 /// The handlers of the broker, and the only file outside their folder that imports them.
 const HANDLERS: &str = "crates/broker/src/api";

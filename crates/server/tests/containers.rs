@@ -3,6 +3,7 @@
 use std::{
     io::{Read, Write},
     net::TcpStream,
+    thread::sleep,
     time::{Duration, Instant},
 };
 
@@ -24,7 +25,7 @@ fn await_response(port: u16, path: &str, text: &str) -> String {
             return response;
         }
         assert!(started.elapsed() < TIMEOUT, "{path}: {response}");
-        std::thread::sleep(Duration::from_millis(50));
+        sleep(Duration::from_millis(50));
     }
 }
 
