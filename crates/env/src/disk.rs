@@ -78,7 +78,10 @@ pub struct DirEntry {
 }
 
 /// An exclusive lock on a file, held until dropped.
-pub trait DiskLock: Send + Sync {}
+pub trait DiskLock: Send + Sync {
+    /// Whether the path of the lock names no file or another one by now, as after an unmount. `false` if that is unknown.
+    fn is_displaced(&self) -> bool;
+}
 
 /// Files and directories. See the module's contract for durability.
 pub trait Disk: Send + Sync {

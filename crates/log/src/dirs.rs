@@ -33,16 +33,6 @@ pub(crate) fn remove_file(env: &Env, path: &Path) -> Result<(), DiskError> {
     }
 }
 
-/// Whether another directory, such as an empty mount point, has taken the place of a locked one.
-pub(crate) fn is_replaced(env: &Env, data_dir: &Path) -> bool {
-    // `exists` is also false after an error that can pass.
-    !env.disk.exists(&data_dir.join(LOCK_FILE))
-        && match env.disk.read_dir(data_dir) {
-            Ok(entries) => entries.iter().all(|entry| entry.name != LOCK_FILE),
-            Err(error) => error.kind() == std::io::ErrorKind::NotFound,
-        }
-}
-
 struct DataDir {
     path: PathBuf,
     logs: usize,

@@ -333,7 +333,6 @@ impl Storage {
     pub fn make_openable(&self, partition: TopicPartition, topic: &str) -> Result<(), DiskError> {
         let volume = self.volume_of(partition).filter(|volume| !volume.is_offline());
         let Some(volume) = volume else { return Ok(()) };
-        volume.check_mounted()?;
         let name = dir_name(topic, partition.partition);
         let mut dirs = self.online().filter_map(|any| any.shared.dirs.find(&name));
         if volume.shared.dirs.find(&name).is_none()

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::dirs::is_replaced;
 use crate::error::{DiskError, ReadError};
 use crate::volume::{SharedVolume, Volume};
 
@@ -22,12 +21,15 @@ pub enum VolumeHealth {
 impl SharedVolume {
     /// See [`Volume::check_mounted`].
     pub(crate) fn check_mounted(&self) -> Result<(), DiskError> {
-        let Some(dir) = self.dirs.paths().into_iter().find(|dir| is_replaced(&self.env, dir))
-        else {
-            return Ok(());
-        };
+        let displaced = self
+            .locks
+            .lock()
+            .iter()
+            .find(|(_, lock)| lock.is_displaced())
+            .map(|(dir, _)| dir.clone());
+        let Some(dir) = displaced else { return Ok(()) };
         let reason =
-            std::io::Error::other("its file .lock has disappeared; was the disk unmounted?");
+            std::io::Error::other("its file .lock is gone or replaced; was the disk unmounted?");
         let error = DiskError::io(&dir)(reason);
         self.stop(error.to_string());
         Err(error)

@@ -251,12 +251,19 @@ impl SimDisk {
 }
 
 struct SimLock {
+    path: std::path::PathBuf,
     state: Arc<Mutex<DiskState>>,
     inode: u64,
     generation: u64,
 }
 
-impl DiskLock for SimLock {}
+impl DiskLock for SimLock {
+    fn is_displaced(&self) -> bool {
+        let state = self.state.lock();
+        state.generation == self.generation
+            && state.tree.lookup(&self.path).ok() != Some(self.inode)
+    }
+}
 
 impl Drop for SimLock {
     fn drop(&mut self) {
@@ -365,6 +372,7 @@ impl Disk for SimDisk {
         }
         state.locks.push(inode);
         Ok(Box::new(SimLock {
+            path: path.to_owned(),
             state: Arc::clone(&self.state),
             inode,
             generation: state.generation,

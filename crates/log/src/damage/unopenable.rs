@@ -56,6 +56,7 @@ impl SharedVolume {
         partition: TopicPartition,
         start: Offset,
     ) -> Result<(), DiskError> {
+        self.check_mounted()?;
         let disk = &self.env.disk;
         disk.create_dir_all_durably(dir).map_err(DiskError::io(dir))?;
         if !disk.read_dir(dir).map_err(DiskError::io(dir))?.is_empty() {

@@ -506,8 +506,10 @@ fn a_volume_that_is_unmounted_stops_and_keeps_its_records() {
     node.sync_all();
     node.disk.rename(mounted, detached).unwrap();
     node.disk.create_dir_all(mounted).unwrap();
+    // A start before the mount has left this file.
+    drop(node.disk.lock_exclusive(&mounted.join(".lock")).unwrap());
     node.flush();
-    assert!(node.storage.is_offline(tp(0)) && node.disk.read_dir(mounted).unwrap().is_empty());
+    assert!(node.storage.is_offline(tp(0)) && node.disk.read_dir(mounted).unwrap().len() == 1);
     let disk = node.crash(CrashKind::Process);
     disk.remove_dir_all(mounted).unwrap();
     disk.rename(detached, mounted).unwrap();
