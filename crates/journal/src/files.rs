@@ -198,6 +198,11 @@ impl JournalFiles {
         bytes_min: u32,
         next_log: u64,
     ) -> Result<(), WriterError> {
+        // A file in a bare mount point would be missing at the next start.
+        if let Some(last) = self.live.back().filter(|last| !self.disk.exists(&last.path)) {
+            let error = io::Error::other("it has disappeared; was the disk unmounted?");
+            return Err(WriterError::write(&last.path, 0, error));
+        }
         let FreeFile { path, bytes } = self.acquire_file(bytes_min.saturating_add(HEADER_BYTES))?;
         let sequence = self.next_sequence;
         let header = FileHeader {

@@ -442,3 +442,16 @@ fn disk_without_space_for_a_whole_file_gets_a_small_one() {
     assert_eq!(test.writer.step(), StepOutcome::Durable);
     assert_eq!(recovered_records(&mut test, log), 1);
 }
+
+#[test]
+fn journal_that_is_unmounted_starts_no_file_in_the_mount_point() {
+    let mut test = TestJournal::new(1);
+    let log = test.new_log();
+    test.submit(log, vec![append(0, batch(0, 8))]);
+    test.step();
+    test.reopen(CrashKind::Process);
+    chronik_env::Disk::rename(&test.disk, &test.options.dir, "/detached".as_ref()).unwrap();
+    chronik_env::Disk::create_dir_all(&test.disk, &test.options.dir).unwrap();
+    test.submit(log, vec![append(1, batch(1, 8))]);
+    assert_eq!(test.writer.step(), StepOutcome::Stopped);
+}
