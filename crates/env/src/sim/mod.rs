@@ -251,7 +251,7 @@ impl SimDisk {
 }
 
 struct SimLock {
-    path: std::path::PathBuf,
+    path: PathBuf,
     state: Arc<Mutex<DiskState>>,
     inode: u64,
     generation: u64,
