@@ -135,13 +135,14 @@ fn a_secured_node_applies_its_file_before_it_is_ready() {
     }
     drop(node);
 
+    // A restart keeps the password that the cluster has.
     std::fs::write(directory.0.join("ann.txt"), "second").unwrap();
     let node = Node::start_with(&directory.0.join("data"), &settings);
     let run = |command: &str, code, text: &str| expect(&node, &directory, command, code, text);
-    run(&produce("second"), 0, "Produced");
+    run(&produce("first"), 0, "Produced");
     run("echo '{users: [{name: ann, password_env: P}]}' >users.yaml", 0, "");
     assert_eq!(
-        run(&format!("P=second chronik apply users.yaml --prune {root}"), 0, ""),
+        run(&format!("P=first chronik apply users.yaml --prune {root}"), 0, ""),
         "No differences.\n"
     );
     run(&format!("P=third chronik apply users.yaml {root}"), 0, "~ user ann password\n");
