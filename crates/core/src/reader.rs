@@ -66,7 +66,7 @@ impl LogReader {
         let run = async |read| self.segments.read(read).await;
         Ok(match log.read_visible(visibility, from, limit)? {
             LogRead::Memory(fetched) => (fetched, Source::Memory),
-            LogRead::Segment(read) => (self.memory.read(read, run).await?, Source::Segment),
+            LogRead::Segment(read) => (self.memory.read(read, limit, run).await?, Source::Segment),
         })
     }
 

@@ -93,7 +93,7 @@ def test_a_node_is_healthy_after_its_setup_file(start, volume):
     assert "orders" in start(**options).healthy().run("chronik topic list")
 
 
-@pytest.mark.parametrize(("memory_mb", "readers"), [(128, 1), (256, 24)])
+@pytest.mark.parametrize(("memory_mb", "readers"), [(128, 24), (256, 24)])
 def test_a_node_stays_within_its_memory(start, volume, memory_mb, readers):
     options = {"volumes": {"/var/lib/chronik": volume}, "memory_mb": memory_mb}
     node = start(**options).healthy()

@@ -3,11 +3,12 @@
 //! **Invariants**
 //! - The memory of a read is reserved until the client has received the records, or has disconnected.
 //! - A read never waits for memory. Without enough of it, the response is short, so that each client makes progress.
+//!   Only its first partition has records then, or the memory would grow with the number of partitions.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use chronik_log::{FetchedBatches, ReadError, SegmentRead};
+use chronik_log::{FetchedBatches, ReadError, ReadLimit, SegmentRead};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The size of a read without a reservation.
@@ -25,11 +26,11 @@ impl FetchMemory {
     pub async fn read(
         &self,
         mut read: SegmentRead,
+        mut limit: ReadLimit,
         run: impl AsyncFnOnce(SegmentRead) -> Result<FetchedBatches, ReadError>,
     ) -> Result<FetchedBatches, ReadError> {
-        let mut max_bytes = read.max_bytes();
-        let reserved = self.reserve_or_shorten(&mut max_bytes);
-        read.limit_to(max_bytes);
+        let reserved = self.reserve_or_shorten(&mut limit);
+        read.limit_to(limit.max_bytes);
         let mut fetched = run(read).await?;
         if let Some(reserved) = reserved {
             charge(&mut fetched, reserved);
@@ -37,10 +38,11 @@ impl FetchMemory {
         Ok(fetched)
     }
 
-    pub(super) fn reserve_or_shorten(&self, max_bytes: &mut usize) -> Option<OwnedSemaphorePermit> {
-        let reserved = self.reserve(*max_bytes);
+    pub(super) fn reserve_or_shorten(&self, limit: &mut ReadLimit) -> Option<OwnedSemaphorePermit> {
+        let reserved = self.reserve(limit.max_bytes);
         if reserved.is_none() {
-            *max_bytes = SHORT_READ_BYTES.min(*max_bytes);
+            limit.max_bytes =
+                if limit.at_least_one { SHORT_READ_BYTES.min(limit.max_bytes) } else { 0 };
         }
         reserved
     }
@@ -74,6 +76,16 @@ mod tests {
     use chronik_types::Offset;
 
     use super::*;
+
+    #[test]
+    fn without_memory_only_the_first_partition_is_read() {
+        let memory = FetchMemory::new(1);
+        for (at_least_one, bytes) in [(true, SHORT_READ_BYTES), (false, 0)] {
+            let mut limit = ReadLimit { max_bytes: 1 << 20, end: Offset(1), at_least_one };
+            assert!(memory.reserve_or_shorten(&mut limit).is_none());
+            assert_eq!(limit.max_bytes, bytes);
+        }
+    }
 
     #[test]
     fn memory_is_reserved_until_the_records_are_dropped() {

@@ -143,7 +143,7 @@ pub fn read(
         Ok(older) => older,
         Err(start) => return Ok(OldRecords::Deleted(start)),
     };
-    let reserved = core.reader.memory.reserve_or_shorten(&mut limit.max_bytes);
+    let reserved = core.reader.memory.reserve_or_shorten(&mut limit);
     Ok(match older.read(from, limit)? {
         OlderRead::Ready(mut read) => {
             reserved.into_iter().for_each(|reserved| super::memory::charge(&mut read, reserved));
