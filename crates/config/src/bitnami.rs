@@ -7,6 +7,7 @@ use crate::{ConfigError, Origin};
 
 pub(crate) const USERS: &str = "KAFKA_CLIENT_USERS";
 pub(crate) const PASSWORDS: &str = "KAFKA_CLIENT_PASSWORDS";
+pub(crate) const PASSWORDS_FILE: &str = "KAFKA_CLIENT_PASSWORDS_FILE";
 /// The scripts write the JAAS file below this directory.
 pub(crate) const DIRECTORY: &str = "/opt/bitnami";
 

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use chronik_env::Disk;
 
-use crate::{ConfigFile, UnreadableConfig};
+use crate::{ConfigFile, UnreadableConfig, bitnami};
 
 const DIRECTORY: &str = "/etc/kafka/secrets";
 
@@ -19,7 +19,8 @@ const LOCATIONS: [(&str, &str); 2] = [
 ];
 
 /// The variables that name a file with a password, and the variables with that password.
-const PASSWORDS: [(&str, &str); 3] = [
+const PASSWORDS: [(&str, &str); 4] = [
+    (bitnami::PASSWORDS_FILE, bitnami::PASSWORDS),
     ("KAFKA_SSL_KEY_CREDENTIALS", "KAFKA_SSL_KEY_PASSWORD"),
     ("KAFKA_SSL_KEYSTORE_CREDENTIALS", "KAFKA_SSL_KEYSTORE_PASSWORD"),
     ("KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "KAFKA_SSL_TRUSTSTORE_PASSWORD"),
@@ -27,9 +28,13 @@ const PASSWORDS: [(&str, &str); 3] = [
 
 /// Replaces the variables that name files.
 pub(crate) fn resolve(
-    environment: &mut [(String, String)],
+    environment: &mut Vec<(String, String)>,
     disk: &dyn Disk,
 ) -> Result<(), UnreadableConfig> {
+    // As in Bitnami's image, the file has precedence.
+    if environment.iter().any(|(variable, _)| variable == bitnami::PASSWORDS_FILE) {
+        environment.retain(|(variable, _)| variable != bitnami::PASSWORDS);
+    }
     for (variable, value) in environment {
         let named = |(known, _): &&(&str, &str)| known == variable;
         let path = Path::new(DIRECTORY).join(value.as_str());
@@ -61,12 +66,15 @@ mod tests {
         let mut environment = variables(&[
             ("KAFKA_SSL_KEYSTORE_FILENAME", "a.jks"),
             ("KAFKA_SSL_KEYSTORE_CREDENTIALS", "creds"),
+            ("KAFKA_CLIENT_PASSWORDS", "other"),
+            ("KAFKA_CLIENT_PASSWORDS_FILE", "/etc/kafka/secrets/creds"),
             ("KAFKA_NODE_ID", "1"),
         ]);
         resolve(&mut environment, &disk).unwrap();
         let expected = variables(&[
             ("KAFKA_SSL_KEYSTORE_LOCATION", "/etc/kafka/secrets/a.jks"),
             ("KAFKA_SSL_KEYSTORE_PASSWORD", "pass word"),
+            ("KAFKA_CLIENT_PASSWORDS", "pass word"),
             ("KAFKA_NODE_ID", "1"),
         ]);
         assert_eq!(environment, expected);
