@@ -32,6 +32,8 @@ pub(crate) struct Moves<'a> {
     rate: Option<u64>,
     /// One for each partition that was taken out of `moves`.
     failures: Vec<Failure>,
+    /// The node of a drain. Any result without it is a success.
+    pub leaving: Option<i32>,
 }
 
 impl<'a> Moves<'a> {
@@ -42,7 +44,7 @@ impl<'a> Moves<'a> {
         moves: Vec<Reassignment>,
         rate: Option<u64>,
     ) -> Self {
-        Self { context, client, moves, rate, failures: Vec::new() }
+        Self { context, client, moves, rate, failures: Vec::new(), leaving: None }
     }
 
     /// Sets aside the moves that could not end, and fails if no other is left.
@@ -75,7 +77,7 @@ impl<'a> Moves<'a> {
                 plural(count, "partition")
             ));
         }
-        Ok(Self { context, client, moves, rate, failures })
+        Ok(Self { context, client, moves, rate, failures, leaving: None })
     }
 
     /// One line for each partition.
@@ -183,8 +185,10 @@ impl<'a> Moves<'a> {
         for check in 1..=CHECKS {
             let metadata = self.client.metadata(Topics::All).await?;
             let differs = |one: &Reassignment| {
-                reassignments::state(&metadata, &one.name)
-                    .is_some_and(|state| state.replicas != one.to)
+                reassignments::state(&metadata, &one.name).is_some_and(|state| match self.leaving {
+                    Some(node) => state.replicas.contains(&node),
+                    None => state.replicas != one.to,
+                })
             };
             if check == CHECKS || !self.moves.iter().any(differs) {
                 let cancelled = self.moves.extract_if(.., |one| differs(one));

@@ -110,3 +110,17 @@ fn the_controller_fills_a_new_node_and_replaces_a_dead_one() {
     cluster.run_until("cluster health --wait 40s", "3 nodes");
     assert!(cluster.run("consume orders --all").contains("before"));
 }
+
+#[test]
+fn a_new_node_that_is_drained_does_not_receive_its_share() {
+    let mut cluster = Cluster::start("drained-new-node", &[]);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create orders -p 8 -r 3 --if-missing");
+    let key = "auto.partition.rebalance";
+    cluster.run(&format!("config set cluster {key}.enable=true {key}.delay.ms=3600000"));
+    cluster.add_broker();
+    let state = format!("config get broker/4 {key}.state");
+    cluster.run_until(&state, "waiting");
+    cluster.run_until("cluster drain 4 --wait", "Node 4 has no replicas.");
+    wait_until("the end of the claim", || !cluster.run(&state).contains("waiting"));
+}

@@ -1,6 +1,11 @@
 //! `chronik cluster drain`.
 
-use chronik_admin::{placement::Placement, throttle};
+use chronik_admin::{
+    placement::Placement,
+    settings::{self, Target},
+    throttle,
+};
+use chronik_client::Client;
 use clap::Args;
 
 use super::{Change, find};
@@ -31,9 +36,12 @@ pub struct DrainArgs {
 pub(super) async fn run(context: &Context, args: &DrainArgs) -> Result<()> {
     let Change { node, dry_run, yes } = args.change;
     let client = context.client().await?;
-    find(&client, node).await?;
+    let is_active = find(&client, node).await?.fenced == Some(false);
     let moves = Placement::read(&client).await?.drain(node);
     if moves.is_empty() {
+        if is_active && !dry_run {
+            keep_empty(&client, node).await?;
+        }
         reassignment::end_throttle(context, &client, args.throttle.is_some() && !dry_run).await?;
         return context.output.message(&format!("Node {node} has no replicas.\n"));
     }
@@ -48,13 +56,17 @@ pub(super) async fn run(context: &Context, args: &DrainArgs) -> Result<()> {
         let failure = not_met(format!("no broker can replace node {node} in {partitions}"));
         return Err(failure.help("Start another broker, or add `--reduce-replicas`."));
     }
-    let moves = Moves::checked(context, &client, moves, args.throttle).await?;
+    let mut moves = Moves::checked(context, &client, moves, args.throttle).await?;
+    moves.leaving = Some(node);
     if dry_run {
         context.output.message(&moves.plan())?;
         return moves.result();
     }
     let effect = format!("{} of node {node} to other brokers.", moves.partitions());
     context.confirm_change(&format!("Move {effect}"), yes)?;
+    if is_active {
+        keep_empty(&client, node).await?;
+    }
     let moves = moves.start().await?;
     context.output.message(&format!("Moving {effect}\n"))?;
     if args.wait {
@@ -62,4 +74,19 @@ pub(super) async fn run(context: &Context, args: &DrainArgs) -> Result<()> {
     }
     context.output.note("The same command with `--wait` shows the progress.");
     moves.result()
+}
+
+/// Ends the claim of a new node to its share, with which the controller would fill it again.
+async fn keep_empty(client: &Client, node: i32) -> Result<()> {
+    const STATE: &str = "auto.partition.rebalance.state";
+    let target = Target::Broker(node);
+    // A drain does not need the right to describe settings.
+    let current = settings::describe_one(client, &target).await.unwrap_or_default();
+    let new = match settings::value(&current, STATE) {
+        Some("waiting") => None,
+        // The controller removes its throttle when the moves have ended.
+        Some("partly-moving") => Some("moving".to_owned()),
+        _ => return Ok(()),
+    };
+    Ok(settings::alter(client, &target, &[(STATE.to_owned(), new)], false).await?)
 }
