@@ -80,6 +80,22 @@ fn parse_operation(text: &str) -> Result<Operation, String> {
         .map_or_else(|| acls::parse_operation(text), Ok)
 }
 
+/// Whether Kafka's tool accepts the operation for such a resource.
+fn applies(operation: Operation, resource_type: ResourceType) -> bool {
+    use Operation::{Alter, AlterConfigs, ClusterAction, Delete, DescribeConfigs};
+    use ResourceType::{Cluster, Group, Topic, TransactionalId};
+    let types: &[ResourceType] = match operation {
+        All | Describe => return true,
+        Read | Delete => &[Topic, Group],
+        Write => &[Topic, TransactionalId],
+        Create | Alter => &[Topic, Cluster],
+        DescribeConfigs | AlterConfigs => &[Topic, Group, Cluster],
+        ClusterAction | IdempotentWrite => &[Cluster],
+        _ => &[TransactionalId],
+    };
+    types.contains(&resource_type)
+}
+
 impl Args {
     fn resources(&self) -> Vec<Resource> {
         let named = [
@@ -148,6 +164,12 @@ pub(crate) async fn run(args: Args) -> Result {
     }
     if args.add && !has_principals {
         return Err(Failure::other("--add needs --allow-principal or --deny-principal"));
+    }
+    for Resource { resource_type, .. } in &resources {
+        if let Some(other) = args.operation.iter().find(|one| !applies(**one, *resource_type)) {
+            let name = operation_name(*other);
+            return Err(Failure::other(format!("a {resource_type:?} has no operation {name}")));
+        }
     }
     let client = args.connection.connect().await?;
     let mut existing = acls::read(&client).await?;

@@ -3,14 +3,15 @@
 use std::{
     collections::BTreeMap,
     io::{self, Write},
+    pin::pin,
     time::Duration,
 };
 
 use bytes::Bytes;
 use chronik_cli::Failure;
 use chronik_client::{
-    Client, Committed, ConsumedRecord, Fetched, GroupOffsets, Isolation, Member, PartitionName,
-    Position, Range, ReadOptions, Reader,
+    Client, Committed, ConsumedRecord, Error, Fetched, GroupOffsets, Isolation, Member,
+    PartitionName, Position, Range, ReadOptions, Reader, Topics,
 };
 use chronik_types::ErrorCode;
 use clap::Parser;
@@ -57,6 +58,9 @@ pub(crate) struct Args {
     #[arg(long, hide = true, value_parser = ["org.apache.kafka.tools.consumer.DefaultMessageFormatter"])]
     formatter: Option<String>,
 }
+
+/// The interval of the search for added partitions, and the pause after an outage.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The fields that can be printed, in their order.
 const FIELDS: [&str; 6] = ["timestamp", "partition", "offset", "headers", "key", "value"];
@@ -133,9 +137,14 @@ struct Consumer<'a> {
 }
 
 impl Consumer<'_> {
-    async fn assign(&mut self, partitions: Vec<PartitionName>, committed: &GroupOffsets) -> Result {
-        self.next.clear();
-        let request = partitions.into_iter().map(|partition| (partition, self.default)).collect();
+    /// Adds partitions, which start at their committed offset or at `default`.
+    async fn assign(
+        &mut self,
+        partitions: Vec<PartitionName>,
+        default: Position,
+        committed: &GroupOffsets,
+    ) -> Result<(), Error> {
+        let request = partitions.into_iter().map(|partition| (partition, default)).collect();
         for (partition, found) in self.client.list_offsets(request, self.options.isolation).await? {
             let found = found.map_err(|rejection| rejection.about(partition.to_string()))?;
             let offset =
@@ -145,14 +154,16 @@ impl Consumer<'_> {
         Ok(())
     }
 
-    /// Prints records up to the limit. Commits each part for a member, so that the process can end at any time.
-    async fn read(&mut self, mut member: Option<&mut Member>) -> Result {
+    /// Prints records up to the limit, a rebalance, or until `topic` has more than `known` partitions. Commits each part
+    /// for a member, so that the process can end at any time.
+    async fn read(&mut self, topic: &str, known: usize, mut member: Option<&mut Member>) -> Result {
         let ranges = self.next.iter().map(|(partition, from)| Range {
             partition: partition.clone(),
             from: *from,
             end: None,
         });
         let mut reader = Reader::new(self.client, ranges.collect(), self.options);
+        let mut grown = pin!(await_growth(self.client, topic, known));
         while self.count < self.count_max {
             let rebalance = async {
                 match &mut member {
@@ -161,10 +172,18 @@ impl Consumer<'_> {
                 }
             };
             let fetched = tokio::select! {
-                fetched = reader.next(), if !self.next.is_empty() => fetched?,
+                fetched = reader.next(), if !self.next.is_empty() => fetched,
                 () = rebalance => return Ok(()),
+                () = &mut grown => return Ok(()),
             };
-            let Some(Fetched::Records { partition, records, .. }) = fetched else { continue };
+            let (partition, records) = match fetched {
+                Ok(Some(Fetched::Records { partition, records, .. })) => (partition, records),
+                Ok(_) => continue,
+                Err(error) => {
+                    await_cluster(error).await?;
+                    continue;
+                }
+            };
             for record in records
                 .iter()
                 .take(usize::try_from(self.count_max - self.count).unwrap_or(usize::MAX))
@@ -175,14 +194,16 @@ impl Consumer<'_> {
                 self.has_printed.notify_one();
             }
             io::stdout().flush()?;
-            if let Some(member) = member.as_deref().filter(|_| !records.is_empty()) {
-                self.commit(member).await?;
+            if let Some(member) = member.as_deref().filter(|_| !records.is_empty())
+                && let Err(error) = self.commit(member).await
+            {
+                await_cluster(error).await?;
             }
         }
         Ok(())
     }
 
-    async fn commit(&self, member: &Member) -> Result {
+    async fn commit(&self, member: &Member) -> Result<(), Error> {
         let committed =
             |offset: i64| Committed { offset, leader_epoch: -1, metadata: String::new() };
         let offsets: GroupOffsets =
@@ -200,19 +221,35 @@ impl Consumer<'_> {
                     | ErrorCode::UnknownMemberId,
                     _,
                 )) => {}
-                Err((_, rejection)) => return Err(rejection.about(partition.to_string()).into()),
+                Err((_, rejection)) => return Err(rejection.about(partition.to_string())),
             }
         }
         Ok(())
+    }
+
+    /// Joins the group. Returns the number of partitions that the topic had before.
+    async fn join(&mut self, topic: &str, member: &mut Member) -> Result<usize, Error> {
+        let known = partition_count(self.client, topic).await?;
+        let assigned = member.join().await?;
+        let (committed, own) = (member.committed_offsets().await?, std::mem::take(&mut self.next));
+        self.assign(assigned, self.default, &committed).await?;
+        // Without a commit, the default would skip or repeat the records since the last assignment.
+        for (partition, next) in &mut self.next {
+            if !committed.contains_key(partition) || !self.commits {
+                *next = own.get(partition).copied().unwrap_or(*next);
+            }
+        }
+        Ok(known)
     }
 
     async fn run(&mut self, args: &Args, member: Option<&mut Member>) -> Result {
         let mut partitions = await_topic(self.client, &args.topic, None).await?;
         if let Some(member) = member {
             while self.count < self.count_max {
-                let assigned = member.join().await?;
-                self.assign(assigned, &member.committed_offsets().await?).await?;
-                self.read(Some(&mut *member)).await?;
+                match self.join(&args.topic, member).await {
+                    Ok(known) => self.read(&args.topic, known, Some(&mut *member)).await?,
+                    Err(error) => await_cluster(error).await?,
+                }
             }
             return Ok(());
         }
@@ -220,7 +257,7 @@ impl Consumer<'_> {
         if partitions.is_empty() {
             return Err(Failure::other(format!("the topic {} has no such partition", args.topic)));
         }
-        self.assign(partitions, &GroupOffsets::new()).await?;
+        self.assign(partitions, self.default, &GroupOffsets::new()).await?;
         if let Some(offset) =
             args.offset.as_deref().filter(|text| !["earliest", "latest"].contains(text))
         {
@@ -229,8 +266,41 @@ impl Consumer<'_> {
                 .ok_or_else(|| Failure::other("--offset must be earliest, latest or an offset"))?;
             self.next.values_mut().for_each(|next| *next = offset);
         }
-        self.read(None).await
+        loop {
+            let known = if args.partition.is_some() { usize::MAX } else { self.next.len() };
+            self.read(&args.topic, known, None).await?;
+            if self.count >= self.count_max {
+                return Ok(());
+            }
+            let mut added = await_topic(self.client, &args.topic, None).await?;
+            added.retain(|partition| !self.next.contains_key(partition));
+            self.assign(added, Position::Start, &GroupOffsets::new()).await?;
+        }
     }
+}
+
+async fn partition_count(client: &Client, topic: &str) -> Result<usize, Error> {
+    let metadata = client.metadata(Topics::Named(&[topic])).await?;
+    Ok(metadata.topic(topic).map_or(0, |topic| topic.partitions.len()))
+}
+
+async fn await_growth(client: &Client, topic: &str, known: usize) {
+    loop {
+        tokio::time::sleep(REFRESH_INTERVAL).await;
+        if partition_count(client, topic).await.is_ok_and(|count| count > known) {
+            return;
+        }
+    }
+}
+
+/// Pauses after the error of an outage, which Kafka's consumer also outlasts. Returns other errors.
+async fn await_cluster(error: Error) -> Result {
+    if !error.is_retriable() && !matches!(error, Error::Unreachable(_)) {
+        return Err(error.into());
+    }
+    note(&format!("Retrying: {error}"));
+    tokio::time::sleep(REFRESH_INTERVAL).await;
+    Ok(())
 }
 
 pub(crate) async fn run(args: Args) -> Result {
@@ -280,5 +350,5 @@ pub(crate) async fn run(args: Args) -> Result {
     let Some(member) = member else { return result };
     let committed = consumer.commit(&member).await;
     let left = member.leave().await;
-    result.and(committed).and(left.map_err(Failure::from))
+    result.and(committed.and(left).map_err(Failure::from))
 }

@@ -24,7 +24,7 @@ use std::{
 };
 
 use chronik_cli::{Exit, Failure};
-use clap::{Parser, error::ErrorKind};
+use clap::{Arg, ArgAction, Command, Parser, error::ErrorKind};
 
 type Result<T = (), E = Failure> = std::result::Result<T, E>;
 
@@ -53,7 +53,7 @@ fn run<A: Parser>(words: Vec<String>, own: &str, tool: impl AsyncFnOnce(A) -> Re
     chronik_cli::end_on_signals();
     // Kafka's parser also accepts the start of a name.
     let command = A::command().version(env!("CARGO_PKG_VERSION")).infer_long_args(true);
-    match command.try_get_matches_from(words).and_then(|found| A::from_arg_matches(&found)) {
+    match parse(command, words) {
         Ok(args) => chronik_cli::run_async(tool(args)) == Exit::Done,
         Err(error) => {
             let _ = error.print();
@@ -67,6 +67,25 @@ fn run<A: Parser>(words: Vec<String>, own: &str, tool: impl AsyncFnOnce(A) -> Re
             is_request
         }
     }
+}
+
+/// Like Kafka's parser, accepts names with one dash and ignores words without a flag.
+fn parse<A: Parser>(mut command: Command, mut words: Vec<String>) -> Result<A, clap::Error> {
+    const STRAY: &str = "stray";
+    for word in &mut words {
+        let name = word.strip_prefix('-').and_then(|rest| rest.split('=').next());
+        if name.is_some() && command.get_arguments().any(|flag| flag.get_long() == name) {
+            word.insert(0, '-');
+        }
+    }
+    if !command.has_subcommands() && command.get_positionals().next().is_none() {
+        command = command.arg(Arg::new(STRAY).action(ArgAction::Append).hide(true));
+    }
+    let found = command.try_get_matches_from(words)?;
+    if let Ok(Some(stray)) = found.try_get_many::<String>(STRAY) {
+        note(&format!("These words belong to no flag, and have no effect: {}", join(stray, " ")));
+    }
+    A::from_arg_matches(&found)
 }
 
 /// Prints a line of the result.

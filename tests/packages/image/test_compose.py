@@ -111,6 +111,25 @@ def test_a_node_stays_within_its_memory(start, volume, memory_mb, readers):
     assert node.stop() == 0
 
 
+@pytest.mark.parametrize("group", ["", "--group app"])
+def test_the_console_consumer_outlasts_an_outage_and_finds_added_partitions(start, volume, tmp_path_factory, group):
+    options = {"volumes": {"/var/lib/chronik": volume}}
+    node = start(**options).healthy()
+    node.run("chronik topic create orders -p 1 && chronik produce orders one")
+    tool = tmp_path_factory.mktemp("tool") / "kafka-console-consumer"
+    tool.symlink_to(os.environ["CHRONIK_BIN"])
+    flags = f"--bootstrap-server localhost:9092 --topic orders --from-beginning --max-messages 2 --consumer-property request.timeout.ms=1000 {group}"
+    with subprocess.Popen([tool, *flags.split()], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as consumer:
+        try:
+            assert consumer.stdout.readline() == "one\n"
+            node.stop()
+            assert "Retrying" in consumer.stderr.readline()
+            start(**options).healthy().run("chronik topic alter orders -p 2 -y && chronik produce orders two -p 1")
+            assert consumer.communicate(timeout=TIMEOUT_S)[0] == "two\n"
+        finally:
+            consumer.kill()
+
+
 def test_too_little_memory_is_refused(start):
     node = start(memory_mb=48)
     assert node.process.wait(TIMEOUT_S) == 3 and "needs 64 MiB" in node.log()
