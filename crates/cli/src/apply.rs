@@ -2,7 +2,7 @@
 //!
 //! **Invariants**
 //! - Nothing is changed before the whole file is read and compared.
-//! - Only `--prune` deletes, only what a section of the file could name, and only after all other changes have succeeded.
+//! - Only `--prune` deletes or resets, only what a section of the file could name, and only after all other changes have succeeded.
 
 mod access;
 mod change;
@@ -91,6 +91,27 @@ impl Change {
             Self::Other(change) => change.kind == Kind::Delete,
         }
     }
+
+    /// A deletion, or a return to a default, with which a retention can delete records.
+    fn is_removal(&self) -> bool {
+        self.is_deletion()
+            || match self {
+                Self::Topic(change) => matches!(change, topics::Change::Set { new: None, .. }),
+                Self::Other(change) => change.is_reset(),
+            }
+    }
+
+    /// Asks the cluster whether it would accept the change, as far as the user has the right to.
+    async fn validate(&self, client: &Client) -> Result<()> {
+        let result = match self {
+            Self::Topic(change) => topics::validate(client, change).await,
+            Self::Other(change) => change.validate(client).await,
+        };
+        match result.map_err(Failure::from) {
+            Err(failure) if failure.exit == Exit::NotAuthorized => Ok(()),
+            result => result,
+        }
+    }
 }
 
 impl fmt::Display for Change {
@@ -158,6 +179,13 @@ impl Setup {
         self.execute(None, client, plan).await.map(|()| lines)
     }
 
+    /// The file, and those of its schemas.
+    pub fn paths(&self) -> impl Iterator<Item = PathBuf> {
+        let schemas = self.file.schemas.iter().flatten();
+        std::iter::once(self.file.path.clone())
+            .chain(schemas.map(|schema| self.file.resolve(&schema.file)))
+    }
+
     pub(crate) fn topics(&self) -> impl Iterator<Item = &str> {
         self.file.topics.iter().flatten().map(|topic| topic.name.as_str())
     }
@@ -191,7 +219,7 @@ impl Setup {
         if file.users.is_some() {
             planner.users(users).await?;
         }
-        planner.plan.changes.sort_by_key(Change::is_deletion);
+        planner.plan.changes.sort_by_key(|change| (change.is_removal(), change.is_deletion()));
         Ok(planner.plan)
     }
 
@@ -201,15 +229,15 @@ impl Setup {
         let (total, wanted) = (changes.len(), self.file.topics.as_deref().unwrap_or_default());
         let (mut failures, mut may_delete) = (Vec::new(), true);
         for change in changes {
-            let is_deletion = change.is_deletion();
+            let is_removal = change.is_removal();
             let result = match change {
-                _ if is_deletion && !may_delete => Err(Failure::other(format!(
+                _ if is_removal && !may_delete => Err(Failure::other(format!(
                     "{change}: skipped, because another change has failed"
                 ))),
                 Change::Topic(change) => topics::apply(context, client, wanted, change).await,
                 Change::Other(change) => change.apply(client).await,
             };
-            may_delete &= is_deletion || result.is_ok();
+            may_delete &= is_removal || result.is_ok();
             failures.extend(result.err());
         }
         Failure::summary(failures, total)
@@ -223,14 +251,20 @@ pub(crate) async fn run_for_topics(context: &Context, args: &ApplyArgs) -> Resul
         let message = format!("{} has more than topics", args.file.display());
         return Err(Failure::new(Exit::Configuration, message).help("Use `chronik apply`."));
     }
-    run_with(context, args, &setup).await
+    // Scripts rely on it that this command resets settings without a confirmation.
+    run_with(context, args, &setup, Change::is_deletion).await
 }
 
 pub(crate) async fn run(context: &Context, args: &ApplyArgs) -> Result<()> {
-    run_with(context, args, &Setup::read(&context.env, &args.file)?).await
+    run_with(context, args, &Setup::read(&context.env, &args.file)?, Change::is_removal).await
 }
 
-async fn run_with(context: &Context, args: &ApplyArgs, setup: &Setup) -> Result<()> {
+async fn run_with(
+    context: &Context,
+    args: &ApplyArgs,
+    setup: &Setup,
+    is_loss: fn(&Change) -> bool,
+) -> Result<()> {
     let (client, output) = (context.client().await?, &context.output);
     let registry = setup.file.schemas.as_ref().map(|_| context.registry()).transpose()?;
     let mode = if args.prune { Mode::Prune } else { Mode::Add };
@@ -248,21 +282,29 @@ async fn run_with(context: &Context, args: &ApplyArgs, setup: &Setup) -> Result<
             "{count} cannot be compared without a login with SCRAM, and will be set again."
         ));
     }
-    if args.dry_run || !has_changes && plan.passwords.is_empty() {
+    if args.dry_run {
+        let mut failures = Vec::new();
+        for change in &plan.changes {
+            failures.extend(change.validate(&client).await.err());
+        }
+        let total = failures.len();
+        return Failure::summary(failures, total);
+    }
+    if !has_changes && plan.passwords.is_empty() {
         return Ok(());
     }
-    match plan.changes.iter().filter(|change| change.is_deletion()).count() {
+    let losses = plan.changes.iter().filter(|change| is_loss(change)).count();
+    let deleted = plan.changes.iter().filter(|change| change.is_deletion()).count();
+    let mut effects = Vec::from_iter((deleted > 0).then(|| match setup.file.has_only_topics() {
+        true => format!("{deleted} topics will be deleted with all records."),
+        false => format!("{} will be deleted, topics with all records.", plural(deleted, "object")),
+    }));
+    if losses > deleted {
+        effects.push(format!("{} will be reset.", plural(losses - deleted, "setting")));
+    }
+    match losses {
         0 => context.confirm_change("Apply these changes.", args.yes)?,
-        deleted => {
-            let effect = match setup.file.has_only_topics() {
-                true => format!("{deleted} topics will be deleted with all records."),
-                false => format!(
-                    "{} will be deleted, topics with all records.",
-                    plural(deleted, "object")
-                ),
-            };
-            context.confirm_loss(&effect, &deleted.to_string(), args.yes)?;
-        }
+        _ => context.confirm_loss(&effects.join(" "), &losses.to_string(), args.yes)?,
     }
     setup.execute(Some(context), &client, plan).await?;
     if has_changes {

@@ -94,11 +94,52 @@ fn a_file_is_applied_once_and_deletes_only_with_prune() {
         "",
     );
     run("chronik apply less.yaml", 0, "No differences.");
-    run("chronik apply less.yaml --prune", 2, "4 objects will be deleted");
+    run(
+        "chronik apply less.yaml --prune",
+        2,
+        "4 objects will be deleted, topics with all records. 2 settings will be reset.",
+    );
     run("chronik apply less.yaml --prune --yes", 0, "Applied.");
     run("chronik apply less.yaml --prune", 0, "No differences.");
     let topics = run("chronik topic list", 0, "orders");
     assert!(!topics.contains("new"), "{topics}");
+}
+
+#[test]
+fn a_dry_run_finds_what_the_cluster_refuses_and_prune_resets_last() {
+    let directory = with_files("apply-prune");
+    let registry = format!("schema.registry.listener=127.0.0.1:{}", free_port());
+    let settings = ["listeners=PLAINTEXT://127.0.0.1:0", "admin.listener=", &registry];
+    let node = Node::start_with(&directory.0.join("data"), &settings);
+    let run = |command: &str, code, text: &str| expect(&node, &directory, command, code, text);
+    let apply = |file: &str, flags: &str, code, text: &str| {
+        run(&format!("echo '{file}' >f.yaml; chronik apply f.yaml {flags}"), code, text)
+    };
+    apply("topics: [{name: keep, config: {retention.ms: -1}}]", "", 0, "Applied.");
+    apply("topics: [{name: keep, config: {retentio: 1}}]", "--dry-run", 1, "retentio");
+    apply("topics: [{name: a/b}]", "--dry-run", 1, "a/b");
+    apply("topics: [{name: keep}]", "--prune", 2, "1 setting will be reset.");
+    apply("topics: [{name: keep}, {name: bad, replicas: 3}]", "--prune -y", 1, "skipped");
+    apply("topics: [{name: keep}]", "--prune --dry-run", 0, "retention.ms -1 -> default");
+
+    std::fs::write(directory.0.join("a.proto"), "syntax = 'proto3'; message A {}").unwrap();
+    let importing = "syntax = 'proto3'; import 'a.proto'; message Z { A a = 1; }";
+    std::fs::write(directory.0.join("z.proto"), importing).unwrap();
+    std::fs::write(directory.0.join("int.avsc"), "\"int\"").unwrap();
+    apply(
+        "schemas: [{subject: z, file: z.proto}, {subject: s, file: order.avsc}]",
+        "",
+        0,
+        "Applied.",
+    );
+    apply(
+        "schemas: [{subject: s, file: int.avsc, compatibility: FULL}]",
+        "",
+        10,
+        "cannot be a new",
+    );
+    apply("schemas: [{subject: s, file: int.avsc, compatibility: NONE}]", "", 0, "Applied.");
+    apply("schemas: []", "--prune -y", 0, "- schema z\n- schema a.proto\n");
 }
 
 #[test]

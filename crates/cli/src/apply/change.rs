@@ -9,7 +9,7 @@ use chronik_admin::{
     settings::{self, Target},
     users,
 };
-use chronik_client::{Client, Results};
+use chronik_client::{Client, Error, Results};
 use chronik_registry::api::{Config, Level};
 use chronik_security::{acl::Acl, sasl::ScramMechanism};
 use chronik_types::Secret;
@@ -64,6 +64,22 @@ impl Change {
 
     pub fn of_key(object: String, (key, old, new): Difference, action: Action) -> Self {
         Self { kind: Kind::Set, object, key: Some(key), old, new, action }
+    }
+
+    pub fn is_reset(&self) -> bool {
+        matches!(self.action, Action::SetQuota(.., None) | Action::SetKey(.., None))
+    }
+
+    pub async fn validate(&self, client: &Client) -> Result<(), Error> {
+        match &self.action {
+            Action::SetQuota(entity, key, value) => {
+                quotas::alter(client, entity, &[(key, *value)], true).await
+            }
+            Action::SetKey(target, key, value) => {
+                settings::alter(client, target, &[(key.clone(), value.clone())], true).await
+            }
+            _ => Ok(()),
+        }
     }
 
     pub async fn apply(self, client: &Client) -> Result<()> {

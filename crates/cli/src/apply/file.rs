@@ -31,7 +31,7 @@ pub(super) struct WantedFile {
     pub groups: Option<Vec<WantedGroup>>,
     pub schemas: Option<Vec<WantedSchema>>,
     #[serde(skip)]
-    path: PathBuf,
+    pub path: PathBuf,
 }
 
 #[derive(Debug, Deserialize)]

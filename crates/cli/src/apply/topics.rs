@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use chronik_admin::topics::{NewTopic, add_partitions, create_topic, delete_topics};
+use chronik_admin::topics::{NewTopic, add_partitions, create_topic, create_topics, delete_topics};
 use chronik_client::{Client, Error, Topic, Topics};
 use chronik_types::internal_topics::SCHEMAS;
 use serde::Serialize;
@@ -151,6 +151,34 @@ fn compare(
         changes.extend(superfluous.map(|topic| Change::Delete { topic: topic.name.to_string() }));
     }
     Ok(changes)
+}
+
+pub(super) async fn validate(client: &Client, change: &Change) -> Result<(), Error> {
+    match change {
+        Change::Create { topic, partitions, replicas, config } => {
+            let new = NewTopic {
+                name: topic.clone(),
+                partitions: *partitions,
+                replicas: *replicas,
+                configs: config.clone(),
+            };
+            let mut results = create_topics(client, &[new], true).await?.into_iter();
+            results.try_for_each(|result| {
+                result.map(drop).map_err(|rejection| rejection.about(format!("topic {topic}")))
+            })
+        }
+        Change::AddPartitions { topic, new, .. } => add_partitions(client, topic, *new, true).await,
+        Change::Set { topic, key, new, .. } => {
+            settings::alter(
+                client,
+                &Target::Topic(topic.clone()),
+                &[(key.clone(), new.clone())],
+                true,
+            )
+            .await
+        }
+        Change::SetReplicas { .. } | Change::Delete { .. } => Ok(()),
+    }
 }
 
 /// Only a command, which has a context, moves replicas.

@@ -152,6 +152,20 @@ pub(crate) async fn examine(
     visit(registry, file, normalize, false).await
 }
 
+/// Like [`examine`], if the subject of the file had this level.
+pub(crate) async fn examine_at(
+    registry: &Registry,
+    file: &SchemaFile,
+    level: Level,
+) -> Result<Outcome> {
+    let mut outcome = examine(registry, file, false).await?;
+    if outcome.id.is_none() {
+        outcome.reasons = compare(registry, &file.main, Some(level)).await?;
+        outcome.compatible = outcome.reasons.is_empty();
+    }
+    Ok(outcome)
+}
+
 /// Registers the imports and the file, which are examined.
 pub(crate) async fn register(
     registry: &Registry,
@@ -217,12 +231,12 @@ async fn visit_one(
                 Ok(verdict) => reasons_in(verdict.messages.unwrap_or_default()),
                 // Some registries lack the route, or the check for a new subject.
                 Err(error) if matches!(error.status, Some(404 | 405)) => {
-                    compare(registry, source).await?
+                    compare(registry, source, None).await?
                 }
                 Err(error) => return Err(error),
             };
         }
-        (None, None) => outcome.reasons = compare(registry, source).await?,
+        (None, None) => outcome.reasons = compare(registry, source, None).await?,
     }
     (outcome.version, outcome.id) = found.map_or((None, None), |found| (found.version, found.id));
     Ok(Outcome { compatible: outcome.reasons.is_empty(), ..outcome })
@@ -244,7 +258,11 @@ fn reasons_in(messages: Vec<String>) -> Vec<Reason> {
 }
 
 /// Compares a schema with the versions of its subject. The registry cannot do so before the imports are registered.
-async fn compare(registry: &Registry, source: &Source) -> schemas::Result<Vec<Reason>> {
+async fn compare(
+    registry: &Registry,
+    source: &Source,
+    level: Option<Level>,
+) -> schemas::Result<Vec<Reason>> {
     let versions = registry.versions(&source.subject, false).await?;
     if versions.is_empty() {
         return Ok(Vec::new());
@@ -253,15 +271,16 @@ async fn compare(registry: &Registry, source: &Source) -> schemas::Result<Vec<Re
         Err(error) if error.cause == Cause::NotFound => registry.config("").await?,
         config => config?,
     };
-    let (count, is_backward, is_forward) = match config.compatibility_level.unwrap_or_default() {
-        Level::None => (0, false, false),
-        Level::Backward => (1, true, false),
-        Level::Forward => (1, false, true),
-        Level::Full => (1, true, true),
-        Level::BackwardTransitive => (usize::MAX, true, false),
-        Level::ForwardTransitive => (usize::MAX, false, true),
-        Level::FullTransitive => (usize::MAX, true, true),
-    };
+    let (count, is_backward, is_forward) =
+        match level.or(config.compatibility_level).unwrap_or_default() {
+            Level::None => (0, false, false),
+            Level::Backward => (1, true, false),
+            Level::Forward => (1, false, true),
+            Level::Full => (1, true, true),
+            Level::BackwardTransitive => (usize::MAX, true, false),
+            Level::ForwardTransitive => (usize::MAX, false, true),
+            Level::FullTransitive => (usize::MAX, true, true),
+        };
     let mut found = Vec::new();
     for number in versions.into_iter().rev().take(count) {
         let body = registry.version(&source.subject, Version::Number(number)).await?;
