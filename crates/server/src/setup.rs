@@ -1,9 +1,16 @@
 //! `setup.file`: the node applies it before it reports to be ready. It serves clients meanwhile, and so does not block the
 //! start of the other nodes.
+//!
+//! **Invariant:** a cluster applies each content once, so a restart or a new node does not bring back a revoked right, and
+//! needs no password that has changed.
 
 use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 
-use chronik_admin::schemas::{Registry, Request, Transport};
+use aws_lc_rs::digest::{Context, SHA256};
+use chronik_admin::{
+    schemas::{Registry, Request, Transport},
+    settings::{self, Target},
+};
 use chronik_broker::{MetaProperties, SchemaRegistry};
 use chronik_cli::{Failure, Setup};
 use chronik_client::Client;
@@ -15,8 +22,10 @@ use futures_util::future::BoxFuture;
 use crate::{Running, own_client};
 
 const CLIENT_ID: &str = "chronik-setup";
+const DIGEST_KEY: &str = "setup.file.digest";
+const FILE_BYTES_MAX: u64 = 16 << 20;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// A node with data is ready after this time in any case. Otherwise a file that no longer fits the cluster would keep
+/// A node with data, or of a cluster that had a setup, is ready after this time in any case. Otherwise a file that no longer fits the cluster would keep
 /// all nodes out of service after a power failure.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -25,6 +34,7 @@ pub(crate) struct PendingSetup<'c> {
     config: &'c NodeConfig,
     file: &'c SetupFile,
     setup: Setup,
+    digest: String,
     is_restart: bool,
 }
 
@@ -34,7 +44,13 @@ impl<'c> PendingSetup<'c> {
         let Some(file) = &config.setup_file else { return Ok(None) };
         let is_restart =
             config.log_dirs.iter().any(|dir| env.disk.exists(&MetaProperties::path(dir)));
-        Ok(Some(Self { config, file, setup: Setup::read(env, &file.path)?, is_restart }))
+        let (setup, mut digest) = (Setup::read(env, &file.path)?, Context::new(&SHA256));
+        // The setup reports a schema that cannot be read.
+        setup.paths().for_each(|path| {
+            digest.update(&env.disk.read(&path, FILE_BYTES_MAX).unwrap_or_default())
+        });
+        let digest = digest.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+        Ok(Some(Self { config, file, setup, digest, is_restart }))
     }
 
     /// Repeats after a failure: other nodes can be missing, or apply the same file at the same time.
@@ -42,13 +58,20 @@ impl<'c> PendingSetup<'c> {
         let (path, begin, mut reported) =
             (self.file.path.display(), env.clock.monotonic(), String::new());
         loop {
+            let applied =
+                running.node.read().await.as_ref().and_then(|node| node.cluster_config(DIGEST_KEY));
+            if applied.as_ref() == Some(&self.digest) {
+                return tracing::info!("{path} has been applied before");
+            }
             let failure = match self.try_once(env, running).await {
                 Ok(changes) => {
                     return changes.iter().for_each(|change| tracing::info!("{path}: {change}"));
                 }
                 Err(failure) => failure.to_string(),
             };
-            if self.is_restart && env.clock.monotonic().since(begin) >= RESTART_TIMEOUT {
+            if (self.is_restart || applied.is_some())
+                && env.clock.monotonic().since(begin) >= RESTART_TIMEOUT
+            {
                 return tracing::error!(
                     "{path} is not applied; correct it, and run `chronik apply`: {failure}"
                 );
@@ -74,7 +97,13 @@ impl<'c> PendingSetup<'c> {
         let registry = running.schema_registry().await.map(|registry| {
             Registry::new("the schema registry", Arc::new(InProcess(registry, principal.clone())))
         });
-        self.setup.apply_at_start(&client, &options.connection, registry.as_ref()).await
+        let changes =
+            self.setup.apply_at_start(&client, &options.connection, registry.as_ref()).await?;
+        let digest = [(DIGEST_KEY.to_owned(), Some(self.digest.clone()))];
+        if let Err(error) = settings::alter(&client, &Target::Cluster, &digest, false).await {
+            tracing::warn!(%error, "{DIGEST_KEY} cannot be set; the next start applies the file again");
+        }
+        Ok(changes)
     }
 }
 

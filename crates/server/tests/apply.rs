@@ -174,13 +174,16 @@ fn a_secured_node_applies_its_file_before_it_is_ready() {
             format!("exec 3<>/dev/tcp/127.0.0.1/{port}; printf '{request}' >&3; head -1 <&3");
         expect(&node, &directory, &send, 0, &format!("HTTP/1.0 {status}"));
     }
+    let revoke = format!("echo 'quotas: []' >none.yaml; chronik apply none.yaml --prune -y {root}");
+    expect(&node, &directory, &revoke, 0, "Applied.");
     drop(node);
 
-    // A restart keeps the password that the cluster has.
+    // A restart keeps the password that the cluster has, and does not bring back the quota.
     std::fs::write(directory.0.join("ann.txt"), "second").unwrap();
     let node = Node::start_with(&directory.0.join("data"), &settings);
     let run = |command: &str, code, text: &str| expect(&node, &directory, command, code, text);
     run(&produce("first"), 0, "Produced");
+    run(&revoke, 0, "No differences.");
     run("echo '{users: [{name: ann, password_env: P}]}' >users.yaml", 0, "");
     assert_eq!(
         run(&format!("P=first chronik apply users.yaml --prune {root}"), 0, ""),

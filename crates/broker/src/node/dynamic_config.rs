@@ -11,6 +11,13 @@ use crate::Node;
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Node {
+    /// The value of a key that is set for the cluster, as far as this node knows.
+    #[must_use]
+    pub fn cluster_config(&self, key: &str) -> Option<String> {
+        let configs = self.broker.committed.borrow().image.configs(&ConfigResource::DefaultBroker);
+        configs.get(key).map(ToString::to_string)
+    }
+
     /// Calls `apply` with the previous and the new values whenever those change that are set for the cluster or, with
     /// precedence, for this node. The future ends with the node.
     pub fn watch_dynamic_config<F: Fn(&ConfigMap, &ConfigMap) + Send>(
