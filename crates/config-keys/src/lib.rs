@@ -17,6 +17,7 @@ mod group;
 mod group_config;
 mod group_rules;
 mod offset_reset;
+mod table_config;
 mod topic;
 mod topic_config;
 mod types;
@@ -31,7 +32,8 @@ pub use group_config::{
 };
 pub use group_rules::{dead_letter_topic, group_default_notices, validate_group_configs};
 pub use offset_reset::OffsetReset;
-pub use topic::{SCHEMA_FIRST_ID, SCHEMA_REGISTRY_MANAGED, is_schema_key};
+pub use table_config::{TableConfig, TableMode, TablePartitioning};
+pub use topic::{SCHEMA_FIRST_ID, SCHEMA_REGISTRY_MANAGED, is_schema_key, is_table_key};
 pub use topic_config::{
     CleanupPolicy, InvalidTopicConfig, SubjectNameStrategy, TimestampType, TopicCompression,
     TopicConfig, WriteCaching, validate_topic_config, validate_topic_configs,

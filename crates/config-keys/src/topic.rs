@@ -29,6 +29,12 @@ pub fn is_schema_key(name: &str) -> bool {
     name.starts_with("schema.") || name.starts_with("confluent.")
 }
 
+/// Whether this topic key belongs to tables. Releases before 0.11.0 do not know these keys.
+#[must_use]
+pub fn is_table_key(name: &str) -> bool {
+    name.starts_with("table.")
+}
+
 /// `"name": Type = default, check, ["broker key" factor, …], "doc";` for each key.
 macro_rules! topic_table {
     ($($name:literal: $kind:ident = $default:expr, $check:ident $(($($arg:expr),+))?,
@@ -136,4 +142,14 @@ topic_table! {
         "Whether only the schema registry writes the topic _schemas. It is set by the registry and by `chronik schema adopt`; false gives the topic back to clients.";
     "schema.validation.payload": Bool = Some("false"), Any, [],
         "Whether keys and values whose schema ID is validated must also decode with that schema.";
+    "table.commit.interval.ms": Long = Some("60000"), AtLeast(100), ["table.commit.interval.ms" SAME],
+        "The time after which new records are added to the table. A query adds them earlier.";
+    "table.enable": Bool = Some("false"), Any, [],
+        "Whether the brokers keep the Iceberg table topics.TOPIC, from the start of the topic. false pauses it.";
+    "table.mode": String = Some("auto"), OneOf(&["auto", "append", "latest", "debezium"]), [],
+        "The rows of a new table: each record (append), the last one of each key (latest), or the state after change events (debezium). auto is latest for a compacted topic, and otherwise append.";
+    "table.partition.by": String = Some("day"), OneOf(&["day", "hour", "none"]), [],
+        "The partitions of a new table with the mode append, by the timestamps of the records.";
+    "table.retention.ms": Long = Some("-1"), AtLeast(-1), [],
+        "The age of its newest row at which a file leaves a table with the mode append; -1 means unlimited.";
 }

@@ -3,7 +3,7 @@
 use crate::effective::{ConfigMap, Layers, REMOTE_STORAGE};
 use crate::types::ConfigKey;
 use crate::validate::{InvalidValue, Value};
-use crate::{topic_key, topic_keys};
+use crate::{TableConfig, TableMode, TablePartitioning, topic_key, topic_keys};
 
 /// Error in a topic configuration; INVALID_CONFIG in the protocol. The messages are Kafka's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -249,6 +249,7 @@ pub struct TopicConfig {
     pub segment_index_bytes: i32,
     pub segment_jitter_ms: i64,
     pub segment_ms: i64,
+    pub table: TableConfig,
     pub unclean_leader_election_enable: bool,
     pub write_caching: WriteCaching,
 }
@@ -262,6 +263,7 @@ impl TopicConfig {
         Self {
             cleanup_policy: read.cleanup_policy(),
             compression_type: read.compression(),
+            table: read.table(),
             confluent_key_schema_validation: read.flag("confluent.key.schema.validation"),
             confluent_key_subject_name_strategy: read
                 .strategy("confluent.key.subject.name.strategy"),
@@ -387,6 +389,19 @@ impl EffectiveValues<'_> {
             "lz4" => TopicCompression::Lz4(self.int("compression.lz4.level")),
             "zstd" => TopicCompression::Zstd(self.int("compression.zstd.level")),
             _ => TopicCompression::Producer,
+        }
+    }
+
+    fn table(&self) -> TableConfig {
+        let by_policy =
+            if self.cleanup_policy().compact { TableMode::Latest } else { TableMode::Append };
+        TableConfig {
+            enable: self.flag("table.enable"),
+            mode: TableMode::named(&self.text("table.mode")).unwrap_or(by_policy),
+            partition_by: TablePartitioning::named(&self.text("table.partition.by"))
+                .unwrap_or(TablePartitioning::Day),
+            commit_interval_ms: self.number("table.commit.interval.ms"),
+            retention_ms: self.number("table.retention.ms"),
         }
     }
 

@@ -94,6 +94,14 @@ broker_table! { OWN;
         "Accepted for compatibility: every record of a produced batch is checked.";
     "write.caching": String = Some("false"), OneOfIgnoringCase(&["false", "true", "all"]), ClusterWide,
         "The default of the topic configuration write.caching: acknowledge records before they are on disk, on the leader (true) or on all replicas (all). A crash can then lose acknowledged records.";
+    "table.commit.interval.ms": Long = Some("60000"), AtLeast(100), ClusterWide,
+        "The default of the topic configuration table.commit.interval.ms.";
+    "table.threads": Int = None, AtLeast(1), ReadOnly,
+        "The threads that encode and merge the files of tables, with low priority. Default: a quarter of the cores, at least one.";
+    "table.access": String = Some("broker"), OneOf(&["broker", "direct"]), ReadOnly,
+        "How readers get the files of tables: from the broker, under the rights on the topic, or directly from the S3 bucket, with their own keys.";
+    "memory.table.bytes": Long = Some("268435456"), AtLeast(4194304), ReadOnly,
+        "Memory for the files of tables that are being written; each of two tables at a time has half of it. The default is at most 1/8 of the machine's memory.";
     "memory.request.bytes": Long = None, AtLeast(1048576), ReadOnly,
         "Memory for requests that are being received and handled. Default: 1/16 of the machine's memory, at most 1 GiB.";
     "memory.unflushed.bytes": Long = None, AtLeast(1048576), ReadOnly,
