@@ -10,12 +10,14 @@ mod parser;
 mod printer;
 #[cfg(test)]
 mod tests;
+mod typed;
 mod types;
 mod union;
 mod validator;
 
 use crate::json::Json;
 use crate::limits::Budget;
+use crate::typed::{Datum, Typed};
 use crate::{Checks, Difference, Error, Reference};
 use printer::Style;
 use types::{Id, Types};
@@ -83,6 +85,14 @@ impl AvroSchema {
 
     pub(crate) fn decode(&self, bytes: &[u8]) -> Result<String, Error> {
         decoder::decode(&self.types, self.root, bytes)
+    }
+
+    pub(crate) fn typed<'a>(&'a self, bytes: &'a [u8]) -> Result<Typed<'a>, Error> {
+        typed::read(&self.types, self.root, bytes).map(|value| Typed { value, omission: None })
+    }
+
+    pub(crate) fn sample(&self) -> Datum<'_> {
+        typed::sample(&self.types, self.root)
     }
 
     pub(crate) fn validate(&self, bytes: &[u8]) -> Result<(), Error> {

@@ -13,6 +13,7 @@ mod assertions;
 mod compare;
 mod graph;
 mod keywords;
+mod layout;
 mod load;
 mod number;
 mod pattern;
@@ -28,6 +29,7 @@ use std::sync::OnceLock;
 use self::graph::Graph;
 use crate::json::{self, Comments, Json};
 use crate::limits::{Budget, check_output};
+use crate::typed::json::Layout;
 use crate::{Checks, Difference, Error, Policy, Reference};
 
 /// A parsed schema with its references. [`Schema`](crate::Schema) documents the functions.
@@ -36,6 +38,7 @@ pub(crate) struct JsonSchema {
     title: Option<String>,
     graph: Graph,
     identity: OnceLock<String>,
+    layout: OnceLock<Layout>,
 }
 
 impl JsonSchema {
@@ -55,7 +58,13 @@ impl JsonSchema {
         let graph = resolve::graph(&root, &documents, checks, budget)?;
         root.map_numbers(number::canonical);
         let title = root.get("title").and_then(Json::as_str).map(str::to_owned);
-        Ok(Self { canonical: root.to_string(), title, graph, identity: OnceLock::new() })
+        Ok(Self {
+            canonical: root.to_string(),
+            title,
+            graph,
+            identity: OnceLock::new(),
+            layout: OnceLock::new(),
+        })
     }
 
     pub(crate) fn canonical(&self) -> String {
@@ -81,6 +90,10 @@ impl JsonSchema {
         budget: &mut Budget,
     ) -> Result<Vec<Difference>, Error> {
         compare::differences(&writer.graph, &self.graph, policy, budget)
+    }
+
+    pub(crate) fn layout(&self) -> &Layout {
+        self.layout.get_or_init(|| layout::of(&self.graph))
     }
 
     pub(crate) fn record_name(&self) -> Option<String> {

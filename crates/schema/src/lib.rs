@@ -17,6 +17,7 @@ mod schema;
 #[cfg(test)]
 mod tests;
 mod time;
+pub mod typed;
 
 pub use difference::{Difference, Policy};
 pub use error::{Error, ErrorKind};

@@ -22,6 +22,7 @@ mod scalar;
 mod syntax;
 #[cfg(test)]
 pub(crate) mod tests;
+mod typed;
 mod types;
 mod validate;
 mod well_known;
@@ -38,6 +39,7 @@ use self::types::{Id, Types};
 use crate::error::excerpt;
 use crate::json::{self, Comments, Json};
 use crate::limits::Budget;
+use crate::typed::{Datum, Typed};
 use crate::{Checks, Difference, Error, Reference};
 
 /// The member that names the message of a value which the first message of its file would accept too.
@@ -185,6 +187,18 @@ impl ProtobufSchema {
             }
             None => text,
         })
+    }
+
+    pub(crate) fn typed<'a>(
+        &'a self,
+        message: &[usize],
+        bytes: &'a [u8],
+    ) -> Result<Typed<'a>, Error> {
+        typed::read(&self.types, self.message(message)?, bytes)
+    }
+
+    pub(crate) fn sample(&self, message: &[usize]) -> Datum<'_> {
+        self.message(message).map_or(Datum::Null, |id| typed::sample(&self.types, id))
     }
 
     pub(crate) fn validate(&self, message: &[usize], bytes: &[u8]) -> Result<(), Error> {

@@ -9,6 +9,7 @@ use crate::json::{self, Comments};
 use crate::json_schema::JsonSchema;
 use crate::limits::{Budget, DIFFERENCES_MAX, REFERENCES_MAX, TEXT_MAX};
 use crate::protobuf::ProtobufSchema;
+use crate::typed::{Datum, Typed};
 use crate::{Difference, Error, Policy};
 
 /// The language of a schema.
@@ -294,6 +295,28 @@ impl Schema {
             Parsed::Avro(schema) => schema.decode(payload.bytes),
             Parsed::Json(schema) => schema.decode(payload.bytes),
             Parsed::Protobuf(schema) => schema.decode(or_first(&payload.message), payload.bytes),
+        }
+    }
+
+    /// The payload as a typed value. A JSON payload need not follow its schema.
+    ///
+    /// # Errors
+    /// The path and cause, unless the bytes are exactly one value within the limits.
+    pub fn typed<'a>(&'a self, payload: &Payload<'a>) -> Result<Typed<'a>, Error> {
+        match &*self.0 {
+            Parsed::Avro(schema) => schema.typed(payload.bytes),
+            Parsed::Json(schema) => schema.layout().read(payload.bytes),
+            Parsed::Protobuf(schema) => schema.typed(or_first(&payload.message), payload.bytes),
+        }
+    }
+
+    /// A value in which each field is set, and each list has an item. `message` is [`Payload::message`].
+    #[must_use]
+    pub fn sample(&self, message: &[usize]) -> Datum<'_> {
+        match &*self.0 {
+            Parsed::Avro(schema) => schema.sample(),
+            Parsed::Json(schema) => schema.layout().sample(),
+            Parsed::Protobuf(schema) => schema.sample(or_first(message)),
         }
     }
 

@@ -26,6 +26,19 @@ pub(super) fn decode(types: &Types, root: Id, bytes: &[u8]) -> Result<String, Er
     Ok(decoder.out)
 }
 
+/// The next value of a payload.
+pub(super) fn decode_part<'d>(
+    types: &'d Types,
+    id: Id,
+    input: &mut Input<'d>,
+) -> Result<String, Error> {
+    let mut decoder =
+        Decoder { types, input: Input(input.0), out: String::new(), budget: Budget::new() };
+    decoder.value(id, 0)?;
+    *input = decoder.input;
+    Ok(decoder.out)
+}
+
 struct Decoder<'d> {
     types: &'d Types,
     input: Input<'d>,

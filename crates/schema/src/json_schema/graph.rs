@@ -32,6 +32,10 @@ pub(super) struct Node {
     /// A hash that equal subschemas share.
     pub fingerprint: u64,
     pub types: Vec<Type>,
+    /// Its logical type.
+    pub meaning: Option<crate::typed::meaning::Meaning>,
+    /// The names in `properties`, in their order.
+    pub properties: Vec<String>,
     /// The types that its keywords restrict.
     pub families: Vec<Type>,
     /// The keywords without subschemas. Objects in them have sorted keys.

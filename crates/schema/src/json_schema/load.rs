@@ -173,6 +173,9 @@ impl<'d, 'b> Loader<'d, 'b> {
             let cause = format!("a schema is an object, true or false, not {}", json.describe());
             node.fault = Some(Error::invalid(cause).at_line(json.line));
         }
+        node.meaning = crate::typed::meaning::Meaning::of_json_schema(json);
+        let properties = json.get("properties").and_then(Json::as_object).unwrap_or_default();
+        node.properties = properties.iter().map(|(name, _)| name.clone()).collect();
         let is_only_reference = !draft.is_modern() && json.get("$ref").is_some();
         for (name, value) in members {
             if name == "definitions" || name == "$defs" {

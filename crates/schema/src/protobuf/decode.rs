@@ -17,10 +17,41 @@ use crate::limits::{Budget, check_output, descend};
 pub(super) fn decode(types: &Types, id: Id, bytes: &[u8]) -> Result<String, Error> {
     // The decoder skips values that later ones replace, and relies on the wire types.
     validate::message(types, id, bytes, 0, &mut Budget::new())?;
+    decode_parts(types, id, &[Item::message(bytes)])
+}
+
+/// The same for the occurrences of a valid message.
+pub(super) fn decode_parts(types: &Types, id: Id, parts: &[Item<'_>]) -> Result<String, Error> {
     let mut decoder = Decoder { types, out: String::new(), budget: Budget::new() };
-    decoder.message(id, &[Item::message(bytes)], 0)?;
+    decoder.message(id, parts, 0)?;
     check_output(decoder.out.len())?;
     Ok(decoder.out)
+}
+
+/// The fields of a message, without the members of oneofs that a later member replaces.
+pub(super) fn items<'b>(
+    of: &Definition,
+    parts: &[Item<'b>],
+    budget: &mut Budget,
+) -> Result<Items<'b>, Error> {
+    budget.spend(of.fields.len() + of.oneofs.len())?;
+    let mut items = wire::read_all(parts, budget)?;
+    if !of.oneofs.is_empty() {
+        let mut chosen = vec![None; of.oneofs.len()];
+        items.reverse();
+        items.retain(|item| {
+            let oneof = of.field(item.number).and_then(|field| field.oneof);
+            let Some(member) = oneof.and_then(|index| chosen.get_mut(index)) else {
+                return true;
+            };
+            let is_last = *member.get_or_insert(item.number) == item.number;
+            // No field has the number 0, so all earlier values are dropped.
+            *member = member.filter(|_| is_last).or(Some(0));
+            is_last
+        });
+        items.reverse();
+    }
+    Ok(Items::new(items))
 }
 
 struct Decoder<'a> {
@@ -32,7 +63,7 @@ struct Decoder<'a> {
 impl Decoder<'_> {
     fn message(&mut self, id: Id, parts: &[Item<'_>], depth: usize) -> Result<(), Error> {
         let (definition, depth) = (self.types.get(id), descend(depth)?);
-        let items = self.items(definition, parts)?;
+        let items = items(definition, parts, &mut self.budget)?;
         match (definition.well_known, definition.fields.first()) {
             (Some(WellKnown::Wrapper), Some(only)) => {
                 return self.field(only, items.all(only.number), depth);
@@ -61,28 +92,6 @@ impl Decoder<'_> {
         }
         self.out.push('}');
         Ok(())
-    }
-
-    /// The fields of a message, without the members of oneofs that a later member replaces.
-    fn items<'b>(&mut self, of: &Definition, parts: &[Item<'b>]) -> Result<Items<'b>, Error> {
-        self.budget.spend(of.fields.len() + of.oneofs.len())?;
-        let mut items = wire::read_all(parts, &mut self.budget)?;
-        if !of.oneofs.is_empty() {
-            let mut chosen = vec![None; of.oneofs.len()];
-            items.reverse();
-            items.retain(|item| {
-                let oneof = of.field(item.number).and_then(|field| field.oneof);
-                let Some(member) = oneof.and_then(|index| chosen.get_mut(index)) else {
-                    return true;
-                };
-                let is_last = *member.get_or_insert(item.number) == item.number;
-                // No field has the number 0, so all earlier values are dropped.
-                *member = member.filter(|_| is_last).or(Some(0));
-                is_last
-            });
-            items.reverse();
-        }
-        Ok(Items::new(items))
     }
 
     fn members(&mut self, id: Id, items: &Items<'_>, depth: usize) -> Result<(), Error> {
@@ -122,7 +131,7 @@ impl Decoder<'_> {
             self.key("value")?;
             self.message(id, &[content], depth)?;
         } else {
-            let items = self.items(self.types.get(id), &[content])?;
+            let items = self::items(self.types.get(id), &[content], &mut self.budget)?;
             self.members(id, &items, descend(depth)?)?;
         }
         Ok(true)

@@ -1,0 +1,234 @@
+//! Avro's binary encoding as typed values.
+
+use super::decoder;
+use super::input::{Blocks, Input};
+use super::logical::Logical;
+use super::types::{Id, Kind, Type, Types};
+use crate::Error;
+use crate::framing::Guid;
+use crate::typed::meaning::{Meaning, decimal_text};
+use crate::typed::{Allowance, Datum, LEVELS_MAX, Member, Origin};
+
+/// The record in which Debezium has a number without a fixed scale.
+const VARIABLE_DECIMAL: &str = "io.debezium.data.VariableScaleDecimal";
+
+pub(super) fn read<'a>(types: &'a Types, root: Id, bytes: &'a [u8]) -> Result<Datum<'a>, Error> {
+    let of = types.get(root);
+    if matches!(of.kind, Kind::Bytes) {
+        // Confluent's serializers write such a payload without its length.
+        return Ok(of_bytes(of, bytes));
+    }
+    let mut walk =
+        Walk { types, input: Input(bytes), path: Vec::new(), allowance: Allowance::of_payload() };
+    let value = walk.value(root)?;
+    walk.input.finish().map(|()| value)
+}
+
+pub(super) fn sample(types: &Types, root: Id) -> Datum<'_> {
+    Walk { types, input: Input(&[]), path: Vec::new(), allowance: Allowance::of_sample() }
+        .sample(root)
+}
+
+fn meaning(of: &Type) -> Option<Meaning> {
+    let attribute =
+        |name: &str| of.attributes.iter().find(|(key, _)| key == name).map(|(_, value)| value);
+    match of.logical {
+        Some(Logical::Date) => Some(Meaning::Date),
+        Some(Logical::Time { digits }) => Some(Meaning::Time { digits }),
+        Some(Logical::Timestamp { digits, is_local }) => {
+            Some(Meaning::Timestamp { digits, has_zone: !is_local })
+        }
+        Some(Logical::Decimal { precision, scale }) => Some(Meaning::Decimal { precision, scale }),
+        Some(_) => None,
+        None => Meaning::of_connect(
+            attribute("connect.name")?.as_str()?,
+            attribute("connect.parameters"),
+        ),
+    }
+}
+
+fn of_bytes<'a>(of: &Type, bytes: &'a [u8]) -> Datum<'a> {
+    let mut text = String::new();
+    let logical = match of.logical {
+        Some(Logical::Uuid) => {
+            bytes.try_into().ok().map(|id| Datum::String(Guid(id).to_string().into()))
+        }
+        Some(logical @ (Logical::BigDecimal | Logical::Duration)) => {
+            logical.write_bytes(&mut text, bytes).then(|| Datum::Json(text.into()))
+        }
+        _ => meaning(of).and_then(|meaning| meaning.of_bytes(bytes)),
+    };
+    logical.unwrap_or(Datum::Binary(bytes.into()))
+}
+
+struct Walk<'a> {
+    types: &'a Types,
+    input: Input<'a>,
+    /// The containers around the current value.
+    path: Vec<Id>,
+    allowance: Allowance,
+}
+
+impl<'a> Walk<'a> {
+    fn is_null(&self, id: Id) -> bool {
+        matches!(self.types.get(id).kind, Kind::Null)
+    }
+
+    /// Whether a union has several types besides null, and so is a struct.
+    fn has_several(&self, branches: &[Id]) -> bool {
+        branches.iter().filter(|id| !self.is_null(**id)).nth(1).is_some()
+    }
+
+    fn is_text(&self, id: Id) -> bool {
+        let is_empty =
+            matches!(&self.types.get(id).kind, Kind::Record(record) if record.fields.is_empty());
+        is_empty || self.path.len() >= LEVELS_MAX || self.path.contains(&id)
+    }
+
+    fn within<T>(&mut self, id: Id, walk: impl FnOnce(&mut Self) -> T) -> T {
+        self.path.push(id);
+        let result = walk(self);
+        self.path.pop();
+        result
+    }
+
+    /// The field for a branch of a union.
+    fn branch(&self, id: Id, value: Datum<'a>) -> Member<'a> {
+        Member::declared(self.types.get(id).full_name(), value)
+    }
+
+    fn value(&mut self, id: Id) -> Result<Datum<'a>, Error> {
+        self.allowance.add_value()?;
+        let of = self.types.get(id);
+        let integer = |number: i64| meaning(of).and_then(|meaning| meaning.of_integer(number));
+        let value = match &of.kind {
+            Kind::Null => Datum::Null,
+            Kind::Boolean => Datum::Boolean(self.input.boolean()?),
+            Kind::Int => self
+                .input
+                .int()
+                .map(|number| integer(number.into()).unwrap_or(Datum::Int(number)))?,
+            Kind::Long => {
+                self.input.long().map(|number| integer(number).unwrap_or(Datum::Long(number)))?
+            }
+            Kind::Float => Datum::Float(f32::from_le_bytes(self.input.array()?)),
+            Kind::Double => Datum::Double(f64::from_le_bytes(self.input.array()?)),
+            Kind::Bytes => of_bytes(of, self.input.bytes()?),
+            Kind::Fixed(size) => of_bytes(of, self.input.fixed(*size)?),
+            Kind::String => {
+                let text = self.input.string()?;
+                meaning(of)
+                    .and_then(|meaning| meaning.of_text(text))
+                    .unwrap_or(Datum::String(text.into()))
+            }
+            Kind::Enum(values) => Datum::String(self.input.symbol(values)?.into()),
+            Kind::Union(branches) if !self.has_several(branches) => {
+                return self.input.branch(branches).and_then(|branch| self.value(branch));
+            }
+            _ if self.is_text(id) => match decoder::decode_part(self.types, id, &mut self.input)? {
+                text if text == "null" => Datum::Null,
+                text => Datum::Json(text.into()),
+            },
+            _ => self.within(id, |walk| walk.container(of))?,
+        };
+        self.allowance.add_content(value)
+    }
+
+    fn container(&mut self, of: &'a Type) -> Result<Datum<'a>, Error> {
+        Ok(match &of.kind {
+            Kind::Record(record) => {
+                let mut members = Vec::with_capacity(record.fields.len());
+                for field in &record.fields {
+                    let value =
+                        self.value(field.of).map_err(|error| error.in_field(&field.name))?;
+                    members.push(Member {
+                        name: (&field.name).into(),
+                        origin: Origin::Declared(&field.aliases),
+                        value,
+                    });
+                }
+                let number = match &members[..] {
+                    [
+                        Member { value: Datum::Int(scale), .. },
+                        Member { value: Datum::Binary(bytes), .. },
+                    ] if of.full_name() == VARIABLE_DECIMAL => decimal_text(bytes, (*scale).into()),
+                    _ => None,
+                };
+                number.unwrap_or(Datum::Struct(members))
+            }
+            Kind::Union(branches) => match self.input.branch(branches)? {
+                branch if self.is_null(branch) => Datum::Null,
+                branch => self
+                    .value(branch)
+                    .map(|value| Datum::Struct(vec![self.branch(branch, value)]))?,
+            },
+            Kind::Array(item) => Datum::List(self.entries(|walk| walk.value(*item))?),
+            Kind::Map(value) => Datum::map(self.entries(|walk| {
+                Ok((Datum::String(walk.input.string()?.into()), walk.value(*value)?))
+            })?),
+            _ => Datum::Null,
+        })
+    }
+
+    fn entries<T>(
+        &mut self,
+        entry: impl Fn(&mut Self) -> Result<T, Error>,
+    ) -> Result<Vec<T>, Error> {
+        let (mut blocks, mut all) = (Blocks::default(), Vec::new());
+        while let Some(count) = self.input.block(&mut blocks)? {
+            for _ in 0..count {
+                all.push(entry(self).map_err(|error| error.in_item(all.len()))?);
+            }
+        }
+        Ok(all)
+    }
+
+    fn sample(&mut self, id: Id) -> Datum<'a> {
+        let of = self.types.get(id);
+        if self.allowance.add_value().is_err() {
+            return Datum::Null;
+        }
+        let integer = || meaning(of).and_then(|meaning| meaning.of_integer(0));
+        match &of.kind {
+            Kind::Null => Datum::Null,
+            Kind::Boolean => Datum::Boolean(false),
+            Kind::Int => integer().unwrap_or(Datum::Int(0)),
+            Kind::Long => integer().unwrap_or(Datum::Long(0)),
+            Kind::Float => Datum::Float(0.0),
+            Kind::Double => Datum::Double(0.0),
+            Kind::Bytes | Kind::Fixed(_) if matches!(of.logical, Some(Logical::BigDecimal)) => {
+                Datum::Json("".into())
+            }
+            Kind::Bytes | Kind::Fixed(_) => of_bytes(of, &[0; 16]),
+            Kind::String => meaning(of)
+                .and_then(|meaning| meaning.of_text("1970-01-01T00:00:00Z"))
+                .unwrap_or(Datum::String("".into())),
+            Kind::Enum(_) => Datum::String("".into()),
+            Kind::Union(branches) if !self.has_several(branches) => branches
+                .iter()
+                .find(|id| !self.is_null(**id))
+                .map_or(Datum::Null, |id| self.sample(*id)),
+            _ if self.is_text(id) || of.full_name() == VARIABLE_DECIMAL => Datum::Json("".into()),
+            Kind::Record(record) => self.within(id, |walk| {
+                let fields = record.fields.iter().map(|field| Member {
+                    name: (&field.name).into(),
+                    origin: Origin::Declared(&field.aliases),
+                    value: walk.sample(field.of),
+                });
+                Datum::Struct(fields.collect())
+            }),
+            Kind::Union(branches) => self.within(id, |walk| {
+                let fields = branches.iter().map(|branch| {
+                    let value = walk.sample(*branch);
+                    walk.branch(*branch, value)
+                });
+                Datum::Struct(fields.collect())
+            }),
+            Kind::Array(item) => Datum::List(vec![self.within(id, |walk| walk.sample(*item))]),
+            Kind::Map(value) => Datum::Map(vec![(
+                Datum::String("".into()),
+                self.within(id, |walk| walk.sample(*value)),
+            )]),
+        }
+    }
+}

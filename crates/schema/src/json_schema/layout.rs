@@ -1,0 +1,84 @@
+//! The types that a schema gives to the values of its payloads.
+
+use super::graph::{Graph, Node, NodeId};
+use super::keywords::Type;
+use crate::json::Json;
+use crate::typed::json::Layout;
+use crate::typed::{Allowance, LEVELS_MAX};
+
+pub(super) fn of(graph: &Graph) -> Layout {
+    Walk { graph, path: Vec::new(), allowance: Allowance::of_sample() }.layout(0, 0)
+}
+
+struct Walk<'g> {
+    graph: &'g Graph,
+    path: Vec<NodeId>,
+    allowance: Allowance,
+}
+
+impl Walk<'_> {
+    fn layout(&mut self, id: NodeId, levels: usize) -> Layout {
+        // References add no level.
+        if self.path.contains(&id)
+            || self.path.len() >= 4 * LEVELS_MAX
+            || self.allowance.add_value().is_err()
+        {
+            return Layout::Text;
+        }
+        self.path.push(id);
+        let layout = self.of_node(self.graph.node(id), levels);
+        self.path.pop();
+        layout
+    }
+
+    fn of_node(&mut self, node: &Node, levels: usize) -> Layout {
+        if let Some(meaning) = node.meaning {
+            return Layout::Logical(meaning);
+        }
+        let types: Vec<_> = node.types.iter().filter(|one| **one != Type::Null).collect();
+        let (graph, has_properties) = (self.graph, !node.properties.is_empty());
+        let choices =
+            ["oneOf", "anyOf", "allOf"].into_iter().flat_map(|keyword| node.list(keyword));
+        let choices = choices
+            .copied()
+            .chain(node.target())
+            .filter(|id| graph.node(*id).types != [Type::Null]);
+        let connect_type = node.value("connect.type").and_then(Json::as_str);
+        let constants = node
+            .value("enum")
+            .and_then(Json::as_array)
+            .or(node.value("const").map(std::slice::from_ref));
+        let is_text = |all: &[Json]| all.iter().all(|one| one.as_str().is_some() || one.is_null());
+        match (&types[..], &choices.collect::<Vec<_>>()[..]) {
+            ([] | [Type::Object], [only]) if !has_properties => self.layout(*only, levels),
+            ([Type::Boolean], _) => Layout::Boolean,
+            ([Type::Integer], _) if matches!(connect_type, Some("int8" | "int16" | "int32")) => {
+                Layout::Int
+            }
+            ([Type::Integer], _) => Layout::Long,
+            ([Type::Number] | [Type::Integer, Type::Number] | [Type::Number, Type::Integer], _) => {
+                Layout::Double
+            }
+            ([Type::String], _) if connect_type == Some("bytes") => Layout::Base64,
+            ([Type::String], _) => Layout::String,
+            ([], []) if constants.is_some_and(is_text) => Layout::String,
+            _ if levels >= LEVELS_MAX => Layout::Text,
+            ([] | [Type::Object], _) if has_properties => {
+                let named = node
+                    .properties
+                    .iter()
+                    .filter_map(|name| node.named("properties").get_key_value(name));
+                Layout::object(named.map(|(name, id)| (name.clone(), self.layout(*id, levels + 1))))
+            }
+            ([Type::Object], []) if node.patterns().is_empty() => {
+                let values =
+                    node.one("additionalProperties").filter(|id| graph.node(*id).boolean.is_none());
+                values.map_or(Layout::Text, |id| Layout::Map(Box::new(self.layout(id, levels + 1))))
+            }
+            ([Type::Array], []) if node.list("prefixItems").is_empty() => node
+                .one("items")
+                .map_or(Layout::Text, |id| Layout::Array(Box::new(self.layout(id, levels + 1)))),
+            _ => Layout::Text,
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! Payloads as typed values, for the columns of tables.
+//!
+//! **Invariants**
+//! - Each value has its type, so values of different schemas, and of none, can share columns.
+//! - A value that does not fit its logical type has its underlying one, or is JSON text.
+//! - The memory of a result is bounded, also for values that take no bytes in the payload.
+
+pub(crate) mod json;
+pub(crate) mod meaning;
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+pub use self::json::{JsonLayout, split_envelope};
+use crate::Error;
+
+/// Levels of structs, lists and maps. Deeper values are JSON text.
+pub(crate) const LEVELS_MAX: usize = 16;
+/// The memory of the values of one payload.
+const MEMORY_MAX: usize = 32 << 20;
+/// The values of a sample. A small schema can describe a huge tree.
+const SAMPLE_VALUES_MAX: usize = 10_000;
+
+/// A value. It borrows from its payload and its schema.
+#[derive(Clone, Debug, PartialEq)]
+#[allow(missing_docs, reason = "the names are those of the types")]
+pub enum Datum<'a> {
+    Null,
+    Boolean(bool),
+    Int(i32),
+    Long(i64),
+    /// A JSON number without a schema and without a fraction. The next one can have a fraction.
+    Integer(i64),
+    Float(f32),
+    Double(f64),
+    /// It has at most `precision` digits, which are at most 38.
+    Decimal {
+        unscaled: i128,
+        precision: u32,
+        scale: u32,
+    },
+    /// Days since 1970, in the years 1 to 9999.
+    Date(i32),
+    /// In the same years.
+    Timestamp {
+        micros: i64,
+        has_zone: bool,
+    },
+    String(Cow<'a, str>),
+    /// JSON text.
+    Json(Cow<'a, str>),
+    Binary(Cow<'a, [u8]>),
+    Struct(Vec<Member<'a>>),
+    List(Vec<Datum<'a>>),
+    /// Keys are unique: strings, booleans, longs or decimals.
+    Map(Vec<(Datum<'a>, Datum<'a>)>),
+}
+
+/// A field of a struct with its value.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Member<'a> {
+    /// Its name.
+    pub name: Cow<'a, str>,
+    /// What else identifies it.
+    pub origin: Origin<'a>,
+    /// Its value.
+    pub value: Datum<'a>,
+}
+
+/// What a schema says about the identity of a field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin<'a> {
+    /// No schema has it.
+    Undeclared,
+    /// It has these aliases.
+    Declared(&'a [String]),
+    /// It has this number in this Protobuf message.
+    Numbered(&'a str, u32),
+}
+
+/// A decoded payload.
+#[derive(Debug, PartialEq)]
+pub struct Typed<'a> {
+    /// Its value.
+    pub value: Datum<'a>,
+    /// Names a part of the payload that the value lacks.
+    pub omission: Option<String>,
+}
+
+impl<'a> Member<'a> {
+    /// A field without aliases.
+    #[must_use]
+    pub fn declared(name: &'a str, value: Datum<'a>) -> Self {
+        Self { name: name.into(), origin: Origin::Declared(&[]), value }
+    }
+}
+
+impl<'a> Datum<'a> {
+    /// A timestamp; `None` outside the years 1 to 9999, which readers cannot show.
+    #[must_use]
+    pub fn timestamp(micros: i128, has_zone: bool) -> Option<Self> {
+        let is_shown = (-62_135_596_800_000_000..253_402_300_800_000_000).contains(&micros);
+        is_shown.then_some(Self::Timestamp { micros: micros as i64, has_zone })
+    }
+
+    pub(crate) fn date(days: i64) -> Option<Self> {
+        (-719_162..=2_932_896).contains(&days).then_some(Self::Date(days as i32))
+    }
+
+    /// A decimal from its two's complement; `None` if it has more than `precision` or 38 digits.
+    pub(crate) fn decimal(bytes: &[u8], precision: u32, scale: u32) -> Option<Self> {
+        let sign = -i128::from(bytes.first().is_some_and(|byte| *byte >= 0x80));
+        let unscaled = bytes
+            .iter()
+            .try_fold(sign, |sum, byte| sum.checked_mul(256)?.checked_add((*byte).into()))?;
+        Self::scaled(unscaled, precision, scale)
+    }
+
+    pub(crate) fn scaled(unscaled: i128, precision: u32, scale: u32) -> Option<Self> {
+        let fits = (1..=38).contains(&precision)
+            && scale <= precision
+            && unscaled.unsigned_abs() < 10_u128.pow(precision);
+        fits.then_some(Self::Decimal { unscaled, precision, scale })
+    }
+
+    /// Of equal keys, the last one counts.
+    pub(crate) fn map(mut entries: Vec<(Self, Self)>) -> Self {
+        if entries.len() > 1 {
+            let mut last = BTreeMap::new();
+            for (index, (key, _)) in entries.iter().enumerate() {
+                last.insert(key.as_key(), index);
+            }
+            let mut is_kept = vec![false; entries.len()];
+            last.into_values()
+                .for_each(|index| is_kept.get_mut(index).into_iter().for_each(|kept| *kept = true));
+            let mut is_kept = is_kept.into_iter();
+            entries.retain(|_| is_kept.next() == Some(true));
+        }
+        Self::Map(entries)
+    }
+
+    fn as_key(&self) -> (i128, &str) {
+        match self {
+            Self::String(text) => (0, text),
+            Self::Boolean(flag) => ((*flag).into(), ""),
+            Self::Long(number) => ((*number).into(), ""),
+            Self::Decimal { unscaled, .. } => (*unscaled, ""),
+            _ => (0, ""),
+        }
+    }
+
+    /// Takes the value of a field out of a struct.
+    #[must_use]
+    pub fn take(&mut self, name: &str) -> Option<Self> {
+        let Self::Struct(members) = self else { return None };
+        members
+            .iter_mut()
+            .find(|member| member.name == name)
+            .map(|member| std::mem::replace(&mut member.value, Self::Null))
+    }
+}
+
+/// The memory that the values of a payload can still take.
+pub(crate) struct Allowance(usize);
+
+impl Allowance {
+    pub fn of_payload() -> Self {
+        Self(MEMORY_MAX)
+    }
+
+    pub fn of_sample() -> Self {
+        Self(SAMPLE_VALUES_MAX * size_of::<Member<'_>>())
+    }
+
+    /// Counts a value, without its content.
+    #[inline]
+    pub fn add_value(&mut self) -> Result<(), Error> {
+        self.spend(size_of::<Member<'_>>())
+    }
+
+    /// Counts the content of a value, which a column copies.
+    #[inline]
+    pub fn add_content<'a>(&mut self, value: Datum<'a>) -> Result<Datum<'a>, Error> {
+        match &value {
+            Datum::String(text) | Datum::Json(text) => self.spend(text.len())?,
+            Datum::Binary(bytes) => self.spend(bytes.len())?,
+            _ => {}
+        }
+        Ok(value)
+    }
+
+    #[inline]
+    fn spend(&mut self, bytes: usize) -> Result<(), Error> {
+        let too_large =
+            || Error::limit(format!("the value expands to more than {} MiB", MEMORY_MAX >> 20));
+        self.0 = self.0.checked_sub(bytes).ok_or_else(too_large)?;
+        Ok(())
+    }
+}
