@@ -177,6 +177,8 @@ apis! {{
     DescribeMirrors = 0x434A: Api::new(0, 0, Some(0));
     AlterTier = 0x434B: Api::new(0, 0, Some(0));
     DescribeTier = 0x434C: Api::new(0, 0, Some(0));
+    AlterTable = 0x434D: Api::new(0, 0, Some(0));
+    DescribeTables = 0x434E: Api::new(0, 0, Some(0));
 }}
 
 /// The API key in the first frame of a connection between nodes. Not used by Kafka and its extensions,

@@ -150,6 +150,14 @@ kinds! {
         DETOUR = 0x02A6,
         /// The response if the third node has not responded; the head is the reason.
         DETOUR_FAILED = 0x02A7,
+        /// A `ReadForTable`: committed batches or the offsets of partitions, from protocol version 11 on.
+        READ_FOR_TABLE = 0x02B0,
+        /// The response, a `Result<PartitionRead, ErrorCode>` for each partition. The payload has the batches.
+        TABLE_RECORDS = 0x02B1,
+        /// An `AskWriter`: asks the writer of a table for its state or for a round, from protocol version 11 on.
+        ASK_TABLE_WRITER = 0x02B2,
+        /// The response, the optional reason why the last round has failed.
+        TABLE_WRITER = 0x02B3,
     }
 
     /// Messages between the leader and the followers of a partition: `0x03xx`.

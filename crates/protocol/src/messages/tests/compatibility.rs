@@ -109,6 +109,8 @@ macro_rules! if_theirs {
     (DescribeMirrors $checks:block) => {};
     (AlterTier $checks:block) => {};
     (DescribeTier $checks:block) => {};
+    (AlterTable $checks:block) => {};
+    (DescribeTables $checks:block) => {};
     (StreamsGroupHeartbeat $checks:block) => {};
     (StreamsGroupDescribe $checks:block) => {};
     (StreamsGroupTopologyDescriptionUpdate $checks:block) => {};
