@@ -34,6 +34,8 @@ pub struct MetadataDelta {
     pub changed: Vec<TopicDelta>,
     /// The partitions with a new or changed pointer, in order.
     pub pointers: Vec<TopicPartition>,
+    /// The names of new, dropped and changed tables.
+    pub tables: Vec<String>,
     /// New, removed and changed brokers.
     pub brokers: Vec<BrokerId>,
     /// Resources whose configuration changed, except topics.
@@ -80,6 +82,8 @@ impl MetadataDelta {
             }
         }
         delta.pointers = changed_pointers(old, new);
+        delta.tables =
+            old.tables.by_name.diff(&new.tables.by_name).map(|item| key(&item).clone()).collect();
         delta.brokers = old.brokers.diff(&new.brokers).map(|item| *key(&item)).collect();
         delta.configs = old.configs.diff(&new.configs).map(|item| key(&item).clone()).collect();
         delta.deleted_users = old

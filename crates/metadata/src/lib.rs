@@ -32,7 +32,7 @@ pub use delta::{MetadataDelta, TopicDelta};
 pub use image::{
     BatchId, BrokerList, BrokerRegistration, ConfigMap, ConfigResource, FeatureRange, GroupFeature,
     InternalEndpoint, Listener, MetadataImage, Mirror, Partition, PartitionExtra, Partitions,
-    ProducerIdBlock, ScramUser, StorageHealth, Topic, TopicMirror,
+    ProducerIdBlock, ScramUser, StorageHealth, Table, Topic, TopicMirror,
 };
 pub use record::{MetadataBatch, MetadataRecord};
 pub use replay::{BatchOutcome, ReplayError};

@@ -8,6 +8,7 @@
 
 mod mirror;
 mod partition_changes;
+mod table;
 mod tier;
 
 use std::fmt;
@@ -21,6 +22,7 @@ pub use mirror::{
     RemoveMirror,
 };
 pub use partition_changes::{PartitionChanges, PartitionChangesBuilder};
+pub use table::{RemoveTable, TableCommit, TablePointer, TablePosition, TableTokenKey};
 pub use tier::{
     ClearTier, RestoreState, TakenOver, TierCatalog, TierKind, TierObject, TierPointer,
     TierRestore, TierState,
@@ -83,7 +85,7 @@ pub struct MetadataRecord {
     /// The change; `None` if this version does not know the record type.
     #[prost(
         oneof = "Change",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37"
     )]
     pub change: Option<Change>,
 }
@@ -199,6 +201,15 @@ pub enum Change {
     /// Changes fields of many partitions.
     #[prost(message, tag = "34")]
     PartitionChanges(PartitionChanges),
+    /// Creates a table, or commits its next state.
+    #[prost(message, boxed, tag = "35")]
+    TableCommit(Box<TableCommit>),
+    /// Drops a table.
+    #[prost(message, tag = "36")]
+    RemoveTable(RemoveTable),
+    /// Sets the key for the tokens of the catalog of tables.
+    #[prost(message, tag = "37")]
+    TableTokenKey(TableTokenKey),
 }
 
 /// A UUID.

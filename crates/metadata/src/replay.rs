@@ -41,6 +41,8 @@ pub enum ReplayError {
     NoSuchResource(String),
     #[error("metadata record refers to unknown mirror {0}")]
     NoSuchMirror(String),
+    #[error("metadata record refers to unknown table {0}")]
+    NoSuchTable(String),
     #[error("metadata record refers to topic {0} of another mirror, or of none")]
     NotMirrored(TopicId),
     #[error("{}", newer_content(NAME, .0))]
@@ -168,6 +170,14 @@ impl MetadataImage {
                 Arc::make_mut(&mut self.tiers).catalogs.insert(record.number, *record);
             }
             Change::TierState(record) => self.replay_tier_state(record)?,
+            Change::TableCommit(record) => self.replay_table_commit(record),
+            Change::RemoveTable(record) => {
+                let removed = Arc::make_mut(&mut self.tables).by_name.remove(&record.name);
+                removed.ok_or_else(|| ReplayError::NoSuchTable(record.name.clone()))?;
+            }
+            Change::TableTokenKey(record) => {
+                Arc::make_mut(&mut self.tables).token_key = record.clone()
+            }
             Change::UnknownUserKey(record) => self.unknown_user_key = record.key.as_slice().into(),
         }
         Ok(())

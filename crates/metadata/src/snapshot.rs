@@ -251,6 +251,7 @@ fn records(image: &MetadataImage) -> impl Iterator<Item = MetadataRecord> {
         .chain(image.mirrors().flat_map(mirror_changes))
         .chain(image.topics().flat_map(|topic| topic_changes(topic)))
         .chain(tier_changes(image))
+        .chain(table_changes(image))
         .map(MetadataRecord::from)
 }
 
@@ -260,6 +261,12 @@ fn tier_changes(image: &MetadataImage) -> impl Iterator<Item = Change> {
         image.pointers().map(|pointer| Change::TierPointer(Box::new((**pointer).clone())));
     let state = state.cloned().map(Box::new).map(Change::TierState);
     state.into_iter().chain(image.catalogs().copied().map(Change::TierCatalog)).chain(pointers)
+}
+
+fn table_changes(image: &MetadataImage) -> impl Iterator<Item = Change> {
+    let key = Some(&image.tables.token_key).filter(|record| !record.key.is_empty());
+    let commits = image.tables().flat_map(crate::Table::to_commits).map(Box::new);
+    key.cloned().map(Change::TableTokenKey).into_iter().chain(commits.map(Change::TableCommit))
 }
 
 fn topic_changes(topic: &crate::Topic) -> impl Iterator<Item = Change> {

@@ -137,6 +137,11 @@ fn describe(change: &Change, image: &MetadataImage) -> String {
             one.end
         ),
         Change::ClearTier(one) => format!("Gave up the objects of {}", topic(one.topic_id)),
+        Change::TableCommit(one) => {
+            format!("Committed generation {} of table {}", one.pointer.generation, one.pointer.name)
+        }
+        Change::RemoveTable(one) => format!("Dropped table {}", one.name),
+        Change::TableTokenKey(_) => "Set the key for the tokens of tables".to_owned(),
         Change::TierCatalog(one) => format!("Added catalog {}", one.number),
         Change::TierState(_) => "Changed the state of the cluster in the object store".to_owned(),
         Change::MirrorMark(one) => format!("{} a mark of mirror {}", verb(one.is_set), one.mirror),

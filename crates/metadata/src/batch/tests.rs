@@ -404,3 +404,35 @@ fn level_9_matches_its_golden_file() {
     }
     check_batch(9, "record 34", Change::PartitionChanges(builder.build()), vec![]);
 }
+
+#[test]
+fn the_records_of_tables_match_their_golden_file() {
+    use crate::record::{RemoveTable, TableCommit, TablePointer, TablePosition, TableTokenKey};
+    let pointer = TablePointer {
+        name: "orders".into(),
+        table_id: id(1),
+        topic_id: id(2),
+        mode: "append".into(),
+        partition_by: "day".into(),
+        generation: 3,
+        metadata_file: "file".into(),
+        committed_ms: 4,
+        rows: 5,
+        error_rows: 6,
+        files: 7,
+        bytes: 8,
+        lost_offsets: 9,
+        divergences: 10,
+        gap_ms: 11,
+        conflict_ms: 12,
+    };
+    let positions =
+        vec![TablePosition { partition: 1, offset: 2, epoch: -1, purged_end: 3, replica: 4 }];
+    for (sample, change) in [
+        ("record 35", Change::TableCommit(Box::new(TableCommit { pointer, positions }))),
+        ("record 36", Change::RemoveTable(RemoveTable { name: "orders".into() })),
+        ("record 37", Change::TableTokenKey(TableTokenKey { key: vec![1, 2] })),
+    ] {
+        check_batch(10, sample, change, vec![]);
+    }
+}

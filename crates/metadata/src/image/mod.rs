@@ -12,6 +12,7 @@ mod group_features;
 mod mirrors;
 mod partition;
 mod scram;
+mod tables;
 mod tiers;
 mod topics;
 
@@ -33,6 +34,7 @@ pub use mirrors::{Mirror, TopicMirror};
 pub use partition::{BrokerList, Partition, PartitionExtra};
 pub use scram::ScramUser;
 pub(crate) use scram::to_record as scram_record;
+pub use tables::Table;
 pub use topics::{Partitions, Topic};
 
 /// Identifies a [`MetadataBatch`](crate::MetadataBatch).
@@ -75,6 +77,7 @@ pub struct MetadataImage {
     pub(crate) recovery: Option<Arc<QuorumRecovery>>,
     pub(crate) mirrors: OrdMap<String, Mirror>,
     pub(crate) tiers: Arc<tiers::Tiers>,
+    pub(crate) tables: Arc<tables::Tables>,
     pub(crate) next_producer_id: i64,
     pub(crate) next_broker_epoch: i64,
     pub(crate) partition_count: usize,
