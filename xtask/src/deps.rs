@@ -20,6 +20,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("share", &["types", "coordinator"]),
     ("mirror", &["types", "protocol", "config-keys", "security"]),
     ("tier", &["types", "protocol", "metadata", "config-keys"]),
+    ("table", &["types", "metadata", "config-keys", "schema"]),
     ("schema", &["types", "java-regex"]),
     ("registry", &["types", "schema"]),
     ("replication", &["types", "protocol"]),
@@ -38,7 +39,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "cli",
         &[
             "types", "protocol", "env", "security", "config", "client", "admin", "schema",
-            "registry",
+            "registry", "table",
         ],
     ),
     ("kafka-tools", &["types", "protocol", "env", "security", "client", "admin", "cli"]),
@@ -73,6 +74,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &[
             "core",
             "coordinator-runtime",
+            "table",
             "tier",
             "types",
             "protocol",
@@ -178,6 +180,7 @@ const PURE: &[&str] = &[
     "replication",
     "share",
     "mirror",
+    "table",
     "tier",
     "schema",
     "registry",

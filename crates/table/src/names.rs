@@ -1,0 +1,140 @@
+//! Names in the store: `tables/TOPIC/TABLE_ID/data|metadata/CLUSTER-GENERATION-CATALOG-RANDOM-CRC-TAG.EXTENSION`.
+
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::TablePointer;
+use chronik_types::Uuid;
+
+/// The folder of all tables.
+pub const TABLES: &str = "tables";
+const CLUSTER_CHARACTERS: usize = 22;
+
+/// The type of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FileType {
+    Parquet,
+    Avro,
+    Metadata,
+}
+
+impl FileType {
+    fn folder_and_extension(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Parquet => ("data", "parquet"),
+            Self::Avro => ("metadata", "avro"),
+            Self::Metadata => ("metadata", "metadata.json"),
+        }
+    }
+}
+
+/// The parts of the name of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FileName<'n> {
+    /// The name of its table.
+    pub table: &'n str,
+    /// The ID of its table.
+    pub table_id: Uuid,
+    /// The cluster that has written it.
+    pub cluster: Uuid,
+    /// The only generation whose commit can add it.
+    pub generation: u64,
+    /// The number of the newest catalog when it was written.
+    pub catalog: u64,
+    /// The CRC-32C of the file, or of the footer of a Parquet file.
+    pub crc: u32,
+    /// The schema ID of a data file, or the time of the first deletion in a delete file, in seconds.
+    pub(crate) tag: u64,
+    random: u64,
+    file_type: FileType,
+}
+
+impl<'n> FileName<'n> {
+    /// `None` for a name that no broker writes.
+    #[must_use]
+    pub fn parse(name: &'n str) -> Option<Self> {
+        let mut parts = name.split('/').skip(1);
+        let (table, table_id) = (parts.next()?, parts.next()?.parse().ok()?);
+        let (stem, extension) = parts.nth(1)?.split_once('.')?;
+        let (cluster, numbers) = stem.split_at_checked(CLUSTER_CHARACTERS)?;
+        let mut numbers = numbers.split('-').skip(1);
+        let mut number = |radix| u64::from_str_radix(numbers.next()?, radix).ok();
+        let mut types = [FileType::Parquet, FileType::Avro, FileType::Metadata].into_iter();
+        let parsed = Self {
+            table,
+            table_id,
+            cluster: cluster.parse().ok()?,
+            generation: number(10)?,
+            catalog: number(10)?,
+            random: number(16)?,
+            crc: number(16)?.try_into().ok()?,
+            tag: number(10)?,
+            file_type: types.find(|one| one.folder_and_extension().1 == extension)?,
+        };
+        (parsed.whole() == name).then_some(parsed)
+    }
+
+    fn whole(&self) -> String {
+        let Self { table, table_id, cluster, generation, catalog, crc, tag, random, file_type } =
+            self;
+        let (folder, extension) = file_type.folder_and_extension();
+        format!(
+            "{TABLES}/{table}/{table_id}/{folder}/{cluster}-{generation}-{catalog}-{random:016x}-{crc:08x}-{tag}.{extension}"
+        )
+    }
+
+    /// Whether the file is one of this table.
+    #[must_use]
+    pub fn is_of(&self, pointer: &TablePointer) -> bool {
+        pointer.table_id == self.table_id.into() && pointer.name == self.table
+    }
+
+    /// Whether no commit after the catalog with this image and number can add the file. It is garbage unless its table in
+    /// that catalog reaches it.
+    #[must_use]
+    pub fn is_decided(&self, base: &MetadataImage, number: u64) -> bool {
+        match base.table(self.table).filter(|table| self.is_of(&table.pointer)) {
+            Some(table) => self.generation <= table.pointer.generation,
+            None => self.catalog < number,
+        }
+    }
+}
+
+/// The name of the file at the end of a URI or key.
+#[must_use]
+pub fn at_end_of(path: &str) -> &str {
+    path.rmatch_indices('/').nth(4).and_then(|(at, _)| path.get(at + 1..)).unwrap_or(path)
+}
+
+/// Names the files of one commit.
+#[derive(Clone, Debug)]
+pub struct Namer {
+    /// The pointer that the commit replaces.
+    pub pointer: TablePointer,
+    /// This cluster.
+    pub cluster: Uuid,
+    /// The number of the newest catalog in an image that has the table.
+    pub catalog: u64,
+    /// A random number.
+    pub random: u64,
+}
+
+impl Namer {
+    pub(crate) fn generation(&self) -> u64 {
+        self.pointer.generation + 1
+    }
+
+    pub(crate) fn next(&mut self, file_type: FileType, crc: u32, tag: u64) -> String {
+        self.random = self.random.wrapping_add(1);
+        let Self { pointer, cluster, catalog, random } = self.clone();
+        let (table, table_id, generation) =
+            (&*pointer.name, pointer.table_id.into(), self.generation());
+        FileName { table, table_id, cluster, generation, catalog, crc, tag, random, file_type }
+            .whole()
+    }
+}
+
+/// Checks the bytes that the CRC in a name covers.
+pub(crate) fn check(name: &str, bytes: &[u8]) -> crate::Result<()> {
+    let is_intact =
+        FileName::parse(name).is_some_and(|name| name.crc == crc_fast::crc32_iscsi(bytes));
+    if is_intact { Ok(()) } else { Err(crate::Error::Checksum) }
+}

@@ -1,0 +1,15 @@
+//! Parquet files. The footer has the CRC of each column chunk, and the name that of the footer.
+
+mod read;
+mod write;
+
+pub use read::{Stored, footer_bytes};
+pub(crate) use write::{Finished, delete_file, finish, open, write_rows};
+
+/// The key of the footer with the CRCs, in hexadecimal and in the order of the chunks.
+const CHECKSUMS: &str = "chronik.crc32c";
+/// Iceberg's IDs of the columns of a delete file.
+pub(crate) const FILE_PATH_ID: i32 = 2_147_483_546;
+const POSITION_ID: i32 = 2_147_483_545;
+/// The rows that are converted at a time.
+const STEP_ROWS: usize = 4096;

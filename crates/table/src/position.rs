@@ -1,0 +1,69 @@
+//! Positions: where a table continues to read a partition.
+
+use chronik_metadata::record::TablePosition;
+
+use crate::mutations;
+
+/// The log of a leader.
+#[derive(Clone, Copy, Debug)]
+pub struct LogState {
+    /// The broker.
+    pub replica: i32,
+    /// The log start offset.
+    pub start: i64,
+    /// The end of the epoch of the position; the log end offset if the position has none.
+    pub epoch_end: i64,
+    /// Compaction has removed tombstones below this offset.
+    pub purged_end: i64,
+}
+
+/// The place of the next read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Resumption {
+    /// The offset.
+    pub from: i64,
+    /// The offsets that were deleted before they were read.
+    pub lost: i64,
+    /// Whether the log has lost records that the table has.
+    pub has_diverged: bool,
+    /// Whether the records from here on replace all rows of the partition.
+    pub restarts: bool,
+}
+
+/// Compares a position with the log. A partition without one is read from its start.
+#[must_use]
+pub fn resume(position: Option<TablePosition>, log: &LogState, is_keyed: bool) -> Resumption {
+    let Some(position) = position else {
+        return Resumption { from: log.start, ..Resumption::default() };
+    };
+    let has_diverged = log.epoch_end < position.offset && !mutations::skip_table_epoch();
+    let from = if has_diverged { log.epoch_end } else { position.offset };
+    // Each replica removes tombstones at its own time, and has removed their values before.
+    let is_same_log = (position.purged_end, position.replica) == (log.purged_end, log.replica);
+    let restarts =
+        is_keyed && log.purged_end > from && !is_same_log && !mutations::ignore_table_purges();
+    let lost = (log.start - from).max(0);
+    Resumption {
+        from: if restarts { log.start } else { from + lost },
+        lost,
+        has_diverged,
+        restarts,
+    }
+}
+
+/// The position after a read up to `offset`.
+#[must_use]
+pub fn after_read(partition: i32, (offset, epoch): (i64, i32), log: &LogState) -> TablePosition {
+    let (purged_end, replica) =
+        if log.purged_end > offset { (log.purged_end, log.replica) } else { (0, 0) };
+    TablePosition { partition, offset, epoch, purged_end, replica }
+}
+
+/// The position in a partition that a restore has brought back up to `end`. Otherwise the table would skip new records.
+#[must_use]
+pub fn restored(position: TablePosition, end: i64) -> TablePosition {
+    match position.offset > end && !mutations::keep_table_positions() {
+        true => TablePosition { offset: end, epoch: -1, ..position },
+        false => position,
+    }
+}

@@ -1,0 +1,248 @@
+//! Rows in memory, by column, and their form as Parquet's definition and repetition levels.
+//!
+//! **Invariant:** a null takes no memory, so a new column needs no entries for the earlier rows.
+
+use chronik_schema::typed::{Datum, Member};
+
+use crate::columns::{Column, Columns, Counters, Fields, Kind, id, rescaled};
+
+/// The values of one column.
+#[derive(Default)]
+pub(crate) struct Values {
+    /// For each value its *slot*: the index of the row, of the value of its struct, or of the item of its list.
+    slots: Vec<u32>,
+    /// Integers, the bits of doubles, and the two halves of each decimal.
+    pub numbers: Vec<i64>,
+    pub bytes: Vec<u8>,
+    /// The end of each value in `bytes`, or that of the items of each list or map.
+    pub ends: Vec<u32>,
+}
+
+/// One entry of a column in Parquet.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Level {
+    pub definition: i16,
+    pub repetition: i16,
+}
+
+/// See the module.
+#[derive(Default)]
+pub(crate) struct Rows {
+    /// By the ID of the column.
+    columns: Vec<Values>,
+    pub count: u32,
+    /// The approximate memory.
+    pub bytes: usize,
+    /// The first field of the current row that has no column.
+    unfit: Option<String>,
+}
+
+impl Rows {
+    #[inline]
+    fn values(&mut self, id: i32) -> Option<&mut Values> {
+        let index = usize::try_from(id).ok()?;
+        if index >= self.columns.len() {
+            self.columns.resize_with(index + 1, Values::default);
+        }
+        self.columns.get_mut(index)
+    }
+
+    /// Adds a value without content. Returns its index; `None` if the slot has one.
+    #[inline]
+    fn begin(&mut self, id: i32, slot: u32) -> Option<(u32, &mut Values)> {
+        self.bytes += 12;
+        let values = self.values(id).filter(|values| values.slots.last() != Some(&slot))?;
+        values.slots.push(slot);
+        Some((values.slots.len() as u32 - 1, values))
+    }
+
+    #[inline]
+    pub fn set_number(&mut self, id: i32, slot: u32, number: i64) -> Option<()> {
+        self.begin(id, slot).map(|(_, values)| values.numbers.push(number))
+    }
+
+    #[inline]
+    pub fn set_bytes(&mut self, id: i32, slot: u32, bytes: &[u8]) -> Option<()> {
+        self.bytes += bytes.len();
+        let (_, values) = self.begin(id, slot)?;
+        values.bytes.extend_from_slice(bytes);
+        values.ends.push(values.bytes.len() as u32);
+        Some(())
+    }
+
+    /// Adds a list or map with this number of items. Returns the slot of the first.
+    fn set_items(&mut self, id: i32, slot: u32, count: usize) -> Option<u32> {
+        // A null item takes memory when its levels are computed.
+        self.bytes += 4 * count;
+        let (_, values) = self.begin(id, slot)?;
+        let first = values.ends.last().copied().unwrap_or(0);
+        values.ends.push(first + count as u32);
+        Some(first)
+    }
+
+    pub fn set_headers(&mut self, headers: &[(&[u8], Option<&[u8]>)]) {
+        let Some(first) = self.set_items(id::HEADERS, self.count, headers.len()) else { return };
+        for ((key, value), slot) in headers.iter().zip(first..) {
+            self.begin(id::HEADER, slot);
+            self.set_bytes(id::HEADER_KEY, slot, String::from_utf8_lossy(key).as_bytes());
+            value.and_then(|value| self.set_bytes(id::HEADER_VALUE, slot, value));
+        }
+    }
+
+    /// Sets the fields of a value in the current row. Returns the name of the first one that has no column.
+    pub fn set_value(&mut self, columns: &mut Columns, value: Datum<'_>) -> Option<String> {
+        let members = match value {
+            Datum::Struct(members) => members,
+            other => vec![Member::declared("value", other)],
+        };
+        self.set_members(&mut columns.fields, self.count, &members, &mut columns.counters);
+        self.unfit.take()
+    }
+
+    fn set_members(
+        &mut self,
+        fields: &mut Fields,
+        slot: u32,
+        members: &[Member<'_>],
+        counters: &mut Counters,
+    ) {
+        let mut next = 0;
+        for member in members {
+            if matches!(member.value, Datum::Null) {
+                next += 1;
+                continue;
+            }
+            let column = fields.column_for(member, &mut next, counters);
+            if column.and_then(|column| self.set(column, slot, &member.value, counters)).is_none()
+                && self.unfit.is_none()
+            {
+                self.unfit = Some(member.name.chars().take(100).collect());
+            }
+        }
+    }
+
+    /// Sets a value that the column holds; `None` if the slot has one.
+    fn set(
+        &mut self,
+        column: &mut Column,
+        slot: u32,
+        value: &Datum<'_>,
+        counters: &mut Counters,
+    ) -> Option<()> {
+        column.kind.widen(value, counters);
+        let id = column.id;
+        let double = |number: f64| number.to_bits().cast_signed();
+        let number = match (&mut column.kind, value) {
+            (Kind::Double, Datum::Int(number)) => double((*number).into()),
+            (Kind::Double, Datum::Long(number) | Datum::Integer(number)) => double(*number as f64),
+            (_, Datum::Boolean(flag)) => (*flag).into(),
+            (_, Datum::Int(number) | Datum::Date(number)) => (*number).into(),
+            (
+                _,
+                Datum::Long(number)
+                | Datum::Integer(number)
+                | Datum::Timestamp { micros: number, .. },
+            ) => *number,
+            (_, Datum::Float(number)) => double((*number).into()),
+            (_, Datum::Double(number)) => double(*number),
+            (_, Datum::String(text) | Datum::Json(text)) => {
+                return self.set_bytes(id, slot, text.as_bytes());
+            }
+            (_, Datum::Binary(bytes)) => return self.set_bytes(id, slot, bytes),
+            (Kind::Decimal(_, to), Datum::Decimal { unscaled, scale, .. }) => {
+                let number = rescaled(*unscaled, *scale, *to)?;
+                return self.begin(id, slot).map(|(_, values)| {
+                    values.numbers.extend([(number >> 64) as i64, number as i64])
+                });
+            }
+            (Kind::Struct(fields), Datum::Struct(members)) => {
+                let (index, _) = self.begin(id, slot)?;
+                self.set_members(fields, index, members, counters);
+                return Some(());
+            }
+            (Kind::List(item), Datum::List(items)) => {
+                let first = self.set_items(id, slot, items.len())?;
+                return items
+                    .iter()
+                    .zip(first..)
+                    .try_for_each(|(one, slot)| self.set(item, slot, one, counters));
+            }
+            (Kind::Map(parts), Datum::Map(entries)) => {
+                let ([key, value], first) =
+                    (&mut **parts, self.set_items(id, slot, entries.len())?);
+                return entries.iter().zip(first..).try_for_each(|(entry, slot)| {
+                    self.set(key, slot, &entry.0, counters)?;
+                    self.set(value, slot, &entry.1, counters)
+                });
+            }
+            _ => return Some(()),
+        };
+        self.set_number(id, slot, number)
+    }
+
+    /// Calls `write` for each leaf of these columns, in order, with its levels and values.
+    pub fn into_leaves<E>(
+        mut self,
+        top: &[Column],
+        write: &mut impl FnMut(&Kind, &[Level], Values) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let rows = vec![Level::default(); self.count as usize];
+        top.iter().try_for_each(|column| self.descend(column, &rows, Level::default(), true, write))
+    }
+
+    /// `outer` has the entries of the parent. Those with the definition level of `full` are its slots.
+    fn descend<E>(
+        &mut self,
+        column: &Column,
+        outer: &[Level],
+        mut full: Level,
+        is_optional: bool,
+        write: &mut impl FnMut(&Kind, &[Level], Values) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let values = self.values(column.id).map(std::mem::take).unwrap_or_default();
+        let mut levels = outer.to_vec();
+        if is_optional {
+            let (mut present, slots) = (
+                values.slots.iter().peekable(),
+                levels.iter_mut().filter(|one| one.definition == full.definition),
+            );
+            for (level, slot) in slots.zip(0..) {
+                level.definition += i16::from(present.next_if(|own| **own == slot).is_some());
+            }
+            full.definition += 1;
+        }
+        let parts: &[Column] = match &column.kind {
+            Kind::Struct(fields) => {
+                return fields
+                    .columns()
+                    .try_for_each(|inner| self.descend(inner, &levels, full, true, write));
+            }
+            Kind::List(item) => std::slice::from_ref(item),
+            Kind::Map(parts) => &**parts,
+            leaf => return write(leaf, &levels, values),
+        };
+        let inner = Level { definition: full.definition + 1, repetition: full.repetition + 1 };
+        let (mut items, mut ends, mut start) =
+            (Vec::with_capacity(levels.len()), values.ends.iter(), 0);
+        for level in levels {
+            let end = if level.definition == full.definition {
+                ends.next().copied().unwrap_or(start)
+            } else {
+                start
+            };
+            items.push(if end > start {
+                Level { definition: inner.definition, ..level }
+            } else {
+                level
+            });
+            items.extend((start + 1..end).map(|_| inner));
+            start = end;
+        }
+        // The key of a map is required.
+        let is_key = |index: usize| parts.len() == 2 && index == 0;
+        parts
+            .iter()
+            .enumerate()
+            .try_for_each(|(index, part)| self.descend(part, &items, inner, !is_key(index), write))
+    }
+}
