@@ -62,6 +62,7 @@ pub(crate) fn required(acks: MetadataAcks, request: &Request) -> Durability {
         | Request::DeleteAcls(_)
         | Request::AlterMirror(_)
         | Request::AlterTier(_)
+        | Request::AlterTable(_)
         | Request::AlterClientQuotas(_) => false,
     };
     match acks {

@@ -12,6 +12,7 @@ mod alter_offline_replicas;
 pub(crate) mod alter_partition;
 mod alter_partition_reassignments;
 pub(crate) mod alter_scram_credentials;
+mod alter_table;
 pub(crate) mod alter_tier;
 mod bootstrap;
 mod broker_heartbeat;
@@ -44,6 +45,7 @@ pub use alter_partition_reassignments::{
     AlterPartitionReassignments, ReassignPartition, ReassignResult,
 };
 pub use alter_scram_credentials::{AlterScramCredentials, ScramChange};
+pub use alter_table::{AlterTable, TableChange, check_drop};
 pub use alter_tier::{
     AlterTier, PointerChange, PointerUpdate, RestoredPartitions, TierChange, check_empty,
     restored_shards,
@@ -165,6 +167,9 @@ impl Handlers<'_> {
                 let topics =
                     alter_mirror::TopicCreation { options, topic_configs, quota: &mut quota, seed };
                 Response::AlterMirror(alter_mirror::handle(topics, update, request))
+            }
+            Request::AlterTable(request) => {
+                Response::AlterTable(alter_table::handle(update, request))
             }
             Request::AlterTier(request) => {
                 Response::AlterTier(alter_tier::handle(options, update, seed, request))

@@ -25,6 +25,8 @@ chronik_types::define_mutations! {
     accept_pointer_of_old_incarnation;
     /// A pointer is accepted with any generation.
     ignore_pointer_generation;
+    /// A commit of a table need not have the next generation.
+    ignore_table_generation;
     /// If no replica is known to be complete, the last leader is elected without a comparison of the logs.
     elect_without_comparison;
     /// A broker whose disk is stalled keeps its partitions.

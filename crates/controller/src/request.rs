@@ -12,10 +12,10 @@ use crate::error::ApiError;
 use crate::handlers::{
     AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterConfigsResult, AlterMirror,
     AlterOfflineReplicas, AlterPartition, AlterPartitionReassignments, AlterPartitionResult,
-    AlterScramCredentials, AlterTier, Bootstrap, BrokerHeartbeat, BrokerHeartbeatReply, CreateAcls,
-    CreatePartitions, CreateTopicResult, CreateTopics, DeleteAcls, DeleteTopicResult, DeleteTopics,
-    ElectLeaderResult, ElectLeaders, IncrementalAlterConfigs, ReassignResult, Refusals,
-    RegisterBroker, TransferLeadership, UpdateFeatures,
+    AlterScramCredentials, AlterTable, AlterTier, Bootstrap, BrokerHeartbeat, BrokerHeartbeatReply,
+    CreateAcls, CreatePartitions, CreateTopicResult, CreateTopics, DeleteAcls, DeleteTopicResult,
+    DeleteTopics, ElectLeaderResult, ElectLeaders, IncrementalAlterConfigs, ReassignResult,
+    Refusals, RegisterBroker, TransferLeadership, UpdateFeatures,
 };
 
 /// The time and a random number, which the driver provides for each request.
@@ -54,6 +54,7 @@ pub enum Request {
     AlterClientQuotas(AlterClientQuotas),
     AlterMirror(AlterMirror),
     AlterTier(AlterTier),
+    AlterTable(AlterTable),
 }
 
 /// The response to the request of the same name. An `Err` of the whole response means that the whole
@@ -83,6 +84,7 @@ pub enum Response {
     AlterClientQuotas(Vec<Result<(), ApiError>>),
     AlterMirror(Result<Refusals, ApiError>),
     AlterTier(Result<(), ApiError>),
+    AlterTable(Result<(), ApiError>),
     /// A response to a client that has exceeded its mutation quota.
     Throttled {
         response: Box<Self>,
@@ -103,6 +105,7 @@ impl Request {
             Self::TransferLeadership(request) => Some(request.broker_id),
             Self::AlterOfflineReplicas(request) => Some(request.broker_id),
             Self::AlterTier(request) => Some(request.broker_id),
+            Self::AlterTable(request) => Some(request.broker_id),
             _ => None,
         }
     }
@@ -131,6 +134,7 @@ impl Request {
             | Self::BrokerHeartbeat(_)
             | Self::AlterMirror(_)
             | Self::AlterTier(_)
+            | Self::AlterTable(_)
             | Self::AlterOfflineReplicas(_)
             // An entry exists once.
             | Self::CreateAcls(_)

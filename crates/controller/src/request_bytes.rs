@@ -56,6 +56,7 @@ impl Request {
             // Brokers split their changes, and limit definitions.
             | Self::AlterMirror(_)
             | Self::AlterTier(_)
+            | Self::AlterTable(_)
             | Self::AlterOfflineReplicas(_)
             | Self::Bootstrap(_)
             | Self::RegisterBroker(_)

@@ -222,6 +222,9 @@ fn replace_configs(
     mirrors::check_configs(update.image(), &target, configs)?;
     let current = update.image().configs(&target);
     check_min_isr(update.image(), &target, &current, configs)?;
+    if let ConfigResource::Topic(name) = &target {
+        crate::tables::check_configs(options, update.image(), name, configs)?;
+    }
     tiers::change_configs(options, update, &target, configs)?;
     let mut changed = BTreeSet::new();
     for (name, value) in configs {

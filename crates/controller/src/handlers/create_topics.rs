@@ -165,6 +165,7 @@ pub(super) fn create_topic(
     resolved.check?;
     check_topic_caching(update.image(), &topic.name, &configs)?;
     tiers::check_new_topic(update.image(), &topic.name, &configs)?;
+    crate::tables::check_configs(options, update.image(), &topic.name, &configs)?;
     let new = partitions(options, update.image(), seed, topic)?;
     schema_topic::check_configs(update.image(), &topic.name, new.len(), &configs)?;
     new.check_limit(update.image(), &topic.name)?;

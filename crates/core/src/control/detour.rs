@@ -18,7 +18,9 @@ use crate::control::{self, Content, kind};
 use crate::{Core, mutations};
 
 /// The calls that can take a detour.
-const KINDS: [u16; 9] = [
+const KINDS: [u16; 11] = [
+    kind::ASK_TABLE_WRITER,
+    kind::READ_FOR_TABLE,
     kind::ADD_PARTITIONS,
     kind::APPEND,
     kind::APPEND_DEAD_LETTERS,

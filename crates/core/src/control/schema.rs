@@ -10,7 +10,10 @@ use chronik_coordinator::share_state::{
     SharePartitionKey, StateChange, StateEpoch, StateRequest, StateSummary, StoredDelivery,
     StoredRange, StoredState, Write,
 };
-use chronik_metadata::record::{FinalOffset, Halt, Mirror, TierCatalog, TierPointer, TierRestore};
+use chronik_metadata::record::{
+    FinalOffset, Halt, Mirror, TableCommit, TablePosition, TableTokenKey, TierCatalog, TierPointer,
+    TierRestore,
+};
 use chronik_metadata::{FeatureRange, InternalEndpoint, Listener, ProducerIdBlock, StorageHealth};
 use chronik_security::acl::{
     Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType,
@@ -61,6 +64,7 @@ messages! {
         27 = AlterMirror(request),
         28 = AlterTier(request),
         29 = AlterOfflineReplicas(request),
+        30 = AlterTable(request),
     }
     enum Response {
         1 = Bootstrap,
@@ -85,6 +89,7 @@ messages! {
         27 = AlterMirror(result),
         28 = AlterTier(result),
         29 = AlterOfflineReplicas(result),
+        30 = AlterTable(result),
         19 = Throttled { response, throttle_time_ms },
     }
     struct AllocateProducerIds { 1 = broker_id, 2 = broker_epoch }
@@ -111,6 +116,10 @@ messages! {
     enum PartitionFact { 1 = SourceEpoch(epoch), 2 = CaughtUp(time), 3 = Halted(halt), 4 = Final(end) }
     struct Halt { 1 = kind, 2 = text }
     struct FinalOffset { 1 = offset, 2 = aborted, 3 = source_end }
+    struct AlterTable { 1 = broker_id, 2 = broker_epoch, 3 = change }
+    enum TableChange { 1 = Commit(commit), 2 = Restore(commit), 3 = Drop { name, table_id }, 4 = TokenKey(key) }
+    struct TableTokenKey { 1 = key }
+    struct TablePosition { 1 = partition, 2 = offset, 3 = epoch, 4 = purged_end, 5 = replica }
     struct AlterTier { 1 = broker_id, 2 = broker_epoch, 3 = change }
     enum TierChange {
         1 = Pointers(updates),
@@ -228,6 +237,7 @@ converted! {
     Box<Mirror> as Vec<u8>: |mirror| prost::Message::encode_to_vec(mirror), |bytes| prost::Message::decode(&*bytes).ok();
     Box<TierPointer> as TierPointer: |pointer| TierPointer::clone(pointer), |pointer| Some(Self::new(pointer));
     TierPointer as Vec<u8>: prost::Message::encode_to_vec, |bytes| prost::Message::decode(&*bytes).ok();
+    Box<TableCommit> as Vec<u8>: prost::Message::encode_to_vec, |bytes| prost::Message::decode(&*bytes).ok();
     Box<TierRestore> as Vec<u8>: prost::Message::encode_to_vec, |bytes| prost::Message::decode(&*bytes).ok();
     BrokerEpoch as i64: |epoch| epoch.0, |epoch| Some(Self(epoch));
     BrokerId as i32: |id| id.0, |id| Some(Self(id));

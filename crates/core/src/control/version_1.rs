@@ -17,7 +17,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use chronik_config_keys::is_schema_key;
+use chronik_config_keys::{is_schema_key, is_table_key};
 use chronik_controller::*;
 use chronik_coordinator::share_state::{Outcome as StateOutcome, StateRequest};
 use chronik_metadata::{
@@ -167,6 +167,7 @@ layouts! {
         27 = AlterMirror(request),
         28 = AlterTier(request),
         29 = AlterOfflineReplicas(request),
+        30 = AlterTable(request),
     }
     enum Response {
         1 = Bootstrap,
@@ -191,6 +192,7 @@ layouts! {
         27 = AlterMirror(result),
         28 = AlterTier(result),
         29 = AlterOfflineReplicas(result),
+        30 = AlterTable(result),
         19 = Throttled { response, throttle_time_ms },
     }
     struct AllocateProducerIds { broker_id, broker_epoch }
@@ -268,7 +270,14 @@ macro_rules! later_versions {
     )+};
 }
 
-later_versions!(StateRequest, StateOutcome, AlterMirror, AlterTier, AlterOfflineReplicas);
+later_versions!(
+    StateRequest,
+    StateOutcome,
+    AlterMirror,
+    AlterTier,
+    AlterOfflineReplicas,
+    AlterTable
+);
 later_versions!(chronik_types::TopicPartition, LogExtents, NewerImage, Detour);
 
 /// The number of fields of [`CreatedTopic`].
@@ -278,7 +287,7 @@ const CREATED_TOPIC_FIELDS: u8 = 4;
 impl Positional for CreatedTopic {
     fn encode(&self, out: &mut Vec<u8>) {
         let mut configs = self.configs.to_vec();
-        configs.retain(|config| !is_schema_key(&config.name));
+        configs.retain(|config| !is_schema_key(&config.name) && !is_table_key(&config.name));
         let sizes = (self.num_partitions, self.replication_factor);
         ((CREATED_TOPIC_FIELDS, self.topic_id), (sizes, configs)).encode(out);
     }

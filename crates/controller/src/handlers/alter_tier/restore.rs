@@ -58,6 +58,7 @@ pub fn check_empty(image: &MetadataImage) -> Result<(), ApiError> {
     let reason = match topics.find(|name| !is_internal_log(name) && *name != TRANSACTION_STATE) {
         _ if image.tier_state().restore.is_some() => "is the result of another restore".to_owned(),
         _ if image.mirrors().next().is_some() => "has a mirror".to_owned(),
+        None if image.tables().next().is_some() => "has a table".to_owned(),
         Some(name) => format!("has the topic {name}"),
         None => return Ok(()),
     };

@@ -1,0 +1,111 @@
+//! AlterTable: creates, commits, restores and drops tables. Only brokers send it.
+//!
+//! **Invariants**
+//! - A commit has the generation after that of its table, so of two writers one wins, and the other changes nothing.
+//! - Each change can be repeated after an unknown outcome.
+//!
+//! **Not here:** the settings of topics (`tables`), the files (`chronik-table`).
+
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::{Change, RemoveTable, RestoreState, TableCommit, TableTokenKey};
+use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, Uuid};
+
+use crate::broker_lifecycle::check_epoch;
+use crate::error::ApiError;
+use crate::features::check_recovery_level;
+use crate::metadata_update::MetadataUpdate;
+use crate::mutations;
+use crate::tables::has_running_table;
+
+/// A change by a broker.
+#[derive(Clone, Debug)]
+pub struct AlterTable {
+    /// The broker.
+    pub broker_id: BrokerId,
+    /// The epoch of its incarnation.
+    pub broker_epoch: BrokerEpoch,
+    /// The change.
+    pub change: TableChange,
+}
+
+/// The kinds of changes. One that is outdated has no effect and no error: the image tells the outcome.
+#[derive(Clone, Debug)]
+pub enum TableChange {
+    /// Creates a table with generation 0, or commits the next one.
+    Commit(Box<TableCommit>),
+    /// Creates a table of a catalog, or a further part of its positions.
+    Restore(Box<TableCommit>),
+    /// Drops the table with this ID.
+    Drop {
+        /// Its name.
+        name: String,
+        /// Its ID.
+        table_id: Uuid,
+    },
+    /// Sets the key of tokens, unless there is one.
+    TokenKey(TableTokenKey),
+}
+
+pub(super) fn handle(update: &mut MetadataUpdate, request: AlterTable) -> Result<(), ApiError> {
+    let image = update.image();
+    check_recovery_level(image, "A table")
+        .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
+    check_epoch(image, request.broker_id, request.broker_epoch)?;
+    let change = match request.change {
+        TableChange::Commit(commit) => {
+            is_next(image, &commit).then_some(Change::TableCommit(commit))
+        }
+        TableChange::Restore(commit) => {
+            let is_creating = image
+                .running_restore()
+                .is_some_and(|restore| restore.state() == RestoreState::Creating);
+            let is_free =
+                image.table(&commit.pointer.name).is_none_or(|old| *old.pointer == commit.pointer);
+            (is_creating && is_free).then_some(Change::TableCommit(commit))
+        }
+        TableChange::Drop { name, table_id } => {
+            check_drop(image, &name)?;
+            let is_meant =
+                image.table(&name).is_some_and(|old| old.pointer.table_id == table_id.into());
+            is_meant.then_some(Change::RemoveTable(RemoveTable { name }))
+        }
+        TableChange::TokenKey(key) => {
+            image.table_token_key().is_empty().then_some(Change::TableTokenKey(key))
+        }
+    };
+    update.push_all(change);
+    Ok(())
+}
+
+fn is_next(image: &MetadataImage, TableCommit { pointer, .. }: &TableCommit) -> bool {
+    let is_running =
+        image.topic(pointer.topic_id.into()).is_some_and(|topic| has_running_table(topic));
+    image.running_restore().is_none()
+        && match image.table(&pointer.name) {
+            None => is_running && pointer.generation == 0,
+            Some(old) => {
+                let is_next = old.pointer.generation.checked_add(1) == Some(pointer.generation);
+                old.pointer.table_id == pointer.table_id
+                    && (is_next || mutations::ignore_table_generation())
+            }
+        }
+}
+
+/// Checks that no topic writes to the table.
+///
+/// # Errors
+/// The remedy.
+pub fn check_drop(image: &MetadataImage, name: &str) -> Result<(), ApiError> {
+    match image
+        .topic_named(name)
+        .filter(|topic| has_running_table(topic) && image.table_of(topic).is_some())
+    {
+        Some(_) => Err(ApiError::new(
+            ErrorCode::PolicyViolation,
+            format!(
+                "The table {name} is running. Pause it first: `chronik topic alter {name} -c table.enable=false`."
+            ),
+        )),
+        None => Ok(()),
+    }
+}
