@@ -94,6 +94,9 @@ pub struct ClusterRight {
 
 /// The authorized client of such an API.
 pub trait Caller: Sync {
+    /// Whether the client has this right on a topic.
+    fn may(&self, operation: chronik_security::acl::Operation, topic: &str) -> bool;
+
     /// Adds a change that has not passed the controller to the audit log.
     fn audit_change(&self, action: &str);
 

@@ -208,6 +208,7 @@ impl Partition {
         runtime: &Arc<LeaderRuntime>,
     ) {
         self.mode.write().clone_from(mode);
+        self.log.set_reader_position(mode.reader_position.unwrap_or(Offset::ZERO));
         if self.is_leader() {
             self.lead(state, runtime);
         }

@@ -95,6 +95,8 @@ pub struct LogConfig {
     /// A coordinator reads the whole log when it starts. Therefore it is compacted earlier, including its
     /// active segment.
     pub is_coordinator_log: bool,
+    /// Whether retention and compaction stay below the position of a reader.
+    pub has_reader: bool,
     /// `max.message.bytes`. Validation enforces it before the append.
     pub max_message_bytes: usize,
     /// `write.caching`.
@@ -124,6 +126,7 @@ impl Default for LogConfig {
             max_compaction_lag_ms: i64::MAX,
             delete_retention_ms: 86_400_000,
             is_coordinator_log: false,
+            has_reader: false,
             max_message_bytes: 1_048_588,
             write_caching: WriteCaching::Off,
             producer_id_expiration_ms: 86_400_000,

@@ -2,6 +2,7 @@
 //!
 //! **Invariants**
 //! - A hold is in memory only, and ends when it is dropped.
+//! - A log with a reader keeps all records until it is told the position of that reader.
 //! - It does not stop a compaction that has begun, and no call of [`Log::set_start`].
 
 use std::sync::Arc;
@@ -23,6 +24,14 @@ impl Log {
         self.lock().holds.push(from);
         Hold { log: Arc::clone(self), from }
     }
+
+    /// Sets the offset from which the records stay as they are while the configuration says that the log has a reader.
+    pub fn set_reader_position(&self, position: Offset) {
+        let mut state = self.lock();
+        if std::mem::replace(&mut state.reader_position, position) < position {
+            self.schedule_compaction(&mut state);
+        }
+    }
 }
 
 impl Drop for Hold {
@@ -38,6 +47,7 @@ impl Drop for Hold {
 impl LogState {
     /// The lowest offset that a hold keeps.
     pub(crate) fn held_from(&self) -> Offset {
-        self.holds.iter().copied().min().unwrap_or(Offset(i64::MAX))
+        let of_reader = self.config.has_reader.then_some(self.reader_position);
+        self.holds.iter().copied().chain(of_reader).min().unwrap_or(Offset(i64::MAX))
     }
 }

@@ -118,6 +118,8 @@ pub(crate) struct LogState {
     pub(crate) unflushable_segment: Option<Offset>,
     /// The offsets of the holds.
     pub(crate) holds: Vec<Offset>,
+    /// See [`Log::set_reader_position`].
+    pub(crate) reader_position: Offset,
     /// `None` until the first record is journaled.
     pub(crate) written: Option<Box<WrittenLog>>,
 }

@@ -105,6 +105,7 @@ pub(crate) fn recover(
         closed: false,
         unflushable_segment: None,
         holds: Vec::new(),
+        reader_position: Offset::ZERO,
         written: Some(written),
     })
 }

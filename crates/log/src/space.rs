@@ -5,6 +5,13 @@ use std::path::PathBuf;
 use crate::volume::Volume;
 
 impl Volume {
+    /// Whether a disk has less than twice `journal.free.bytes.floor`.
+    #[must_use]
+    pub fn is_nearly_full(&self) -> bool {
+        let floor = self.shared.options.journal.free_bytes_floor;
+        self.shared.journal.dir_with_less_free(floor.saturating_mul(2)).is_some()
+    }
+
     /// The directory whose disk is full: a data directory, or that of the journal.
     ///
     /// A disk becomes full below `journal.free.bytes.floor`, and stays full until it has a quarter more.

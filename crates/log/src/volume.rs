@@ -612,6 +612,7 @@ pub(crate) fn new_state(config: Arc<LogConfig>) -> LogState {
         closed: false,
         unflushable_segment: None,
         holds: Vec::new(),
+        reader_position: Offset::ZERO,
         written: None,
     }
 }

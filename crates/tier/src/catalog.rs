@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::{BufMut as _, Bytes};
 use chronik_config_keys::ConfigMap;
-use chronik_metadata::record::{Change, RemoveMirror, TierCatalog};
+use chronik_metadata::record::{Change, RemoveMirror, TableTokenKey, TierCatalog};
 use chronik_metadata::{MetadataImage, snapshot};
 use chronik_types::NewerFormat;
 use prost::Message as _;
@@ -32,7 +32,7 @@ pub struct Catalog {
 }
 
 impl Catalog {
-    /// Encodes the catalog without the mirrors, which have the credentials of other clusters.
+    /// Encodes the catalog without the mirrors, which have the credentials of other clusters, and without the key of tokens.
     #[must_use]
     pub fn write(&self) -> Vec<Bytes> {
         let mut image = self.image.clone();
@@ -42,6 +42,7 @@ impl Catalog {
             // Cannot fail, because the mirror exists.
             let _ = image.replay(&removal.into());
         }
+        let _ = image.replay(&Change::TableTokenKey(TableTokenKey::default()).into());
         let header = Header { defaults: self.defaults.clone() }.encode_to_vec();
         let mut head = [&MAGIC[..], &[FORMAT]].concat();
         head.put_u32_le(u32::try_from(header.len()).unwrap_or(u32::MAX));

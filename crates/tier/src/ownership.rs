@@ -60,6 +60,7 @@ impl Listing {
     pub fn may_write(&self, image: &MetadataImage) -> bool {
         foreign(image, &self.catalogs).is_none()
             && (self.without_own_since.is_none()
-                || image.pointers().all(|pointer| pointer.newest.is_none()))
+                || image.pointers().all(|pointer| pointer.newest.is_none())
+                    && image.tables().all(|table| table.pointer.generation == 0))
     }
 }

@@ -16,6 +16,8 @@ pub struct Retention {
     pub now_ms: i64,
     /// The size of the local records after the tier end.
     pub later_bytes: u64,
+    /// The records from this offset on must stay.
+    pub held_from: i64,
 }
 
 /// The result of [`Retention::trim`].
@@ -40,7 +42,8 @@ impl Retention {
     /// Whether all objects can be removed. This needs no store.
     #[must_use]
     pub fn empties(&self, pointer: &TierPointer) -> bool {
-        self.removes((pointer.bytes, pointer.max_timestamp), pointer.bytes)
+        pointer.end <= self.held_from
+            && self.removes((pointer.bytes, pointer.max_timestamp), pointer.bytes)
     }
 
     /// Whether [`Self::trim`] can change the pointer.
@@ -63,7 +66,8 @@ impl Retention {
             }
             // An object without timestamps is removed together with the next one that has some.
             let time = objects.entries().map(|entry| entry.max_timestamp).find(|time| *time >= 0);
-            if !self.removes((first.bytes, time.unwrap_or(-1)), total) {
+            if first.end > self.held_from || !self.removes((first.bytes, time.unwrap_or(-1)), total)
+            {
                 let max_timestamp =
                     objects.entries().map(|entry| entry.max_timestamp).fold(-1, i64::max);
                 let rest = with_start(pointer, first.first);

@@ -301,7 +301,7 @@ proptest! {
                 plain.retain(|object| object.end > pointer.log_start);
             } else if action < 4 {
                 let (ms, bytes) = if action == 1 { (-1, value * 20) } else { (value, -1) };
-                let retention = Retention { ms, bytes, now_ms: 100, later_bytes: 30 };
+                let retention = Retention { ms, bytes, now_ms: 100, later_bytes: 30, held_from: i64::MAX };
                 let (before, mut objects) = (pointer.clone(), Objects::new(&pointer, 0));
                 pointer = loop {
                     match retention.trim(&before, &mut objects) {

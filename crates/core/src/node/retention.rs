@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_log::Volume;
+use chronik_types::Offset;
 use tokio::time::MissedTickBehavior;
 
 use crate::Core;
@@ -41,6 +42,23 @@ async fn apply(core: &Arc<Core>, volume: Volume) {
         let open = move || logs.into_iter().for_each(|tp| _ = core.partitions.replica_by_id(tp));
         chronik_env::blocking(open).await;
     }
-    let report = chronik_env::blocking(move || volume.retention_round()).await;
+    let core = Arc::clone(core);
+    let round = move || {
+        hold_for_readers(&core, &volume);
+        volume.retention_round()
+    };
+    let report = chronik_env::blocking(round).await;
     tracing::debug!(?report, "retention applied");
+}
+
+/// A reader that has stopped must not fill the disk, which would stop the producers of all topics.
+fn hold_for_readers(core: &Core, volume: &Volume) {
+    let mut is_nearly_full = None;
+    for partition in core.partitions.all_open() {
+        if let Some(position) = partition.reader_position().filter(|_| volume.has_log(partition.tp))
+        {
+            let is_lifted = *is_nearly_full.get_or_insert_with(|| volume.is_nearly_full());
+            partition.log.set_reader_position(if is_lifted { Offset(i64::MAX) } else { position });
+        }
+    }
 }

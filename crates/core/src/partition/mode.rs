@@ -31,6 +31,8 @@ pub struct PartitionMode {
     /// The message for clients that cannot write.
     pub refusal: String,
     pub older: Option<Arc<dyn OlderRecords>>,
+    /// With [`TopicMode::has_reader`], the next offset that the reader needs.
+    pub reader_position: Option<Offset>,
 }
 
 /// How the logs of a topic are cleaned.
@@ -40,6 +42,8 @@ pub struct TopicMode {
     pub has_older_records: bool,
     /// The log start offset follows that of a source, instead of retention.
     pub is_copy: bool,
+    /// A feature needs all records, so retention and compaction stay below its position.
+    pub has_reader: bool,
 }
 
 impl Partition {
@@ -59,6 +63,12 @@ impl Partition {
                 Err(RequestError::with_message(ErrorCode::NotEnoughReplicas, mode.refusal.clone()))
             }
         }
+    }
+
+    /// The offset below which retention must stay, if there is one.
+    pub fn reader_position(&self) -> Option<Offset> {
+        let has_reader = self.settings.read().mode.has_reader;
+        has_reader.then(|| self.mode.read().reader_position.unwrap_or(Offset::ZERO))
     }
 
     /// The records outside the log.

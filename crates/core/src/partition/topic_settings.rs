@@ -71,6 +71,7 @@ impl TopicSettings {
             max_compaction_lag_ms: config.max_compaction_lag_ms,
             delete_retention_ms: config.delete_retention_ms,
             is_coordinator_log: internal,
+            has_reader: mode.has_reader && is_local,
             max_message_bytes: usize::try_from(config.max_message_bytes).unwrap_or(0),
             write_caching: match config.write_caching {
                 keys::WriteCaching::Off => WriteCaching::Off,
