@@ -70,6 +70,12 @@ impl Node {
         Some(self.broker.committed.borrow().image.broker(broker)?.internal.as_ref()?.host.clone())
     }
 
+    /// The catalog of tables.
+    #[must_use]
+    pub fn table_catalog(&self) -> chronik_features::tables::TableCatalog {
+        chronik_features::tables::TableCatalog(Arc::clone(&self.broker.features.tables))
+    }
+
     /// The schema registry.
     #[must_use]
     pub fn schema_registry(&self) -> SchemaRegistry {

@@ -5,18 +5,20 @@
 //! - Its tasks, own APIs, rights, messages, problems and metrics are in its module. The core and monitoring know only
 //!   [`chronik_core::feature::Feature`].
 //!
-//! **Not here:** decisions and formats (`chronik-tier`, `chronik-mirror`, `chronik-share`, `chronik-registry`).
+//! **Not here:** decisions and formats (`chronik-tier`, `chronik-table`, `chronik-mirror`, `chronik-share`, `chronik-registry`).
 
 #![allow(
     missing_docs,
     reason = "only the crates of the broker use these items, and most names say enough"
 )]
 
+mod committed;
 pub mod mirror;
 mod mutations;
 pub mod queues;
 pub mod registry;
 pub mod repair;
+pub mod tables;
 pub mod tier;
 
 use std::sync::Arc;
@@ -28,12 +30,14 @@ use crate::mirror::Mirrors;
 use crate::queues::Queues;
 use crate::registry::Registry;
 use crate::repair::Repairs;
+use crate::tables::{TableOptions, Tables};
 use crate::tier::{Tier, TierOptions};
 
 /// The options of the features that have some.
 #[derive(Clone, Default)]
 pub struct FeatureOptions {
     pub tier: TierOptions,
+    pub tables: TableOptions,
 }
 
 /// The features of a node.
@@ -43,6 +47,7 @@ pub struct Features {
     pub queues: Arc<Queues>,
     pub mirrors: Arc<Mirrors>,
     pub tier: Arc<Tier>,
+    pub tables: Arc<Tables>,
 }
 
 impl Features {
@@ -57,6 +62,7 @@ impl Features {
         let queues = Arc::new(Queues::new(coordinators));
         let mirrors = Arc::new(Mirrors::new(coordinators, &registry));
         let tier = Arc::new(Tier::new(coordinators, &registry, options.tier));
+        let tables = Arc::new(Tables::new(core, &tier, &registry, options.tables));
         // The write mode of a restore replaces that of a mirror.
         core.features.set(&[
             Arc::clone(&repairs) as _,
@@ -64,7 +70,8 @@ impl Features {
             Arc::clone(&queues) as _,
             Arc::clone(&mirrors) as _,
             Arc::clone(&tier) as _,
+            Arc::clone(&tables) as _,
         ]);
-        Self { repairs, registry, queues, mirrors, tier }
+        Self { repairs, registry, queues, mirrors, tier, tables }
     }
 }

@@ -1,6 +1,12 @@
 //! Mutations: bugs that tests and simulations switch on to show that their checks detect them.
 
 chronik_types::define_mutations! {
+    /// The pointer of a table is committed although its files are not stored.
+    commit_table_before_put;
+    /// A table has the records of aborted transactions.
+    add_aborted_rows;
+    /// Retention and compaction ignore the positions of tables.
+    skip_table_holds;
     /// A record of a share group is archived before its dead letter is written.
     archive_before_dead_letter;
     /// A batch of the schema registry is appended although the log has changed since its decision.

@@ -17,7 +17,7 @@
 pub mod api;
 pub(crate) mod cache;
 pub mod catalogs;
-mod collector;
+pub(crate) mod collector;
 mod commits;
 mod leader;
 mod load;
@@ -78,6 +78,8 @@ const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct TierOptions {
     /// `None` without `remote.log.storage.url`.
     pub store: Option<Arc<dyn ObjectStore>>,
+    /// Whether the store is a folder of a node without that key, which only the first table opens.
+    pub awaits_table: bool,
     /// `remote.log.storage.url`, for messages.
     pub url: String,
     /// `remote.log.upload.interval.ms`.
@@ -183,6 +185,14 @@ impl Tier {
         }
     }
 
+    /// Whether this node has a store.
+    pub(crate) fn has_store(&self, image: &MetadataImage) -> bool {
+        if image.tables().next().is_some() {
+            self.store.open();
+        }
+        self.store.exists()
+    }
+
     /// Whether the task of a led partition has begun.
     pub fn maintains(&self, tp: TopicPartition) -> bool {
         self.led.get(tp).is_some_and(|led| !led.partition.has_ended())
@@ -191,11 +201,12 @@ impl Tier {
 
 /// Runs all tasks. A broker without a store has none until another one has used a store.
 async fn run(tier: Arc<Tier>) {
-    let (mut committed, has_store) = (tier.core.committed.clone(), tier.options.store.is_some());
+    let mut committed = tier.core.committed.clone();
     let is_needed = committed.wait_for(|now| {
         let is_used =
             now.image.catalogs().next().is_some() || now.image.running_restore().is_some();
-        chronik_controller::check_tier_level(&now.image).is_ok() && (has_store || is_used)
+        chronik_controller::check_tier_level(&now.image).is_ok()
+            && (tier.has_store(&now.image) || is_used)
     });
     if tier.core.options.cluster.roles.broker && is_needed.await.is_ok() {
         let leader = led_partitions::run(&tier.core, Arc::clone(&tier), (tick(&tier), tick(&tier)));

@@ -1,12 +1,13 @@
-//! The APIs that features add to those of Kafka. Each requires a right on the cluster.
+//! The APIs that features add to those of Kafka. Each requires a right on the cluster, or checks those on topics.
 
 use chronik_controller::{ApiError, Request, Response};
 use chronik_core::controller::client::ControllerError;
 use chronik_core::feature::Caller;
-use chronik_features::{mirror, tier};
+use chronik_features::{mirror, tables, tier};
 use chronik_protocol::messages::{
-    AlterMirrorRequest, AlterMirrorResponse, AlterTierRequest, AlterTierResponse,
-    DescribeMirrorsRequest, DescribeMirrorsResponse, DescribeTierRequest, DescribeTierResponse,
+    AlterMirrorRequest, AlterMirrorResponse, AlterTableRequest, AlterTableResponse,
+    AlterTierRequest, AlterTierResponse, DescribeMirrorsRequest, DescribeMirrorsResponse,
+    DescribeTablesRequest, DescribeTablesResponse, DescribeTierRequest, DescribeTierResponse,
 };
 use chronik_types::{ErrorCode, Monotonic};
 use futures_util::future::BoxFuture;
@@ -15,18 +16,18 @@ use crate::authorization::{Authorize, unrestricted};
 use crate::request::context::RequestContext;
 
 macro_rules! feature_apis {
-    ($($handler:ident: $request:ident, $response:ident => $feature:ident, $serve:path, $right:path;)+) => {$(
+    ($($handler:ident: $request:ident, $response:ident => $feature:ident, $serve:path $(, $right:path)?;)+) => {$(
         unrestricted! { $response<'_> }
 
         impl<'a> Authorize<'a> for $request<'a> {
             type Denied = ();
 
-            fn authorize(&mut self, ctx: &RequestContext) -> Result<(), $response<'static>> {
-                if ctx.allows_cluster($right.operation) {
-                    return Ok(());
-                }
-                let error_code = ErrorCode::ClusterAuthorizationFailed.code();
-                Err($response { error_code, error_message: Some($right.denial.into()), ..Default::default() })
+            fn authorize(&mut self, _ctx: &RequestContext) -> Result<(), $response<'static>> {
+                $(if !_ctx.allows_cluster($right.operation) {
+                    let error_code = ErrorCode::ClusterAuthorizationFailed.code();
+                    return Err($response { error_code, error_message: Some($right.denial.into()), ..Default::default() });
+                })?
+                Ok(())
             }
         }
 
@@ -46,9 +47,15 @@ feature_apis! {
     describe_mirrors: DescribeMirrorsRequest, DescribeMirrorsResponse => mirrors, mirror::api::describe, mirror::api::DESCRIBE;
     alter_tier: AlterTierRequest, AlterTierResponse => tier, tier::api::alter, tier::api::ALTER;
     describe_tier: DescribeTierRequest, DescribeTierResponse => tier, tier::api::describe, tier::api::DESCRIBE;
+    alter_table: AlterTableRequest, AlterTableResponse => tables, tables::api::alter;
+    describe_tables: DescribeTablesRequest, DescribeTablesResponse => tables, tables::api::describe;
 }
 
 impl Caller for RequestContext {
+    fn may(&self, operation: chronik_security::acl::Operation, topic: &str) -> bool {
+        self.allows_topic(operation, topic)
+    }
+
     fn audit_change(&self, action: &str) {
         self.audit(chronik_core::audit::Kind::Change, action);
     }

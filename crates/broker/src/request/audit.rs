@@ -1,7 +1,8 @@
 //! The events of requests for the audit log.
 
 use chronik_controller::{
-    AlterMirror, AlterTier, MirrorChange, Request, TierChange, TopicReference,
+    AlterMirror, AlterTable, AlterTier, MirrorChange, Request, TableChange, TierChange,
+    TopicReference,
 };
 use chronik_core::audit::Kind;
 use chronik_security::acl::Acl;
@@ -78,6 +79,9 @@ pub(crate) fn describe(change: &Request) -> Option<String> {
             MirrorChange::Stop { .. } => format!("promote mirror {name}"),
             _ => format!("alter mirror {name}"),
         },
+        Request::AlterTable(AlterTable { change: TableChange::Drop { name, .. }, .. }) => {
+            format!("drop table {name}")
+        }
         Request::AlterTier(AlterTier { change: TierChange::Claim(_), .. }) => {
             "claim object store".to_owned()
         }

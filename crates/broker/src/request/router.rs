@@ -128,6 +128,8 @@ handlers! {
     DescribeMirrors => features::describe_mirrors;
     AlterTier => features::alter_tier;
     DescribeTier => features::describe_tier;
+    AlterTable => features::alter_table;
+    DescribeTables => features::describe_tables;
 }
 
 /// Processes one request.

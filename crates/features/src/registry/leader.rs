@@ -10,12 +10,12 @@ use chronik_core::leader_append::{LeaderAppend, Target};
 use chronik_core::partition::Partition;
 use chronik_core::partition::latch::Latch;
 use chronik_core::reader::isolation::IsolationLevel::ReadCommitted;
-use chronik_log::{AbortedTransaction, AppendOrigin, Log, ReadLimit, Visibility};
-use chronik_protocol::batch::{BatchHeader, batches};
+use chronik_log::{AppendOrigin, Log, ReadLimit, Visibility};
 use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 
 use super::messages::{LogPrefix, OTHER_RECORDS, ReadSchemas, SchemaBatches, WAIT_MAX};
+use crate::committed::committed;
 use crate::mutations;
 use crate::registry::Registry;
 
@@ -98,29 +98,15 @@ async fn committed_batches(
     limit: ReadLimit,
 ) -> Result<(Bytes, Offset), ErrorCode> {
     let fetched = registry.core.reader.read(log, Visibility::Stable, from, limit).await;
-    let (fetched, _) =
+    let (mut fetched, _) =
         fetched.map_err(|error| read_error_code(&registry.core, log.partition(), &error))?;
     if fetched.next_offset <= from {
         return Err(ErrorCode::OffsetNotAvailable);
     }
-    let mut committed = Vec::with_capacity(fetched.bytes);
-    for batch in fetched.chunks.iter().flat_map(|chunk| batches(chunk)) {
-        let (header, bytes) = batch.map_err(|_| ErrorCode::CorruptMessage)?;
-        if !header.attributes.is_control() && !is_aborted(&header, &fetched.aborted) {
-            committed.extend_from_slice(bytes);
-        }
+    if mutations::apply_aborted_schemas() {
+        fetched.aborted.clear();
     }
-    Ok((committed.into(), fetched.next_offset))
-}
-
-fn is_aborted(header: &BatchHeader, aborted: &[AbortedTransaction]) -> bool {
-    let contains = |transaction: &AbortedTransaction| {
-        transaction.producer_id == header.producer_id
-            && (transaction.first_offset..transaction.last_offset).contains(&header.base_offset)
-    };
-    header.attributes.is_transactional()
-        && aborted.iter().any(contains)
-        && !mutations::apply_aborted_schemas()
+    Ok((committed(&fetched)?.concat().into(), fetched.next_offset))
 }
 
 /// Appends a batch directly after a prefix.

@@ -104,6 +104,29 @@ impl RecordCheck {
         }
     }
 
+    /// Finds the schemas of a topic for its table, whether or not the topic validates them.
+    pub fn for_table(
+        registry: &Registry,
+        config: &TopicConfig,
+        topic: &Arc<str>,
+        replayed: Arc<Replayed>,
+    ) -> Self {
+        let (key, value) = (
+            Some(config.confluent_key_subject_name_strategy),
+            Some(config.confluent_value_subject_name_strategy),
+        );
+        Self::new(registry, SchemaRules { key, value, checks_payload: true }, topic, replayed)
+    }
+
+    /// The newest schema of the values, unless their subject depends on the name of each record.
+    pub fn latest_of_values(&self) -> Option<Schema> {
+        let (image, subject) = (&self.replayed.image, format!("{}-value", self.topic));
+        let stored = image
+            .latest_schema(&subject)
+            .filter(|_| self.rules.value == Some(SubjectNameStrategy::Topic))?;
+        image.parse(stored, &self.cache).ok()
+    }
+
     /// Whether the check parses schemas or payloads.
     pub fn is_costly(&self) -> bool {
         let rules = self.rules;
@@ -227,5 +250,31 @@ impl RecordCheck {
     fn unknown(&mut self, reason: String) -> String {
         self.doubt.get_or_insert(Doubt::UnknownSchema);
         reason
+    }
+}
+
+impl chronik_table::Schemas for RecordCheck {
+    fn of(&mut self, part: chronik_table::Part, framed: &Framed<'_>) -> Result<Schema, String> {
+        let (part, strategy) = match part {
+            chronik_table::Part::Key => (Part::Key, self.rules.key),
+            chronik_table::Part::Value => (Part::Value, self.rules.value),
+        };
+        let has_message = |(schema, message): &(Schema, Vec<usize>)| {
+            framed.payload(schema.format()).is_ok_and(|payload| payload.message == *message)
+        };
+        let is_same =
+            |last: &Accepted| last.id == framed.id && last.parsed.as_ref().is_some_and(has_message);
+        if !self.last_accepted(part).as_ref().is_some_and(is_same) {
+            let doubt = self.doubt;
+            let accepted =
+                self.accept(part, strategy.unwrap_or(SubjectNameStrategy::Topic), framed);
+            // Numbers look like schema IDs.
+            self.doubt = if matches!(part, Part::Key) { doubt } else { self.doubt };
+            *self.last_accepted(part) = Some(accepted?);
+        }
+        let parsed = self.last_accepted(part).as_ref().and_then(|last| last.parsed.as_ref());
+        parsed
+            .map(|(schema, _)| schema.clone())
+            .ok_or_else(|| "the schema is not parsed".to_owned())
     }
 }

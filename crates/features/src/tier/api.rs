@@ -85,9 +85,9 @@ pub async fn describe(
     request: &DescribeTierRequest<'_>,
 ) -> Result<DescribeTierResponse<'static>, ApiError> {
     let image = tier.core.image();
-    let has_store = tier.options.store.is_some();
+    let has_store = tier.has_store(&image);
     let mut response = DescribeTierResponse {
-        url: tier.options.url.clone().into(),
+        url: if has_store { tier.options.url.clone().into() } else { "".into() },
         is_backup_enabled: tier.core.options.controller().with_layers(
             &image,
             &ConfigMap::new(),
@@ -237,7 +237,7 @@ pub async fn alter(
 ) -> Result<AlterTierResponse<'static>, ApiError> {
     let image = tier.core.image();
     check_tier_level(&image)?;
-    if tier.options.store.is_none() {
+    if !tier.has_store(&image) {
         let message = format!(
             "Node {} has no object store. Set remote.log.storage.url, and restart it.",
             tier.core.options.node_id

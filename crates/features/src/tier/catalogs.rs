@@ -53,7 +53,7 @@ pub fn is_owner(tier: &Tier, image: &MetadataImage) -> bool {
 }
 
 /// The reason why it may not, unless that is a failed request.
-pub(super) fn obstacle(tier: &Tier, image: &MetadataImage) -> Option<Cause> {
+pub(crate) fn obstacle(tier: &Tier, image: &MetadataImage) -> Option<Cause> {
     let (listing, url, id) = (tier.listing.lock(), &tier.options.url, tier.core.cluster_id);
     if let Some(TierCatalog { number, .. }) = foreign(image, &listing.catalogs) {
         return Some(CauseKind::ForeignCatalog.because(format!(
@@ -96,7 +96,10 @@ pub(super) async fn run(tier: &Arc<Tier>) {
     let (mut listed_at, mut unstored, mut is_outdated) = (None::<Monotonic>, None, false);
     let mut retry =
         tier.core.retry("keep the catalog current", Backoff::new(tick, tick * RETRY_TICKS_MAX));
-    while tier.options.store.is_some() {
+    if tier.core.committed.clone().wait_for(|now| tier.has_store(&now.image)).await.is_err() {
+        return;
+    }
+    loop {
         let (image, now) = (tier.core.image(), tier.core.now());
         let age = newest(tier, &image).map(|newest| {
             Duration::from_millis(tier.core.env.clock.wall().0.abs_diff(newest.time_ms))

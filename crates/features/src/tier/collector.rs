@@ -17,8 +17,8 @@ use futures_util::future::try_join_all;
 
 use super::store::Operation;
 use super::{catalogs, verify};
-use crate::mutations;
 use crate::tier::Tier;
+use crate::{mutations, tables};
 
 const DELETIONS_AT_ONCE: usize = 16;
 
@@ -65,6 +65,7 @@ async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {
     delete_catalogs(tier, own, &listed, base.number).await?;
     delete_objects(tier, own, &content.image, |name| is_decided(&content.image, base.number, name))
         .await?;
+    let mut taken_over = Vec::new();
     // No catalog is written during a restore, so this base has all its topics.
     for taken in content.image.tier_state().restore.iter().flat_map(|restore| &restore.taken_over) {
         let cluster = taken.cluster_id.into();
@@ -73,8 +74,10 @@ async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {
             delete_catalogs(tier, cluster, &listed, taken.catalog).await?;
             // No pointer of this cluster can add an object with another ID.
             delete_objects(tier, cluster, &content.image, |_| true).await?;
+            taken_over.push(cluster);
         }
     }
+    tables::collector::collect(tier, (own, &taken_over), &content.image, base.number).await?;
     if is_own(&tier.core.image(), &base) {
         // After a failure, the next run repeats this one.
         let _ = super::send(tier, TierChange::Forget(base.number)).await;
@@ -92,7 +95,7 @@ async fn delete_catalogs(
     delete(tier, &old.map(|catalog| names::catalog(cluster, catalog)).collect::<Vec<_>>()).await
 }
 
-async fn delete(tier: &Tier, names: &[String]) -> Result<(), Cause> {
+pub(crate) async fn delete(tier: &Tier, names: &[String]) -> Result<(), Cause> {
     let store = &tier.store;
     for part in names.chunks(DELETIONS_AT_ONCE) {
         let image = tier.core.image();

@@ -337,10 +337,12 @@ async fn retain(tier: &Arc<Tier>, partition: &Arc<Partition>, limit: Offset) -> 
         if expires { (config.retention_ms, config.retention_bytes) } else { (-1, -1) };
     let old = pointer_for(partition, TierKind::Tiered);
     let later_bytes = log.bytes_between(Offset(old.end), log.end());
-    let retention = Retention { ms, bytes, now_ms: tier.core.env.clock.wall().0, later_bytes };
+    let held_from = partition.reader_position().unwrap_or(Offset(i64::MAX));
+    let now_ms = tier.core.env.clock.wall().0;
+    let retention = Retention { ms, bytes, now_ms, later_bytes, held_from: held_from.0 };
     let mut new = trim(tier, &retention, &old).await.map_err(|cause| cause.text)?;
     if new.newest.is_none()
-        && let Some(start) = by_retention((ms, bytes), Offset(i64::MAX)).await?
+        && let Some(start) = by_retention((ms, bytes), held_from).await?
     {
         new = with_start(&new, start.0);
     }

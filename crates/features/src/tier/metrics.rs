@@ -11,7 +11,7 @@ use crate::tier::store::Operation;
 use crate::tier::{Tier, catalogs, report};
 
 pub(super) fn encode(tier: &Tier, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-    let (image, series) = (tier.core.image(), usize::from(tier.options.store.is_some()));
+    let (image, series) = (tier.core.image(), usize::from(tier.store.exists()));
     let (totals, store, now) = (report::totals(tier), &tier.store, tier.core.env.clock.wall().0);
     let age = catalogs::newest(tier, &image)
         .map(|newest| now.saturating_sub(newest.time_ms).max(0) as f64 / 1000.0);

@@ -74,12 +74,12 @@ pub fn causes(tier: &Tier, image: &MetadataImage) -> Vec<(Option<TopicPartition>
     let (now, led) = (tier.core.now(), all_led(tier));
     let is_needed =
         led.iter().any(|led| TierSettings::of(tier, &led.partition).kind != TierKind::Off);
-    let failure = match tier.options.store {
-        None => is_needed.then(|| {
+    let failure = match tier.store.exists() {
+        false => is_needed.then(|| {
             CauseKind::NoStore
                 .because("This node leads tiered partitions, but has no remote.log.storage.url.")
         }),
-        Some(_) => tier.store.failure(),
+        true => tier.store.failure(),
     };
     let restore = tier.restore_failure.lock().clone().filter(|_| image.running_restore().is_some());
     let own = [failure, catalogs::obstacle(tier, image), restore].into_iter().flatten();

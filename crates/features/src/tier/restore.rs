@@ -199,6 +199,9 @@ async fn create(tier: &Tier, restore: &TierRestore) -> Result<(), String> {
         }
         refusals.iter().for_each(|error| tracing::warn!(%error, "the restore omits a setting"));
     }
+    crate::tables::restore(&tier.core, &content.image)
+        .await
+        .map_err(|error| format!("The tables are not created: {error}"))?;
     let own = tier.core.image();
     let parts =
         restored_topics(&content.image).flat_map(|topic| partitions(tier, &own, &content, topic));

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -96,6 +96,7 @@ type Confirmation = (u64, Result<(), Cause>);
 /// See the module.
 pub struct Store {
     inner: Option<Arc<dyn ObjectStore>>,
+    is_open: AtomicBool,
     url: String,
     pub limits: TierLimits,
     pub clock: Arc<dyn Clock>,
@@ -121,6 +122,7 @@ impl Store {
         });
         Self {
             inner: options.store.clone(),
+            is_open: AtomicBool::new(!options.awaits_table),
             url: options.url.clone(),
             limits: options.limits,
             clock,
@@ -129,6 +131,15 @@ impl Store {
             identity: Mutex::default(),
             confirmations: (AtomicU64::new(0), tokio::sync::Mutex::new((0, Ok(())))),
         }
+    }
+
+    /// See [`TierOptions::awaits_table`].
+    pub(super) fn open(&self) {
+        self.is_open.store(true, Ordering::Release);
+    }
+
+    pub(super) fn exists(&self) -> bool {
+        self.inner.is_some() && self.is_open.load(Ordering::Acquire)
     }
 
     fn lane(&self, operation: Operation) -> &Lane {
@@ -154,7 +165,7 @@ impl Store {
     }
 
     /// The first type of request that fails.
-    pub(super) fn failure(&self) -> Option<Cause> {
+    pub(crate) fn failure(&self) -> Option<Cause> {
         let now = self.clock.monotonic();
         let mut failures =
             self.lanes.iter().filter_map(|lane| lane.requests.lock().failure.clone());
@@ -164,7 +175,7 @@ impl Store {
     /// The cause for a failed request.
     pub fn cause(&self, operation: Operation, error: &StoreError) -> Cause {
         let kind = match error.kind {
-            _ if self.inner.is_none() => return CauseKind::NoStore.because(&error.message),
+            _ if !self.exists() => return CauseKind::NoStore.because(&error.message),
             StoreErrorKind::Denied => CauseKind::Denied,
             _ => CauseKind::StoreFailed,
         };
@@ -204,6 +215,7 @@ impl Store {
         let inner = self
             .inner
             .as_deref()
+            .filter(|_| self.exists())
             .ok_or_else(|| other("This node has no remote.log.storage.url.".into()))?;
         let (lane, mut attempt) = (self.lane(operation), 0);
         let _slot = lane.slots.acquire().await;
@@ -290,7 +302,7 @@ impl Store {
 
     /// Checks with a request that begins after this call that the store is the one with the catalogs, and not an empty
     /// mount point, for example. Concurrent calls share requests.
-    pub(super) async fn confirm(&self) -> Result<(), Cause> {
+    pub(crate) async fn confirm(&self) -> Result<(), Cause> {
         let (begun, last) = &self.confirmations;
         let earlier = begun.load(Ordering::SeqCst);
         let mut last = last.lock().await;
@@ -317,7 +329,7 @@ impl Store {
     }
 
     /// The size of an object; `None` if it is missing.
-    pub(super) async fn size(&self, name: &str) -> Result<Option<u64>, Cause> {
+    pub(crate) async fn size(&self, name: &str) -> Result<Option<u64>, Cause> {
         match self.call(Operation::Get, (0, TIMEOUT), |store| store.size(name)).await {
             Err(error) if error.kind == StoreErrorKind::NotFound => Ok(None),
             size => size.map(Some).map_err(|error| self.cause(Operation::Get, &error)),
@@ -355,7 +367,7 @@ impl Store {
     }
 
     /// Downloads bytes until `check` accepts them, within the rate for downloads. `check` runs on the blocking pool.
-    pub(super) async fn get_checked<T: Send + 'static>(
+    pub(crate) async fn get_checked<T: Send + 'static>(
         &self,
         name: &str,
         range: Option<Range<u64>>,

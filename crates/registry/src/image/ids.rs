@@ -96,6 +96,14 @@ impl SchemaImage {
         self.find_use(id, &self.resolve_alias(&subject::normalize(subject))).is_some()
     }
 
+    /// The schema of the newest version of a subject that is not deleted.
+    #[must_use]
+    pub fn latest_schema(&self, subject: &str) -> Option<&Arc<StoredSchema>> {
+        let subject = subject::normalize(subject);
+        let versions = self.versions(&self.resolve_alias(&subject));
+        versions.iter().rfind(|version| !version.is_deleted).map(|version| &version.schema)
+    }
+
     /// The newest version with this schema in the first of the subject's namesakes that has one.
     pub(crate) fn find_use(&self, id: SchemaId, subject: &str) -> Option<(&Name, &Version)> {
         if subject::is_context(subject) {

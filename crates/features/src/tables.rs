@@ -1,0 +1,340 @@
+//! Tables: one broker adds the records of a topic to its Iceberg table, and each broker serves the catalog.
+//!
+//! | owner | task | module |
+//! |---|---|---|
+//! | the writer of a table | rounds, merges, commits | `writer`, `round`, `files` |
+//! | each partition leader | reads for writers | `leader` |
+//! | each broker | the catalog, commands | `catalog`, `api`, `progress` |
+//! | the collector of the tier | all deletions | `collector` |
+//!
+//! **Invariants**
+//! - A pointer is committed only after all its files are stored, together with the positions of its rows.
+//! - Two brokers can both be the writer for a moment. The controller accepts one commit for each generation.
+//! - Without a table, there is no timer and no message.
+//!
+//! **Not here:** columns, formats and decisions (`chronik-table`), HTTP and logins (`chronik-server`).
+
+pub mod api;
+mod catalog;
+pub(crate) mod collector;
+mod files;
+mod leader;
+pub mod messages;
+mod progress;
+mod report;
+mod round;
+mod writer;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_config_keys::TopicConfig;
+use chronik_controller::{
+    AlterTable, ApiError, CreateAcls, Request, Response, TableChange, has_running_table,
+};
+use chronik_core::Core;
+use chronik_core::control::kind;
+use chronik_core::controller::client::ControllerError;
+use chronik_core::controller::code_of;
+use chronik_core::feature::Feature;
+use chronik_core::partition::mode::{PartitionMode, TopicMode};
+use chronik_core::problem::{Kind, Problem};
+use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
+use chronik_peer::Message;
+use chronik_types::{BrokerEpoch, BrokerId, Offset, TopicId, TopicPartition};
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use prometheus_client::encoding::DescriptorEncoder;
+use tokio::sync::{Notify, Semaphore};
+
+pub use self::catalog::{Loaded, TableCatalog};
+use self::writer::Writer;
+use crate::mutations;
+use crate::registry::Registry;
+use crate::tier::Tier;
+
+/// The tables that have a round at the same time.
+const ROUNDS_MAX: usize = 2;
+/// The time limit of a request to the controller.
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Options of tables.
+#[derive(Clone)]
+pub struct TableOptions {
+    /// `memory.table.bytes`.
+    pub memory_bytes: usize,
+    /// `table.threads`.
+    pub threads: usize,
+    /// The URI of the store in the files of new tables, without a slash at its end.
+    pub root: String,
+    /// Whether the store is a folder in a data directory.
+    pub is_local: bool,
+    /// Whether readers use the bucket with their own keys.
+    pub is_direct: bool,
+    /// The URL of the catalog of this node; empty without an admin listener.
+    pub catalog_url: String,
+    /// Whether its users must log in.
+    pub needs_login: bool,
+}
+
+impl Default for TableOptions {
+    fn default() -> Self {
+        let (root, catalog_url) = ("s3://chronik".to_owned(), String::new());
+        Self {
+            memory_bytes: 256 << 20,
+            threads: 1,
+            root,
+            is_local: false,
+            is_direct: false,
+            catalog_url,
+            needs_login: false,
+        }
+    }
+}
+
+/// The state of tables on a broker.
+pub struct Tables {
+    core: Arc<Core>,
+    tier: Arc<Tier>,
+    registry: Arc<Registry>,
+    options: TableOptions,
+    /// The topics that have a running table, or had one at the last search for writers.
+    candidates: Mutex<BTreeSet<TopicId>>,
+    changed: Notify,
+    writers: Mutex<BTreeMap<TopicId, Arc<Writer>>>,
+    rounds: Semaphore,
+    threads: Arc<Semaphore>,
+}
+
+impl Tables {
+    pub fn new(
+        core: &Arc<Core>,
+        tier: &Arc<Tier>,
+        registry: &Arc<Registry>,
+        options: TableOptions,
+    ) -> Self {
+        Self {
+            core: Arc::clone(core),
+            tier: Arc::clone(tier),
+            registry: Arc::clone(registry),
+            candidates: Mutex::default(),
+            changed: Notify::new(),
+            writers: Mutex::default(),
+            rounds: Semaphore::new(ROUNDS_MAX),
+            threads: Arc::new(Semaphore::new(options.threads.max(1))),
+            options,
+        }
+    }
+
+    /// The memory of one round or merge.
+    fn round_bytes(&self) -> usize {
+        self.options.memory_bytes / ROUNDS_MAX
+    }
+
+    /// Computes on one of `table.threads`.
+    async fn compute<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
+        let thread = Arc::clone(&self.threads).acquire_owned().await;
+        chronik_env::background(move || {
+            let _thread = thread;
+            work()
+        })
+        .await
+    }
+
+    /// The writer of the table of a topic: by rendezvous hashing, an active broker with a replica.
+    fn writer_of(&self, image: &MetadataImage, topic: &Topic) -> Option<BrokerId> {
+        if self.options.is_local {
+            // A broker that was added later does not have the folder.
+            return image
+                .brokers()
+                .next()
+                .filter(|broker| broker.is_active())
+                .map(|broker| broker.id);
+        }
+        let has_replica =
+            |id: &BrokerId| topic.partitions.iter().any(|(_, state)| state.replicas.contains(id));
+        let weight = |id: &BrokerId| {
+            let seed = u128::from_be_bytes(topic.id.0.0) as u64 ^ u64::from(id.0.unsigned_abs());
+            [0xbf58_476d_1ce4_e5b9, 0x94d0_49bb_1331_11eb]
+                .into_iter()
+                .fold(seed, |bits, odd| (bits ^ (bits >> 29)).wrapping_mul(odd))
+        };
+        image
+            .brokers()
+            .filter(|broker| broker.is_active())
+            .map(|broker| broker.id)
+            .filter(has_replica)
+            .max_by_key(weight)
+    }
+
+    /// The names of all tables, also of those that their writer has yet to create.
+    fn names(&self, image: &MetadataImage) -> Vec<String> {
+        let candidates = self.candidates.lock().clone();
+        let running = candidates
+            .iter()
+            .filter_map(|id| image.topic(*id))
+            .filter(|topic| has_running_table(topic));
+        let names = running
+            .map(|topic| topic.name.to_string())
+            .chain(image.tables().map(|table| table.pointer.name.clone()));
+        names.collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
+    /// Starts and ends the writers of this broker.
+    fn assign(self: &Arc<Self>) {
+        let mut candidates = self.candidates.lock();
+        let image = self.core.image();
+        candidates.retain(|id| image.topic(*id).is_some_and(|topic| has_running_table(topic)));
+        let me = Some(self.core.options.node_id)
+            .filter(|_| self.core.is_registered(&image) && image.running_restore().is_none());
+        let topics = candidates.iter().filter_map(|id| image.topic(*id));
+        let own: BTreeSet<_> = topics
+            .filter(|topic| me.is_some() && self.writer_of(&image, topic) == me)
+            .map(|topic| topic.id)
+            .collect();
+        let mut writers = self.writers.lock();
+        writers.extract_if(.., |id, _| !own.contains(id)).for_each(|(_, writer)| writer.stop());
+        for id in own {
+            writers.entry(id).or_insert_with(|| Writer::start(self, id));
+        }
+    }
+}
+
+async fn run(tables: Arc<Tables>) {
+    let image = tables.core.image();
+    tables
+        .candidates
+        .lock()
+        .extend(image.topics().filter(|topic| has_running_table(topic)).map(|topic| topic.id));
+    drop(image);
+    while tables.core.options.cluster.roles.broker {
+        tables.assign();
+        tables.changed.notified().await;
+    }
+}
+
+fn request(core: &Core, change: TableChange) -> Request {
+    let broker_epoch = core.controller.broker_epoch().borrow().unwrap_or(BrokerEpoch(-1));
+    Request::AlterTable(AlterTable { broker_id: core.options.node_id, broker_epoch, change })
+}
+
+/// The result of such a request. After a success, the committed image of this broker shows its effect.
+fn outcome(response: Result<Response, ControllerError>) -> Result<(), ApiError> {
+    match response {
+        Ok(Response::AlterTable(result)) => result,
+        other => {
+            Err(ApiError::new(code_of(&other), "The controller has not confirmed the change."))
+        }
+    }
+}
+
+async fn send(core: &Core, change: TableChange) -> Result<(), ApiError> {
+    outcome(core.controller.send(request(core, change), core.after(CONTROLLER_TIMEOUT)).await)
+}
+
+/// Waits briefly until this node has all metadata that is committed now. Without a quorum, queries go on.
+async fn catch_up_with_quorum(core: &Core) {
+    // This request changes nothing, but returns only then.
+    let _ = core
+        .controller
+        .send(Request::CreateAcls(CreateAcls::default()), core.after(Duration::from_secs(2)))
+        .await;
+}
+
+/// Creates the tables of a catalog. A table is usually ahead of the backup of its topic.
+pub(crate) async fn restore(core: &Core, catalog: &MetadataImage) -> Result<(), ApiError> {
+    let commits: Vec<_> = catalog.tables().flat_map(chronik_metadata::Table::to_commits).collect();
+    for mut commit in commits {
+        for position in &mut commit.positions {
+            let tp = TopicPartition {
+                topic_id: commit.pointer.topic_id.into(),
+                partition: position.partition,
+            };
+            *position = chronik_table::position::restored(
+                *position,
+                catalog.pointer(tp).map_or(0, |pointer| pointer.end),
+            );
+        }
+        send(core, TableChange::Restore(Box::new(commit))).await?;
+    }
+    Ok(())
+}
+
+impl Feature for Tables {
+    fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(run(self))
+    }
+
+    fn message_kinds(&self) -> &'static [u16] {
+        &[kind::READ_FOR_TABLE, kind::ASK_TABLE_WRITER]
+    }
+
+    fn handle<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Option<Message>> {
+        Box::pin(messages::handle(self, message))
+    }
+
+    fn set_topic_mode(
+        &self,
+        _: &MetadataImage,
+        topic: &Topic,
+        _: &TopicConfig,
+        mode: &mut TopicMode,
+    ) {
+        mode.has_reader |= has_running_table(topic) && !mutations::skip_table_holds();
+    }
+
+    fn set_partition_mode(
+        &self,
+        image: &MetadataImage,
+        topic: &Topic,
+        tp: TopicPartition,
+        mode: &mut PartitionMode,
+    ) {
+        let position = image.table_of(topic).and_then(|table| table.position(tp.partition));
+        mode.reader_position = position.map(|position| Offset(position.offset));
+    }
+
+    fn image_changed(&self, old: &MetadataImage, image: &MetadataImage, changes: &MetadataDelta) {
+        for topic in changes.tables.iter().filter_map(|name| image.topic_named(name)) {
+            for (partition, _) in topic.partitions.iter() {
+                let position = |image: &MetadataImage| {
+                    image.table_of(topic).and_then(|table| table.position(partition))
+                };
+                if position(old) != position(image) {
+                    self.core
+                        .partitions
+                        .apply_image(TopicPartition { topic_id: topic.id, partition });
+                }
+            }
+        }
+        let touched =
+            changes.created.iter().chain(changes.changed.iter().map(|change| &change.new));
+        let mut candidates = self.candidates.lock();
+        candidates.extend(touched.filter(|topic| has_running_table(topic)).map(|topic| topic.id));
+        let mut topics = changes
+            .created
+            .iter()
+            .chain(&changes.deleted)
+            .chain(changes.changed.iter().map(|change| &change.new));
+        let is_cluster_changed = !changes.brokers.is_empty() || old.running_restore().is_some();
+        if !candidates.is_empty()
+            && (is_cluster_changed || topics.any(|topic| candidates.contains(&topic.id)))
+        {
+            self.changed.notify_one();
+        }
+    }
+
+    fn problem_kinds(&self) -> &'static [Kind] {
+        report::KINDS
+    }
+
+    fn known_problems(&self) -> Vec<Problem> {
+        report::problems(self)
+    }
+
+    fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        report::encode_metrics(self, encoder)
+    }
+}

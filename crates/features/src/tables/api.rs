@@ -1,0 +1,187 @@
+//! The APIs of tables. Their rights are those on the name of the topic, also after it was deleted.
+
+use std::time::Duration;
+
+use chronik_controller::{ApiError, TableChange, check_drop, has_running_table};
+use chronik_core::feature::Caller;
+use chronik_metadata::MetadataImage;
+use chronik_protocol::messages::{
+    AlterTableRequest, AlterTableResponse, DescribeTablesRequest, DescribeTablesResponse,
+    DescribedColumn, DescribedTable,
+};
+use chronik_security::acl::Operation;
+use chronik_types::ErrorCode;
+use futures_util::{StreamExt as _, stream};
+
+use super::messages::{self, AskWriter};
+use super::progress::{self, Progress};
+use super::{CONTROLLER_TIMEOUT, Tables, files};
+
+/// The tables whose leaders are asked at the same time.
+const DESCRIBED_AT_ONCE: usize = 32;
+/// The wait for the columns, which are in the store.
+const COLUMNS_TIMEOUT: Duration = Duration::from_secs(3);
+/// The longest wait of one request for a table.
+const SYNC_TIMEOUT_MAX: Duration = Duration::from_secs(3600);
+
+fn require(caller: &dyn Caller, operation: Operation, name: &str) -> Result<(), ApiError> {
+    let denied = || {
+        ApiError::new(
+            ErrorCode::TopicAuthorizationFailed,
+            format!("This needs the right {operation:?} on the topic {name}."),
+        )
+    };
+    caller.may(operation, name).then_some(()).ok_or_else(denied)
+}
+
+fn not_found(name: &str) -> ApiError {
+    let message = format!(
+        "There is no table {name}. `chronik topic alter {name} -c table.enable=true` creates it."
+    );
+    ApiError::new(ErrorCode::ResourceNotFound, message)
+}
+
+pub async fn alter(
+    tables: &Tables,
+    caller: &dyn Caller,
+    request: &AlterTableRequest<'_>,
+) -> Result<AlterTableResponse<'static>, ApiError> {
+    let name = &*request.name;
+    match request.action {
+        AlterTableRequest::SYNC => {
+            require(caller, Operation::Read, name)?;
+            sync(
+                tables,
+                name,
+                Duration::from_millis(request.timeout_ms.max(0).unsigned_abs().into()),
+            )
+            .await?;
+        }
+        AlterTableRequest::DROP => {
+            require(caller, Operation::Delete, name)?;
+            let (core, image) = (&tables.core, tables.core.image());
+            let table_id =
+                image.table(name).ok_or_else(|| not_found(name))?.pointer.table_id.into();
+            check_drop(&image, name)?;
+            if !request.validate_only {
+                let change =
+                    super::request(core, TableChange::Drop { name: name.to_owned(), table_id });
+                super::outcome(caller.change(change, core.after(CONTROLLER_TIMEOUT)).await)?;
+            }
+        }
+        other => {
+            return Err(ApiError::new(
+                ErrorCode::InvalidRequest,
+                format!("The action {other} is unknown."),
+            ));
+        }
+    }
+    Ok(AlterTableResponse::default())
+}
+
+async fn sync(tables: &Tables, name: &str, timeout: Duration) -> Result<(), ApiError> {
+    super::catch_up_with_quorum(&tables.core).await;
+    let (image, mut obstacle) = (tables.core.image(), None);
+    let topic = image.topic_named(name).map(|topic| topic.id).unwrap_or_default();
+    match tokio::time::timeout(
+        timeout.min(SYNC_TIMEOUT_MAX),
+        progress::catch_up(tables, topic, &mut obstacle),
+    )
+    .await
+    {
+        Ok(true) => Ok(()),
+        Ok(false) if image.table(name).is_none() => Err(not_found(name)),
+        Ok(false) => Err(ApiError::new(
+            ErrorCode::PolicyViolation,
+            format!("The table {name} is paused, or its topic is deleted."),
+        )),
+        Err(_) => {
+            let cause = obstacle.unwrap_or_else(|| "it is still catching up".to_owned());
+            Err(ApiError::new(
+                ErrorCode::RequestTimedOut,
+                format!("The table {name} is not current: {cause}."),
+            ))
+        }
+    }
+}
+
+pub async fn describe(
+    tables: &Tables,
+    caller: &dyn Caller,
+    request: &DescribeTablesRequest<'_>,
+) -> Result<DescribeTablesResponse<'static>, ApiError> {
+    let image = tables.core.image();
+    let mut names = tables.names(&image);
+    if let Some(name) = request.name.as_deref() {
+        require(caller, Operation::Describe, name)?;
+        names.retain(|own| own == name);
+        names.first().ok_or_else(|| not_found(name))?;
+    }
+    names.retain(|name| caller.may(Operation::Describe, name));
+    let has_columns = |name: &str| request.name.is_some() && caller.may(Operation::Read, name);
+    let described: Vec<_> =
+        names.iter().map(|name| describe_one(tables, &image, name, has_columns(name))).collect();
+    let options = &tables.options;
+    Ok(DescribeTablesResponse {
+        catalog_url: options.catalog_url.clone().into(),
+        needs_login: options.needs_login,
+        is_direct: options.is_direct,
+        tables: stream::iter(described).buffered(DESCRIBED_AT_ONCE).collect().await,
+        ..Default::default()
+    })
+}
+
+async fn describe_one(
+    tables: &Tables,
+    image: &MetadataImage,
+    name: &str,
+    has_columns: bool,
+) -> DescribedTable<'static> {
+    let pointer = image.table(name).cloned().unwrap_or_default().pointer;
+    let topic = image
+        .topic_named(name)
+        .filter(|topic| image.table(name).is_none() || image.table_of(topic).is_some());
+    let mut table = DescribedTable {
+        name: name.to_owned().into(),
+        mode: pointer.mode.clone().into(),
+        state: "no-topic".into(),
+        rows: pointer.rows.cast_signed(),
+        error_rows: pointer.error_rows.cast_signed(),
+        lost_offsets: pointer.lost_offsets.cast_signed(),
+        divergences: pointer.divergences.cast_signed(),
+        files: pointer.files.cast_signed(),
+        bytes: pointer.bytes.cast_signed(),
+        committed_ms: if pointer.generation > 0 { pointer.committed_ms } else { -1 },
+        ..Default::default()
+    };
+    if let Some(topic) = topic {
+        let progress = Progress::measure(tables, image, topic).await;
+        (table.state, table.lag) = ("paused".into(), progress.lag().unwrap_or(-1));
+        if has_running_table(topic) {
+            let (writer, question) = (
+                tables.writer_of(image, topic),
+                AskWriter { topic_id: topic.id, starts_round: false },
+            );
+            (table.state, table.writer) = ("running".into(), writer.map_or(-1, |id| id.0));
+            table.cause = messages::ask_writer(tables, writer, question)
+                .await
+                .or(progress.failure())
+                .map(Into::into);
+        }
+    }
+    if has_columns && pointer.generation > 0 {
+        let read = tokio::time::timeout(
+            COLUMNS_TIMEOUT,
+            files::metadata(&tables.tier, &pointer.metadata_file),
+        )
+        .await;
+        let columns = read.ok().and_then(|read| read.ok()?.0.columns().ok());
+        let column = |(name, of): (String, String)| DescribedColumn {
+            name: name.into(),
+            column_type: of.into(),
+            ..Default::default()
+        };
+        table.columns = columns.map(|columns| columns.describe().into_iter().map(column).collect());
+    }
+    table
+}

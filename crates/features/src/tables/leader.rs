@@ -1,0 +1,148 @@
+//! The leader of a partition: compares a position with its log, and reads the committed batches after it.
+
+use bytes::Bytes;
+use chronik_core::Core;
+use chronik_core::error::read_error_code;
+use chronik_core::partition::Partition;
+use chronik_core::reader::isolation::IsolationLevel::ReadCommitted;
+use chronik_core::reader::remote;
+use chronik_log::{FetchedBatches, ReadError, ReadLimit, Visibility};
+use chronik_table::position::{LogState, Resumption, after_read, resume};
+use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
+
+use super::messages::{PartitionRead, ReadForTable, Reads, Wanted};
+use crate::committed::committed;
+use crate::mutations;
+
+pub(super) async fn read(core: &Core, request: &ReadForTable) -> (Reads, Vec<Bytes>) {
+    let (mut reads, mut batches, mut left) = (Vec::new(), Vec::new(), request.max_bytes as usize);
+    for wanted in &request.partitions {
+        // A round of the scheduler for each partition would be too slow, and none would stall other tasks.
+        tokio::task::coop::consume_budget().await;
+        let result = read_partition(core, request, wanted, &mut left).await;
+        reads.push(result.map(|(read, own)| {
+            batches.extend(own);
+            read
+        }));
+        if request.max_bytes > 0 && left == 0 {
+            break;
+        }
+    }
+    (reads, batches)
+}
+
+fn result(
+    resumed: Resumption,
+    partition: i32,
+    next: (i64, i32),
+    state: &LogState,
+) -> PartitionRead {
+    let Resumption { from, lost, has_diverged, restarts } = resumed;
+    let (next, purged_end) = (after_read(partition, next, state), state.purged_end);
+    PartitionRead {
+        from,
+        lost,
+        has_diverged,
+        restarts,
+        next,
+        purged_end,
+        replica: state.replica,
+        stable_end: 0,
+        bytes: 0,
+        waiting_bytes: 0,
+    }
+}
+
+async fn read_partition(
+    core: &Core,
+    request: &ReadForTable,
+    wanted: &Wanted,
+    left: &mut usize,
+) -> Result<(PartitionRead, Vec<Bytes>), ErrorCode> {
+    let (image, replica) = (core.image(), core.options.node_id.0);
+    let topic = image.topic(request.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
+    // On a new disk, the log would be empty. During a restore, it is not complete.
+    if !core.is_registered(&image) || image.running_restore().is_some() {
+        return Err(ErrorCode::NotLeaderOrFollower);
+    }
+    if core
+        .partitions
+        .epoch_without_log(&topic.name, wanted.partition)
+        .is_some_and(|own| own >= wanted.leader_epoch)
+    {
+        let state = LogState { replica, start: 0, epoch_end: 0, purged_end: 0 };
+        return Ok((
+            result(
+                resume(wanted.position, &state, request.is_keyed),
+                wanted.partition,
+                (0, -1),
+                &state,
+            ),
+            Vec::new(),
+        ));
+    }
+    let tp = TopicPartition { topic_id: topic.id, partition: wanted.partition };
+    let partition = core.partitions.by_id(tp).map_err(|error| error.code)?;
+    let (log, epoch) =
+        (&partition.log, LeaderEpoch(wanted.position.map_or(-1, |position| position.epoch)));
+    // A leader that was replaced would take the records of its successor for a divergence.
+    if wanted.leader_epoch.max(epoch) > partition.leader_epoch() {
+        return Err(ErrorCode::UnknownLeaderEpoch);
+    } else if !partition.is_high_watermark_current() {
+        return Err(ErrorCode::OffsetNotAvailable);
+    }
+    let (stable_end, _) = ReadCommitted.readable_end(core, log).await?;
+    let epoch_end = Some(log.end_offset_for_epoch(epoch).1)
+        .filter(|end| *end >= Offset::ZERO)
+        .unwrap_or(log.end());
+    let state = LogState {
+        replica,
+        start: partition.log_start().0,
+        epoch_end: epoch_end.0,
+        purged_end: log.position().purged.end.0,
+    };
+    let resumed = resume(wanted.position, &state, request.is_keyed);
+    let (from, end) = (Offset(resumed.from), stable_end.min(Offset(wanted.end)));
+    let (mut next, mut batches) = (from, Vec::new());
+    if from < end && *left > 0 {
+        let mut fetched =
+            fetch(core, &partition, from, ReadLimit { max_bytes: *left, end, at_least_one: true })
+                .await?;
+        if mutations::add_aborted_rows() {
+            fetched.aborted.clear();
+        }
+        (next, batches) = (fetched.next_offset, committed(&fetched)?);
+        *left = if next < end { 0 } else { left.saturating_sub(fetched.bytes) };
+        if next <= from || log.position().purged.end.0 > state.purged_end.max(from.0) {
+            return Err(ErrorCode::OffsetNotAvailable);
+        }
+    }
+    let is_unmoved = wanted.position.is_some_and(|position| position.offset == next.0);
+    let epoch = if is_unmoved { epoch } else { log.epoch_at(Offset(next.0 - 1)) };
+    let (bytes, waiting_bytes) =
+        (batches.iter().map(|batch| batch.len() as u64).sum(), log.bytes_between(next, stable_end));
+    // The log can already have the records of another leader.
+    if partition.has_ended() {
+        return Err(ErrorCode::NotLeaderOrFollower);
+    }
+    let read = result(resumed, wanted.partition, (next.0, epoch.0), &state);
+    Ok((PartitionRead { stable_end: stable_end.0, bytes, waiting_bytes, ..read }, batches))
+}
+
+/// Reads from the log or the tier.
+async fn fetch(
+    core: &Core,
+    partition: &Partition,
+    from: Offset,
+    limit: ReadLimit,
+) -> Result<FetchedBatches, ErrorCode> {
+    match core.reader.read(&partition.log, Visibility::Stable, from, limit).await {
+        Ok((fetched, _)) => Ok(fetched),
+        Err(ReadError::OutOfRange { start, .. }) if from < start => {
+            let older =
+                remote::locate(partition, from)?.map_err(|_| ErrorCode::OffsetOutOfRange)?;
+            Ok(remote::wait_for(|| older.read(from, limit)).await?)
+        }
+        Err(error) => Err(read_error_code(core, partition.tp, &error)),
+    }
+}

@@ -1,0 +1,143 @@
+//! The progress of a table: its distance from the logs, and the wait until it has their records.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use chronik_config_keys::TableMode;
+use chronik_metadata::{MetadataImage, Topic};
+use chronik_types::{BrokerId, ErrorCode, PartitionId, TopicId};
+use futures_util::future::join_all;
+
+use super::Tables;
+use super::messages::{self, AskWriter, PartitionRead, ReadForTable, Wanted};
+
+/// The partitions of one request.
+pub(super) const PARTITIONS_MAX: usize = 2_000;
+/// The interval at which a waiting client asks for a round.
+const WAKE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// One partition of a table.
+pub(super) struct Source {
+    pub leader: BrokerId,
+    /// With the committed position.
+    pub wanted: Wanted,
+    pub read: Result<PartitionRead, ErrorCode>,
+}
+
+/// The offsets of all partitions.
+pub(super) struct Progress(pub Vec<Source>);
+
+impl Progress {
+    pub async fn measure(tables: &Tables, image: &MetadataImage, topic: &Topic) -> Self {
+        let table = image.table_of(topic);
+        let is_keyed = table
+            .and_then(|table| TableMode::named(&table.pointer.mode))
+            .is_some_and(TableMode::is_keyed);
+        let mut by_leader: BTreeMap<BrokerId, Vec<Wanted>> = BTreeMap::new();
+        for (partition, state) in topic.partitions.iter() {
+            let position = table.and_then(|table| table.position(partition));
+            by_leader.entry(state.leader).or_default().push(Wanted {
+                partition,
+                leader_epoch: state.leader_epoch,
+                position,
+                end: 0,
+            });
+        }
+        let mut calls = Vec::new();
+        for (leader, all) in by_leader {
+            for part in all.chunks(PARTITIONS_MAX) {
+                calls.push(ask(
+                    tables,
+                    leader,
+                    ReadForTable {
+                        topic_id: topic.id,
+                        is_keyed,
+                        max_bytes: 0,
+                        partitions: part.to_vec(),
+                    },
+                ));
+            }
+        }
+        Self(join_all(calls).await.into_iter().flatten().collect())
+    }
+
+    /// The offsets that the table lacks, unless a leader has not responded.
+    pub fn lag(&self) -> Option<i64> {
+        self.0.iter().map(|source| source.read.ok().map(|read| read.lag())).sum()
+    }
+
+    /// The size of their records, as far as it is known.
+    pub fn waiting_bytes(&self) -> u64 {
+        self.0.iter().filter_map(|source| source.read.ok()).map(|read| read.waiting_bytes).sum()
+    }
+
+    /// The first partition that cannot be read.
+    pub fn failure(&self) -> Option<String> {
+        self.0.iter().find_map(|source| {
+            source.read.err().map(|code| unreadable(source.wanted.partition, code))
+        })
+    }
+}
+
+pub(super) fn unreadable(partition: PartitionId, code: ErrorCode) -> String {
+    format!("partition {partition} cannot be read from its leader: {code}")
+}
+
+async fn ask(tables: &Tables, leader: BrokerId, request: ReadForTable) -> Vec<Source> {
+    let result = messages::read(tables, leader, &request).await;
+    let read = |index| {
+        result.as_ref().map_err(|code| *code).and_then(|(reads, _)| {
+            reads.get(index).copied().unwrap_or(Err(ErrorCode::RequestTimedOut))
+        })
+    };
+    request
+        .partitions
+        .into_iter()
+        .enumerate()
+        .map(|(index, wanted)| Source { leader, wanted, read: read(index) })
+        .collect()
+}
+
+/// Starts rounds until the table exists and has all records below the present last stable offsets, or is not running.
+/// Meanwhile, `obstacle` has the reason for a delay. The caller has the time limit.
+pub(super) async fn catch_up(
+    tables: &Tables,
+    topic_id: TopicId,
+    obstacle: &mut Option<String>,
+) -> bool {
+    let (mut committed, mut ends) = (tables.core.committed.clone(), BTreeMap::new());
+    loop {
+        let image = tables.core.image();
+        let Some(topic) =
+            image.topic(topic_id).filter(|topic| chronik_controller::has_running_table(topic))
+        else {
+            return false;
+        };
+        let progress = Progress::measure(tables, &image, topic).await;
+        let mut is_current =
+            image.table_of(topic).is_some_and(|table| table.pointer.generation > 0);
+        for Source { wanted, read, .. } in &progress.0 {
+            is_current &= read.is_ok_and(|read| {
+                let end = *ends.entry(wanted.partition).or_insert(read.stable_end);
+                read.next.offset >= read.stable_end.min(end) && !read.has_event()
+            });
+        }
+        if is_current {
+            return true;
+        }
+        let request = AskWriter { topic_id, starts_round: true };
+        *obstacle = messages::ask_writer(tables, tables.writer_of(&image, topic), request)
+            .await
+            .or(progress.failure());
+        let generation = |image: &MetadataImage| {
+            image
+                .table_of(topic)
+                .map(|table| table.pointer.generation)
+                .filter(|generation| *generation > 0)
+        };
+        let changed = async {
+            drop(committed.wait_for(|now| generation(&now.image) != generation(&image)).await)
+        };
+        let _ = tokio::time::timeout(WAKE_INTERVAL, changed).await;
+    }
+}

@@ -1,0 +1,110 @@
+//! Problems and metrics of the tables that this broker writes.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_core::kinds;
+use chronik_core::metrics::series::{Label, gauges};
+use chronik_core::problem::{Kind, Problem};
+use chronik_metadata::record::TablePointer;
+use prometheus_client::encoding::DescriptorEncoder;
+
+use super::Tables;
+use super::writer::Writer;
+
+kinds! {
+    TABLE_STOPPED: "table_stopped", Warn,
+        "Resolve the cause; the table continues by itself. Meanwhile, retention keeps the records that it lacks.", "chronik table status";
+    TABLE_GAP: "table_gap", Warn,
+        "Check the queries that depend on these rows. The problem ends after a day.", "chronik table status";
+    TABLE_TYPE_CONFLICT: "table_type_conflict", Notice,
+        "Let queries also read the new column, whose name ends with its type. The notice ends after a day.", "chronik table status";
+}
+
+/// A change of a leader or of the controller takes less time.
+const LASTING: Duration = Duration::from_secs(30);
+const EVENT_MS: i64 = 86_400_000;
+
+/// Each has a default pointer until its table is created.
+fn written(tables: &Tables) -> Vec<(Arc<str>, Arc<TablePointer>, Arc<Writer>)> {
+    let writers = tables.writers.lock().clone();
+    let image = tables.core.image();
+    let with_table = writers.into_iter().filter_map(|(id, writer)| {
+        let topic = image.topic(id)?;
+        Some((
+            Arc::clone(&topic.name),
+            image.table_of(topic).cloned().unwrap_or_default().pointer,
+            writer,
+        ))
+    });
+    with_table.collect()
+}
+
+pub(super) fn problems(tables: &Tables) -> Vec<Problem> {
+    let (now, now_ms, mut all) = (tables.core.now(), tables.core.env.clock.wall().0, Vec::new());
+    for (name, pointer, writer) in written(tables) {
+        let mut add = |kind: &Kind, text: String| {
+            all.push(Problem::new(kind, text).subject(&name).topics([&*name]))
+        };
+        if let Some((_, cause)) = writer.failure().filter(|(since, _)| now.since(*since) >= LASTING)
+        {
+            add(
+                &TABLE_STOPPED,
+                format!(
+                    "The table {name} is not current: {}.",
+                    cause.replace(char::is_control, " ")
+                ),
+            );
+        }
+        let is_recent = |time_ms: i64| time_ms > 0 && now_ms - time_ms < EVENT_MS;
+        if is_recent(pointer.gap_ms) {
+            let TablePointer { lost_offsets, divergences, .. } = *pointer;
+            let lost = (lost_offsets > 0).then(|| {
+                format!("lacks {lost_offsets} offsets that were deleted before it read them")
+            });
+            let kept = (divergences > 0).then(|| "has rows that its topic has lost".to_owned());
+            add(
+                &TABLE_GAP,
+                format!(
+                    "The table {name} {}.",
+                    lost.into_iter().chain(kept).collect::<Vec<_>>().join(", and ")
+                ),
+            );
+        }
+        if is_recent(pointer.conflict_ms) {
+            add(
+                &TABLE_TYPE_CONFLICT,
+                format!(
+                    "A field of the table {name} has changed its type, and has a further column."
+                ),
+            );
+        }
+    }
+    all
+}
+
+pub(super) fn encode_metrics(tables: &Tables, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+    type Value = fn(&TablePointer, &Writer) -> Option<u64>;
+    let metrics: [(&str, &str, Value); 6] = [
+        ("table_lag_offsets", "Offsets that a table of this writer lacks", |_, writer| {
+            writer.lag().map(i64::cast_unsigned)
+        }),
+        ("table_rows", "Rows of a table of this writer", |pointer, _| Some(pointer.rows)),
+        ("table_error_rows", "Rows with an error that were written to it", |pointer, _| {
+            Some(pointer.error_rows)
+        }),
+        ("table_lost_offsets", "Offsets that were deleted before it read them", |pointer, _| {
+            Some(pointer.lost_offsets)
+        }),
+        ("table_files", "Files of its current snapshot", |pointer, _| Some(pointer.files)),
+        ("table_bytes", "Size of these files", |pointer, _| Some(pointer.bytes)),
+    ];
+    let written = written(tables);
+    metrics.into_iter().try_for_each(|(name, help, value)| {
+        let series = written.iter().filter_map(|(topic, pointer, writer)| {
+            Some(([("topic", Label::Text(topic))], value(pointer, writer)?.cast_signed()))
+        });
+        gauges(encoder, (name, help), series)
+    })
+}

@@ -1,0 +1,418 @@
+//! The writer of one table: decides when a round or a merge is due, and commits it.
+//!
+//! **Invariant:** each commit starts from the committed pointer. A failed one leaves no state, only files for the collector.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use chronik_config_keys::{TableConfig, TableMode, TablePartitioning};
+use chronik_controller::TableChange;
+use chronik_core::tasks::{Backoff, until};
+use chronik_metadata::record::{TableCommit, TablePointer, TablePosition};
+use chronik_metadata::{MetadataImage, Topic};
+use chronik_table::maintenance::{self, Rules, Task};
+use chronik_table::names::Namer;
+use chronik_table::{Batch, Changes, Decoder, Encoded, State};
+use chronik_types::internal_topics::SCHEMAS;
+use chronik_types::{Monotonic, PartitionId, TopicId, Uuid};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+
+use super::progress::Progress;
+use super::round::{self, Round};
+use super::{Tables, files};
+use crate::registry::validation::RecordCheck;
+use crate::tier::catalogs;
+
+/// The interval at which the writer looks for a backlog.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// The interval of the maintenance that only time makes due.
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(600);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(10));
+/// The time for a mirror to copy the schema of a record that it has copied.
+const MIRROR_DELAY: Duration = Duration::from_secs(60);
+/// The pause after the search for replaced rows, as a multiple of its time.
+const PAUSE_AFTER_SCAN: u32 = 3;
+
+/// What others see of a writer.
+pub(super) struct Writer {
+    stopped: watch::Sender<bool>,
+    is_woken: AtomicBool,
+    woken: Notify,
+    /// Since when and why it fails.
+    failure: Mutex<Option<(Monotonic, String)>>,
+    lag: Mutex<Option<i64>>,
+}
+
+impl Writer {
+    pub fn start(tables: &Arc<Tables>, topic_id: TopicId) -> Arc<Self> {
+        let (stopped, stop) = watch::channel(false);
+        let (is_woken, woken) = (AtomicBool::new(true), Notify::new());
+        let writer = Arc::new(Self {
+            stopped,
+            is_woken,
+            woken,
+            failure: Mutex::default(),
+            lag: Mutex::default(),
+        });
+        let now = tables.core.now();
+        let work = Work {
+            tables: Arc::clone(tables),
+            writer: Arc::clone(&writer),
+            topic_id,
+            state: None,
+            round_at: now,
+            maintenance_at: now,
+            first_partition: 0,
+            unknown_schema: None,
+        };
+        tables.core.spawn(until(stop, Box::pin(work.run())));
+        writer
+    }
+
+    pub fn stop(&self) {
+        self.stopped.send_replace(true);
+    }
+
+    /// Starts a round without waiting for the interval.
+    pub fn wake(&self) {
+        self.is_woken.store(true, Ordering::Release);
+        self.woken.notify_one();
+    }
+
+    pub fn failure(&self) -> Option<(Monotonic, String)> {
+        self.failure.lock().clone()
+    }
+
+    /// The offsets that the table has lacked at the last check.
+    pub fn lag(&self) -> Option<i64> {
+        *self.lag.lock()
+    }
+}
+
+struct Work {
+    tables: Arc<Tables>,
+    writer: Arc<Writer>,
+    topic_id: TopicId,
+    /// The state at the metadata file with this name.
+    state: Option<(String, State)>,
+    round_at: Monotonic,
+    maintenance_at: Monotonic,
+    first_partition: PartitionId,
+    /// The time of the first round that has lacked a mirrored schema, and the ends of its partitions.
+    unknown_schema: Option<(Monotonic, BTreeMap<PartitionId, i64>)>,
+}
+
+/// How the writer continues.
+enum Next {
+    Now,
+    /// After this pause, and when something is due.
+    After(Duration),
+}
+
+impl Work {
+    async fn run(mut self) {
+        let (core, mut backoff) = (Arc::clone(&self.tables.core), BACKOFF);
+        loop {
+            let next = self.step().await;
+            let since = self.writer.failure().map_or(core.now(), |(since, _)| since);
+            *self.writer.failure.lock() =
+                next.as_ref().err().map(|cause| (since, cause.trim_end_matches('.').to_owned()));
+            match next {
+                Ok(Next::Now) => backoff.reset(),
+                Ok(Next::After(pause)) => {
+                    backoff.reset();
+                    tokio::time::sleep(pause).await;
+                    let wait = self.round_at.since(core.now()).min(CHECK_INTERVAL);
+                    let _ = tokio::time::timeout(wait, self.writer.woken.notified()).await;
+                }
+                Err(cause) => {
+                    tracing::debug!(topic = %self.topic_id, cause, "a table is not written; trying again");
+                    tokio::time::sleep(backoff.step()).await;
+                }
+            }
+        }
+    }
+
+    async fn step(&mut self) -> Result<Next, String> {
+        let tables = Arc::clone(&self.tables);
+        let (core, image) = (&tables.core, tables.core.image());
+        let topic = image.topic(self.topic_id).ok_or("the topic is deleted")?;
+        let config = core.partitions.settings_of(&image, topic).config.table;
+        if image.table_of(topic).is_none() {
+            return self.create(topic, &config).await.map(|()| Next::Now);
+        }
+        if self.writer.is_woken.swap(false, Ordering::AcqRel) {
+            self.round_at = core.now();
+        }
+        let progress = Progress::measure(&tables, &image, topic).await;
+        *self.writer.lag.lock() = progress.lag();
+        let (began, mut next, mut failure) =
+            (core.now(), Next::After(Duration::ZERO), progress.failure());
+        let is_due = began >= self.round_at
+            || progress.waiting_bytes() >= tables.options.memory_bytes as u64;
+        let is_new = image.table_of(topic).is_some_and(|table| table.pointer.generation == 0);
+        let has_round = is_due && (is_new || !round::plan(&progress, 0).is_empty());
+        if has_round {
+            let _turn = tables.rounds.acquire().await;
+            let of_round;
+            (next, of_round) = self.round(&image, topic, &progress).await?;
+            failure = failure.or(of_round);
+        }
+        if is_due && failure.is_none() && !matches!(next, Next::Now) {
+            self.round_at =
+                began.after(Duration::from_millis(config.commit_interval_ms.cast_unsigned()));
+        }
+        let is_regular = began >= self.maintenance_at && !matches!(next, Next::Now);
+        if has_round || is_regular || config.retention_ms >= 0 {
+            while self.maintain(topic, &config, is_regular).await? {}
+        }
+        if is_regular {
+            self.maintenance_at = began.after(MAINTENANCE_INTERVAL);
+        }
+        // The other partitions go on at the usual interval.
+        match (failure, next) {
+            (Some(cause), Next::After(_)) => Err(cause),
+            (_, next) => Ok(next),
+        }
+    }
+
+    async fn create(&self, topic: &Topic, config: &TableConfig) -> Result<(), String> {
+        let core = &self.tables.core;
+        let pointer = TablePointer {
+            name: topic.name.to_string(),
+            table_id: Uuid(core.env.rng.bytes()).into(),
+            topic_id: topic.id.into(),
+            mode: config.mode.name().to_owned(),
+            partition_by: if config.mode.is_keyed() {
+                TablePartitioning::None
+            } else {
+                config.partition_by
+            }
+            .name()
+            .to_owned(),
+            ..TablePointer::default()
+        };
+        let commit = TableCommit { pointer, positions: Vec::new() };
+        super::send(core, TableChange::Commit(Box::new(commit)))
+            .await
+            .map_err(|error| error.to_string())?;
+        let name = &topic.name;
+        let refused = || {
+            format!(
+                "the table cannot be created; if that of a deleted topic exists, `chronik table drop {name}` deletes it"
+            )
+        };
+        core.image().table_of(topic).map(drop).ok_or_else(refused)
+    }
+
+    /// Begins a commit after the pointer in this image.
+    async fn begin(
+        &mut self,
+        image: &MetadataImage,
+        topic: &Topic,
+    ) -> Result<(State, Namer), String> {
+        let Tables { core, tier, options, .. } = &*self.tables;
+        let pointer =
+            TablePointer::clone(&image.table_of(topic).ok_or("the table is dropped")?.pointer);
+        if !tier.has_store(image) {
+            return Err(format!("node {} has no remote.log.storage.url", core.options.node_id));
+        } else if !catalogs::is_owner(tier, image) {
+            let cause = catalogs::obstacle(tier, image).or_else(|| tier.store.failure());
+            return Err(cause.map_or_else(
+                || "the object store has not responded yet".to_owned(),
+                |cause| cause.text,
+            ));
+        } else if options.is_local && core.storage.primary().is_nearly_full() {
+            return Err("the disk has less than twice journal.free.bytes.floor".to_owned());
+        }
+        let state = match self.state.take().filter(|(name, _)| *name == pointer.metadata_file) {
+            Some((_, state)) => state,
+            None => files::load(&self.tables, &pointer).await?,
+        };
+        let catalog = image.catalogs().next_back().map_or(0, |newest| newest.number);
+        Ok((
+            state,
+            Namer { pointer, cluster: core.cluster_id, catalog, random: core.env.rng.u64() },
+        ))
+    }
+
+    /// Also returns the first partition that could not be read.
+    async fn round(
+        &mut self,
+        image: &MetadataImage,
+        topic: &Topic,
+        progress: &Progress,
+    ) -> Result<(Next, Option<String>), String> {
+        let tables = Arc::clone(&self.tables);
+        let (mut state, mut namer) = self.begin(image, topic).await?;
+        let mode =
+            TableMode::named(&namer.pointer.mode).ok_or("a later version has created the table")?;
+        let partitioning = TablePartitioning::named(&namer.pointer.partition_by)
+            .unwrap_or(TablePartitioning::None);
+        // The schemas of all records below the ends of the plan were registered before this.
+        let replayed = crate::registry::catch_up(&tables.registry)
+            .await
+            .ok_or("the schema registry is not available")?;
+        let settings = tables.core.partitions.settings_of(image, topic);
+        let schemas =
+            RecordCheck::for_table(&tables.registry, &settings.config, &topic.name, replayed);
+        let (columns, memory) = (state.columns.clone(), tables.round_bytes());
+        let begin = move || {
+            Round::new(
+                Batch::new(
+                    Decoder::new(columns, mode, schemas.latest_of_values()),
+                    partitioning,
+                    memory,
+                ),
+                schemas,
+            )
+        };
+        let (mut plan, began) = (round::plan(progress, self.first_partition), tables.core.now());
+        let overdue = self
+            .unknown_schema
+            .as_ref()
+            .filter(|(since, _)| began.since(*since) >= MIRROR_DELAY)
+            .map(|(_, ends)| ends);
+        for (_, wanted) in plan.iter_mut().filter(|_| overdue.is_some()) {
+            wanted.end = wanted
+                .end
+                .min(overdue.and_then(|ends| ends.get(&wanted.partition)).copied().unwrap_or(0));
+        }
+        let (is_overdue, ends) = (
+            overdue.is_some(),
+            plan.iter().map(|(_, wanted)| (wanted.partition, wanted.end)).collect(),
+        );
+        let round =
+            tables.compute(begin).await.read(&tables, (topic.id, mode.is_keyed()), plan).await?;
+        if round.schemas.doubt.is_some()
+            && !is_overdue
+            && image.topic_named(SCHEMAS).is_some_and(|schemas| schemas.mirror.is_some())
+        {
+            self.unknown_schema.get_or_insert((began, ends));
+            return Err("a record has a schema that the mirror has not copied yet".to_owned());
+        }
+        let Round { batch, positions, lost_offsets, divergences, failure, stopped_at, .. } = round;
+        let encoded;
+        (encoded, namer) = tables.compute(move || (batch.finish(&mut namer), namer)).await;
+        let Encoded { files: new, columns, keys, error_rows } =
+            encoded.map_err(|error| error.to_string())?;
+        let (mut changes, own) = (
+            Changes::default(),
+            new.iter().map(|(new, replaced)| (new.file.clone(), replaced.clone())).collect(),
+        );
+        files::add(&tables, new.into_iter().map(|(new, _)| new).collect(), &mut changes).await?;
+        let scan_began = tables.core.now();
+        files::delete_replaced(&tables, &state, (keys, own), &mut changes, &mut namer).await?;
+        let pause = tables.core.now().since(scan_began) * PAUSE_AFTER_SCAN;
+
+        let (pointer, now_ms) = (&mut namer.pointer, tables.core.env.clock.wall().0);
+        pointer.error_rows += error_rows;
+        if lost_offsets + divergences > 0 {
+            tracing::warn!(
+                table = pointer.name,
+                lost_offsets,
+                divergences,
+                "a table differs from its topic"
+            );
+            (pointer.lost_offsets, pointer.divergences, pointer.gap_ms) =
+                (pointer.lost_offsets + lost_offsets, pointer.divergences + divergences, now_ms);
+        }
+        if columns.conflicts() > state.columns.conflicts() {
+            pointer.conflict_ms = now_ms;
+        }
+        let has_changes = pointer.generation == 0
+            || columns != state.columns
+            || !changes.added.is_empty()
+            || !changes.removed.is_empty();
+        state.columns = columns;
+        if has_changes || !positions.is_empty() {
+            self.commit(
+                state,
+                namer,
+                has_changes.then_some(changes),
+                positions.into_values().collect(),
+            )
+            .await?;
+        }
+        self.first_partition = stopped_at.unwrap_or(0);
+        self.unknown_schema.take_if(|_| stopped_at.is_none());
+        Ok((
+            if stopped_at.is_some() || is_overdue { Next::Now } else { Next::After(pause) },
+            failure,
+        ))
+    }
+
+    /// Commits the most urgent maintenance. Returns whether there was any.
+    async fn maintain(
+        &mut self,
+        topic: &Topic,
+        config: &TableConfig,
+        is_regular: bool,
+    ) -> Result<bool, String> {
+        let (tables, image) = (Arc::clone(&self.tables), self.tables.core.image());
+        let (state, mut namer) = self.begin(&image, topic).await?;
+        let rules = Rules {
+            now_ms: tables.core.env.clock.wall().0,
+            retention_ms: if namer.pointer.mode == TableMode::Append.name() {
+                config.retention_ms
+            } else {
+                -1
+            },
+            partitioning: TablePartitioning::named(&namer.pointer.partition_by)
+                .unwrap_or(TablePartitioning::None),
+            merge_bytes: tables.round_bytes() as u64 / 2,
+            finishes_partitions: is_regular,
+        };
+        let (task, state) =
+            chronik_env::blocking(move || (maintenance::next(&state, &rules), state)).await;
+        let changes = match task {
+            None => {
+                self.state = Some((namer.pointer.metadata_file, state));
+                return Ok(false);
+            }
+            Some(Task::Commit(changes)) => changes,
+            Some(Task::Merge(merged)) => {
+                let _turn = tables.rounds.acquire().await;
+                files::merge(&tables, merged, &mut namer).await?
+            }
+        };
+        self.commit(state, namer, Some(changes), Vec::new()).await.map(|()| true)
+    }
+
+    /// Without `changes`, only the positions change.
+    async fn commit(
+        &mut self,
+        mut state: State,
+        mut namer: Namer,
+        changes: Option<Changes>,
+        positions: Vec<TablePosition>,
+    ) -> Result<(), String> {
+        let (tables, mut pointer) = (
+            &self.tables,
+            TablePointer { generation: namer.pointer.generation + 1, ..namer.pointer.clone() },
+        );
+        if let Some(changes) = changes {
+            let (committed, new);
+            let now_ms = tables.core.env.clock.wall().0;
+            (committed, state) =
+                tables.compute(move || (state.commit(changes, &mut namer, now_ms), state)).await;
+            (pointer, new) = committed.map_err(|error| error.to_string())?;
+            files::put(tables, new).await?;
+            // An empty mount point must not pass for the store.
+            tables.tier.store.confirm().await.map_err(|cause| cause.text)?;
+        }
+        let commit = TableCommit { pointer: pointer.clone(), positions };
+        // After an unknown outcome, the next commit starts from the image, and only one of the two is accepted.
+        super::send(&tables.core, TableChange::Commit(Box::new(commit)))
+            .await
+            .map_err(|error| error.to_string())?;
+        if tables.core.image().table(&pointer.name).is_none_or(|table| *table.pointer != pointer) {
+            return Err("another commit came first".to_owned());
+        }
+        self.state = Some((pointer.metadata_file, state));
+        Ok(())
+    }
+}
