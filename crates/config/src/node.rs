@@ -16,6 +16,7 @@ mod registry_listener;
 mod resources;
 mod sasl;
 mod setup;
+mod tables;
 mod tier;
 mod tls;
 mod values;
@@ -40,6 +41,7 @@ pub use self::registry_listener::RegistryListener;
 pub use self::resources::{Journal, Memory};
 pub use self::sasl::Sasl;
 pub use self::setup::SetupFile;
+pub use self::tables::Tables;
 pub use self::tier::Tier;
 pub use self::tls::{ClientAuth, Store, Tls, TlsVersions};
 pub use self::without_effect::warning_of_unused_keys;
@@ -87,6 +89,8 @@ pub struct NodeConfig {
     pub journal: Journal,
     /// Tiered storage and backup.
     pub tier: Tier,
+    /// Settings of tables.
+    pub tables: Tables,
     /// `admin.metrics.partitions.enable`.
     pub partition_metrics: bool,
     /// `admin.metrics.series.max`.
@@ -312,6 +316,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         memory_bytes,
     };
     let tier = tier::resolve(&mut values, &host);
+    let tables = tables::resolve(&mut values, &host, &tier);
     let bootstrap_users = bootstrap_users(&mut values);
     let setup_file =
         setup::resolve(&mut values, &listeners.all, authorizer.as_ref(), &bootstrap_users);
@@ -334,6 +339,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         memory: resources::memory(&mut values, memory_bytes),
         journal: resources::journal(&mut values, sources.machine.disk_bytes),
         tier,
+        tables,
         partition_metrics: values.flag("admin.metrics.partitions.enable"),
         metric_series_max: values.size("admin.metrics.series.max"),
         audit: values.flag("audit.enable"),

@@ -8,6 +8,7 @@
 //! | `GET /metrics` | metrics in OpenMetrics format, for Prometheus; 404 with `admin.metrics.enable=false`; 401 or 403 with `admin.metrics.login.enable` |
 //! | `GET /loglevel`, `PUT /loglevel` with the level as body | the current level |
 //! | `POST /flush` | 200 when all records are in segment files |
+//! | `/iceberg/…` | the catalog and the files of tables; see `iceberg` |
 //! | others | the web console |
 //!
 //! `access` specifies who can use them. The default address is the loopback interface.

@@ -27,6 +27,7 @@ mod console;
 #[cfg(feature = "cli")]
 mod healthcheck;
 mod http;
+mod iceberg;
 #[cfg(feature = "cli")]
 mod journal_command;
 mod listener;

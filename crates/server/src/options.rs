@@ -214,11 +214,41 @@ pub(crate) fn store_tls(
     })
 }
 
-pub(crate) fn features(config: &NodeConfig, store: Option<Arc<dyn ObjectStore>>) -> FeatureOptions {
-    let tier = &config.tier;
+/// `admin_port` is the bound port of the admin listener.
+pub(crate) fn features(
+    env: &Env,
+    config: &NodeConfig,
+    store: Option<Arc<dyn ObjectStore>>,
+    admin_port: Option<u16>,
+) -> FeatureOptions {
+    let (tier, tables, admin) = (&config.tier, &config.tables, config.admin_listener.as_ref());
+    let own = tables.directory.as_ref().filter(|_| store.is_none());
+    let open = |directory: &std::path::PathBuf| {
+        chronik_env::store::open(
+            &chronik_env::store::StoreLocation::Directory(directory.clone()),
+            None,
+        )
+        .ok()
+    };
+    let store = store.or_else(|| own.and_then(open));
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let tables = chronik_broker::TableOptions {
+        memory_bytes: tables.memory_bytes,
+        threads: tables.threads.map_or(cores / 4, usize::from),
+        root: tables.root.clone(),
+        is_local: own.is_some() || tables.directory.is_some() && !tier.url.is_empty(),
+        is_direct: tables.is_direct,
+        catalog_url: admin
+            .zip(admin_port)
+            .map(|(admin, port)| url(config, &admin.address, port) + "/iceberg")
+            .unwrap_or_default(),
+        needs_login: admin.is_some_and(|admin| admin.users == chronik_config::AdminUsers::LoggedIn),
+    };
     let tier = TierOptions {
         store,
-        url: tier.url.clone(),
+        // The files of dropped tables must still be deleted.
+        awaits_table: own.is_some_and(|directory| !env.disk.exists(&directory.join("tables"))),
+        url: own.map_or(tier.url.clone(), |directory| format!("file://{}", directory.display())),
         upload_interval: tier.upload_interval,
         local_delete_delay: tier.local_delete_delay,
         delete_delay: tier.delete_delay,
@@ -229,7 +259,7 @@ pub(crate) fn features(config: &NodeConfig, store: Option<Arc<dyn ObjectStore>>)
         // Simulations need many objects and lists.
         limits: if cfg!(chronik_sim) { TierLimits::SMALL } else { TierLimits::default() },
     };
-    FeatureOptions { tier }
+    FeatureOptions { tier, tables }
 }
 
 fn endpoint(

@@ -17,6 +17,7 @@ use tokio::{
 use crate::{
     console,
     http::{self, Admin},
+    iceberg,
     listener::{HttpListener, HttpListenerError, Serving},
     logging::LogLevel,
     net_metrics::NetMetrics,
@@ -94,7 +95,8 @@ impl Running {
             config.admin_listener.as_ref().and_then(|admin| admin.metrics_login.as_ref());
         let metrics_logins = metrics_login.map(|_| Arc::new(OnceLock::new()));
         let decompression = DecompressionBudget::new(config.memory.decompressed_bytes);
-        let (mut console_url, mut _admin) = (None, None);
+        let (mut console_url, mut _admin, mut admin_port) = (None, None, None);
+        let catalog = Arc::new(OnceLock::new());
         let connections_max = options::http_connections(open_files);
         if let (Some(admin), Some(level)) = (&config.admin_listener, level.clone()) {
             let listener = HttpListener::bind(&env, &admin.address).await?;
@@ -108,7 +110,8 @@ impl Running {
                 serves_metrics: admin.serves_metrics,
                 metrics_logins: metrics_logins.clone(),
             };
-            let routes = http::routes(state, admin.users, console);
+            admin_port = Some(listener.port);
+            let routes = http::routes(state, admin.users, console).merge(iceberg::routes(&catalog));
             _admin =
                 Some(listener.start("admin", http::service(routes, admin.users, connections_max)));
         }
@@ -128,7 +131,11 @@ impl Running {
             quorum.bootstrap_servers.clear();
         }
         let process = ProcessMetrics::new(&env);
-        let starting = Starting::prepare(env.clone(), options, options::features(config, store))?;
+        let starting = Starting::prepare(
+            env.clone(),
+            options,
+            options::features(&env, config, store, admin_port),
+        )?;
         let counters = NetMetrics { metrics: server.metrics(), memory: server.memory() };
         let (stop_serving, stop_requested) = oneshot::channel();
         // Starting requires communication with the other nodes. Requests of clients wait meanwhile.
@@ -163,6 +170,11 @@ impl Running {
         if let Some((logins, listeners)) = metrics_logins.zip(metrics_login) {
             logins
                 .get_or_init(|| started.http_logins(listeners, options::handshake_threads(config)));
+        }
+        if let Some(admin) = config.admin_listener.as_ref().filter(|_| admin_port.is_some()) {
+            catalog.get_or_init(|| {
+                iceberg::Catalog::new(&started, admin, options::handshake_threads(config))
+            });
         }
         *node.write().await = Some(started);
         Ok(Self {

@@ -23,6 +23,8 @@ pub struct AdminListener {
     pub serves_metrics: bool,
     /// With `admin.metrics.login.enable`, the names of the listeners whose passwords and tokens are accepted.
     pub metrics_login: Option<Vec<String>>,
+    /// The same for the catalog of tables.
+    pub logins: Vec<String>,
 }
 
 /// The users of the web console.
@@ -51,7 +53,13 @@ pub(super) fn resolve(values: &mut Values<'_>, listeners: &[Listener]) -> Option
         );
         values.reject(METRICS_LOGIN, reason);
     }
-    Some(AdminListener { address, users, serves_metrics, metrics_login })
+    Some(AdminListener {
+        logins: address.sasl_listeners(listeners),
+        address,
+        users,
+        serves_metrics,
+        metrics_login,
+    })
 }
 
 fn users(values: &mut Values<'_>, listeners: &[Listener]) -> AdminUsers {

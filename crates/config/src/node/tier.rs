@@ -101,6 +101,11 @@ pub(super) fn resolve(values: &mut Values<'_>, host: &Host<'_>) -> Tier {
     }
 }
 
+pub(super) fn default_directory(host: &Host<'_>) -> Option<PathBuf> {
+    let directory = host.primary_dir?.join(DEFAULT_DIRECTORY);
+    Some(std::path::absolute(&directory).unwrap_or(directory))
+}
+
 /// The URL and the store of a node that enables tiered storage without a URL.
 fn default_store(
     values: &mut Values<'_>,
@@ -114,8 +119,7 @@ fn default_store(
         values.reject(key, reason);
         return None;
     }
-    let directory = host.primary_dir?.join(DEFAULT_DIRECTORY);
-    let directory = std::path::absolute(&directory).unwrap_or(directory);
+    let directory = default_directory(host)?;
     values.notices.push(format!(
         "{key}=true without {URL}: objects are stored in {}, which saves no space and is lost \
          together with this disk; set {URL} to a bucket or another disk",

@@ -1,0 +1,272 @@
+//! Iceberg's REST catalog for the tables of the cluster, at `/iceberg` of the admin listener. It only reads.
+//!
+//! **Invariants**
+//! - Each request checks the present rights on the name of the topic: DESCRIBE for a name, READ for metadata and files.
+//! - The keys of the object store never leave the node.
+
+mod files;
+mod login;
+
+use std::sync::{Arc, OnceLock};
+
+use axum::{
+    Extension, Json, Router,
+    extract::{DefaultBodyLimit, FromRequestParts, Path, RawQuery},
+    http::{HeaderMap, Method, StatusCode, header, request::Parts},
+    response::{IntoResponse, Response},
+    routing::{any, get, post},
+};
+use chronik_broker::{HttpLogins, Node, TableCatalog};
+use chronik_config::{AdminListener, AdminUsers};
+use chronik_security::{Principal, acl::Operation};
+use serde_json::{Value, json};
+use tokio::sync::Semaphore;
+
+use crate::listener::Peer;
+
+/// The only namespace.
+const NAMESPACE: &str = "topics";
+/// Size limit of request bodies.
+const BODY_BYTES_MAX: usize = 16 << 10;
+
+/// The state of the handlers.
+pub(crate) struct Catalog {
+    tables: TableCatalog,
+    /// `None` if clients need no login.
+    logins: Option<HttpLogins>,
+    has_tls: bool,
+    downloads: Arc<Semaphore>,
+}
+
+impl Catalog {
+    /// At most `threads` passwords are hashed at a time.
+    pub fn new(node: &Node, listener: &AdminListener, threads: usize) -> Arc<Self> {
+        let (tables, has_tls) = (node.table_catalog(), listener.address.tls.is_some());
+        let logins = (listener.users == AdminUsers::LoggedIn)
+            .then(|| node.http_logins(&listener.logins, threads));
+        let downloads =
+            Arc::new(Semaphore::new(files::downloads_max(tables.options().memory_bytes)));
+        Arc::new(Self { tables, logins, has_tls, downloads })
+    }
+}
+
+/// Set when the node has started.
+pub(crate) type Started = Arc<OnceLock<Arc<Catalog>>>;
+
+pub(crate) fn routes(catalog: &Started) -> Router {
+    let catalog_routes = Router::new()
+        .route("/v1/config", get(config))
+        .route("/v1/oauth/tokens", post(login::tokens))
+        .route("/v1/namespaces", get(namespaces))
+        .route("/v1/namespaces/{namespace}", get(namespace))
+        .route("/v1/namespaces/{namespace}/tables", get(list))
+        .route("/v1/namespaces/{namespace}/tables/{table}", get(load).head(exists))
+        .route("/files/{*path}", get(files::get))
+        .route("/v1/{*other}", any(other))
+        .method_not_allowed_fallback(other);
+    Router::new()
+        .nest("/iceberg", catalog_routes)
+        .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
+        .layer(Extension(Arc::clone(catalog)))
+}
+
+/// An error in Iceberg's form: status, type and message.
+struct Error(StatusCode, &'static str, String);
+
+impl Error {
+    fn unavailable(message: String) -> Self {
+        Self(StatusCode::SERVICE_UNAVAILABLE, "ServiceUnavailableException", message)
+    }
+
+    fn forbidden(message: impl Into<String>) -> Self {
+        Self(StatusCode::FORBIDDEN, "ForbiddenException", message.into())
+    }
+
+    fn no_table(name: &str) -> Self {
+        let message =
+            format!("there is no table {name}; the topic setting table.enable=true creates one");
+        Self(StatusCode::NOT_FOUND, "NoSuchTableException", message)
+    }
+}
+
+impl IntoResponse for Error {
+    fn into_response(self) -> Response {
+        let Self(status, kind, message) = self;
+        (
+            status,
+            Json(json!({"error": {"message": message, "type": kind, "code": status.as_u16()}})),
+        )
+            .into_response()
+    }
+}
+
+/// A request before its login.
+struct Call {
+    catalog: Arc<Catalog>,
+    peer: Arc<Peer>,
+    headers: HeaderMap,
+}
+
+impl<S: Sync> FromRequestParts<S> for Call {
+    type Rejection = Error;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Error> {
+        let catalog = parts.extensions.get::<Started>().and_then(|started| started.get().cloned());
+        let both = catalog.zip(parts.extensions.get::<Arc<Peer>>().cloned());
+        let (catalog, peer) =
+            both.ok_or_else(|| Error::unavailable(crate::readiness::NOT_RUNNING.to_owned()))?;
+        Ok(Self { catalog, peer, headers: parts.headers.clone() })
+    }
+}
+
+impl Call {
+    fn header(&self, name: &str) -> Option<&str> {
+        self.headers.get(name)?.to_str().ok()
+    }
+
+    fn allows(&self, user: &Principal, operation: Operation, name: &str) -> bool {
+        self.catalog.tables.allows((user, self.peer.address.ip()), operation, name)
+    }
+
+    fn require_read(&self, user: &Principal, name: &str) -> Result<(), Error> {
+        if self.allows(user, Operation::Read, name) {
+            return Ok(());
+        }
+        self.catalog.tables.audit_denial((user, self.peer.address.ip()), name);
+        Err(Error::forbidden(format!("{} may not read the topic {name}", user.as_str())))
+    }
+
+    /// The user, and the names of the tables that it may describe.
+    async fn visible(&self, namespace: &str) -> Result<(Principal, Vec<String>), Error> {
+        let user = self.user().await?;
+        check_namespace(namespace)?;
+        self.catalog.tables.catch_up().await;
+        let mut names = self.catalog.tables.names();
+        names.retain(|name| self.allows(&user, Operation::Describe, name));
+        Ok((user, names))
+    }
+
+    /// The URL of `/iceberg` as the client has used it.
+    fn base_url(&self) -> String {
+        let has_tls = self
+            .header("x-forwarded-proto")
+            .map_or(self.catalog.has_tls, |scheme| scheme == "https");
+        let (host, prefix) = (
+            self.header("host").unwrap_or("localhost"),
+            self.header("x-forwarded-prefix").unwrap_or_default(),
+        );
+        format!(
+            "http{}://{host}{}/iceberg",
+            if has_tls { "s" } else { "" },
+            prefix.trim_end_matches('/')
+        )
+    }
+}
+
+fn check_namespace(namespace: &str) -> Result<(), Error> {
+    let message = || format!("the only namespace is {NAMESPACE}");
+    namespace
+        .eq_ignore_ascii_case(NAMESPACE)
+        .then_some(())
+        .ok_or_else(|| Error(StatusCode::NOT_FOUND, "NoSuchNamespaceException", message()))
+}
+
+/// The name itself, or else the only one that differs in its case. Trino asks in lower case.
+fn resolve<'n>(names: &'n [String], wanted: &'n str) -> &'n str {
+    let similar: Vec<_> = names.iter().filter(|name| name.eq_ignore_ascii_case(wanted)).collect();
+    if let [only] = similar[..] { only } else { wanted }
+}
+
+async fn config(call: Call) -> Result<Json<Value>, Error> {
+    call.user().await?;
+    let table = "/v1/{prefix}/namespaces/{namespace}/tables/{table}";
+    let endpoints = [
+        "GET /v1/{prefix}/namespaces".to_owned(),
+        "GET /v1/{prefix}/namespaces/{namespace}".to_owned(),
+        "GET /v1/{prefix}/namespaces/{namespace}/tables".to_owned(),
+        format!("GET {table}"),
+        format!("HEAD {table}"),
+    ];
+    Ok(Json(json!({"defaults": {}, "overrides": {}, "endpoints": endpoints})))
+}
+
+async fn namespaces(call: Call, RawQuery(query): RawQuery) -> Result<Json<Value>, Error> {
+    call.user().await?;
+    let has_parent = query
+        .iter()
+        .flat_map(|query| query.split('&'))
+        .any(|one| one.strip_prefix("parent=").is_some_and(|parent| !parent.is_empty()));
+    Ok(Json(json!({"namespaces": Vec::from_iter((!has_parent).then_some([NAMESPACE]))})))
+}
+
+async fn namespace(call: Call, Path(namespace): Path<String>) -> Result<Json<Value>, Error> {
+    call.user().await?;
+    check_namespace(&namespace).map(|()| Json(json!({"namespace": [NAMESPACE], "properties": {}})))
+}
+
+async fn list(call: Call, Path(namespace): Path<String>) -> Result<Json<Value>, Error> {
+    let (_, names) = call.visible(&namespace).await?;
+    let identifiers: Vec<_> =
+        names.iter().map(|name| json!({"namespace": [NAMESPACE], "name": name})).collect();
+    Ok(Json(json!({"identifiers": identifiers})))
+}
+
+async fn exists(
+    call: Call,
+    Path((namespace, name)): Path<(String, String)>,
+) -> Result<StatusCode, Error> {
+    let (_, names) = call.visible(&namespace).await?;
+    let found = resolve(&names, &name);
+    names
+        .iter()
+        .any(|own| own == found)
+        .then_some(StatusCode::NO_CONTENT)
+        .ok_or_else(|| Error::no_table(&name))
+}
+
+async fn load(
+    call: Call,
+    Path((namespace, name)): Path<(String, String)>,
+) -> Result<Response, Error> {
+    let (user, names) = call.visible(&namespace).await?;
+    let (tables, name) = (&call.catalog.tables, resolve(&names, &name));
+    call.require_read(&user, name)?;
+    let loaded = tables
+        .load(name)
+        .await
+        .map_err(Error::unavailable)?
+        .ok_or_else(|| Error::no_table(name))?;
+    let config = match tables.options().is_direct {
+        true => json!({}),
+        // Without a region and keys, readers ask other hosts for them.
+        false => json!({
+            "s3.endpoint": call.base_url() + "/files",
+            "s3.path-style-access": "true",
+            "s3.region": "us-east-1",
+            "client.region": "us-east-1",
+            "s3.access-key-id": "chronik",
+            "s3.secret-access-key": "unused",
+            "s3.session-token": call.file_token(&user, loaded.table_id).await?,
+        }),
+    };
+    let start = format!(
+        r#"{{"metadata-location":{},"config":{config},"metadata":"#,
+        Value::from(loaded.location)
+    );
+    Ok((
+        [(header::CONTENT_TYPE, "application/json")],
+        [start.as_bytes(), &loaded.metadata, b"}"].concat(),
+    )
+        .into_response())
+}
+
+async fn other(method: Method) -> Error {
+    match method {
+        Method::GET | Method::HEAD => Error(
+            StatusCode::NOT_FOUND,
+            "NotFoundException",
+            "this catalog has only namespaces and tables".to_owned(),
+        ),
+        _ => Error::forbidden("tables are read-only; produce records to their topics"),
+    }
+}
