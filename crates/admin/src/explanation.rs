@@ -141,7 +141,7 @@ fn rejected(about: &str, rejection: &Rejection) -> Explanation {
             (Cause::Other, "exists already", Some("`chronik mirror alter` changes it."))
         }
         ErrorCode::ResourceNotFound | ErrorCode::UnknownTopicOrPartition
-            if about == tier::ABOUT =>
+            if about == tier::ABOUT || about == crate::tables::ABOUT =>
         {
             return Explanation::new(Cause::NotFound, format!("{about}: {rejection}"));
         }

@@ -30,6 +30,7 @@ pub mod settings;
 pub mod sizes;
 pub mod status;
 pub mod sum;
+pub mod tables;
 pub mod throttle;
 pub mod tier;
 pub mod topics;

@@ -25,6 +25,7 @@ use crate::{
     profile_command::ProfileArgs,
     quota::QuotaCommand,
     schema::SchemaArgs,
+    table::TableCommand,
     tier::TierCommand,
     topic::TopicCommand,
     transaction::TransactionCommand,
@@ -221,6 +222,9 @@ pub enum Command {
     /// Show and check the topics in the object store, and restore a cluster from it
     #[command(subcommand)]
     Tier(TierCommand),
+    /// Show the Iceberg tables of topics, and connect a reader
+    #[command(subcommand)]
+    Table(TableCommand),
     /// Show and change the rights of users
     #[command(subcommand, alias = "acls")]
     Acl(AclCommand),

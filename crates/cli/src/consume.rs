@@ -7,6 +7,7 @@ mod decode;
 mod member;
 mod merge;
 mod newest;
+mod parquet;
 mod select;
 mod share;
 mod sink;
@@ -37,7 +38,7 @@ use crate::{
     exit::Exit,
     extent::{self, Extent, OutOfRange},
     failure::{Failure, Result},
-    output::closed_pipe,
+    output::{Format, closed_pipe},
     position::{Moment, Place},
     records::print::RecordPrinter,
     schema::file::FileOptions,
@@ -61,6 +62,7 @@ Examples:
   chronik consume orders --filter '.value.amount > 900'
   chronik consume orders -f '%k %s\\n'                key and value
   chronik consume orders --json --all > orders.jsonl
+  chronik consume orders -f parquet --all > orders.parquet
   chronik consume jobs --share workers -n 1          take one record from a queue";
 
 /// Arguments of `consume`.
@@ -138,6 +140,10 @@ impl ConsumeArgs {
 
 pub(crate) async fn run(context: &Context, args: &ConsumeArgs) -> Result<()> {
     let output = context.output.clone();
+    let is_parquet = output.format == Format::Parquet;
+    if is_parquet {
+        parquet::check(context, args)?;
+    }
     let filter = args.filter.as_deref().map(Filter::compile).transpose();
     let filter = filter.map_err(|reason| Failure::usage(format!("--filter: {reason}")))?;
     let printer = RecordPrinter::new(&output, args.topics.len() > 1, context.now())?;
@@ -158,7 +164,7 @@ pub(crate) async fn run(context: &Context, args: &ConsumeArgs) -> Result<()> {
     }
     let result = tokio::select! {
         result = consumption.run() => result,
-        () = crate::interrupted() => return Ok(()),
+        () = crate::interrupted() => return if is_parquet { Err(Failure::other("interrupted; the Parquet file is incomplete")) } else { Ok(()) },
         () = closed_pipe() => return Ok(()),
     };
     // The records before a failure are valid.
@@ -203,6 +209,10 @@ impl Consumption<'_> {
             None => ends.clone(),
         };
         let ranges = ranges(&from, &to);
+        if self.context.output.format == Format::Parquet {
+            self.write_parquet(ranges).await?;
+            return Failure::if_incomplete(offline.len(), false);
+        }
         if self.args.from.is_none() && (!is_bounded || number.is_some()) {
             self.introduce(number.is_none());
             self.print_newest(ranges, number.unwrap_or(NEWEST)).await?;

@@ -58,6 +58,7 @@ mod settings;
 mod signals;
 mod similarity;
 mod style;
+mod table;
 mod template;
 mod tier;
 mod top;
@@ -184,6 +185,10 @@ impl Cli {
 /// Runs a command that works with a cluster.
 #[must_use]
 pub fn run(global: &Global, command: &Command) -> Exit {
+    if global.format == Format::Parquet && !matches!(command, Command::Consume(_)) {
+        print_error(&"only `chronik consume` has the format parquet");
+        return Exit::Usage;
+    }
     if global.verbose {
         print_requests();
     }
@@ -291,6 +296,7 @@ async fn dispatch(context: &Context, command: &Command) -> Result<(), Failure> {
         Command::Cluster(command) => cluster::run(context, command).await,
         Command::Partition(command) => partition::run(context, command).await,
         Command::Mirror(command) => mirror::run(context, command).await,
+        Command::Table(command) => table::run(context, command).await,
         Command::Tier(command) => tier::run(context, command).await,
         Command::Acl(command) => acl::run(context, command).await,
         Command::User(command) => user::run(context, command).await,

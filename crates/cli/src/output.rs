@@ -31,6 +31,8 @@ pub enum Format {
     Json,
     /// YAML.
     Yaml,
+    /// One Parquet file of records.
+    Parquet,
     /// A line for each row, by a template.
     Template(TemplateFormat),
 }
@@ -48,6 +50,7 @@ impl FromStr for Format {
             "wide" => Ok(Self::Wide),
             "json" => Ok(Self::Json),
             "yaml" => Ok(Self::Yaml),
+            "parquet" => Ok(Self::Parquet),
             template if template.contains(['%', '\\']) => {
                 Ok(Self::Template(TemplateFormat(template.parse()?)))
             }
@@ -100,7 +103,7 @@ impl Output {
     pub(crate) fn needs(&self, fields: &[&str]) -> bool {
         match &self.format {
             Format::Table => false,
-            Format::Wide | Format::Json | Format::Yaml => true,
+            Format::Wide | Format::Json | Format::Yaml | Format::Parquet => true,
             Format::Template(template) => template.0.parts.iter().any(|part| match part {
                 Part::Field(name) => fields.contains(&name.as_str()),
                 Part::Text(_) => false,

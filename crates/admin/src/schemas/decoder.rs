@@ -174,7 +174,11 @@ impl Decoder {
         Some(decoded.map_err(|error| Undecoded { id, error }))
     }
 
-    async fn schema(&self, origin: Origin, id: SchemaId) -> Result<Schema> {
+    /// The schema of the keys or values of a topic with this ID.
+    ///
+    /// # Errors
+    /// The registry lacks it, or does not respond.
+    pub async fn schema(&self, origin: (Arc<str>, Part), id: SchemaId) -> Result<Schema> {
         let key = (origin, id);
         let cached = self.cache.lock().get(&key, &*self.clock);
         if let Some(result) = cached {

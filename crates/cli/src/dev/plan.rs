@@ -196,6 +196,12 @@ impl Plan {
         let replicas = nodes.min(&3);
         // Records stay writable while one of three nodes is stopped.
         let in_sync = if *replicas == 3 { 2 } else { 1 };
+        // The tables of several nodes need a store that they share. A URL cannot have all characters of a path.
+        let store = std::path::absolute(self.directory.with_file_name("remote"))
+            .ok()
+            .map(|path| path.display().to_string());
+        let has_own = self.overrides.iter().any(|(key, _)| key.starts_with("remote.log.storage."));
+        let store = store.filter(|path| *nodes > 1 && !has_own && !path.contains(['%', '?', '#']));
         [
             format!("node.id={id}"),
             format!("controller.quorum.voters={voters}"),
@@ -214,8 +220,10 @@ impl Plan {
             "group.initial.rebalance.delay.ms=0".to_owned(),
             "journal.file.bytes=16777216".to_owned(),
             "worker.threads=1".to_owned(),
+            "table.commit.interval.ms=1000".to_owned(),
         ]
         .into_iter()
+        .chain(store.map(|path| format!("remote.log.storage.url=file://{path}")))
         .chain(self.overrides.iter().map(|(key, value)| format!("{key}={value}")))
         .collect()
     }

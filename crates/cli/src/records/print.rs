@@ -61,7 +61,7 @@ impl RecordPrinter {
             Format::Table if output.is_terminal() => line(false),
             Format::Table => Form::Value,
             Format::Wide => line(true),
-            Format::Json => Form::Json,
+            Format::Json | Format::Parquet => Form::Json,
             Format::Yaml => Form::Yaml,
             Format::Template(template) => Form::Template(resolve(&template.0)?),
         };

@@ -1,0 +1,173 @@
+//! Tables: their state, the wait for one, its removal, and the settings of readers.
+
+mod readers;
+
+use std::time::Duration;
+
+use chronik_client::{Client, Connection, Rejection};
+use chronik_protocol::messages::{AlterTableRequest, DescribeTablesRequest, DescribedTable};
+use chronik_types::ErrorCode;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+pub use self::readers::Reader;
+use crate::Result;
+
+/// The object of errors.
+pub(crate) const ABOUT: &str = "tables";
+/// The time that a broker can take to ask other nodes and the store.
+const WAIT: Duration = Duration::from_secs(15);
+
+/// The catalog of one broker, and the tables that the user may describe.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct TableCatalog {
+    /// The URL of Iceberg's REST catalog; `None` if the broker has no admin listener.
+    pub url: Option<String>,
+    /// Whether readers must log in.
+    pub needs_login: bool,
+    /// Whether readers use the bucket with their own keys.
+    pub is_direct: bool,
+    /// The tables, by name.
+    pub tables: Vec<TableStatus>,
+}
+
+/// The state of a table.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct TableStatus {
+    /// Its name, which is that of its topic.
+    pub name: String,
+    /// `append`, `latest` or `debezium`; empty until it is created.
+    pub mode: String,
+    /// `running`, `paused` or `no-topic`.
+    pub state: String,
+    /// The broker that writes it.
+    pub writer: Option<i32>,
+    /// The offsets that it lacks; `None` without a topic, or if a leader does not respond.
+    pub lag: Option<i64>,
+    /// The number of rows.
+    pub rows: i64,
+    /// The rows with an error that were ever written.
+    pub error_rows: i64,
+    /// The offsets that were deleted before it read them.
+    pub lost_offsets: i64,
+    /// How often its topic has lost records that it has.
+    pub divergences: i64,
+    /// The number of its files.
+    pub files: i64,
+    /// Their size.
+    pub bytes: i64,
+    /// The time of the last change of its files, in milliseconds since the Unix epoch.
+    pub committed_ms: Option<i64>,
+    /// The reason why it does not advance.
+    pub cause: Option<String>,
+    /// Its columns, if one table was requested, the user may read it, and the store responds.
+    pub columns: Option<Vec<TableColumn>>,
+}
+
+/// A column at the top level of a table.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+pub struct TableColumn {
+    /// Its name.
+    pub name: String,
+    /// Its type in Iceberg.
+    #[serde(rename = "type")]
+    pub column_type: String,
+}
+
+impl TableStatus {
+    fn new(table: &DescribedTable<'_>) -> Self {
+        let DescribedTable { rows, error_rows, lost_offsets, divergences, files, bytes, .. } =
+            *table;
+        let columns = table.columns.as_ref().map(|all| {
+            all.iter()
+                .map(|one| TableColumn {
+                    name: one.name.to_string(),
+                    column_type: one.column_type.to_string(),
+                })
+                .collect()
+        });
+        Self {
+            name: table.name.to_string(),
+            mode: table.mode.to_string(),
+            state: table.state.to_string(),
+            writer: Some(table.writer).filter(|id| *id >= 0),
+            lag: Some(table.lag).filter(|lag| *lag >= 0),
+            rows,
+            error_rows,
+            lost_offsets,
+            divergences,
+            files,
+            bytes,
+            committed_ms: Some(table.committed_ms).filter(|time| *time >= 0),
+            cause: table.cause.as_ref().map(ToString::to_string),
+            columns,
+        }
+    }
+}
+
+async fn connection(client: &Client) -> Result<Connection> {
+    let connection = client.any().await?;
+    if connection.version::<DescribeTablesRequest<'_>>(i16::MAX).is_none() {
+        let message =
+            Some("The cluster has no tables; they need Chronik Stream 0.11.0 or later.".to_owned());
+        return Err(Rejection { code: ErrorCode::UnsupportedVersion, message }.about(ABOUT));
+    }
+    Ok(connection)
+}
+
+/// One table with its columns, or all.
+///
+/// # Errors
+/// [`ErrorCode::UnsupportedVersion`] if the cluster has no tables, [`ErrorCode::ResourceNotFound`] if it lacks this one.
+pub async fn status(client: &Client, name: Option<&str>) -> Result<TableCatalog> {
+    let request = DescribeTablesRequest { name: name.map(Into::into), ..Default::default() };
+    let reply = connection(client).await?.call_up_to(i16::MAX, &request, WAIT).await?;
+    let response = reply.decode()?;
+    Rejection::check(response.error_code, response.error_message.as_deref())
+        .map_err(|rejection| rejection.about(ABOUT))?;
+    Ok(TableCatalog {
+        url: Some(response.catalog_url.to_string()).filter(|url| !url.is_empty()),
+        needs_login: response.needs_login,
+        is_direct: response.is_direct,
+        tables: response.tables.iter().map(TableStatus::new).collect(),
+    })
+}
+
+async fn alter(client: &Client, request: &AlterTableRequest<'_>, wait: Duration) -> Result<()> {
+    let reply = connection(client).await?.call_up_to(i16::MAX, request, wait).await?;
+    let response = reply.decode()?;
+    Rejection::check(response.error_code, response.error_message.as_deref())
+        .map_err(|rejection| rejection.about(ABOUT))
+}
+
+/// Waits until a table has all records that are committed now.
+///
+/// # Errors
+/// [`ErrorCode::RequestTimedOut`] with the cause after `timeout`; otherwise as [`status`].
+pub async fn sync(client: &Client, name: &str, timeout: Duration) -> Result<()> {
+    let timeout_ms = i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX);
+    let request = AlterTableRequest {
+        action: AlterTableRequest::SYNC,
+        name: name.into(),
+        timeout_ms,
+        ..Default::default()
+    };
+    alter(client, &request, timeout.saturating_add(WAIT)).await
+}
+
+/// Drops a table that is paused or has no topic.
+///
+/// # Errors
+/// As [`status`], and if the table is running.
+pub async fn drop(client: &Client, name: &str, validate_only: bool) -> Result<()> {
+    let request = AlterTableRequest {
+        action: AlterTableRequest::DROP,
+        name: name.into(),
+        validate_only,
+        ..Default::default()
+    };
+    alter(client, &request, WAIT).await
+}

@@ -1,0 +1,165 @@
+//! `chronik table`: the Iceberg tables of topics.
+
+use std::time::Duration;
+
+use chronik_admin::tables::{self, Reader, TableColumn, TableStatus};
+use chronik_types::ErrorCode;
+use clap::{
+    Subcommand,
+    builder::{PossibleValuesParser, TypedValueParser as _},
+};
+use clap_complete::ArgValueCandidates;
+
+use crate::{
+    columns::{Align, Column, table},
+    completion,
+    config::ChangeArgs,
+    context::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+    schema::plain,
+    units::{bytes, parse_duration, plural},
+};
+
+/// A command for tables.
+#[derive(Debug, Subcommand)]
+pub enum TableCommand {
+    /// Show the lag, rows and files of all tables, or of one with its columns
+    #[command(visible_aliases = ["list", "ls"])]
+    Status {
+        #[arg(add = ArgValueCandidates::new(completion::topics))]
+        /// The topic
+        topic: Option<String>,
+    },
+    /// Wait until a table has all records that are committed now
+    Sync {
+        #[arg(add = ArgValueCandidates::new(completion::topics))]
+        /// The topic
+        topic: String,
+        /// The longest wait
+        #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = parse_duration)]
+        wait: Duration,
+    },
+    /// Delete a table that is paused or has no topic, with its rows
+    Drop {
+        #[arg(add = ArgValueCandidates::new(completion::topics))]
+        /// The topic
+        topic: String,
+        #[command(flatten)]
+        options: ChangeArgs,
+    },
+    /// Print the settings with which a reader finds the tables, as c.topics.TOPIC
+    Connect {
+        /// The reader
+        #[arg(value_parser = PossibleValuesParser::new(Reader::ALL.map(Reader::name)).try_map(reader_named))]
+        reader: Reader,
+    },
+}
+
+fn reader_named(name: String) -> Result<Reader, &'static str> {
+    Reader::ALL.into_iter().find(|reader| reader.name() == name).ok_or("no such reader")
+}
+
+const COLUMNS: &[Column<TableStatus>] = &[
+    Column { title: "TABLE", align: Align::Left, cell: |one| one.name.as_str().into() },
+    Column { title: "MODE", align: Align::Left, cell: |one| one.mode.as_str().into() },
+    Column { title: "STATE", align: Align::Left, cell: |one| one.state.as_str().into() },
+    Column {
+        title: "LAG",
+        align: Align::Right,
+        cell: |one| one.lag.map_or("-".to_owned(), |lag| lag.to_string()).into(),
+    },
+    Column { title: "ROWS", align: Align::Right, cell: |one| one.rows.to_string().into() },
+    Column {
+        title: "ERROR ROWS",
+        align: Align::Right,
+        cell: |one| one.error_rows.to_string().into(),
+    },
+    Column { title: "LOST", align: Align::Right, cell: |one| one.lost_offsets.to_string().into() },
+    Column { title: "FILES", align: Align::Right, cell: |one| one.files.to_string().into() },
+    Column { title: "SIZE", align: Align::Right, cell: |one| bytes(one.bytes).into() },
+];
+
+const OF_TABLE: &[Column<TableColumn>] = &[
+    Column { title: "COLUMN", align: Align::Left, cell: |one| plain(&one.name).into() },
+    Column { title: "TYPE", align: Align::Left, cell: |one| plain(&one.column_type).into() },
+];
+
+pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()> {
+    let (client, output) = (context.client().await?, &context.output);
+    match command {
+        TableCommand::Status { topic } => {
+            status(context, &tables::status(&client, topic.as_deref()).await?.tables)
+        }
+        TableCommand::Sync { topic, wait } => match tables::sync(&client, topic, *wait).await {
+            Ok(()) => output.message(&format!("The table {topic} is current.\n")),
+            Err(chronik_client::Error::Rejected { rejection, .. })
+                if rejection.code == ErrorCode::RequestTimedOut =>
+            {
+                Err(Failure::new(
+                    Exit::ConditionNotMet,
+                    plain(&rejection.message.unwrap_or_default()),
+                ))
+            }
+            Err(error) => Err(error.into()),
+        },
+        TableCommand::Drop { topic, options } => {
+            tables::drop(&client, topic, true).await?;
+            let rows = tables::status(&client, Some(topic))
+                .await?
+                .tables
+                .first()
+                .map_or(0, |table| table.rows);
+            let effect =
+                format!("The table {topic} will be deleted with {}.", plural(rows as usize, "row"));
+            if options.dry_run {
+                return output.message(&(effect + "\n"));
+            }
+            context.confirm_loss(&effect, topic, options.yes)?;
+            tables::drop(&client, topic, false).await?;
+            output.message(&format!("Dropped the table {topic}.\n"))
+        }
+        TableCommand::Connect { reader } => {
+            let catalog = tables::status(&client, None).await?;
+            let missing = || {
+                Failure::new(
+                    Exit::ConditionNotMet,
+                    "the broker has no admin listener, which serves the catalog",
+                )
+                .help("Set admin.listener.")
+            };
+            let settings = reader.settings(&catalog, catalog.url.as_deref().ok_or_else(missing)?);
+            if catalog.needs_login {
+                output.note(
+                    "Replace USER and PASSWORD. The user needs the right to read the topics.",
+                );
+            }
+            output.object(&serde_json::json!({"url": catalog.url, "settings": settings}), || {
+                settings.clone()
+            })
+        }
+    }
+}
+
+fn status(context: &Context, all: &[TableStatus]) -> Result<()> {
+    let output = &context.output;
+    output.rows(COLUMNS, all)?;
+    if all.is_empty() {
+        output.note("No tables. `chronik topic alter TOPIC -c table.enable=true` creates one.");
+    }
+    for one in all.iter().filter(|_| output.is_for_people()) {
+        if let Some(columns) = &one.columns {
+            output.text(&format!("\n{}", table(OF_TABLE, columns, output.width())))?;
+        }
+        let kept = (one.divergences > 0).then_some("it has rows that its topic has lost");
+        for text in one.cause.as_deref().into_iter().chain(kept) {
+            output.note(&plain(&format!("{}: {text}.", one.name)));
+        }
+    }
+    match all.iter().any(|one| one.lag.is_none() && one.state != "no-topic") {
+        true => {
+            Err(Failure::new(Exit::Partial, "the lag is unknown, because a leader did not respond"))
+        }
+        false => Ok(()),
+    }
+}
