@@ -1,0 +1,184 @@
+"""Clusters with tables, and DuckDB and pyiceberg with the settings that `chronik table connect` prints."""
+
+import json
+import os
+import sysconfig
+import urllib.error
+import urllib.request
+from pathlib import Path
+from types import SimpleNamespace
+
+import clients
+import duckdb
+import pyarrow as pa
+import records
+from nodes import TIMEOUT_S, Node, TierCluster, expect
+from runner.cluster import DIRECT
+from runner.common import Failure, await_state
+
+# In place of a proxy: the node uses its folder `remote`.
+NO_STORE = SimpleNamespace(settings={})
+SETTINGS = {"table.commit.interval.ms": 300, "log.retention.ms": -1, "log.message.timestamp.after.max.ms": 2**63 - 1}
+PLACE = ["_kafka_partition", "_kafka_offset"]
+# A reader that lacks keys must fail, and not ask the metadata service of a cloud.
+os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
+
+
+def password(user):
+    return f"secret-of-{user}"
+
+
+class TableCluster(TierCluster):
+    def __init__(self, folder, replicas=1, proxy=NO_STORE, settings=None, node_type=Node):
+        super().__init__(folder, replicas, proxy, SETTINGS | (settings or {}), node_type)
+        self.printed = {}
+
+    def create(self, topic, partitions=1, config=None):
+        clients.create_topics(self.bootstrap, [topic], partitions, {"table.enable": "true"} | (config or {}))
+
+    def write(self, topic, messages):
+        """Each message has the arguments of `Producer.produce`."""
+        producer, errors = records.producer(self, {"message.max.bytes": 2 << 20}), []
+        for message in messages:
+            producer.produce(topic, on_delivery=lambda error, _: error and errors.append(error), **message)
+        if producer.flush(TIMEOUT_S) or errors:
+            raise Failure(f"records of {topic} were not acknowledged: {errors[:1]}")
+
+    def sync(self, *topics):
+        for topic in topics:
+            self.run("table", "sync", topic, "--wait", f"{TIMEOUT_S - 30}s")
+
+    def await_table(self, what, topic, condition=bool):
+        """Returns the status of the table when it meets the condition."""
+        def matching(status):
+            return next((table for table in status if table["name"] == topic and condition(table)), None)
+        return self.await_output(what, ["table", "status"], matching)
+
+    def status(self, topic):
+        return self.await_table(f"the status of {topic}", topic)
+
+    def await_problem(self, kind):
+        await_state(f"the problem {kind}", lambda: self.metric(f'chronik_problems{{kind="{kind}"'), TIMEOUT_S, every_s=0.2)
+
+    def connect(self, reader, user=None):
+        """The printed settings, with the login of the user."""
+        printed = self.printed[reader] = self.printed.get(reader) or self.run("table", "connect", reader)
+        return printed.replace("USER", user).replace("PASSWORD", password(user)) if user else printed
+
+    def readers(self, user=None):
+        return [kind(self.connect(kind.name, user)) for kind in (DuckDb, PyIceberg)]
+
+
+class LoginNode(Node):
+    """Has TLS on all listeners if it has a key store."""
+
+    def join(self, nodes):
+        super().join(nodes)
+        has_tls = "ssl.keystore.location" in self.settings
+        self.protocol = "SASL_SSL" if has_tls else "SASL_PLAINTEXT"
+        self.settings |= {"listeners": f"{self.protocol}://{self.address}", "admin.listener": "https://" * has_tls + self.admin_address}
+
+
+class LoginCluster(TableCluster):
+    """One node with logins and rights. Commands run as `user`."""
+
+    def __init__(self, folder, proxy=NO_STORE, settings=None):
+        super().__init__(folder, 1, proxy, {
+            "sasl.enabled.mechanisms": "SCRAM-SHA-512", "super.users": "User:admin",
+            "bootstrap.scram.credentials": f"SCRAM-SHA-512=[name=admin,password={password('admin')}]",
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        } | (settings or {}), LoginNode)
+        self.user = "admin"
+
+    def begin(self, *arguments):
+        login = {
+            "security.protocol": self.nodes[0].protocol, "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": self.user,
+            "sasl.password": password(self.user),
+        } | ({"ssl.truststore.location": os.environ["SSL_CERT_FILE"]} if self.nodes[0].protocol == "SASL_SSL" else {})
+        return super().begin(*arguments, *(f"-X{key}={value}" for key, value in login.items()))
+
+    def add_user(self, user, operations, *topics):
+        (self.dir / "password").write_text(password(user))
+        self.run("user", "create", user, "--password-file", self.dir / "password", "--yes")
+        for topic in topics:
+            self.run("acl", "grant", user, operations, f"topic:{topic}", "--yes")
+
+
+class Reader:
+    def rows(self, topic, where=None):
+        return rows(self.scan(topic, where))
+
+
+class DuckDb(Reader):
+    name = "duckdb"
+
+    def __init__(self, statements):
+        self.connection = duckdb.connect(config={"autoinstall_known_extensions": "false", "threads": 2})
+        for extension in "httpfs", "avro", "iceberg":
+            self.connection.load_extension(str(next(Path(sysconfig.get_path("purelib")).glob(f"duckdb_extension_{extension}/extensions/*/*"))))
+        self.connection.execute(f"SET GLOBAL ca_cert_file = '{os.environ['SSL_CERT_FILE']}'; SET TimeZone = 'UTC'")
+        self.connection.execute(statements)
+
+    def scan(self, topic, where=None):
+        return self.connection.sql(f'SELECT * FROM c.topics."{topic}" WHERE {where or "true"}').to_arrow_table()
+
+
+class PyIceberg(Reader):
+    name = "pyiceberg"
+
+    def __init__(self, code):
+        names = {}
+        exec(code, names)  # noqa: S102
+        self.catalog = names["catalog"]
+
+    def load(self, topic):
+        return self.catalog.load_table(("topics", topic))
+
+    def scan(self, topic, where=None):
+        return self.load(topic).scan(where or "true").to_arrow()
+
+
+def rows(table):
+    """The rows of an Arrow table in the order of the log. `_kafka_timestamp` is in microseconds, because Python's years end at 9999."""
+    at = table.schema.get_field_index("_kafka_timestamp")
+    table = table.set_column(at, "_kafka_timestamp", table[at].cast(pa.int64()))
+    return sorted(table.to_pylist(maps_as_pydicts="strict"), key=lambda row: [row[name] for name in PLACE])
+
+
+def project(found, names):
+    return [{name: row[name] for name in names} for row in found]
+
+
+def consumed(cluster, topic, partitions=1, is_latest=False):
+    """The rows that a table must have for the JSON objects that a `read_committed` consumer reads."""
+    found = []
+    for partition in range(partitions):
+        log = records.read(cluster, topic, partition)
+        for offset, key, value in sorted({record[1]: record for record in log}.values()) if is_latest else log:
+            if value is not None:
+                found.append({"_kafka_partition": partition, "_kafka_offset": offset, "_kafka_key": key, "_kafka_error": None} | json.loads(value))
+    return found
+
+
+def check(readers, topic, expected, where=None):
+    """Compares the columns of the first expected row."""
+    if not expected:
+        raise Failure(f"the test expects no row of {topic}, and would prove nothing")
+    for reader in readers:
+        found = project(reader.rows(topic, where), expected[0])
+        expect(f"the rows of {topic}{f' where {where}' if where else ''} in {reader.name}", found, expected)
+
+
+def objects(values, key=lambda _: None):
+    """Messages with JSON for `TableCluster.write`."""
+    return [{"key": key(value), "value": json.dumps(value)} for value in values]
+
+
+def request(method, url, headers=None, body=None, opener=DIRECT):
+    """The status and the body of the response."""
+    try:
+        response = opener.open(urllib.request.Request(url, body, headers or {}, method=method), timeout=TIMEOUT_S)
+    except urllib.error.HTTPError as error:
+        response = error
+    with response:
+        return response.status, response.read()
