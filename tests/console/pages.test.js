@@ -133,6 +133,64 @@ test("a tiered topic shows its local, remote and pending bytes", async () => {
   await page.context().close();
 });
 
+test("a table is enabled, shows its state, and gives the settings of its readers", async (context) => {
+  // Several brokers need an object store.
+  const single = await Cluster.start(["--port", "0"], 1);
+  context.after(() => single.stop());
+  const { page, errors } = await openPage(browser, single.url, { permissions: ["clipboard-read", "clipboard-write"] });
+  const wait = (/** @type {string | RegExp} */ text) => page.locator("main").getByText(text).first().waitFor({ timeout: WAIT_MS });
+  const figure = (/** @type {string} */ name) => page.locator(".figure", { has: page.getByText(name, { exact: true }) }).locator("strong");
+  const enable = page.getByRole("button", { name: "Enable table" });
+  await single.run(["topic", "create", "sales", "-p", "1"]);
+  await single.run(["produce", "sales"], '{"id": 1, "amount": 950}\n{"id": 2, "city": "Bonn"}\n');
+  await page.goto("/topics/sales");
+  await page.getByRole("link", { name: "Table", exact: true }).click();
+  await wait("This topic has no table.");
+  await checkForms(page, "table-absent");
+  await enable.click();
+  await complete(page, { fields: {}, command: /^chronik config set topic\/sales table\.enable=true/, action: "Save" });
+  await page.getByRole("row", { name: "city string" }).waitFor({ timeout: WAIT_MS });
+  for (const [name, value] of Object.entries({ State: "Running", Mode: "append", Lag: "0", Rows: "2", "Error rows": "0" }))
+    assert.equal(await figure(name).innerText(), value, name);
+  await checkForms(page, "table");
+  for (const reader of ["pyiceberg", "Spark", "Trino", "DuckDB"]) {
+    await page.getByRole("button", { name: reader }).click();
+    await page.getByRole("button", { name: /^Cop(y|ied)$/ }).click();
+    assert.equal(await page.evaluate(() => navigator.clipboard.readText()), await single.run(["table", "connect", reader.toLowerCase()]));
+  }
+
+  const described = await (await page.request.get("/api/v1/topics/sales/table")).json();
+  await single.run(["topic", "alter", "sales", "-c", "table.enable=false"]);
+  await page.getByRole("button", { name: "Resume table" }).waitFor({ timeout: WAIT_MS });
+  await single.run(["topic", "delete", "sales", "--yes"]);
+  await single.run(["topic", "create", "sales", "-p", "1"]);
+  await page.reload();
+  await wait("chronik table drop sales");
+
+  const table = { ...described.table, mode: "", lag: null, committed_ms: null, cause: HOSTILE, columns: [{ name: HOSTILE, type: HOSTILE }] };
+  await page.route("**/api/v1/topics/sales/table", (route) => route.fulfill({ json: { ...described, table } }));
+  await page.reload();
+  await wait(`The table does not advance: ${HOSTILE}.`);
+  for (const name of ["Mode", "Lag", "Last commit"]) assert.equal(await figure(name).innerText(), "-", name);
+  assert.equal(await page.locator("main b").count(), 0);
+  await checkForms(page, "table-stopped");
+
+  // The first group creates the internal topic.
+  await single.run(["topic", "create", "other"]);
+  await single.run(["produce", "other", "a"]);
+  await single.run(["consume", "other", "--group", "reports", "--from", "start", "-n", "1"]);
+  await page.goto("/topics/__consumer_offsets/table");
+  await wait("An internal topic cannot have a table.");
+  assert.equal(await enable.count(), 0);
+  const session = await (await page.request.get("/api/v1/session")).json();
+  await page.route("**/api/v1/session", (route) => route.fulfill({ json: { ...session, mode: "read-only" } }));
+  await page.goto("/topics/other/table");
+  await wait("This topic has no table.");
+  assert.equal(await enable.count(), 0);
+  assert.deepEqual(errors, []);
+  await page.context().close();
+});
+
 test("a mirror shows its progress, what the cutover waits for, and what a failover lost", async (context) => {
   const source = await Cluster.start(["--port", "0"], 1);
   context.after(() => source.stop());

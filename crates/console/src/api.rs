@@ -17,6 +17,7 @@ mod rebalance;
 pub(crate) mod records;
 mod settings;
 pub(crate) mod subjects;
+pub(crate) mod tables;
 pub(crate) mod topics;
 pub(crate) mod transactions;
 mod users;
@@ -65,6 +66,7 @@ pub(crate) fn router(sessions: Arc<Sessions>) -> Router {
     let resources = openapi::group([
         ("overview", overview::routes()),
         ("topics", topics::routes()),
+        ("tables", tables::routes()),
         ("records", records::routes()),
         ("subjects", subjects::routes()),
         ("groups", groups::routes()),

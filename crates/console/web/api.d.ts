@@ -269,6 +269,102 @@ remote_bytes: number | null,
 pending_bytes: number | null, };
 
 /**
+ * The table with the name of a topic. It is null if there is none.
+ */
+export type TopicTable = { table: TableStatus | null, 
+/**
+ * The reason why the topic cannot have one.
+ */
+unavailable: string | null, 
+/**
+ * Empty without a table, and if the broker has no admin listener.
+ */
+readers: Array<TableReader>, 
+/**
+ * Whether the settings of the readers have the placeholders `USER` and `PASSWORD`.
+ */
+needs_login: boolean, };
+
+/**
+ * The settings with which `duckdb`, `pyiceberg`, `spark` or `trino` finds the tables.
+ */
+export type TableReader = { reader: string, settings: string, };
+
+/**
+ * The state of a table.
+ */
+export type TableStatus = { 
+/**
+ * Its name, which is that of its topic.
+ */
+name: string, 
+/**
+ * `append`, `latest` or `debezium`; empty until it is created.
+ */
+mode: string, 
+/**
+ * `running`, `paused` or `no-topic`.
+ */
+state: string, 
+/**
+ * The broker that writes it.
+ */
+writer: number | null, 
+/**
+ * The offsets that it lacks; `None` without a topic, or if a leader does not respond.
+ */
+lag: number | null, 
+/**
+ * The number of rows.
+ */
+rows: number, 
+/**
+ * The rows with an error that were ever written.
+ */
+error_rows: number, 
+/**
+ * The offsets that were deleted before it read them.
+ */
+lost_offsets: number, 
+/**
+ * How often its topic has lost records that it has.
+ */
+divergences: number, 
+/**
+ * The number of its files.
+ */
+files: number, 
+/**
+ * Their size.
+ */
+bytes: number, 
+/**
+ * The time of the last change of its files, in milliseconds since the Unix epoch.
+ */
+committed_ms: number | null, 
+/**
+ * The reason why it does not advance.
+ */
+cause: string | null, 
+/**
+ * Its columns, if one table was requested, the user may read it, and the store responds.
+ */
+columns: Array<TableColumn> | null, };
+
+/**
+ * A column at the top level of a table.
+ */
+export type TableColumn = { 
+/**
+ * Its name.
+ */
+name: string, 
+/**
+ * Its type in Iceberg.
+ */
+type: string, };
+
+/**
  * The value of a configuration key.
  */
 export type Setting = { 

@@ -3,6 +3,7 @@
 mod limits;
 mod mirrors;
 mod schemas;
+mod tables;
 
 use std::{
     io::{BufRead, BufReader, Read, Write},

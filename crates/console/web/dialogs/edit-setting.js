@@ -8,11 +8,11 @@ import { Dialog } from "../parts/dialog.js";
 import { Check, Field } from "../parts/field.js";
 
 /**
- * @param {{ setting: import("../api").Setting, target: string, source: string, own: boolean, saved?: () => void }} properties
- *   `own`: the value was set for this target, so that it can be removed
+ * @param {{ setting: import("../api").Setting, target: string, source: string, own: boolean, proposed?: string, saved?: () => void }} properties
+ *   `own`: the value was set for this target, so that it can be removed; `proposed`: the first content of the field
  */
-export function EditSetting({ setting: { key, value: present, default: standard, documentation }, target, source, own, saved }) {
-  const [value, setValue] = useState(present ?? "");
+export function EditSetting({ setting: { key, value: present, default: standard, documentation }, target, source, own, proposed, saved }) {
+  const [value, setValue] = useState(proposed ?? present ?? "");
   const [unset, setUnset] = useState(false);
   const run = async () => {
     await send("PATCH", source, unset ? { set: {}, unset: [key] } : { set: { [key]: value }, unset: [] });

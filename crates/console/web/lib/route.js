@@ -11,7 +11,7 @@
  *   | { page: "missing" }
  * )} Route
  */
-/** @typedef {"overview" | "messages" | "partitions" | "settings"} TopicTab */
+/** @typedef {"overview" | "messages" | "partitions" | "table" | "settings"} TopicTab */
 
 /** @typedef {"overview" | "settings"} GroupTab */
 /** @typedef {"rights" | "users" | "quotas"} AccessTab */
@@ -19,7 +19,7 @@
 /** @type {readonly AccessTab[]} */
 export const ACCESS_TABS = ["rights", "users", "quotas"];
 /** @type {readonly TopicTab[]} */
-export const TOPIC_TABS = ["overview", "messages", "partitions", "settings"];
+export const TOPIC_TABS = ["overview", "messages", "partitions", "table", "settings"];
 /** @type {readonly GroupTab[]} */
 export const GROUP_TABS = ["overview", "settings"];
 const LISTS = /** @type {const} */ (["topics", "schemas", "groups", "transactions", "mirrors", "nodes", "configuration", "events", "latency", "metadata"]);

@@ -6,7 +6,7 @@ import { el, use } from "../lib/element.js";
 import { path, withQuery } from "../lib/route.js";
 import { byteRate, bytes, count, duration, plural } from "../lib/units.js";
 import { Command } from "../parts/command.js";
-import { Head, section } from "../parts/page.js";
+import { figures, Head, section } from "../parts/page.js";
 import { whenLoaded } from "../parts/states.js";
 import { causeList } from "./mirror/causes.js";
 import { copiedCell } from "./mirror/cells.js";
@@ -96,13 +96,6 @@ function losses({ topics, lost_records: lost, unknown_partitions: unknown, abort
     ]),
     `${plural(topics, "topic")} failed over. Records that the source received after its last response are lost too, and are not counted.`,
   );
-}
-
-/** @param {string} label @param {[name: string, value: string, meaning: string][]} values */
-function figures(label, values) {
-  const small = (/** @type {string} */ text) => el("span", { class: "label" }, text);
-  const all = values.map(([name, value, meaning]) => el("div", { key: name, class: "figure" }, small(name), el("strong", null, value), small(meaning)));
-  return el("div", { class: "figures", role: "group", "aria-label": label }, all);
 }
 
 /** @param {MirrorDetail} detail */

@@ -1,4 +1,4 @@
-// One topic: state, traffic, records, partitions and settings.
+// One topic: state, traffic, records, partitions, table and settings.
 
 import { useLive, useOnce } from "../lib/data.js";
 import { el, use } from "../lib/element.js";
@@ -15,6 +15,7 @@ import { Messages } from "./topic/messages.js";
 import { TopicOverview } from "./topic/overview.js";
 import { Partitions } from "./topic/partitions.js";
 import { TopicSettings } from "./topic/settings.js";
+import { TopicTable } from "./topic/table.js";
 
 /** @typedef {import("../api").TopicDetail} TopicDetail */
 /** @typedef {import("../api").SubjectRow} SubjectRow */
@@ -56,6 +57,7 @@ export function Topic({ topic, tab, partition, offset }) {
     whenLoaded(data, (detail) => {
       if (tab === "messages") return use(Messages, { detail, partition, offset });
       if (tab === "partitions") return use(Partitions, { detail });
+      if (tab === "table") return use(TopicTable, { detail });
       return tab === "settings" ? use(TopicSettings, { detail }) : use(TopicOverview, { detail, isReadOnly: mirror !== null });
     }),
   ];

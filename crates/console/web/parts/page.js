@@ -36,3 +36,10 @@ export function tabs(label, links) {
 export function section(title, content, sentence) {
   return el("section", { "aria-label": title }, el("h2", null, title), sentence && el("p", null, sentence), content);
 }
+
+/** @param {string} label @param {[name: string, value: string, meaning: string][]} values */
+export function figures(label, values) {
+  const small = (/** @type {string} */ text) => el("span", { class: "label" }, text);
+  const all = values.map(([name, value, meaning]) => el("div", { key: name, class: "figure" }, small(name), el("strong", null, value), small(meaning)));
+  return el("div", { class: "figures", role: "group", "aria-label": label }, all);
+}
