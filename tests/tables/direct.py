@@ -1,0 +1,31 @@
+"""`table.access=direct`: readers have their own keys of the bucket, and brokers serve no files."""
+
+import json
+
+from nodes import expect
+from store import ACCESS_KEY, BUCKET, REGION, SECRET_KEY, Proxy, Store
+from tables import TableCluster, check, consumed, objects, request
+
+
+def run(environment):
+    with (
+        Store(environment.dir / "minio") as store, Proxy(store) as proxy,
+        TableCluster(environment.dir / "cluster", 1, proxy, {"table.access": "direct"}) as cluster,
+    ):
+        readers = duckdb, pyiceberg = cluster.readers()
+        duckdb.connection.execute(
+            f"CREATE SECRET (TYPE s3, KEY_ID '{ACCESS_KEY}', SECRET '{SECRET_KEY}', REGION '{REGION}', ENDPOINT '{store.address}', "
+            "URL_STYLE 'path', USE_SSL false)"
+        )
+        pyiceberg.catalog.properties |= {
+            "s3.access-key-id": ACCESS_KEY, "s3.secret-access-key": SECRET_KEY, "s3.region": REGION, "s3.endpoint": f"http://{store.address}",
+        }
+        url = pyiceberg.catalog.uri
+        for mode in "append", "latest":
+            cluster.create(mode, 1, {"table.mode": mode})
+            for numbers in range(100), range(95, 105):
+                cluster.write(mode, objects(({"number": number} for number in numbers), lambda value: str(value["number"])))
+                cluster.sync(mode)
+            check(readers, mode, consumed(cluster, mode, is_latest=mode == "latest"))
+            expect("the settings of a loaded table", json.loads(request("GET", f"{url}/v1/namespaces/topics/tables/{mode}")[1])["config"], {})
+        expect("the files at the broker", {request("GET", f"{url}/files/{BUCKET}/{name}")[0] for name in store.names("tables/")}, {403})

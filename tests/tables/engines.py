@@ -1,0 +1,114 @@
+"""Spark and Trino with the printed settings: without a login, with one, and as a user who may not read."""
+
+import json
+import os
+
+import tools
+from nodes import expect
+from programs import Program
+from runner.common import Failure, await_state
+from runner.process import free_ports
+from tables import LoginCluster, TableCluster, check, consumed, objects, request
+
+TIMEOUT_S = 600
+PARTITIONS = 2
+COLUMNS = ["_kafka_partition", "_kafka_offset", "number", "text", "added"]
+# Trino asks for names in lower case.
+APPEND, LATEST = "Orders", "prices"
+
+
+def run(environment):
+    with TableCluster(environment.dir / "open") as cluster, LoginCluster(environment.dir / "closed") as closed:
+        results = {"c": fill(cluster, environment.random), "ann": fill_closed(closed)}
+        catalogs = {"c": (cluster, None), "ann": (closed, "ann"), "bob": (closed, "bob")}
+        # The rows of each query, or None if it must be refused.
+        queries = {}
+        for catalog, tables in results.items():
+            for topic, rows in tables.items():
+                select, order = f"SELECT {', '.join(COLUMNS)} FROM {catalog}.topics.{topic}", "ORDER BY 1, 2"
+                queries[f"{select} {order}"] = [[row.get(name) for name in COLUMNS] for row in rows]
+                queries[f"{select} WHERE number >= 2 AND added IS NULL {order}"] = [
+                    [row.get(name) for name in COLUMNS] for row in rows if row["number"] >= 2 and "added" not in row
+                ]
+                queries[f"SELECT count(*), count(_kafka_timestamp), count(_kafka_error) FROM {catalog}.topics.{topic}"] = [[len(rows), len(rows), 0]]
+        queries[f"SELECT number FROM bob.topics.{APPEND}"] = None
+        for engine in spark, trino:
+            settings = {catalog: source.connect(engine.__name__, user) for catalog, (source, user) in catalogs.items()}
+            for (query, expected), found in zip(queries.items(), engine(environment.dir / engine.__name__, settings, list(queries)), strict=True):
+                if expected is not None:
+                    expect(f"{engine.__name__}: {query}", found, expected)
+                elif not isinstance(found, str) or "may not read" not in found:
+                    raise Failure(f"{engine.__name__}: {query} must be refused: {found!r:.2000}")
+
+
+def fill(cluster, random):
+    """Enough commits for merges and for replaced delete files. Later ones have a further column."""
+    cluster.create(APPEND, PARTITIONS)
+    cluster.create(LATEST, PARTITIONS, {"cleanup.policy": "compact"})
+    for commit in range(12):
+        values = [{"number": random.randrange(1000), "text": f"Zoë {commit}"} | ({"added": True} if commit > 6 else {}) for _ in range(100)]
+        messages = objects(values, lambda value: str(value["number"]))
+        cluster.write(APPEND, [message | {"timestamp": random.randrange(1, 20 * 86_400_000)} for message in messages])
+        cluster.write(LATEST, [*messages, *({"key": str(random.randrange(1000)), "value": None} for _ in range(10))])
+        cluster.sync(APPEND, LATEST)
+    return {topic: consumed(cluster, topic, PARTITIONS, topic == LATEST) for topic in (APPEND, LATEST)}
+
+
+def fill_closed(cluster):
+    cluster.add_user("ann", "read", APPEND, LATEST)
+    cluster.add_user("bob", "describe", APPEND)
+    values = [{"number": 1, "text": "a", "added": True}, {"number": 2, "text": "b"}, {"number": 3, "text": "a"}]
+    for topic, mode in (APPEND, "append"), (LATEST, "latest"):
+        cluster.run("topic", "create", topic, "-c", "table.enable=true", "-c", f"table.mode={mode}")
+        for value in values:
+            cluster.run("produce", topic, "-k", value["text"], json.dumps(value))
+        cluster.sync(topic)
+    rows = [{"_kafka_partition": 0, "_kafka_offset": offset} | value for offset, value in enumerate(values)]
+    check(cluster.readers("ann"), LATEST, rows[1:])
+    return {APPEND: rows, LATEST: rows[1:]}
+
+
+def spark(folder, settings, queries):
+    """The rows or the error of each query."""
+    environment = tools.FOLDER / "pyspark"
+    with Program(folder, [
+        environment / "bin/spark-submit", "--master", "local[1]", "--properties-file", "spark.conf", "--driver-class-path", tools.FOLDER / "spark/*",
+        "--driver-java-options", "-XX:+UseSerialGC -XX:TieredStopAtLevel=1", tools.HERE / "spark/query.py", "queries.json", "results.json",
+    ], {"PATH": f"{environment}/bin:{os.environ['PATH']}", "SPARK_LOCAL_IP": "127.0.0.1", "SPARK_LOCAL_HOSTNAME": "localhost"}) as program:
+        catalogs = "".join(text.replace("spark.sql.catalog.c", f"spark.sql.catalog.{name}") for name, text in settings.items())
+        (folder / "spark.conf").write_text(f"{catalogs}spark.ui.enabled=false\nspark.sql.shuffle.partitions=1\n")
+        (folder / "queries.json").write_text(json.dumps(queries))
+        program.launch()
+        if program.await_exit(TIMEOUT_S):
+            raise Failure(f"Spark failed:\n{program.tail()}")
+    return json.loads((folder / "results.json").read_text())
+
+
+def trino(folder, settings, queries):
+    (port,), home = free_ports(1), tools.FOLDER / "trino/server"
+    url = f"http://127.0.0.1:{port}"
+
+    def result(query):
+        rows, response = [], request("POST", f"{url}/v1/statement", {"X-Trino-User": "test"}, query.encode())
+        while True:
+            page = json.loads(response[1])
+            rows += page.get("data", [])
+            if "nextUri" not in page:
+                return json.dumps(page["error"]) if "error" in page else rows
+            response = request("GET", page["nextUri"], {"X-Trino-User": "test"})
+
+    with Program(folder, [
+        tools.JAVA_25, "-Xmx2g", "-XX:TieredStopAtLevel=1", "-Djdk.attach.allowAttachSelf=true", "-Dconfig=config.properties",
+        "-cp", home / "lib/*", "io.trino.server.TrinoServer",
+    ]) as server:
+        tools.properties(folder / "config.properties", {
+            "node.environment": "test", "node.internal-address": "127.0.0.1", "http-server.http.port": port, "discovery.uri": url,
+            "plugin.dir": home / "plugin", "catalog.config-dir": folder / "catalog",
+        })
+        (folder / "catalog").mkdir()
+        for name, text in settings.items():
+            (folder / f"catalog/{name}.properties").write_text(text)
+        server.launch()
+        await_state("the start of Trino", lambda: server.check_alive() or "SERVER STARTED" in server.log(), TIMEOUT_S, every_s=0.5)
+        await_state("a node of Trino", lambda: result("SELECT count(*) FROM system.runtime.nodes") == [[1]], TIMEOUT_S, every_s=0.5)
+        return [result(query) for query in queries]

@@ -1,0 +1,64 @@
+"""Retention and compaction wait for a table while the store is down. Topics without a table show when they would have acted."""
+
+import clients
+import records
+from confluent_kafka import OFFSET_BEGINNING, TopicPartition
+from nodes import TIMEOUT_S, expect
+from runner.common import await_state
+from store import Proxy, Store
+from tables import TableCluster, check, objects
+
+CONFIGS = {
+    "retained": {"retention.ms": "500", "segment.ms": "100"},
+    "compacted": {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0"},
+}
+
+
+def run(environment):
+    with Store(environment.dir / "minio") as store, Proxy(store) as proxy, TableCluster(environment.dir / "cluster", 1, proxy) as cluster:
+        for topic, config in CONFIGS.items():
+            cluster.create(topic, 1, config | {"table.mode": "append"})
+            clients.create_topics(cluster.bootstrap, [f"{topic}-alone"], 1, config)
+        cluster.create("trimmed")
+        cluster.sync(*CONFIGS, "trimmed")
+        written = []
+
+        def await_first_removed(topics):
+            """Further records close the segments."""
+            def is_removed():
+                written.append({"number": len(written)})
+                for topic in [*CONFIGS, *(f"{topic}-alone" for topic in CONFIGS)]:
+                    cluster.write(topic, objects(written[-1:], lambda _: "key"))
+                records.flush(cluster.nodes[0])
+                return all(first_offset(cluster, topic) >= goal for topic in topics)
+            goal = len(written) + 5
+            await_state(f"the removal of records of {' and '.join(topics)}", is_removed, TIMEOUT_S, every_s=0.2)
+
+        with proxy.failing("stopped"):
+            cluster.write("trimmed", objects({"number": number} for number in range(10)))
+            for _ in range(2):
+                await_first_removed([f"{topic}-alone" for topic in CONFIGS])
+                for topic in CONFIGS:
+                    expect(f"the offsets of {topic}", [offset for offset, _, _ in records.read(cluster, topic)], list(range(len(written))))
+                    cluster.await_table(f"the cause of {topic}", topic, lambda status: status["cause"] and status["lag"])
+                cluster.restart()
+            cluster.run("topic", "trim", "trimmed", "--before", 4, "--yes")
+            cluster.restart()
+            cluster.await_problem("table_stopped")
+        await_first_removed(CONFIGS)
+        cluster.sync(*CONFIGS, "trimmed")
+        readers = cluster.readers()
+        for topic in CONFIGS:
+            check(readers, topic, written)
+        check(readers, "trimmed", [{"number": number} for number in range(4, 10)])
+        expect("the lost offsets", [cluster.status(topic)["lost_offsets"] for topic in [*CONFIGS, "trimmed"]], [0, 0, 4])
+        cluster.await_problem("table_gap")
+
+
+def first_offset(cluster, topic):
+    """Of the first record; the log start if the topic is empty."""
+    consumer = records.consumer(cluster, {"enable.partition.eof": True, "auto.offset.reset": "earliest"})
+    consumer.assign([TopicPartition(topic, 0, OFFSET_BEGINNING)])
+    offset = await_state(f"the start of {topic}", lambda: consumer.consume(1, 1), TIMEOUT_S)[0].offset()
+    consumer.close()
+    return offset
