@@ -32,7 +32,7 @@ const STEPS: &[&[Lane]] = &[
             RELEASES,
         ],
     ],
-    &[&[CHAOS, OUTAGES, MIRROR, TIER]],
+    &[&[CHAOS, OUTAGES, MIRROR, TIER, TABLES]],
 ];
 
 /// The stages beside all steps. `checks` locks the folder of the debug build, so it starts long after `tests`.
@@ -60,6 +60,7 @@ const TRANSACTIONS: Stage = suite(
 const GROUPS: Stage = suite("groups", "tests/groups/run", &["clients"]);
 const MIRROR: Stage = suite("mirror", "tests/mirror/run", &["clients"]);
 const TIER: Stage = suite("tier", "tests/tier/run", &["clients", "minio"]);
+const TABLES: Stage = suite("tables", "tests/tables/run", &["programs", "readers", "minio"]);
 const SCHEMAS: Stage = suite("schemas", "tests/schemas/run", &["programs", "schemas"]);
 const RELEASES: Stage = suite("releases", "tests/upgrade/run --fixtures", &["programs", "clients"]);
 const FIXTURE: Stage = suite("fixture", "tests/packages/run fixture", &["clients"]);
@@ -154,6 +155,11 @@ const SOAK: Lane = &[
         "tier-long",
         "tests/tier/run --long",
         &["clients", "minio", "faketime", "azurite", "programs"],
+    ),
+    suite(
+        "tables-long",
+        "tests/tables/run --long",
+        &["programs", "readers", "minio", "faketime", "debezium", "engines"],
     ),
     suite("schemas-long", "tests/schemas/run --long", &["programs", "schemas"]),
     Stage::new("wheel", 60, "tests/packages/run wheel").needs(&["programs"]),
