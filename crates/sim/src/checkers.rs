@@ -1,4 +1,4 @@
-//! Checkers of leaders, problems, groups and the schema registry: pure models of what clients may observe.
+//! Checkers of leaders, problems, groups, the schema registry and tables: pure models of what clients may observe.
 //!
 //! **Invariants**
 //! - A checker reports only what no correct cluster can do. A coordinator or a leader that is cut
@@ -15,6 +15,7 @@ pub mod leaders;
 pub mod ownership;
 pub mod queue;
 pub mod schemas;
+pub mod tables;
 
 /// Result of a check. The error describes the violation.
 pub type Checked = Result<(), String>;

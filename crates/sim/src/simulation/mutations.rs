@@ -148,6 +148,14 @@ table! {
     collect_later_generation: "the collector deletes objects of a later generation than that in the base";
     collect_new_topic: "the collector deletes objects of topics that are newer than the base";
     ignore_foreign_catalog: "a cluster uploads and deletes although another one writes catalogs under its ID";
+    commit_table_before_put: "the pointer of a table is committed although a file is not stored";
+    add_aborted_rows: "the records of aborted transactions become rows";
+    skip_table_holds: "retention and compaction do not wait for a table";
+    ignore_table_generation: "the controller accepts a commit of a table in any generation";
+    skip_table_epoch: "a table does not compare the epoch of its position with the log";
+    ignore_table_purges: "a keyed table does not read a partition again after it has missed tombstones";
+    keep_table_positions: "a restore keeps positions of tables above the restored ends";
+    merge_ignores_deletes: "a merge of the files of a table keeps the deleted rows";
     elect_without_comparison: "if no replica is known to be complete, the last leader is elected without a comparison of the logs";
     forget_missing_replicas: "a node assumes that a missing data directory had no replica";
     ignore_stalled_disks: "a broker whose disk is stalled keeps its partitions";

@@ -209,6 +209,7 @@ impl Machine {
         config.memory.unflushed_bytes = self.sizes.unflushed_bytes;
         config.memory.cached_bytes = self.sizes.cached_bytes;
         config.cluster.snapshot_every = self.sizes.snapshot_every;
+        config.tables.memory_bytes = self.sizes.table_bytes;
         if let Some(times) = self.tier {
             config.tier.upload_interval = times.upload_interval;
             config.tier.local_delete_delay = times.local_delete_delay;

@@ -5,6 +5,7 @@ pub mod mirror;
 mod mix;
 mod scenarios;
 mod schemas;
+mod tables;
 pub mod tier;
 
 use std::fmt::Write as _;
@@ -18,6 +19,7 @@ pub use self::groups::{DEAD_LETTER_TOPIC, GroupKind, GroupsPlan};
 pub use self::mix::{Mix, Part};
 pub use self::scenarios::Scenario;
 pub use self::schemas::SchemasPlan;
+pub use self::tables::TablePlan;
 use self::tier::TierTimes;
 use super::args::Args;
 use super::damage;
@@ -25,6 +27,8 @@ use super::faults::{self, Fault, Script};
 use super::history::NodeId;
 use super::node::{CLIENT_PORT, CONTROLLER_PORT, FIRST_DIR, Layout, host_name};
 
+/// The compacted topic of the usual clients.
+pub const COMPACTED: &str = "compacted";
 /// The keys that a run with [`Part::Defaults`] does not set. Short time limits hide outages that last until a timeout.
 const TIME_LIMITS: [&str; 4] = [
     "broker.heartbeat.interval.ms=",
@@ -76,6 +80,8 @@ pub struct Plan {
     pub has_damage: bool,
     /// `None` without an object store.
     pub tier: Option<TierTimes>,
+    /// The tables of these topics, and of those of the tier that lose records.
+    pub tables: Vec<TablePlan>,
     /// Selects the topics that the clients use, by name.
     pub uses_topic: fn(&str) -> bool,
     settings: String,
@@ -178,6 +184,9 @@ impl Plan {
         }
         if mix.has(Part::Tier) {
             plan.add_tier(&rng.fork("tier"), mix);
+        }
+        if mix.has(Part::Tables) {
+            plan.add_tables(&rng.fork("tables"));
         }
         if mix.has(Part::Damage) {
             plan.add_damage(&rng.fork("damage"));
@@ -318,7 +327,7 @@ impl Plan {
         let compaction = rng.fork("compaction");
         if compaction.chance(0.5) {
             topics.push(TopicPlan {
-                name: "compacted".to_owned(),
+                name: COMPACTED.to_owned(),
                 partitions: between(&compaction, 1, 2) as i32,
                 replication: replication as i16,
                 configs: [min_isr, compacted(&compaction)].concat(),
@@ -358,6 +367,7 @@ impl Plan {
             sizes: sizes(rng),
             has_damage: false,
             tier: None,
+            tables: Vec::new(),
             uses_topic: |name| !tier::is_losing(name) && !mirror::is_mirrored(name),
             settings: settings(rng, nodes, fast_path)
                 + &groups.settings(&rng.fork("group settings"), replication),
@@ -497,6 +507,8 @@ pub struct Sizes {
     pub cached_bytes: usize,
     /// Entries of the metadata log between two snapshots.
     pub snapshot_every: u64,
+    /// `memory.table.bytes`. With little, a round ends before it has read all records.
+    pub table_bytes: usize,
 }
 
 fn sizes(rng: &Rng) -> Sizes {
@@ -508,6 +520,7 @@ fn sizes(rng: &Rng) -> Sizes {
         unflushed_bytes: between(rng, 200_000, 2_000_000) as usize,
         cached_bytes: between(rng, 0, 1_000_000) as usize,
         snapshot_every: between(&rng.fork("snapshots"), 8, 200),
+        table_bytes: 1 << 26,
     }
 }
 

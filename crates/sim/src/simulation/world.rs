@@ -59,6 +59,7 @@ fn required_counts(plan: &Plan, has_mirror: bool) -> Vec<(&'static str, u64)> {
         ("written", u64::from(has_mirror)),
         ("objects", 20 * u64::from(plan.tier.is_some())),
         ("restored", u64::from(plan.tier.is_some())),
+        ("table_snapshots", 2 * u64::from(!plan.tables.is_empty())),
         ("crashed", crashes.min(3) / 2),
         ("started", plan.nodes + crashes.min(3) / 2),
     ]

@@ -15,6 +15,8 @@ pub enum Part {
     HalfFailures,
     Schemas,
     Tier,
+    /// Iceberg tables, in the store of [`Self::Tier`].
+    Tables,
     Mirror,
     /// The default time limits and sizes, instead of small ones.
     Defaults,
@@ -23,13 +25,15 @@ pub enum Part {
 }
 
 /// All parts, with their names on the command line and the share of the seeds that draw them.
-const PARTS: [(Part, &str, f64); 9] = [
+const PARTS: [(Part, &str, f64); 10] = [
     (Part::Faults, "faults", 0.9),
     (Part::CutLinks, "cut-links", 0.2),
     (Part::Damage, "damage", 0.25),
     (Part::HalfFailures, "half-failures", 0.15),
     (Part::Schemas, "schemas", 0.25),
     (Part::Tier, "tier", 0.3),
+    // Of the seeds that have a store. None until its checks are validated.
+    (Part::Tables, "tables", 0.0),
     (Part::Mirror, "mirror", 0.2),
     (Part::Defaults, "defaults", 0.15),
     (Part::WriteCaching, "write-caching", 0.2),
@@ -58,6 +62,9 @@ impl Mix {
         if OWN_CRASHES.iter().any(|part| parts.contains(part)) {
             parts.retain(|part| *part != Part::WriteCaching);
         }
+        if !parts.contains(&Part::Tier) {
+            parts.retain(|part| *part != Part::Tables);
+        }
         Self(parts)
     }
 
@@ -72,7 +79,10 @@ impl Mix {
             }
         };
         let names = list.split(',').filter(|name| *name != "none");
-        let mix = Self(names.map(part).collect::<Result<_, _>>()?);
+        let mut mix = Self(names.map(part).collect::<Result<_, _>>()?);
+        if mix.has(Part::Tables) {
+            mix.0.push(Part::Tier);
+        }
         if mix.has(Part::HalfFailures) && TIMED_FAULTS.iter().any(|part| mix.has(*part)) {
             return Err("half-failures excludes faults, cut-links and damage".to_owned());
         }

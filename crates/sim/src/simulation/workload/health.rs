@@ -30,7 +30,8 @@ pub async fn run(stage: Rc<Stage>, rng: Rng) {
         let Some((tp, offset)) = some_record(&stage, &rng) else { continue };
         while !stage.history.deletion_requested(tp) && !read(&stage, &mut reader, tp, offset).await
         {
-            match check_problems(&stage, &mut reader.cluster, |_| false).await {
+            // This problem lasts for a day, and is no reason for an unreadable record.
+            match check_problems(&stage, &mut reader.cluster, |kind| kind == "table_gap").await {
                 // Single requests to a store can fail for long without a problem.
                 Ok(()) if !stage.has_store_faults.get() => {
                     let record = format!("{tp} {offset}");

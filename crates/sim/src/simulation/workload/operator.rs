@@ -156,8 +156,8 @@ impl Operator {
         let stage = &self.stage;
 
         settle::converge(stage, &mut self.cluster).await?;
-        // The faults of the store are not part of a scenario.
-        let is_of_store = |kind: &str| kind.starts_with("tier_");
+        // The faults of the store, which also stop tables, and the gaps of tables are not part of a scenario.
+        let is_of_store = |kind: &str| kind.starts_with("tier_") || kind.starts_with("table_");
         health::check_problems(stage, &mut self.cluster, is_of_store).await?;
         match voters::members(&mut self.cluster).await {
             Some((voters, observers)) if voters.len() == 3 && observers.is_empty() => Ok(()),

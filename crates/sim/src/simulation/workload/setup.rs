@@ -6,7 +6,7 @@ use std::time::Duration;
 use chronik_env::Rng;
 
 use super::admin::{self, Created};
-use super::{Phase, Stage, groups, schemas};
+use super::{Phase, Stage, groups, schemas, tier};
 use crate::simulation::plan::GroupKind;
 use crate::simulation::trace;
 
@@ -42,6 +42,7 @@ pub async fn run(stage: &Rc<Stage>, rng: &Rng) {
             wait("the metadata").await;
         }
     }
+    tier::tables::set_up(stage, &mut cluster).await;
     if let Some(plan) = &stage.plan.schemas {
         schemas::create_topics(stage, rng, plan).await;
     }

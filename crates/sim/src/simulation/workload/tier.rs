@@ -8,6 +8,7 @@ mod clients;
 mod reader;
 mod restore;
 mod settle;
+pub mod tables;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +21,7 @@ use chronik_types::TopicPartition;
 use tokio::task::spawn_local;
 use tokio::time::{sleep, timeout};
 
+use self::tables::Tables;
 use super::{Phase, Stage, note, pause, setup};
 use crate::simulation::args::Args;
 use crate::simulation::cluster::Cluster;
@@ -59,6 +61,7 @@ pub struct Tier {
     known: RefCell<BTreeMap<TopicPartition, BTreeMap<i64, Entry>>>,
     /// The objects whose contents are in `known`.
     checked: RefCell<BTreeSet<String>>,
+    tables: Tables,
     /// The reason for the last repeated attempt.
     waits_for: RefCell<String>,
 }
@@ -84,6 +87,7 @@ impl Tier {
             trimmed: Cell::default(),
             known: RefCell::default(),
             checked: RefCell::default(),
+            tables: Tables::default(),
             waits_for: RefCell::default(),
         }
     }
@@ -99,6 +103,8 @@ impl Tier {
         clients::spawn(&self, &rng);
         spawn_local(reader::read_anywhere(Rc::clone(&self), rng.fork("reader")));
         let watch = spawn_local(catalogs::watch(Rc::clone(&self)));
+        tables::spawn(&self, &rng.fork("tables"));
+        let watch_tables = spawn_local(tables::watch::run(Rc::clone(&self)));
         let disaster = async {
             let Restore::Disaster(at) = self.plan.restore else { return None };
             sleep(at).await;
@@ -112,8 +118,11 @@ impl Tier {
             stage.until(Phase::Done).await;
         }
         let steps = async {
+            tables::resume(&self, &rng).await;
             let logs = settle::run(&self, &rng).await;
+            tables::settle::run(&self, &logs).await;
             watch.abort();
+            watch_tables.abort();
             restore::run(&self, &rng.fork("restore"), copy, &logs).await;
         };
         if timeout(END_TIMEOUT, steps).await.is_err() {

@@ -22,7 +22,12 @@ use crate::simulation::workload::log_reader::append;
 
 /// The ID of the only cluster in the store, if it has a catalog.
 pub fn cluster_id(store: &SimStore) -> Option<Uuid> {
-    store.names().iter().find_map(|name| name.split_once("/catalogs/")?.0.parse().ok())
+    cluster_ids(store).next()
+}
+
+/// The cluster ID of each catalog.
+pub fn cluster_ids(store: &SimStore) -> impl Iterator<Item = Uuid> {
+    store.names().into_iter().filter_map(|name| name.split_once("/catalogs/")?.0.parse().ok())
 }
 
 /// The cluster ID and the catalogs, the oldest first.
@@ -31,14 +36,20 @@ fn listed(store: &SimStore) -> Option<(Uuid, Vec<TierCatalog>)> {
     Some((cluster, all.iter().filter_map(|name| names::parse_catalog(cluster, name)).collect()))
 }
 
+/// The same from the base on.
+pub fn from_base(tier: &Tier) -> Option<(Uuid, Vec<TierCatalog>)> {
+    let (cluster, mut catalogs) = listed(&tier.store)?;
+    let limit = tier.latest_wall() - tier.times().delete_delay.as_millis() as i64;
+    let base = catalogs.iter().rposition(|catalog| catalog.time_ms <= limit);
+    Some((cluster, catalogs.split_off(base.unwrap_or(0))))
+}
+
 /// Checks again and again that the catalogs from the base on can be restored.
 pub async fn watch(tier: Rc<Tier>) {
     loop {
         tokio::time::sleep(Duration::from_secs(1)).await;
-        let Some((cluster, catalogs)) = listed(&tier.store) else { continue };
-        let limit = tier.latest_wall() - tier.times().delete_delay.as_millis() as i64;
-        let base = catalogs.iter().rposition(|catalog| catalog.time_ms <= limit);
-        for catalog in &catalogs[base.unwrap_or(0)..] {
+        let Some((cluster, catalogs)) = from_base(&tier) else { continue };
+        for catalog in &catalogs {
             trace::check(reachable(&tier, cluster, catalog).map(drop));
         }
     }

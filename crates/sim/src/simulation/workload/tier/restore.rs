@@ -13,6 +13,7 @@ use tokio::time::sleep;
 use super::clients::delete_records;
 use super::reader::read_to_end;
 use super::settle::{Logs, has_no_gaps};
+use super::tables::restore::Originals;
 use super::{REQUEST_TIMEOUT, TOKENS, Tier, catalogs};
 use crate::checkers::Checked;
 use crate::simulation::cluster::Cluster;
@@ -34,6 +35,7 @@ pub async fn run(tier: &Tier, rng: &Rng, copy: Option<SimStore>, originals: &Log
         false => copy.unwrap_or_else(|| tier.store.fork(rng.u64())),
     };
     let cluster_id = catalogs::cluster_id(&store).expect("the store has a catalog");
+    let tables = Originals::read(tier, &store, cluster_id);
     let plan = TierPlan::restored(&rng.fork("plan"), tier.first_restored);
     let machines = Machine::all(rng, &plan);
     for machine in &machines {
@@ -76,6 +78,7 @@ pub async fn run(tier: &Tier, rng: &Rng, copy: Option<SimStore>, originals: &Log
     while let Err(reason) = converge(&stage, &mut cluster).await {
         tier.wait(format!("after the restore: {reason}")).await;
     }
+    tables.compare(tier, (&stage, &mut cluster), &ends).await;
     trace::count("restored");
 }
 
