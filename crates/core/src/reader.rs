@@ -13,6 +13,7 @@ pub mod timestamp;
 
 use std::sync::Arc;
 
+use chronik_env::Clock;
 use chronik_log::{FetchedBatches, Log, LogRead, ReadError, ReadLimit, SegmentRead, Visibility};
 use chronik_types::Offset;
 use tokio::sync::Semaphore;
@@ -37,8 +38,8 @@ pub enum Source {
 
 impl LogReader {
     /// `fetch_bytes_max` is the memory for the records of all clients.
-    pub fn new(fetch_bytes_max: usize) -> Self {
-        Self { segments: SegmentReads::default(), memory: FetchMemory::new(fetch_bytes_max) }
+    pub fn new(fetch_bytes_max: usize, clock: Arc<dyn Clock>) -> Self {
+        Self { segments: SegmentReads::default(), memory: FetchMemory::new(fetch_bytes_max, clock) }
     }
 
     /// Reads records for this node or another one.
@@ -63,10 +64,15 @@ impl LogReader {
         from: Offset,
         limit: ReadLimit,
     ) -> Result<(FetchedBatches, Source), ReadError> {
-        let run = async |read| self.segments.read(read).await;
         Ok(match log.read_visible(visibility, from, limit)? {
             LogRead::Memory(fetched) => (fetched, Source::Memory),
-            LogRead::Segment(read) => (self.memory.read(read, limit, run).await?, Source::Segment),
+            LogRead::Segment(read) => {
+                let run = |limit| self.segments.read(read.with_limit(limit));
+                (
+                    self.memory.read(limit, log.config().max_message_bytes, run).await?,
+                    Source::Segment,
+                )
+            }
         })
     }
 

@@ -96,7 +96,7 @@ impl Core {
         let leader = Arc::clone(&replication.leader);
         Self {
             partitions: Partitions::new(me, storage.clone(), committed.clone(), settings, leader),
-            reader: LogReader::new(options.fetch_bytes_max),
+            reader: LogReader::new(options.fetch_bytes_max, Arc::clone(&env.clock)),
             replication,
             replication_quotas: ReplicationQuotas::new(&options),
             unclean_recovery: UncleanRecovery::default(),

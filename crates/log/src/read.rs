@@ -169,9 +169,14 @@ impl SegmentRead {
         self.limit.max_bytes
     }
 
-    /// Lowers the limit of the size.
-    pub fn limit_to(&mut self, bytes: usize) {
-        self.limit.max_bytes = self.max_bytes().min(bytes);
+    /// The same read with the size limits of `limit`.
+    #[must_use]
+    pub fn with_limit(&self, limit: ReadLimit) -> Self {
+        Self {
+            log: Arc::clone(&self.log),
+            limit: ReadLimit { end: self.limit.end, ..limit },
+            ..*self
+        }
     }
 
     /// Reads the batches. Blocks.

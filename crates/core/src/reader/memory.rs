@@ -2,53 +2,88 @@
 //!
 //! **Invariants**
 //! - The memory of a read is reserved until the client has received the records, or has disconnected.
-//! - A read never waits for memory. Without enough of it, the response is short, so that each client makes progress.
-//!   Only its first partition has records then, or the memory would grow with the number of partitions.
+//! - Without enough memory, the response is short, so that each client makes progress. Only its first partition has
+//!   records then, or the memory would grow with the number of partitions.
+//! - Only a batch that exceeds its read waits for memory. Otherwise each connection could hold one that is not counted.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_log::{FetchedBatches, ReadError, ReadLimit, SegmentRead};
+use chronik_env::Clock;
+use chronik_log::{FetchedBatches, ReadError, ReadLimit};
+use chronik_types::Monotonic;
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The size of a read without a reservation.
 const SHORT_READ_BYTES: usize = 64 << 10;
+/// The longest wait for the memory of a batch, and the time after it in which no read waits. So a request waits once, and
+/// not for each of its partitions.
+const WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// See the module.
-pub(crate) struct FetchMemory(Arc<Semaphore>);
+pub(crate) struct FetchMemory {
+    free: Arc<Semaphore>,
+    bytes_max: usize,
+    timed_out: Mutex<Option<Monotonic>>,
+    clock: Arc<dyn Clock>,
+}
 
 impl FetchMemory {
-    pub fn new(bytes_max: usize) -> Self {
-        Self(Arc::new(Semaphore::new(bytes_max)))
+    pub fn new(bytes_max: usize, clock: Arc<dyn Clock>) -> Self {
+        Self {
+            free: Arc::new(Semaphore::new(bytes_max)),
+            bytes_max,
+            timed_out: Mutex::default(),
+            clock,
+        }
     }
 
-    /// Runs a read, which can be shortened.
-    pub async fn read(
+    /// Runs a read, which can be shortened or empty. `batch_bytes_max` is the limit of the topic.
+    pub async fn read<F: Future<Output = Result<FetchedBatches, ReadError>>>(
         &self,
-        mut read: SegmentRead,
         mut limit: ReadLimit,
-        run: impl AsyncFnOnce(SegmentRead) -> Result<FetchedBatches, ReadError>,
+        batch_bytes_max: usize,
+        run: impl Fn(ReadLimit) -> F,
     ) -> Result<FetchedBatches, ReadError> {
-        let reserved = self.reserve_or_shorten(&mut limit);
-        read.limit_to(limit.max_bytes);
-        let mut fetched = run(read).await?;
-        if let Some(reserved) = reserved {
-            charge(&mut fetched, reserved);
+        let mut reserved = self.reserve_or_shorten(&mut limit);
+        let mut fetched = run(ReadLimit { at_least_one: false, ..limit }).await?;
+        if fetched.chunks.is_empty() && limit.at_least_one {
+            drop(reserved);
+            // A few stalled clients must not block a topic with a high limit.
+            reserved = self.wait_for(batch_bytes_max.min(self.bytes_max / 4)).await;
+            if reserved.is_some() {
+                fetched = run(ReadLimit { max_bytes: 0, ..limit }).await?;
+            }
         }
+        reserved.into_iter().for_each(|reserved| charge(&mut fetched, reserved));
         Ok(fetched)
     }
 
+    /// Takes at most half of the free memory, which leaves some for other clients.
     pub(super) fn reserve_or_shorten(&self, limit: &mut ReadLimit) -> Option<OwnedSemaphorePermit> {
-        let reserved = self.reserve(limit.max_bytes);
-        if reserved.is_none() {
-            limit.max_bytes =
-                if limit.at_least_one { SHORT_READ_BYTES.min(limit.max_bytes) } else { 0 };
-        }
+        let bytes = limit.max_bytes.min((self.free.available_permits() / 2).max(SHORT_READ_BYTES));
+        let reserved = self.reserve(bytes);
+        limit.max_bytes = match (&reserved, limit.at_least_one) {
+            (Some(_), _) => bytes,
+            (None, true) => SHORT_READ_BYTES.min(bytes),
+            (None, false) => 0,
+        };
         reserved
     }
 
     fn reserve(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
-        Arc::clone(&self.0).try_acquire_many_owned(u32::try_from(bytes).ok()?).ok()
+        Arc::clone(&self.free).try_acquire_many_owned(u32::try_from(bytes).ok()?).ok()
+    }
+
+    async fn wait_for(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        if self.timed_out.lock().is_some_and(|at| self.clock.monotonic().since(at) < WAIT_MAX) {
+            return self.reserve(bytes);
+        }
+        let acquired = Arc::clone(&self.free).acquire_many_owned(u32::try_from(bytes).ok()?);
+        let reserved = tokio::time::timeout(WAIT_MAX, acquired).await;
+        reserved.inspect_err(|_| *self.timed_out.lock() = Some(self.clock.monotonic())).ok()?.ok()
     }
 }
 
@@ -73,13 +108,17 @@ impl AsRef<[u8]> for Charged {
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "a failed expectation ends the test")]
 mod tests {
+    use std::pin::pin;
+
+    use chronik_env::ManualClock;
     use chronik_types::Offset;
+    use futures_util::FutureExt;
 
     use super::*;
 
     #[test]
     fn without_memory_only_the_first_partition_is_read() {
-        let memory = FetchMemory::new(1);
+        let memory = FetchMemory::new(1, Arc::new(ManualClock::default()));
         for (at_least_one, bytes) in [(true, SHORT_READ_BYTES), (false, 0)] {
             let mut limit = ReadLimit { max_bytes: 1 << 20, end: Offset(1), at_least_one };
             assert!(memory.reserve_or_shorten(&mut limit).is_none());
@@ -87,10 +126,37 @@ mod tests {
         }
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn batches_that_exceed_their_reads_stay_within_the_memory() {
+        const BATCH: usize = 1 << 20;
+        let memory = FetchMemory::new(4 * BATCH, Arc::new(ManualClock::default()));
+        let run = |limit: ReadLimit| async move {
+            let count = usize::from(limit.at_least_one || limit.max_bytes >= BATCH);
+            let (chunks, bytes) = (vec![Bytes::from_static(b"batch"); count], count * BATCH);
+            Ok(FetchedBatches {
+                chunks,
+                bytes,
+                first_offset: Offset::ZERO,
+                next_offset: Offset(1),
+                aborted: Vec::new(),
+            })
+        };
+        let limit = ReadLimit { max_bytes: 1_000, end: Offset(1), at_least_one: true };
+        let mut responses = Vec::new();
+        let mut second_wait = pin!(tokio::time::sleep(2 * WAIT_MAX));
+        for _ in 0..100 {
+            responses.push(memory.read(limit, BATCH, run).await.unwrap());
+        }
+        assert_eq!(responses.iter().map(|one| one.bytes).sum::<usize>(), 4 * BATCH);
+        assert!(second_wait.as_mut().now_or_never().is_none());
+        responses.clear();
+        assert_eq!(memory.read(limit, BATCH, run).await.unwrap().bytes, BATCH);
+    }
+
     #[test]
     fn memory_is_reserved_until_the_records_are_dropped() {
         const BYTES_MAX: usize = 1 << 20;
-        let memory = FetchMemory::new(BYTES_MAX);
+        let memory = FetchMemory::new(BYTES_MAX, Arc::new(ManualClock::default()));
         let chunks = vec![Bytes::from_static(b"one"), Bytes::from_static(b"two")];
         let mut fetched = FetchedBatches {
             chunks,
@@ -101,12 +167,12 @@ mod tests {
         };
         charge(&mut fetched, memory.reserve(BYTES_MAX).unwrap());
         assert_eq!(fetched.chunks, ["one", "two"]);
-        assert_eq!(memory.0.available_permits(), BYTES_MAX - 6);
+        assert_eq!(memory.free.available_permits(), BYTES_MAX - 6);
         assert!(memory.reserve(BYTES_MAX).is_none());
         let sent = fetched.chunks.pop();
         drop(fetched);
-        assert_eq!(memory.0.available_permits(), BYTES_MAX - 6);
+        assert_eq!(memory.free.available_permits(), BYTES_MAX - 6);
         drop(sent);
-        assert_eq!(memory.0.available_permits(), BYTES_MAX);
+        assert_eq!(memory.free.available_permits(), BYTES_MAX);
     }
 }
