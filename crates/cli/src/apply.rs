@@ -3,6 +3,8 @@
 //! **Invariants**
 //! - Nothing is changed before the whole file is read and compared.
 //! - Only `--prune` deletes or resets, only what a section of the file could name, and only after all other changes have succeeded.
+//! - The new values of a topic or group are set together. A policy without its retention could delete records.
+//! - No step permits what neither the old nor the new rights permit.
 
 mod access;
 mod change;
@@ -23,11 +25,15 @@ use chronik_security::acl::Acl;
 use clap::Args;
 use serde::Serialize;
 
-use self::{change::Kind, file::WantedFile};
+use self::{
+    change::{Action, Keys, Kind},
+    file::WantedFile,
+};
 use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    settings::Target,
     units::plural,
 };
 
@@ -101,6 +107,33 @@ impl Change {
             }
     }
 
+    fn widens_rights(&self) -> Option<bool> {
+        let Self::Other(change) = self else { return None };
+        change.widens_rights()
+    }
+
+    fn settings(&self) -> Option<(Target, Keys)> {
+        match self {
+            Self::Topic(topics::Change::Set { topic, key, new, .. }) => {
+                Some((Target::Topic(topic.clone()), vec![(key.clone(), new.clone())]))
+            }
+            Self::Topic(_) => None,
+            Self::Other(change) => change.settings(),
+        }
+    }
+
+    /// One change that sets the keys of both, if they belong together.
+    fn merge(&self, next: &Self) -> Option<Self> {
+        let ((target, keys), (other, more)) = self.settings().zip(next.settings())?;
+        (target == other && self.is_removal() == next.is_removal()).then(|| {
+            Self::Other(change::Change::new(
+                Kind::Set,
+                target.to_string(),
+                Action::SetKeys(target, [keys, more].concat()),
+            ))
+        })
+    }
+
     /// Asks the cluster whether it would accept the change, as far as the user has the right to.
     async fn validate(&self, client: &Client) -> Result<()> {
         let result = match self {
@@ -121,6 +154,17 @@ impl fmt::Display for Change {
             Self::Other(change) => change.fmt(f),
         }
     }
+}
+
+/// The changes as they are sent.
+fn requests(changes: impl IntoIterator<Item = Change>) -> Vec<Change> {
+    let mut requests: Vec<Change> = Vec::new();
+    for change in changes {
+        let merged = requests.last().and_then(|last| last.merge(&change));
+        requests.truncate(requests.len() - usize::from(merged.is_some()));
+        requests.push(merged.unwrap_or(change));
+    }
+    requests
 }
 
 #[derive(Default)]
@@ -224,19 +268,19 @@ impl Setup {
     }
 
     async fn execute(&self, context: Option<&Context>, client: &Client, plan: Plan) -> Result<()> {
-        let changes: Vec<_> =
-            plan.passwords.into_iter().map(Change::Other).chain(plan.changes).collect();
+        let changes = requests(plan.passwords.into_iter().map(Change::Other).chain(plan.changes));
         let (total, wanted) = (changes.len(), self.file.topics.as_deref().unwrap_or_default());
-        let (mut failures, mut may_delete) = (Vec::new(), true);
+        let (mut failures, mut may_delete, mut may_widen) = (Vec::new(), true, true);
         for change in changes {
-            let is_removal = change.is_removal();
+            let (is_removal, widens) = (change.is_removal(), change.widens_rights());
             let result = match change {
-                _ if is_removal && !may_delete => Err(Failure::other(format!(
-                    "{change}: skipped, because another change has failed"
-                ))),
+                _ if (is_removal && !may_delete) || (widens == Some(true) && !may_widen) => Err(
+                    Failure::other(format!("{change}: skipped, because another change has failed")),
+                ),
                 Change::Topic(change) => topics::apply(context, client, wanted, change).await,
                 Change::Other(change) => change.apply(client).await,
             };
+            may_widen &= widens != Some(false) || result.is_ok();
             may_delete &= is_removal || result.is_ok();
             failures.extend(result.err());
         }
@@ -284,7 +328,7 @@ async fn run_with(
     }
     if args.dry_run {
         let mut failures = Vec::new();
-        for change in &plan.changes {
+        for change in requests(plan.changes) {
             failures.extend(change.validate(&client).await.err());
         }
         let total = failures.len();

@@ -169,16 +169,17 @@ impl Planner<'_> {
         };
         let object = |acl: &Acl| format!("acl {}", Entry::from(acl).text());
         let mut existing = by_meaning(&acls::read(self.client).await?);
+        let mut changes = Vec::new();
         for (meaning, acl) in by_meaning(wanted) {
             if existing.remove(&meaning).is_none() {
-                self.add(Change::new(Kind::Create, object(&acl), Action::Grant(acl)));
+                changes.push(Change::new(Kind::Create, object(&acl), Action::Grant(acl)));
             }
         }
-        if self.mode == Mode::Prune {
-            for acl in existing.into_values() {
-                self.add(Change::new(Kind::Delete, object(&acl), Action::Revoke(acl)));
-            }
+        for acl in existing.into_values().filter(|_| self.mode == Mode::Prune) {
+            changes.push(Change::new(Kind::Delete, object(&acl), Action::Revoke(acl)));
         }
+        changes.sort_by_key(Change::widens_rights);
+        changes.into_iter().for_each(|change| self.add(change));
         Ok(())
     }
 }

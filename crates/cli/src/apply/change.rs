@@ -11,7 +11,10 @@ use chronik_admin::{
 };
 use chronik_client::{Client, Error, Results};
 use chronik_registry::api::{Config, Level};
-use chronik_security::{acl::Acl, sasl::ScramMechanism};
+use chronik_security::{
+    acl::{Acl, Permission},
+    sasl::ScramMechanism,
+};
 use chronik_types::Secret;
 use serde::Serialize;
 
@@ -44,6 +47,9 @@ pub(super) struct Change {
     action: Action,
 }
 
+/// Settings with their new values.
+pub(super) type Keys = Vec<(String, Option<String>)>;
+
 /// The request that makes a change.
 pub(super) enum Action {
     SetPassword(String, Secret, Vec<ScramMechanism>),
@@ -51,7 +57,7 @@ pub(super) enum Action {
     Grant(Acl),
     Revoke(Acl),
     SetQuota(Entity, String, Option<f64>),
-    SetKey(Target, String, Option<String>),
+    SetKeys(Target, Keys),
     Register(Registry, Box<SchemaFile>),
     SetLevel(Registry, String, Level),
     DeleteSubject(Registry, String),
@@ -67,7 +73,24 @@ impl Change {
     }
 
     pub fn is_reset(&self) -> bool {
-        matches!(self.action, Action::SetQuota(.., None) | Action::SetKey(.., None))
+        matches!(self.action, Action::SetQuota(.., None))
+            || self
+                .settings()
+                .is_some_and(|(_, keys)| keys.iter().any(|(_, value)| value.is_none()))
+    }
+
+    pub fn settings(&self) -> Option<(Target, Keys)> {
+        let Action::SetKeys(target, keys) = &self.action else { return None };
+        Some((target.clone(), keys.clone()))
+    }
+
+    /// Whether the change of an access control entry permits more than before. `None` for other changes.
+    pub fn widens_rights(&self) -> Option<bool> {
+        match &self.action {
+            Action::Grant(acl) => Some(acl.permission == Permission::Allow),
+            Action::Revoke(acl) => Some(acl.permission == Permission::Deny),
+            _ => None,
+        }
     }
 
     pub async fn validate(&self, client: &Client) -> Result<(), Error> {
@@ -75,9 +98,7 @@ impl Change {
             Action::SetQuota(entity, key, value) => {
                 quotas::alter(client, entity, &[(key, *value)], true).await
             }
-            Action::SetKey(target, key, value) => {
-                settings::alter(client, target, &[(key.clone(), value.clone())], true).await
-            }
+            Action::SetKeys(target, keys) => settings::alter(client, target, keys, true).await,
             _ => Ok(()),
         }
     }
@@ -95,9 +116,7 @@ impl Change {
             Action::SetQuota(entity, key, value) => {
                 quotas::alter(client, &entity, &[(&key, value)], false).await?;
             }
-            Action::SetKey(target, key, value) => {
-                settings::alter(client, &target, &[(key, value)], false).await?
-            }
+            Action::SetKeys(target, keys) => settings::alter(client, &target, &keys, false).await?,
             Action::Register(registry, file) => drop(register(&registry, &file, false).await?),
             Action::SetLevel(registry, subject, level) => {
                 let config = Config { compatibility_level: Some(level), ..Config::default() };

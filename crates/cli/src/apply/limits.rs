@@ -59,7 +59,7 @@ impl Planner<'_> {
             let target = Target::Group(name.clone());
             let current = settings::describe_one(self.client, &target).await?;
             for (key, old, new) in config.differences(&current, self.mode) {
-                let action = Action::SetKey(target.clone(), key.clone(), new.clone());
+                let action = Action::SetKeys(target.clone(), vec![(key.clone(), new.clone())]);
                 self.add(Change::of_key(target.to_string(), (key, old, new), action));
             }
         }
