@@ -2,7 +2,7 @@
 //! start of the other nodes.
 //!
 //! **Invariant:** a cluster applies each content once, so a restart or a new node does not bring back a revoked right, and
-//! needs no password that has changed.
+//! needs no password that has changed. This includes earlier contents, which nodes still have during a rollout.
 
 use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 
@@ -23,6 +23,7 @@ use crate::{Running, own_client};
 
 const CLIENT_ID: &str = "chronik-setup";
 const DIGEST_KEY: &str = "setup.file.digest";
+const DIGESTS_MAX: usize = 100;
 const FILE_BYTES_MAX: u64 = 16 << 20;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// A node with data, or of a cluster that had a setup, is ready after this time in any case. Otherwise a file that no longer fits the cluster would keep
@@ -60,10 +61,11 @@ impl<'c> PendingSetup<'c> {
         loop {
             let applied =
                 running.node.read().await.as_ref().and_then(|node| node.cluster_config(DIGEST_KEY));
-            if applied.as_ref() == Some(&self.digest) {
+            let earlier: Vec<&str> = applied.iter().flat_map(|list| list.split(',')).collect();
+            if earlier.contains(&&*self.digest) {
                 return tracing::info!("{path} has been applied before");
             }
-            let failure = match self.try_once(env, running).await {
+            let failure = match self.try_once(env, running, &earlier).await {
                 Ok(changes) => {
                     return changes.iter().for_each(|change| tracing::info!("{path}: {change}"));
                 }
@@ -86,7 +88,12 @@ impl<'c> PendingSetup<'c> {
         }
     }
 
-    async fn try_once(&self, env: &Env, running: &Running) -> Result<Vec<String>, Failure> {
+    async fn try_once(
+        &self,
+        env: &Env,
+        running: &Running,
+        earlier: &[&str],
+    ) -> Result<Vec<String>, Failure> {
         let SetupFile { listener, login, principal, .. } = self.file;
         let found = self.config.listeners.iter().zip(running.listeners()).nth(*listener);
         let (listener, bound) = found.ok_or_else(|| Failure::other("the listener is not bound"))?;
@@ -99,7 +106,9 @@ impl<'c> PendingSetup<'c> {
         });
         let changes =
             self.setup.apply_at_start(&client, &options.connection, registry.as_ref()).await?;
-        let digest = [(DIGEST_KEY.to_owned(), Some(self.digest.clone()))];
+        let digests: Vec<_> =
+            [&*self.digest].iter().chain(earlier).take(DIGESTS_MAX).copied().collect();
+        let digest = [(DIGEST_KEY.to_owned(), Some(digests.join(",")))];
         if let Err(error) = settings::alter(&client, &Target::Cluster, &digest, false).await {
             tracing::warn!(%error, "{DIGEST_KEY} cannot be set; the next start applies the file again");
         }

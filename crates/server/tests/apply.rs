@@ -120,7 +120,12 @@ fn a_dry_run_finds_what_the_cluster_refuses_and_prune_resets_last() {
     apply("topics: [{name: a/b}]", "--dry-run", 1, "a/b");
     apply("topics: [{name: keep}]", "--prune", 2, "1 setting will be reset.");
     apply("topics: [{name: keep}, {name: bad, replicas: 3}]", "--prune -y", 1, "skipped");
+    apply("topics: [{name: keep, config: {retention.ms: 1, segmen: 1}}]", "", 1, "segmen");
     apply("topics: [{name: keep}]", "--prune --dry-run", 0, "retention.ms -1 -> default");
+    for (min, max) in [(8, 9), (1, 2)] {
+        let config = format!("{{max.compaction.lag.ms: {max}, min.compaction.lag.ms: {min}}}");
+        apply(&format!("topics: [{{name: lag, config: {config}}}]"), "", 0, "Applied.");
+    }
 
     std::fs::write(directory.0.join("a.proto"), "syntax = 'proto3'; message A {}").unwrap();
     let importing = "syntax = 'proto3'; import 'a.proto'; message Z { A a = 1; }";
@@ -196,4 +201,27 @@ fn a_secured_node_applies_its_file_before_it_is_ready() {
         3,
         "the login of a super user",
     );
+
+    // An entry that denies exists for as long as the one that allows.
+    let acls = "{user: bob, operations: [read], resource: \"topic:*\"}, {user: bob, operations: [read], resource: topic:x, deny: true}";
+    let (allow, deny) = ("acl allow User:bob read topic:*", "acl deny User:bob read topic:x");
+    run(
+        &format!("echo 'acls: [{acls}]' >a.yaml; chronik apply a.yaml {root}"),
+        0,
+        &format!("+ {deny}\n+ {allow}"),
+    );
+    run(
+        &format!("echo 'acls: []' >a.yaml; chronik apply a.yaml --prune -y {root}"),
+        0,
+        &format!("- {allow}\n- {deny}"),
+    );
+    drop(node);
+
+    // During a rollout, a node with the earlier file starts after one with the new file.
+    let path = directory.0.join("setup.yaml");
+    for content in [b"quotas: []".to_vec(), std::fs::read(&path).unwrap()] {
+        std::fs::write(&path, content).unwrap();
+        let node = Node::start_with(&directory.0.join("data"), &settings);
+        expect(&node, &directory, &revoke, 0, "No differences.");
+    }
 }

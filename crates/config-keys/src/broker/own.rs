@@ -31,7 +31,7 @@ broker_table! { OWN;
     "setup.file": String = None, Any, ReadOnly,
         "A file of `chronik apply`, which the node applies before it reports to be ready, unless the cluster has applied it before. It only creates what is missing.";
     "setup.file.digest": String = None, Any, ClusterWide,
-        "Set by a node: the SHA-256 of the last setup.file that was applied, with its schemas. Without it, the next start applies the file again.";
+        "Set by a node: the SHA-256 of each of the last 100 contents of setup.file that were applied, with their schemas. Without it, the next start applies the file again.";
     "cluster.id": String = None, Any, ReadOnly,
         "The ID of a new cluster whose only controller is also a broker, as 22 characters of base64. Other clusters have a random ID.";
     "cluster.secret": Password = None, Any, ReadOnly,

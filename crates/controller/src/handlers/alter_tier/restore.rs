@@ -63,7 +63,7 @@ pub fn check_empty(image: &MetadataImage) -> Result<(), ApiError> {
         None => return Ok(()),
     };
     let message = format!(
-        "A restore needs an empty cluster, but this one {reason}. Start a new cluster, and restore before clients connect."
+        "A restore needs an empty cluster, but this one {reason}. Start a new cluster without setup.file, and restore before clients connect."
     );
     Err(ApiError::new(ErrorCode::PolicyViolation, message))
 }
