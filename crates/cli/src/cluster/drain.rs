@@ -33,16 +33,30 @@ pub struct DrainArgs {
     reduce_replicas: bool,
 }
 
+/// Topics that are created during a drain can get replicas on the node, so it repeats up to this number of times.
+const ROUNDS_MAX: usize = 10;
+
 pub(super) async fn run(context: &Context, args: &DrainArgs) -> Result<()> {
-    let Change { node, dry_run, yes } = args.change;
-    let client = context.client().await?;
-    let is_active = find(&client, node).await?.fenced == Some(false);
-    let moves = Placement::read(&client).await?.drain(node);
+    let (client, Change { node, dry_run, yes }) = (context.client().await?, args.change);
+    for round in 0..ROUNDS_MAX {
+        drain(context, &client, args, yes || round > 0).await?;
+        if dry_run || !args.wait || Placement::read(&client).await?.drain(node).is_empty() {
+            return Ok(());
+        }
+    }
+    let failure = Failure::new(Exit::Partial, format!("node {node} keeps getting new replicas"));
+    Err(failure.help("Pause the creation of topics, and repeat the command."))
+}
+
+async fn drain(context: &Context, client: &Client, args: &DrainArgs, yes: bool) -> Result<()> {
+    let Change { node, dry_run, .. } = args.change;
+    let is_active = find(client, node).await?.fenced == Some(false);
+    let moves = Placement::read(client).await?.drain(node);
     if moves.is_empty() {
         if is_active && !dry_run {
-            keep_empty(&client, node).await?;
+            keep_empty(client, node).await?;
         }
-        reassignment::end_throttle(context, &client, args.throttle.is_some() && !dry_run).await?;
+        reassignment::end_throttle(context, client, args.throttle.is_some() && !dry_run).await?;
         return context.output.message(&format!("Node {node} has no replicas.\n"));
     }
     let not_met = |text: String| Failure::new(Exit::ConditionNotMet, text);
@@ -56,7 +70,7 @@ pub(super) async fn run(context: &Context, args: &DrainArgs) -> Result<()> {
         let failure = not_met(format!("no broker can replace node {node} in {partitions}"));
         return Err(failure.help("Start another broker, or add `--reduce-replicas`."));
     }
-    let mut moves = Moves::checked(context, &client, moves, args.throttle).await?;
+    let mut moves = Moves::checked(context, client, moves, args.throttle).await?;
     moves.leaving = Some(node);
     if dry_run {
         context.output.message(&moves.plan())?;
@@ -65,7 +79,7 @@ pub(super) async fn run(context: &Context, args: &DrainArgs) -> Result<()> {
     let effect = format!("{} of node {node} to other brokers.", moves.partitions());
     context.confirm_change(&format!("Move {effect}"), yes)?;
     if is_active {
-        keep_empty(&client, node).await?;
+        keep_empty(client, node).await?;
     }
     let moves = moves.start().await?;
     context.output.message(&format!("Moving {effect}\n"))?;
