@@ -44,11 +44,13 @@ spec:
               if ((NODE <= 3)); then echo "nodes 1 to 3 are controllers, and cannot be removed"; exit 1; fi
               if (({{ $before }} > NODE)) || exists $((NODE + 1)); then echo "lower replicaCount by one node at a time"; exit 1; fi
               connect
+              # A rollback repeats the jobs of its revision, whose node is gone.
+              chronik cluster drain "$NODE" --dry-run >/dev/null 2>&1 || (($? != 8)) || exit 0
               chronik cluster drain "$NODE" --wait --yes
               {{- else }}
               connect
               # Usually there is no such node.
-              timeout 120 chronik cluster remove "$NODE" --wait --yes || {{ not $shrinks }}
+              timeout 120 chronik cluster remove "$NODE" --wait --yes || (($? == 8)) || {{ not $shrinks }}
               {{- end }}
           volumeMounts:
             - { name: work, mountPath: /work }
