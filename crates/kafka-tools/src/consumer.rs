@@ -137,6 +137,15 @@ struct Consumer<'a> {
 }
 
 impl Consumer<'_> {
+    fn reader(&self) -> Reader {
+        let ranges = self.next.iter().map(|(partition, from)| Range {
+            partition: partition.clone(),
+            from: *from,
+            end: None,
+        });
+        Reader::new(self.client, ranges.collect(), self.options)
+    }
+
     /// Adds partitions, which start at their committed offset or at `default`.
     async fn assign(
         &mut self,
@@ -157,12 +166,7 @@ impl Consumer<'_> {
     /// Prints records up to the limit, a rebalance, or until `topic` has more than `known` partitions. Commits each part
     /// for a member, so that the process can end at any time.
     async fn read(&mut self, topic: &str, known: usize, mut member: Option<&mut Member>) -> Result {
-        let ranges = self.next.iter().map(|(partition, from)| Range {
-            partition: partition.clone(),
-            from: *from,
-            end: None,
-        });
-        let mut reader = Reader::new(self.client, ranges.collect(), self.options);
+        let mut reader = self.reader();
         let mut grown = pin!(await_growth(self.client, topic, known));
         while self.count < self.count_max {
             let rebalance = async {
@@ -178,6 +182,16 @@ impl Consumer<'_> {
             };
             let (partition, records) = match fetched {
                 Ok(Some(Fetched::Records { partition, records, .. })) => (partition, records),
+                // The nearest offset would skip the records of a topic that was created again.
+                Ok(Some(Fetched::Reset { partition, .. })) => {
+                    if let Err(error) =
+                        self.assign(vec![partition], self.default, &GroupOffsets::new()).await
+                    {
+                        await_cluster(error).await?;
+                    }
+                    reader = self.reader();
+                    continue;
+                }
                 Ok(_) => continue,
                 Err(error) => {
                     await_cluster(error).await?;
