@@ -83,7 +83,8 @@ impl Settings {
                 settings.add(key.to_owned(), value.to_owned(), Origin::Image);
             }
         }
-        if settings.has_sasl() {
+        settings.check_client_certificates(sources);
+        if settings.has_protocol("SASL_") {
             settings.add_client_users(sources);
         } else {
             for (variable, key, value) in of_users {
@@ -96,8 +97,20 @@ impl Settings {
         settings
     }
 
-    /// Whether a listener has a protocol with SASL.
-    fn has_sasl(&self) -> bool {
+    /// Bitnami's scripts have another default than Kafka. Adopting it would lock out the clients of existing nodes.
+    fn check_client_certificates(&mut self, sources: &Sources) {
+        let is_bitnami =
+            sources.environment.iter().any(|(variable, _)| variable.starts_with("KAFKA_CFG_"));
+        if is_bitnami
+            && self.has_protocol("SSL")
+            && !self.values.keys().any(|key| key.ends_with("ssl.client.auth"))
+        {
+            self.notices.push("clients need no certificate, unlike with Bitnami's image; set KAFKA_CFG_SSL_CLIENT_AUTH to required or none".to_owned());
+        }
+    }
+
+    /// Whether the protocol of a listener begins with `prefix`.
+    fn has_protocol(&self, prefix: &str) -> bool {
         let value = |key: &str| self.values.get(key).map(|set| set.value.to_uppercase());
         let protocols = value("listener.security.protocol.map").unwrap_or_default();
         let protocols: BTreeMap<_, _> =
@@ -105,7 +118,7 @@ impl Settings {
         let listeners = value("listeners").or_else(|| value("advertised.listeners"));
         listeners.unwrap_or_default().split(',').any(|listener| {
             let name = listener.trim().split(':').next().unwrap_or_default();
-            protocols.get(name).unwrap_or(&name).trim().starts_with("SASL_")
+            protocols.get(name).unwrap_or(&name).trim().starts_with(prefix)
         })
     }
 

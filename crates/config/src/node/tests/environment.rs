@@ -122,6 +122,15 @@ fn keys_that_would_protect_records_are_not_ignored() {
 }
 
 #[test]
+fn a_tls_listener_of_bitnami_without_client_certificates_causes_a_notice() {
+    let file = "listeners=SSL://:9092\nssl.keystore.location=/k.pem";
+    assert!(notices(file, "KAFKA_CFG_NODE_ID=1").concat().contains("need no certificate"));
+    for variables in ["KAFKA_NODE_ID=1", "KAFKA_CFG_SSL_CLIENT_AUTH=none"] {
+        assert!(!notices(file, variables).concat().contains("need no certificate"));
+    }
+}
+
+#[test]
 fn a_prefix_that_a_key_does_not_support_causes_a_notice() {
     let file = "listener.name.plaintext.connections.max.idle.ms=1\nlistener.name.plaintext.max.connections=9";
     let [notice] = &notices(file, "")[..] else { panic!("not one notice") };
