@@ -32,7 +32,7 @@ pub enum ClusterCommand {
         #[arg(long, value_name = "INTERVAL", value_parser = parse_duration, num_args = 0..=1, default_missing_value = "2s")]
         watch: Option<Duration>,
     },
-    /// Report problems in one sentence; the exit code is 10 if there are any
+    /// List the problems; the exit code is 10 if there are any
     Health(health::HealthArgs),
     /// List, add or remove the voters of the metadata quorum
     Voters {

@@ -189,7 +189,7 @@ broker_table! { COORDINATORS;
     "transactional.id.expiration.ms": Int = Some("604800000"), AtLeast(1), ReadOnly,
         "The time after which an unused transactional ID expires.";
     "producer.id.expiration.ms": Int = Some("86400000"), AtLeast(1), ClusterWide,
-        "The time after which the sequence numbers of an idle producer expire. A value that is set at runtime is stored, but not used.";
+        "The time after which the sequence numbers of an idle producer expire.";
     "add.partitions.to.txn.retry.backoff.ms": Int = Some("20"), AtLeast(1), ReadOnly,
         "Accepted for compatibility: requests wait for the end of the previous transaction.";
     "add.partitions.to.txn.retry.backoff.max.ms": Int = Some("100"), AtLeast(0), ReadOnly,
