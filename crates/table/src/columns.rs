@@ -225,20 +225,23 @@ impl Fields {
         }
     }
 
-    /// Remembers the number of a field, and a new name, which later schemas have without its alias.
+    /// Remembers the number of a field, and all its names. Earlier and later schemas have only one of them.
     fn learn(&mut self, index: usize, member: &Member<'_>) {
         let Some(field) = self.all.get_mut(index) else { return };
         match member.origin {
             Origin::Numbered(message, number) if field.number.is_none() => {
                 field.number = Some((message.to_owned(), number))
             }
-            Origin::Declared([_, ..])
-                if field.names.len() < ALIASES_MAX
-                    && member.name.len() <= NAME_MAX.1
-                    && !self.by_name.contains_key(&*member.name) =>
-            {
-                field.names.push(member.name.to_string());
-                self.by_name.insert(member.name.to_string(), index);
+            Origin::Declared(aliases @ [_, ..]) => {
+                for name in aliases.iter().map(String::as_str).chain([&*member.name]) {
+                    if field.names.len() < ALIASES_MAX
+                        && name.len() <= NAME_MAX.1
+                        && !self.by_name.contains_key(name)
+                    {
+                        field.names.push(name.to_owned());
+                        self.by_name.insert(name.to_owned(), index);
+                    }
+                }
             }
             _ => {}
         }

@@ -3,7 +3,7 @@
 use super::decoder;
 use super::input::{Blocks, Input};
 use super::logical::Logical;
-use super::types::{Id, Kind, Type, Types};
+use super::types::{Field, Id, Kind, Type, Types};
 use crate::Error;
 use crate::framing::Guid;
 use crate::typed::meaning::{Meaning, decimal_text};
@@ -143,7 +143,7 @@ impl<'a> Walk<'a> {
                         self.value(field.of).map_err(|error| error.in_field(&field.name))?;
                     members.push(Member {
                         name: (&field.name).into(),
-                        origin: Origin::Declared(&field.aliases),
+                        origin: origin(field, &record.fields),
                         value,
                     });
                 }
@@ -212,7 +212,7 @@ impl<'a> Walk<'a> {
             Kind::Record(record) => self.within(id, |walk| {
                 let fields = record.fields.iter().map(|field| Member {
                     name: (&field.name).into(),
-                    origin: Origin::Declared(&field.aliases),
+                    origin: origin(field, &record.fields),
                     value: walk.sample(field.of),
                 });
                 Datum::Struct(fields.collect())
@@ -231,4 +231,10 @@ impl<'a> Walk<'a> {
             )]),
         }
     }
+}
+
+/// An alias that another field has as its name does not identify this one.
+fn origin<'a>(field: &'a Field, all: &[Field]) -> Origin<'a> {
+    let is_taken = field.aliases.iter().any(|alias| all.iter().any(|other| other.name == *alias));
+    Origin::Declared(if is_taken { &[] } else { &field.aliases })
 }
