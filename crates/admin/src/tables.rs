@@ -11,7 +11,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 pub use self::readers::Reader;
-use crate::Result;
+use crate::{Result, versions};
 
 /// The object of errors.
 pub(crate) const ABOUT: &str = "tables";
@@ -108,9 +108,11 @@ impl TableStatus {
     }
 }
 
+/// Other brokers close the connection when they receive a request for tables.
 async fn connection(client: &Client) -> Result<Connection> {
     let connection = client.any().await?;
-    if connection.version::<DescribeTablesRequest<'_>>(i16::MAX).is_none() {
+    if !matches!(versions::chronik_levels(&connection).await?, Some((_, versions::TABLES_LEVEL..)))
+    {
         let message =
             Some("The cluster has no tables; they need Chronik Stream 0.11.0 or later.".to_owned());
         return Err(Rejection { code: ErrorCode::UnsupportedVersion, message }.about(ABOUT));
@@ -123,7 +125,7 @@ async fn connection(client: &Client) -> Result<Connection> {
 /// # Errors
 /// [`ErrorCode::UnsupportedVersion`] if the cluster has no tables, [`ErrorCode::ResourceNotFound`] if it lacks this one.
 pub async fn status(client: &Client, name: Option<&str>) -> Result<TableCatalog> {
-    let request = DescribeTablesRequest { name: name.map(Into::into), ..Default::default() };
+    let request = DescribeTablesRequest { name: name.map(Into::into) };
     let reply = connection(client).await?.call_up_to(i16::MAX, &request, WAIT).await?;
     let response = reply.decode()?;
     Rejection::check(response.error_code, response.error_message.as_deref())

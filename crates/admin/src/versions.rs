@@ -18,6 +18,8 @@ const SILENT_VERSION: &str = "0.1.0";
 pub(crate) const MIRRORS_LEVEL: i16 = 7;
 /// The level of [`CHRONIK_FEATURE`] that has tiered storage.
 pub(crate) const TIER_LEVEL: i16 = 8;
+/// The level of the first release with tables.
+pub(crate) const TABLES_LEVEL: i16 = 10;
 /// Kafka's number of the upgrade type.
 const UPGRADE: i8 = 1;
 
