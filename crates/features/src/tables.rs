@@ -209,7 +209,10 @@ async fn run(tables: Arc<Tables>) {
         .lock()
         .extend(image.topics().filter(|topic| has_running_table(topic)).map(|topic| topic.id));
     drop(image);
-    while tables.core.options.cluster.roles.broker {
+    if !tables.core.options.cluster.roles.broker {
+        return;
+    }
+    loop {
         tables.assign();
         tables.changed.notified().await;
     }

@@ -2,7 +2,7 @@
 //!
 //! **Invariants**
 //! - A hold is in memory only, and ends when it is dropped.
-//! - A log with a reader keeps all records until it is told the position of that reader.
+//! - A log with a reader keeps all records until it receives the position of that reader.
 //! - It does not stop a compaction that has begun, and no call of [`Log::set_start`].
 
 use std::sync::Arc;

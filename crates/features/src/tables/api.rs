@@ -14,7 +14,7 @@ use chronik_types::ErrorCode;
 use futures_util::{StreamExt as _, stream};
 
 use super::messages::{self, AskWriter};
-use super::progress::{self, Progress};
+use super::progress::{self, ReadPositions};
 use super::{CONTROLLER_TIMEOUT, Tables, files};
 
 /// The tables whose leaders are asked at the same time.
@@ -155,7 +155,7 @@ async fn describe_one(
         ..Default::default()
     };
     if let Some(topic) = topic {
-        let progress = Progress::measure(tables, image, topic).await;
+        let progress = ReadPositions::measure(tables, image, topic).await;
         (table.state, table.lag) = ("paused".into(), progress.lag().unwrap_or(-1));
         if has_running_table(topic) {
             let (writer, question) = (
@@ -179,7 +179,6 @@ async fn describe_one(
         let column = |(name, of): (String, String)| DescribedColumn {
             name: name.into(),
             column_type: of.into(),
-            ..Default::default()
         };
         table.columns = columns.map(|columns| columns.describe().into_iter().map(column).collect());
     }

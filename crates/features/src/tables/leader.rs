@@ -10,7 +10,7 @@ use chronik_log::{FetchedBatches, ReadError, ReadLimit, Visibility};
 use chronik_table::position::{LogState, Resumption, after_read, resume};
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
-use super::messages::{PartitionRead, ReadForTable, Reads, Wanted};
+use super::messages::{PartitionRead, PartitionRequest, ReadForTable, Reads};
 use crate::committed::committed;
 use crate::mutations;
 
@@ -56,7 +56,7 @@ fn result(
 async fn read_partition(
     core: &Core,
     request: &ReadForTable,
-    wanted: &Wanted,
+    wanted: &PartitionRequest,
     left: &mut usize,
 ) -> Result<(PartitionRead, Vec<Bytes>), ErrorCode> {
     let (image, replica) = (core.image(), core.options.node_id.0);

@@ -22,12 +22,12 @@ pub struct ReadForTable {
     pub is_keyed: bool,
     /// The leader stops at the partition that reaches this size. 0 requests only the offsets, of all partitions.
     pub max_bytes: u32,
-    pub partitions: Vec<Wanted>,
+    pub partitions: Vec<PartitionRequest>,
 }
 
 /// One partition of a [`ReadForTable`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Wanted {
+pub struct PartitionRequest {
     pub partition: PartitionId,
     /// The leader epoch in the metadata of the sender.
     pub leader_epoch: LeaderEpoch,
@@ -36,7 +36,7 @@ pub struct Wanted {
     pub end: i64,
 }
 
-/// The result for a [`Wanted`].
+/// The result for a [`PartitionRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PartitionRead {
     /// The first offset of the read; see [`chronik_table::position::Resumption`] also for the next three.
@@ -145,7 +145,7 @@ pub(super) async fn handle(tables: &Tables, message: &Message) -> Option<Message
 
 chronik_core::messages! {
     struct ReadForTable { 1 = topic_id, 2 = is_keyed, 3 = max_bytes, 4 = partitions }
-    struct Wanted { 1 = partition, 2 = leader_epoch, 3 = position, 4 = end }
+    struct PartitionRequest { 1 = partition, 2 = leader_epoch, 3 = position, 4 = end }
     struct PartitionRead {
         1 = from, 2 = lost, 3 = has_diverged, 4 = restarts, 5 = next, 6 = purged_end, 7 = stable_end, 8 = bytes,
         9 = waiting_bytes, 10 = replica,
@@ -153,4 +153,4 @@ chronik_core::messages! {
     struct AskWriter { 1 = topic_id, 2 = starts_round }
 }
 
-chronik_core::later_versions!(ReadForTable, Wanted, PartitionRead, AskWriter);
+chronik_core::later_versions!(ReadForTable, PartitionRequest, PartitionRead, AskWriter);

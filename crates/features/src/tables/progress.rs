@@ -9,7 +9,7 @@ use chronik_types::{BrokerId, ErrorCode, PartitionId, TopicId};
 use futures_util::future::join_all;
 
 use super::Tables;
-use super::messages::{self, AskWriter, PartitionRead, ReadForTable, Wanted};
+use super::messages::{self, AskWriter, PartitionRead, PartitionRequest, ReadForTable};
 
 /// The partitions of one request.
 pub(super) const PARTITIONS_MAX: usize = 2_000;
@@ -20,23 +20,23 @@ const WAKE_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct Source {
     pub leader: BrokerId,
     /// With the committed position.
-    pub wanted: Wanted,
+    pub wanted: PartitionRequest,
     pub read: Result<PartitionRead, ErrorCode>,
 }
 
 /// The offsets of all partitions.
-pub(super) struct Progress(pub Vec<Source>);
+pub(super) struct ReadPositions(pub Vec<Source>);
 
-impl Progress {
+impl ReadPositions {
     pub async fn measure(tables: &Tables, image: &MetadataImage, topic: &Topic) -> Self {
         let table = image.table_of(topic);
         let is_keyed = table
             .and_then(|table| TableMode::named(&table.pointer.mode))
             .is_some_and(TableMode::is_keyed);
-        let mut by_leader: BTreeMap<BrokerId, Vec<Wanted>> = BTreeMap::new();
+        let mut by_leader: BTreeMap<BrokerId, Vec<PartitionRequest>> = BTreeMap::new();
         for (partition, state) in topic.partitions.iter() {
             let position = table.and_then(|table| table.position(partition));
-            by_leader.entry(state.leader).or_default().push(Wanted {
+            by_leader.entry(state.leader).or_default().push(PartitionRequest {
                 partition,
                 leader_epoch: state.leader_epoch,
                 position,
@@ -113,7 +113,7 @@ pub(super) async fn catch_up(
         else {
             return false;
         };
-        let progress = Progress::measure(tables, &image, topic).await;
+        let progress = ReadPositions::measure(tables, &image, topic).await;
         let mut is_current =
             image.table_of(topic).is_some_and(|table| table.pointer.generation > 0);
         for Source { wanted, read, .. } in &progress.0 {

@@ -11,8 +11,8 @@ use chronik_table::{Batch, Record};
 use chronik_types::{BrokerId, ErrorCode, PartitionId, TopicId};
 
 use super::Tables;
-use super::messages::{self, PartitionRead, ReadForTable, Wanted};
-use super::progress::{PARTITIONS_MAX, Progress, unreadable};
+use super::messages::{self, PartitionRead, PartitionRequest, ReadForTable};
+use super::progress::{PARTITIONS_MAX, ReadPositions, unreadable};
 use crate::registry::validation::RecordCheck;
 
 /// The size of one read.
@@ -37,13 +37,18 @@ pub(super) struct Round {
 }
 
 /// The partitions with work, by leader, from `first` on. Each has the end of its records in this round.
-pub(super) fn plan(progress: &Progress, first: PartitionId) -> VecDeque<(BrokerId, Wanted)> {
+pub(super) fn plan(
+    progress: &ReadPositions,
+    first: PartitionId,
+) -> VecDeque<(BrokerId, PartitionRequest)> {
     let sources = progress.0.iter().filter_map(|source| Some((source, source.read.ok()?)));
     let due = sources.filter(|(source, read)| {
         read.lag() > 0 || read.has_event() || source.wanted.position.is_none()
     });
     let mut all: VecDeque<_> = due
-        .map(|(source, read)| (source.leader, Wanted { end: read.stable_end, ..source.wanted }))
+        .map(|(source, read)| {
+            (source.leader, PartitionRequest { end: read.stable_end, ..source.wanted })
+        })
         .collect();
     all.rotate_left(all.iter().position(|(_, wanted)| wanted.partition == first).unwrap_or(0));
     all
@@ -69,7 +74,7 @@ impl Round {
         mut self,
         tables: &Tables,
         (topic_id, is_keyed): (TopicId, bool),
-        mut plan: VecDeque<(BrokerId, Wanted)>,
+        mut plan: VecDeque<(BrokerId, PartitionRequest)>,
     ) -> Result<Self, String> {
         self.stopped_at = plan.get(TableCommit::POSITIONS_MAX).map(|(_, wanted)| wanted.partition);
         plan.truncate(TableCommit::POSITIONS_MAX);
@@ -113,7 +118,8 @@ impl Round {
                     }
                 };
                 if read.next.offset < wanted.end.min(read.stable_end) {
-                    unfinished.push((leader, Wanted { position: Some(read.next), ..wanted }));
+                    unfinished
+                        .push((leader, PartitionRequest { position: Some(read.next), ..wanted }));
                 }
                 self.pending.push_back((read, payload.split_to(read.bytes as usize)));
             }

@@ -20,7 +20,7 @@ use chronik_types::{Monotonic, PartitionId, TopicId, Uuid};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use super::progress::Progress;
+use super::progress::ReadPositions;
 use super::round::{self, Round};
 use super::{Tables, files};
 use crate::registry::validation::RecordCheck;
@@ -147,7 +147,7 @@ impl Work {
         if self.writer.is_woken.swap(false, Ordering::AcqRel) {
             self.round_at = core.now();
         }
-        let progress = Progress::measure(&tables, &image, topic).await;
+        let progress = ReadPositions::measure(&tables, &image, topic).await;
         *self.writer.lag.lock() = progress.lag();
         let (began, mut next, mut failure) =
             (core.now(), Next::After(Duration::ZERO), progress.failure());
@@ -172,7 +172,7 @@ impl Work {
         if is_regular {
             self.maintenance_at = began.after(MAINTENANCE_INTERVAL);
         }
-        // The other partitions go on at the usual interval.
+        // The other partitions go on with each attempt.
         match (failure, next) {
             (Some(cause), Next::After(_)) => Err(cause),
             (_, next) => Ok(next),
@@ -244,7 +244,7 @@ impl Work {
         &mut self,
         image: &MetadataImage,
         topic: &Topic,
-        progress: &Progress,
+        progress: &ReadPositions,
     ) -> Result<(Next, Option<String>), String> {
         let tables = Arc::clone(&self.tables);
         let (mut state, mut namer) = self.begin(image, topic).await?;
