@@ -337,6 +337,31 @@ groups:
           description: >-
             Check the object store, the limit of the upload rate, and hanging transactions.
 
+      - alert: ChronikTableStopped
+        expr: max by (job) (chronik_problems{kind="table_stopped"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a table gets no new rows, and retention waits for it"
+          description: >-
+            `chronik table status` has the cause. Watch the free disk space.
+
+      - alert: ChronikTableGap
+        expr: max by (job) (chronik_problems{kind="table_gap"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a table differs from its topic"
+          description: >-
+            Records were deleted before the table read them, or the topic has lost records. See `chronik table status`.
+
+      - alert: ChronikTableTypeConflict
+        expr: max by (job) (chronik_problems{kind="table_type_conflict"}) > 0
+        labels: { severity: info }
+        annotations:
+          summary: "{{ $labels.job }}: a field of a table has got a further column for another type"
+          description: >-
+            Queries of the first column miss these values. `chronik table status` names the columns.
+
       - alert: ChronikRestoreIncomplete
         expr: max by (job) (chronik_problems{kind="restore_incomplete"}) > 0
         for: 15m
