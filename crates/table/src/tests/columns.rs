@@ -1,0 +1,242 @@
+//! Values of each format as columns, and their evolution.
+
+use chronik_schema::Format::{Avro, Json, Protobuf};
+
+use super::*;
+
+fn avro(fields: &str) -> String {
+    format!(r#"{{"type":"record","name":"R","fields":[{fields}]}}"#)
+}
+
+/// A table with one round for each schema and value.
+fn evolved(format: Format, versions: &[(&str, &str)]) -> Table {
+    let mut table = Table::new(TableMode::Append);
+    for (schema, value) in versions {
+        let schema = match format {
+            Avro => avro(schema),
+            Protobuf => format!(
+                "syntax = 'proto3'; import 'google/protobuf/timestamp.proto'; message M {{ {schema} }}"
+            ),
+            Json => (*schema).to_owned(),
+        };
+        let value = table.registry.encode(format, &schema, value);
+        table.add(&[value]);
+    }
+    table
+}
+
+#[test]
+fn plain_json_gets_a_column_for_each_field_and_type() {
+    let mut table = Table::new(TableMode::Append);
+    table.add(&[
+        r#"{"id":12,"ID":"x","a.\"b":{"c":[1]},"_pos":true}"#,
+        r#"{"id":12.5,"none":null}"#,
+        r#"{"id":9007199254740993}"#,
+        r#"{"id":"\u00e4"}"#,
+        "[1]",
+        "7",
+    ]);
+    let expected = "id double, id__long long, id__string string, id_2 string, a__b string, _pos_2 boolean, value string, value__double double";
+    assert_eq!(table.columns(), expected);
+    let rows = [
+        r#"id=12.0 id_2="x" a__b="{"c":[1]}" _pos_2=true"#,
+        "id=12.5",
+        "id__long=9007199254740993",
+        r#"id__string="ä""#,
+        r#"value="[1]""#,
+        "value__double=7.0",
+    ];
+    assert_eq!(
+        (table.texts(), table.state().columns.conflicts()),
+        (rows.map(str::to_owned).to_vec(), 3)
+    );
+}
+
+#[test]
+fn a_value_that_does_not_fit_keeps_its_bytes_and_leaves_no_column() {
+    let mut table = Table::new(TableMode::Append);
+    let mut cut = table.registry.encode(
+        Avro,
+        &avro(r#"{"name":"a","type":"int"},{"name":"b","type":"string"}"#),
+        r#"{"a":1,"b":"text"}"#,
+    );
+    cut.pop();
+    let bomb = avro(r#"{"name":"c","type":{"type":"array","items":"null"}}"#);
+    let mut nulls = table.registry.encode(Avro, &bomb, r#"{"c":[]}"#);
+    nulls.splice(5.., [0xfe, 0xff, 0xff, 0xff, 0x7f, 0]);
+    let values =
+        [cut, nulls, vec![0, 0, 0, 0, 9], br#"{"d":1,"e":"#.to_vec(), vec![0xff], Vec::new()];
+    table.add(&values);
+    assert_eq!(table.columns(), "");
+    for (row, value) in table.rows().iter().zip(values) {
+        assert_eq!(text(row, |name| name == "_kafka_value"), format!("_kafka_value={value:?}"));
+        assert_ne!(text(row, |name| name == "_kafka_error"), "");
+    }
+    let wide: Vec<_> = (0..10_000).map(|index| format!(r#""f{index}":1"#)).collect();
+    table.add(&[
+        format!("{{{}}}", wide.join(",")),
+        r#"{"f0":1,"f0":2}"#.to_owned(),
+        r#"{"f1":3}"#.to_owned(),
+    ]);
+    let texts = table.texts();
+    assert_eq!(table.state().columns.describe().len(), 208);
+    assert!(
+        texts[6].contains("f199=1.0 _kafka_error=\"the field f200 ")
+            && texts[7].contains("occurs twice")
+            && texts[8] == "f1=3.0",
+        "{texts:?}"
+    );
+}
+
+#[test]
+fn avro_is_widened_renamed_and_split() {
+    let decimal = |precision| {
+        format!(
+            r#"{{"name":"d","type":{{"type":"bytes","logicalType":"decimal","precision":{precision},"scale":2}}}}"#
+        )
+    };
+    let table = evolved(
+        Avro,
+        &[
+            (
+                &format!(
+                    r#"{{"name":"n","type":"int"}},{{"name":"f","type":"float"}},{}"#,
+                    decimal(4)
+                ),
+                r#"{"n":1,"f":0.5,"d":-1.25}"#,
+            ),
+            (
+                &format!(
+                    r#"{{"name":"m","aliases":["n"],"type":"long"}},{{"name":"f","type":"double"}},{}"#,
+                    decimal(30)
+                ),
+                r#"{"m":5000000000,"f":0.1,"d":-12345678901234567890.12}"#,
+            ),
+            (
+                r#"{"name":"m","type":"double"},{"name":"later","type":["null","string"]}"#,
+                r#"{"m":1.5,"later":null}"#,
+            ),
+        ],
+    );
+    assert_eq!(
+        table.columns(),
+        "n long, n__double double, f double, d decimal(30, 2), later string"
+    );
+    assert_eq!(
+        table.texts(),
+        ["n=1 f=0.5 d=-1.25", "n=5000000000 f=0.1 d=-12345678901234567890.12", "n__double=1.5"]
+    );
+}
+
+#[test]
+fn an_alias_finds_older_records_unless_another_field_has_its_name() {
+    let (old, new) =
+        (r#"{"name":"n","type":"int"}"#, r#"{"name":"m","aliases":["n"],"type":"int"}"#);
+    assert_eq!(evolved(Avro, &[(new, r#"{"m":1}"#), (old, r#"{"n":2}"#)]).texts(), ["m=1", "m=2"]);
+    assert_eq!(
+        evolved(Avro, &[(&format!("{new},{old}"), r#"{"m":1,"n":2}"#)]).texts(),
+        ["m=1 n=2"]
+    );
+}
+
+#[test]
+fn avro_has_structs_lists_and_maps_and_recursion_is_text() {
+    let fields = r#"{"name":"l","type":{"type":"array","items":["null",{"type":"map","values":{"type":"array","items":["null","int"]}}]}},
+        {"name":"u","type":["null","string","long"]},{"name":"r","type":["null","R"]},
+        {"name":"t","type":{"type":"long","connect.name":"io.debezium.time.MicroTimestamp"}},
+        {"name":"w","type":{"type":"long","logicalType":"timestamp-millis"}}"#;
+    let value = r#"{"l":[{"a":[1,null],"b":[]},null,{}],"u":7,"r":{"l":[],"u":null,"r":null,"t":0,"w":0},"t":0,"w":9000000000000000000}"#;
+    let table = evolved(Avro, &[(fields, value)]);
+    let columns = "l list<map<string, list<int>>>, u struct<string: string, long: long>, r string, t timestamp, w timestamptz, w__long long";
+    assert_eq!(table.columns(), columns);
+    let row = &table.texts()[0];
+    assert!(
+        row.starts_with(
+            r#"l=[{"a" -> [1, null], "b" -> []}, null, {}] u={string: null, long: 7} r="{"l":[],"#
+        ),
+        "{row}"
+    );
+    assert!(row.ends_with("w__long=9000000000000000000"), "{row}");
+}
+
+#[test]
+fn protobuf_fields_follow_their_numbers() {
+    let mut table = evolved(
+        Protobuf,
+        &[
+            (
+                "int32 a = 1; uint64 u = 2; map<int32, string> m = 3; google.protobuf.Timestamp t = 4; oneof o { bool x = 5; M y = 6; }",
+                r#"{"u":18446744073709551615,"m":{"1":"v"}}"#,
+            ),
+            ("int32 b = 1; string a = 7;", r#"{"b":2,"a":"new"}"#),
+        ],
+    );
+    assert_eq!(
+        table.columns(),
+        "a int, u decimal(20, 0), m map<long, string>, t timestamptz, x boolean, y string, a_2 string"
+    );
+    table.add(&[[0, 0, 0, 0, 1, 0, 8, 3, 72, 1]]);
+    let texts = table.texts();
+    assert!(
+        texts[0].starts_with("a=0 u=18446744073709551615") && texts[0].ends_with(r#"m={1 -> "v"}"#),
+        "{texts:?}"
+    );
+    assert_eq!(
+        texts[1..],
+        [r#"a=2 a_2="new""#, r#"a=3 a_2="" _kafka_error="the message M has no field 9""#]
+    );
+}
+
+#[test]
+fn json_schema_gives_types_and_other_values_keep_theirs() {
+    let schema = r##"{"type":"object","properties":{"z":{"type":"integer"},"at":{"type":"string","format":"date-time"},"self":{"$ref":"#"},
+        "o":{"oneOf":[{"type":"null"},{"properties":{"l":{"type":"array","items":{"type":"number"}}}}]}}}"##;
+    let mut table = evolved(Json, &[(schema, r#"{"z":1,"o":{"l":[1,2.5],"more":true}}"#)]);
+    table.add(&[[&[0; 5][..], br#"{"z":"x","at":"never","o":{"l":["y"]}}"#].concat()]);
+    let columns = "z long, z__string string, at timestamptz, at__string string, self string, o struct<l: list<double>, l__json: string, more: boolean>";
+    assert_eq!(table.columns(), columns);
+    assert_eq!(table.texts()[0], "z=1 o={l: [1.0, 2.5], more: true}");
+}
+
+#[test]
+fn change_events_replace_and_remove_the_row_of_their_key() {
+    let mut table = Table::new(TableMode::Debezium);
+    table.add(&[r#"{"op":"r","after":{"n":1}}"#, r#"{"before":{"n":1},"op":"u","after":{"n":2}}"#]);
+    assert_eq!(table.texts(), ["n=2.0"]);
+    let price = r#"{"field":"price","type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"}}"#;
+    let schema = format!(
+        r#"{{"type":"struct","fields":[{{"field":"after","type":"struct","fields":[{price}]}}]}}"#
+    );
+    table.add(&[format!(
+        r#"{{"schema":{schema},"payload":{{"op":"c","after":{{"price":"BOI="}}}}}}"#
+    )]);
+    assert_eq!(table.texts(), ["price=12.50"]);
+    table.add(&[r#"{"op":"t"}"#]);
+    assert!(table.texts().concat().contains("truncated") && table.pointer.rows == 1);
+    table.add(&[r#"{"op":"d","after":null}"#]);
+    assert_eq!(table.pointer.files, 0);
+}
+
+#[test]
+fn an_export_has_the_columns_of_its_first_pass() {
+    let mut export = Export::new(Decoder::new(Columns::default(), TableMode::Append, None));
+    let add = |export: &mut Export<Vec<u8>>| {
+        for value in [&br#"{"a":1}"#[..], br#"{"b":true}"#] {
+            let record = Record {
+                value: Some(value),
+                headers: &[(b"h", None), (b"\xff", Some(b"v"))],
+                timestamp: -1,
+                ..Record::default()
+            };
+            assert!(!export.add(&record, &mut Registry::default()).unwrap());
+        }
+    };
+    add(&mut export);
+    export.write_to(Vec::new()).unwrap();
+    add(&mut export);
+    let file = SerializedFileReader::new(Bytes::from(export.finish().unwrap())).unwrap();
+    let rows: Vec<_> =
+        file.get_row_iter(None).unwrap().map(|row| text(&row.unwrap(), |_| true)).collect();
+    let rest = "_kafka_partition=0 _kafka_offset=0 _kafka_headers=[{key: \"h\", value: null}, {key: \"\u{fffd}\", value: [118]}]";
+    assert_eq!(rows, [format!("a=1.0 {rest}"), format!("b=true {rest}")]);
+}

@@ -1,0 +1,268 @@
+//! Rounds and maintenance against a model, the stored formats, and positions.
+
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::{Change, TableCommit, TablePosition};
+use rand::rngs::StdRng;
+use rand::{Rng as _, SeedableRng as _};
+
+use super::*;
+use crate::names::FileName;
+use crate::position::{LogState, Resumption, after_read, restored, resume};
+
+#[test]
+fn a_table_equals_its_model_through_rounds_and_merges() {
+    for seed in 0..6 {
+        let (mut random, mode) = (
+            StdRng::seed_from_u64(seed),
+            [TableMode::Append, TableMode::Latest][seed as usize % 2],
+        );
+        // The small memory gives files with several row groups.
+        let mut table =
+            Table { memory: [8_000, 1 << 20][seed as usize / 2 % 2], ..Table::new(mode) };
+        let (mut model, mut offset) = (BTreeMap::new(), 0);
+        for round in 0..24 {
+            let restarted = (mode.is_keyed() && random.random_ratio(1, 12)).then_some(0);
+            model.retain(|(partition, _), _| Some(*partition) != restarted);
+            let mut all = Vec::new();
+            for _ in 0..random.random_range(1..20) {
+                offset += 1;
+                let (partition, key, field) = (
+                    random.random_range(0..2),
+                    random.random_range(0..60_i64),
+                    random.random_range(0..=round / 10),
+                );
+                let (value, count) = (
+                    random.random_ratio(4, 5).then(|| format!(r#"{{"f{field}":{offset}}}"#)),
+                    random.random_range(0..3),
+                );
+                let headers = vec![r#"{key: "h", value: null}"#; count].join(", ");
+                let columns =
+                    value.as_ref().map_or(String::new(), |_| format!("f{field}={offset}.0 "));
+                let identity = (partition, if mode.is_keyed() { key } else { offset });
+                match value.is_some() || !mode.is_keyed() {
+                    true => model.insert(
+                        identity,
+                        format!("{columns}_kafka_offset={offset} _kafka_headers=[{headers}]"),
+                    ),
+                    false => model.remove(&identity),
+                };
+                all.push((
+                    partition,
+                    offset,
+                    key.to_be_bytes(),
+                    value,
+                    count,
+                    random.random_range(0..2) * DAY_MS,
+                ));
+            }
+            let two_headers = [(&b"h"[..], None); 2];
+            let records =
+                all.iter().map(|(partition, offset, key, value, count, timestamp)| Record {
+                    partition: *partition,
+                    offset: *offset,
+                    timestamp: *timestamp,
+                    key: Some(key),
+                    value: value.as_ref().map(String::as_bytes),
+                    headers: &two_headers[..*count],
+                });
+            table.round(&records.collect::<Vec<_>>(), restarted);
+            table.maintain(-1, false);
+            let mut rows: Vec<_> = table
+                .rows()
+                .iter()
+                .map(|row| {
+                    text(row, |name| {
+                        name.starts_with('f') || ["_kafka_offset", "_kafka_headers"].contains(&name)
+                    })
+                })
+                .collect();
+            let mut expected: Vec<_> = model.values().cloned().collect();
+            rows.sort();
+            expected.sort();
+            assert_eq!(rows, expected, "seed {seed}, round {round}");
+        }
+        assert!(
+            table.state().manifests.len() < 16 && table.pointer.files < 40,
+            "seed {seed}: {:?}",
+            table.pointer
+        );
+    }
+}
+
+#[test]
+fn wild_timestamps_share_a_file_and_time_ends_files_and_snapshots() {
+    let mut table = Table::new(TableMode::Append);
+    let times = (0..20).map(|day| day * DAY_MS).chain([-1, i64::MAX, i64::MIN]);
+    let records: Vec<_> =
+        times.map(|timestamp| Record { timestamp, ..Record::default() }).collect();
+    table.round(&records, None);
+    assert_eq!((table.pointer.files, table.pointer.rows), (9, 23));
+    assert_eq!(table.texts().iter().filter(|row| row.contains("outside the years")).count(), 2);
+    table.round(&records[..8], None);
+    table.maintain(-1, true);
+    assert_eq!((table.pointer.files, table.pointer.rows), (9, 31));
+    table.maintain(96 * DAY_MS, true);
+    assert_eq!((table.pointer.files, table.state().metadata.manifest_lists().count()), (5, 11));
+    table.now_ms += 2 * DAY_MS;
+    table.maintain(-1, true);
+    assert_eq!(table.state().metadata.manifest_lists().count(), 1);
+}
+
+#[test]
+fn a_deleted_row_leaves_its_file_after_a_day() {
+    let mut table = Table::new(TableMode::Latest);
+    let keys: Vec<_> = (0..10).map(|key| [key]).collect();
+    table.round(
+        &keys
+            .iter()
+            .map(|key| Record { key: Some(key), value: Some(b"1"), ..Record::default() })
+            .collect::<Vec<_>>(),
+        None,
+    );
+    table.round(&[Record { key: Some(&[0]), ..Record::default() }], None);
+    for (hours, files) in [(23, 2), (2, 1)] {
+        table.now_ms += hours * DAY_MS / 24;
+        table.maintain(-1, true);
+        assert_eq!((table.pointer.files, table.rows().len()), (files, 9));
+    }
+}
+
+#[test]
+fn snapshots_are_dated_back_but_in_order_when_the_clock_jumps() {
+    let mut table = Table::new(TableMode::Append);
+    for now_ms in [50_000, 10_000, 70_000] {
+        table.now_ms = now_ms;
+        table.add(&["1"]);
+    }
+    let json: serde_json::Value =
+        serde_json::from_slice(&table.store[&table.pointer.metadata_file]).unwrap();
+    let times = |key: &str| {
+        json[key]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|one| one["timestamp-ms"].as_i64().unwrap())
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(
+        [times("snapshots"), times("metadata-log")],
+        [vec![45_000, 45_001, 65_000], vec![45_000, 45_001]]
+    );
+}
+
+/// The bytes of Parquet files depend on the versions of libraries, so the samples are only read.
+/// They have the values 1 and 2 of the key `a`, and 3 of `b`.
+#[test]
+fn the_files_of_format_1_stay_readable() {
+    const FILE: &str = "tables/format-1";
+    let mut table = Table::new(TableMode::Latest);
+    let record = |key, value: &'static str| Record {
+        key: Some(key),
+        value: Some(value.as_bytes()),
+        ..Record::default()
+    };
+    let names = String::from_utf8(chronik_golden::read(FILE, "names")).unwrap();
+    table.store = names
+        .split(' ')
+        .map(|name| (name.to_owned(), chronik_golden::read(FILE, name).into()))
+        .collect();
+    (table.pointer.generation, table.pointer.metadata_file) =
+        (1, names.split(' ').find(|name| name.ends_with(".json")).unwrap().to_owned());
+    table.round(&[record(b"b", r#"{"n":4}"#)], None);
+    table.maintain(-1, true);
+    let mut rows = table.texts();
+    rows.sort();
+    assert_eq!(rows, ["n=2.0", "n=4.0"]);
+}
+
+#[test]
+fn each_damaged_byte_is_detected_before_it_is_parsed() {
+    let mut table = Table::new(TableMode::Append);
+    table.add(&[r#"{"a":"text"}"#]);
+    let state = table.state();
+    let (data, manifest) = (state.data_files()[0].0.clone(), &state.manifests[0].file);
+    let damaged = |name: &str, at: usize| {
+        let mut bytes = table.store[name].to_vec();
+        bytes[at] ^= 0x55;
+        Bytes::from(bytes)
+    };
+    // No reader needs the magic at the start.
+    for at in 4..data.bytes as usize {
+        let opened = Stored::open(&data.name, data.bytes, damaged(&data.name, at));
+        assert!(
+            matches!(
+                opened.and_then(|file| Stored::merge(&[(file, Vec::new())])),
+                Err(Error::Checksum)
+            ),
+            "{at}"
+        );
+    }
+    let (list, metadata) =
+        (state.metadata.manifest_lists().next().unwrap(), &table.pointer.metadata_file);
+    assert!(matches!(
+        Manifest::read(manifest.clone(), &damaged(&manifest.name, 9)),
+        Err(Error::Checksum)
+    ));
+    assert!(matches!(ManifestFile::read_list(list, &damaged(list, 9)), Err(Error::Checksum)));
+    assert!(matches!(Metadata::read(metadata, &damaged(metadata, 9)), Err(Error::Checksum)));
+}
+
+#[test]
+fn only_files_that_no_later_commit_can_add_are_decided() {
+    let mut table = Table::new(TableMode::Append);
+    let created = table.pointer.clone();
+    table.add(&["1"]);
+    let name = FileName::parse(&table.pointer.metadata_file).unwrap();
+    let base = |pointer: &TablePointer| {
+        let mut image = MetadataImage::default();
+        image
+            .replay(
+                &Change::TableCommit(Box::new(TableCommit {
+                    pointer: pointer.clone(),
+                    positions: Vec::new(),
+                }))
+                .into(),
+            )
+            .unwrap();
+        image
+    };
+    assert!(name.is_decided(&base(&table.pointer), 0) && !name.is_decided(&base(&created), 99));
+    let predecessor =
+        base(&TablePointer { table_id: Uuid([2; 16]).into(), generation: 9, ..created });
+    assert!(name.is_decided(&predecessor, 8) && !name.is_decided(&predecessor, 7));
+    for other in [
+        "a.b/../x",
+        "a.b/AQEBAQEBAQEBAQEBAQEBAQ/data/x.parquet",
+        &table.pointer.metadata_file.replace("metadata/", "data/"),
+    ] {
+        assert_eq!(FileName::parse(&format!("tables/{other}")).or(FileName::parse(other)), None);
+    }
+}
+
+#[test]
+fn a_position_follows_gaps_divergences_and_purges() {
+    let log = LogState { replica: 1, start: 2, epoch_end: 20, purged_end: 0 };
+    let at = |offset| TablePosition { offset, ..TablePosition::default() };
+    let from = |from| Resumption { from, ..Resumption::default() };
+    assert_eq!(
+        [None, Some(at(9))].map(|position| resume(position, &log, true)),
+        [from(2), from(9)]
+    );
+    assert_eq!(resume(Some(at(0)), &log, false), Resumption { lost: 2, ..from(2) });
+    assert_eq!(resume(Some(at(25)), &log, false), Resumption { has_diverged: true, ..from(20) });
+    let purged = LogState { purged_end: 10, ..log };
+    let (restart, within) =
+        (Resumption { restarts: true, ..from(2) }, after_read(0, (9, 0), &purged));
+    assert_eq!(
+        [false, true].map(|is_keyed| resume(Some(at(9)), &purged, is_keyed)),
+        [from(9), restart]
+    );
+    assert_eq!(
+        [1, 2].map(|replica| resume(Some(within), &LogState { replica, ..purged }, true)),
+        [from(9), restart]
+    );
+    assert_eq!(
+        [9, 5].map(|end| restored(at(9), end)),
+        [at(9), TablePosition { epoch: -1, ..at(5) }]
+    );
+}
