@@ -85,8 +85,9 @@ struct ControllerState {
 }
 
 impl TestController {
-    fn new() -> Self {
-        let options = chronik_controller::Options::new(BrokerId(1), Arc::default());
+    fn new(settings: &[(&str, &str)]) -> Self {
+        let settings = settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+        let options = chronik_controller::Options::new(BrokerId(1), Arc::new(settings.collect()));
         let mut controller = Controller::new(options, MetadataImage::default());
         controller.activate(Monotonic::default(), 1, MetadataImage::default());
         let state = ControllerState {
@@ -236,7 +237,7 @@ impl Cluster {
         let filter = tracing_subscriber::EnvFilter::from_default_env();
         let _ = tracing_subscriber::fmt().with_env_filter(filter).with_test_writer().try_init();
         let mut cluster = Self {
-            controller: TestController::new(),
+            controller: TestController::new(&[]),
             coordinator: Arc::new(Mutex::new(TestCoordinator {
                 epoch: 1,
                 answer: Some(Ok(())),
@@ -281,7 +282,17 @@ impl Cluster {
         count: i32,
         configure: impl Fn(&mut Options, &mut FeatureOptions) + Send + Sync + 'static,
     ) -> Self {
+        Self::with_controller_settings(count, &[], configure).await
+    }
+
+    /// As [`Cluster::configured`], with these keys in the static configuration of the controller.
+    pub async fn with_controller_settings(
+        count: i32,
+        settings: &[(&str, &str)],
+        configure: impl Fn(&mut Options, &mut FeatureOptions) + Send + Sync + 'static,
+    ) -> Self {
         let mut cluster = Self::start(0, Duration::from_secs(30)).await;
+        cluster.controller = TestController::new(settings);
         cluster.configure = Box::new(configure);
         for id in 1..=count {
             cluster.replace_node(id).await;

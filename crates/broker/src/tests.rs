@@ -17,5 +17,6 @@ mod repair;
 mod replication;
 mod share_groups;
 mod share_state;
+mod tables;
 mod tier;
 mod transactions;

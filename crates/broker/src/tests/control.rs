@@ -147,6 +147,7 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
     }
     if version >= 11 {
         all.extend(recovery_samples(version));
+        all.extend(table_samples(version));
     }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
@@ -523,4 +524,74 @@ proptest::proptest! {
             }
         }
     }
+}
+
+fn table_samples(version: u32) -> Vec<Sample> {
+    use chronik_controller::{AlterTable, TableChange};
+    use chronik_features::tables::messages::{
+        AskWriter, PartitionRead, PartitionRequest, ReadForTable,
+    };
+    use chronik_metadata::record::{TablePosition, TableTokenKey};
+    use chronik_types::{LeaderEpoch, TopicId, Uuid};
+
+    let (topic_id, next) = (
+        TopicId(Uuid([7; 16])),
+        TablePosition { partition: 1, offset: 2, epoch: 3, purged_end: 4, replica: 5 },
+    );
+    let partitions = vec![PartitionRequest {
+        partition: 1,
+        leader_epoch: LeaderEpoch(2),
+        position: Some(next),
+        end: 3,
+    }];
+    let read = PartitionRead {
+        from: 1,
+        lost: 2,
+        has_diverged: true,
+        restarts: true,
+        next,
+        purged_end: 3,
+        replica: 4,
+        stable_end: 5,
+        bytes: 6,
+        waiting_bytes: 7,
+    };
+    let changes = [
+        TableChange::Commit(Box::default()),
+        TableChange::Restore(Box::default()),
+        TableChange::Drop { name: "t".to_owned(), table_id: topic_id.0 },
+        TableChange::TokenKey(TableTokenKey { key: vec![1] }),
+    ];
+    let requests = changes.map(|change| {
+        let name = format!("AlterTable {}", variant(&change));
+        let request = Request::AlterTable(AlterTable {
+            broker_id: BrokerId(1),
+            broker_epoch: BrokerEpoch(2),
+            change,
+        });
+        sample(
+            kind::FORWARD,
+            &name,
+            &ForwardedRequest { timeout_ms: 1500, acls: None, request },
+            version,
+        )
+    });
+    let others = [
+        sample(kind::FORWARDED, "AlterTable", &completed(Response::AlterTable(Ok(()))), version),
+        sample(
+            kind::READ_FOR_TABLE,
+            "",
+            &ReadForTable { topic_id, is_keyed: true, max_bytes: 9, partitions },
+            version,
+        ),
+        sample(
+            kind::TABLE_RECORDS,
+            "",
+            &vec![Ok(read), Err(ErrorCode::NotLeaderOrFollower)],
+            version,
+        ),
+        sample(kind::ASK_TABLE_WRITER, "", &AskWriter { topic_id, starts_round: true }, version),
+        sample(kind::TABLE_WRITER, "", &Some("cause".to_owned()), version),
+    ];
+    requests.into_iter().chain(others).collect()
 }

@@ -54,6 +54,7 @@ impl Test {
         let tier = TierOptions {
             limits: TierLimits { memory_timeout: Duration::from_millis(50), ..TierLimits::SMALL },
             store: Some(Arc::new(store.clone())),
+            awaits_table: false,
             url: "s3://test".to_owned(),
             upload_interval: OFTEN,
             local_delete_delay: OFTEN,
