@@ -52,6 +52,7 @@ pub fn json_schemas(data: &[u8]) {
 pub fn json_payloads(bytes: &[u8]) {
     let payload = Payload { message: Vec::new(), bytes };
     for schema in SCHEMAS.iter() {
+        crate::tables::add_row(schema, bytes);
         let encoded = schema.decode(&payload).and_then(|text| schema.encode(&[], &text));
         assert_eq!(encoded.is_ok(), schema.validate(&payload).is_ok());
     }

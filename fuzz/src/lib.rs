@@ -23,6 +23,7 @@ mod samples;
 mod schemas;
 mod security;
 mod storage;
+mod tables;
 mod values;
 
 pub use config::properties;

@@ -103,6 +103,7 @@ pub(crate) fn schema_text(format: Format, data: &[u8]) -> Option<Schema> {
 pub(crate) fn payloads(schema: &Schema, bytes: &[u8]) {
     let payload = Payload { message: Vec::new(), bytes };
     let decoded = schema.decode(&payload);
+    crate::tables::add_row(schema, bytes);
     match (&decoded, schema.validate(&payload)) {
         (Ok(text), valid) => {
             assert_eq!(valid, Ok(()));
