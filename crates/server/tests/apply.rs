@@ -213,7 +213,7 @@ fn a_secured_node_applies_its_file_before_it_is_ready() {
     run(
         &format!("echo 'acls: []' >a.yaml; chronik apply a.yaml --prune -y {root}"),
         0,
-        &format!("- {allow}\n- {deny}"),
+        &format!("orders*\n- {deny}\nApplied."),
     );
     drop(node);
 

@@ -52,12 +52,13 @@ fn names(keys: impl Iterator<Item = &'static ConfigKey>) -> Vec<&'static str> {
 }
 
 const NONE: [&str; 0] = [];
+const SETUP: &str = "server/src/setup.rs";
 /// The typed values of groups.
 const GROUP_CONFIG: &str = "config-keys/src/group_config.rs";
 
 #[test]
 fn a_node_key_is_used_exactly_if_code_reads_it() {
-    let code = code(&["config/src", "controller/src", BROKER, GROUP_CONFIG]) + &bounds();
+    let code = code(&["config/src", "controller/src", BROKER, GROUP_CONFIG, SETUP]) + &bounds();
     let wrong = broker_keys().filter(|key| match key.has_effect() {
         true => !reads_key(&code, key),
         false if key.config_type == ConfigType::Class => false,
@@ -74,6 +75,7 @@ fn a_used_dynamic_key_is_read_after_the_start() {
         "config/src/connection_limits.rs",
         "server/src/running.rs",
         GROUP_CONFIG,
+        SETUP,
     ]);
     let dynamic = broker_keys().filter(|key| key.scope.is_dynamic());
     assert_eq!(names(dynamic.filter(|key| key.has_effect() && !reads_key(&code, key))), NONE);
@@ -101,6 +103,7 @@ fn each_value_that_is_read_at_the_start_reaches_a_part_of_the_node() {
 
 #[test]
 fn a_topic_key_is_used_exactly_if_code_reads_it() {
+    let of_tables = code(&["features/src/tables"]);
     let code = code(&["controller/src", BROKER, "tier/src"]);
     let is_read = |name: &str| {
         reads_field(&code, &name.replace('.', "_")) || code.contains(&format!("\"{name}\""))
@@ -108,6 +111,8 @@ fn a_topic_key_is_used_exactly_if_code_reads_it() {
     let is_used = |name: &str| match name {
         // `TopicCompression` contains the levels.
         _ if name.starts_with("compression.") => is_read("compression.type"),
+        "table.commit.interval.ms" => reads_field(&of_tables, "commit_interval_ms"),
+        "table.retention.ms" => reads_field(&of_tables, "retention_ms"),
         _ => is_read(name),
     };
     assert_eq!(names(topic_keys().filter(|key| key.has_effect() != is_used(key.name))), NONE);

@@ -98,6 +98,7 @@ const HEALTHY: &[Sample] = &[
     ("schema register orders-value order.avsc", "line.avsc"),
     ("schema show orders-value", "Line"),
     ("schema versions orders-value", "deleted"),
+    ("table connect duckdb", "settings"),
     ("topic apply topics.yaml --dry-run", ""),
     ("topic create payments --dry-run", ""),
     ("topic delete orders --dry-run", "message"),
@@ -121,6 +122,8 @@ const WITH_MIRROR: &[Sample] = &[
 ];
 
 const WITH_STORE: &[Sample] = &[
+    ("table sync events -P tiered", "message"),
+    ("table status events -P tiered", "_kafka_offset"),
     ("tier status -P tiered", "tier_end"),
     ("tier catalogs -P tiered", "number"),
     ("tier verify -P tiered", "faults"),
@@ -147,7 +150,7 @@ const NOT_RUN: &str = "\
     mirror delete, mirror resume, mirror resync, partition elect, \
     partition move-dir, quorum inspect, quorum recover, \
     partition move, profile delete, profile import, profile set, profile use, \
-    quota set, quota unset, schema delete, schema import, start, tier give-up, tier restore, top, topic alter, topic trim, user create, \
+    quota set, quota unset, schema delete, schema import, start, table drop, tier give-up, tier restore, top, topic alter, topic trim, user create, \
     transaction abort, transaction describe, user delete, user password, version";
 
 /// Objects whose keys are data.
@@ -211,6 +214,8 @@ fn of_tier(cluster: &Cluster) -> Entries {
     let node = Node::start_with(&cluster.directory.0.join("tiered"), &settings);
     cluster.run(&format!("profile set tiered -b {}", node.address));
     cluster.run("topic create orders -c remote.storage.enable=true -P tiered");
+    cluster.run("topic create events -c table.enable=true -P tiered");
+    cluster.run("produce events x -P tiered");
     let mut entries = run(cluster, WITH_STORE);
     // A restore and faults would need further nodes.
     let (restore, faults) = (Some(Restore::default()), vec![Cause::default()]);
