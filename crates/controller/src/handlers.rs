@@ -12,7 +12,7 @@ mod alter_offline_replicas;
 pub(crate) mod alter_partition;
 mod alter_partition_reassignments;
 pub(crate) mod alter_scram_credentials;
-mod alter_table;
+pub(crate) mod alter_table;
 pub(crate) mod alter_tier;
 mod bootstrap;
 mod broker_heartbeat;

@@ -39,14 +39,17 @@ chronik_types::define_mutations! {
 mod tests {
     use chronik_types::mutations::is_detected_by;
 
-    use crate::handlers::{allocate_producer_ids, alter_mirror, alter_partition, alter_tier};
+    use crate::handlers::{
+        allocate_producer_ids, alter_mirror, alter_partition, alter_table, alter_tier,
+    };
     use crate::{broker_lifecycle, disk_faults, durability, sessions, unclean_recovery};
 
     #[test]
     fn every_mutation_is_detected_by_a_test() {
         let pointers =
             alter_tier::tests::a_pointer_needs_the_current_epochs_and_the_next_generation;
-        let detected_by: [(&str, fn()); 15] = [
+        let detected_by: [(&str, fn()); 16] = [
+            ("ignore_table_generation", alter_table::tests::a_commit_needs_the_next_generation),
             (
                 "elect_without_comparison",
                 unclean_recovery::tests::the_last_in_sync_replica_has_no_claim_after_the_loss_of_its_disk,

@@ -109,3 +109,33 @@ pub fn check_drop(image: &MetadataImage, name: &str) -> Result<(), ApiError> {
         None => Ok(()),
     }
 }
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use chronik_metadata::record::TablePointer;
+
+    use super::*;
+    use crate::request::Request;
+    use crate::testing::{Cluster, id, topic};
+
+    #[test]
+    pub(crate) fn a_commit_needs_the_next_generation() {
+        let mut cluster = Cluster::new_cluster_of(1);
+        cluster.create(topic(1, "t", 1, 1)).unwrap();
+        cluster.configure("t", "table.enable", "true");
+        let (broker_id, broker_epoch) = (BrokerId(1), cluster.heartbeat(1).broker_epoch);
+        let first = TablePointer { name: "t".into(), topic_id: id(1).into(), ..Default::default() };
+        for (generation, stored) in
+            [(1, None), (0, Some(0)), (2, Some(0)), (1, Some(1)), (0, Some(1))]
+        {
+            let pointer = TablePointer { generation, ..first.clone() };
+            let change = TableChange::Commit(Box::new(TableCommit { pointer, positions: vec![] }));
+            cluster.commit_request(Request::AlterTable(AlterTable {
+                broker_id,
+                broker_epoch,
+                change,
+            }));
+            assert_eq!(cluster.committed.table("t").map(|table| table.pointer.generation), stored);
+        }
+    }
+}
