@@ -203,7 +203,7 @@ fn every_record_type_has_a_golden_sample() {
         let mut empty = Vec::new();
         prost::encoding::message::encode(tag, &NoOp {}, &mut empty);
         let is_known = MetadataRecord::decode(&*empty).map_or(true, |it| it.change.is_some());
-        assert_eq!(is_known, tag <= 34, "record {tag} needs a new level and its golden file");
+        assert_eq!(is_known, tag <= 37, "record {tag} needs a new level and its golden file");
     }
 }
 
