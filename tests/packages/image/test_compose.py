@@ -69,7 +69,7 @@ def test_testcontainers_for_rust_finds_its_line_on_standard_output(start):
         "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@localhost:9094",
     }
     node = start("-c", f"until [ -s {script} ]; do sleep 0.1; done; chmod 755 {script} && {script}", entrypoint="bash", variables=variables)
-    node.run(f"echo 'KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092,BROKER://localhost:9093 /etc/kafka/docker/run' >/tmp/s && mv /tmp/s {script}")
+    node.run(f"echo 'KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092,BROKER://localhost:9093 /etc/kafka/docker/run' >/opt/kafka/s && mv /opt/kafka/s {script}")
     until(node.log, lambda: "Kafka Server started" in node.output())
     node.healthy().run("chronik produce orders one")
 
