@@ -6,11 +6,8 @@ use super::logical::Logical;
 use super::types::{Field, Id, Kind, Type, Types};
 use crate::Error;
 use crate::framing::Guid;
-use crate::typed::meaning::{Meaning, decimal_text};
+use crate::typed::meaning::{Meaning, VARIABLE_DECIMAL, decimal_text};
 use crate::typed::{Allowance, Datum, LEVELS_MAX, Member, Origin};
-
-/// The record in which Debezium has a number without a fixed scale.
-const VARIABLE_DECIMAL: &str = "io.debezium.data.VariableScaleDecimal";
 
 pub(super) fn read<'a>(types: &'a Types, root: Id, bytes: &'a [u8]) -> Result<Datum<'a>, Error> {
     let of = types.get(root);
@@ -74,14 +71,24 @@ impl<'a> Walk<'a> {
         matches!(self.types.get(id).kind, Kind::Null)
     }
 
+    fn is_only_null(&self, id: Id) -> bool {
+        match &self.types.get(id).kind {
+            Kind::Union(branches) => branches.iter().all(|branch| self.is_null(*branch)),
+            _ => self.is_null(id),
+        }
+    }
+
     /// Whether a union has several types besides null, and so is a struct.
     fn has_several(&self, branches: &[Id]) -> bool {
         branches.iter().filter(|id| !self.is_null(**id)).nth(1).is_some()
     }
 
     fn is_text(&self, id: Id) -> bool {
-        let is_empty =
-            matches!(&self.types.get(id).kind, Kind::Record(record) if record.fields.is_empty());
+        let is_empty = match &self.types.get(id).kind {
+            Kind::Record(record) => record.fields.is_empty(),
+            Kind::Array(item) | Kind::Map(item) => self.is_only_null(*item),
+            _ => false,
+        };
         is_empty || self.path.len() >= LEVELS_MAX || self.path.contains(&id)
     }
 

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::de::{Deserializer as _, Error as _, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::meaning::Meaning;
+use super::meaning::{Meaning, VARIABLE_DECIMAL, decimal_text};
 use super::{Allowance, Datum, LEVELS_MAX, Member, Origin, Typed};
 use crate::Error;
 use crate::decimal::Decimal;
@@ -29,6 +29,7 @@ pub(crate) enum Layout {
     String,
     Base64,
     Logical(Meaning),
+    VariableDecimal,
     /// The properties by name, each with its place in the schema.
     Object(BTreeMap<String, (usize, Layout)>),
     Array(Box<Layout>),
@@ -56,6 +57,7 @@ impl Layout {
             return Self::Logical(meaning);
         }
         match text("type").unwrap_or_default() {
+            "struct" if text("name") == Some(VARIABLE_DECIMAL) => Self::VariableDecimal,
             "boolean" => Self::Boolean,
             "int8" | "int16" | "int32" => Self::Int,
             "int64" => Self::Long,
@@ -82,7 +84,7 @@ impl Layout {
     pub fn sample(&self) -> Datum<'_> {
         match self {
             Self::Unknown => Datum::Null,
-            Self::Text => Datum::Json("".into()),
+            Self::Text | Self::VariableDecimal => Datum::Json("".into()),
             Self::Boolean => Datum::Boolean(false),
             Self::Int => Datum::Int(0),
             Self::Long => Datum::Long(0),
@@ -149,6 +151,11 @@ impl Layout {
                 other => other.filter(|number| matches!(number, Datum::Double(_))),
             },
             (Self::Base64, _) => base64().map(|bytes| Datum::Binary(bytes.into())),
+            (Self::VariableDecimal, _) => {
+                serde_json::from_str(text).ok().and_then(|VariableDecimal { scale, value }| {
+                    decimal_text(&STANDARD.decode(value).ok()?, scale.into())
+                })
+            }
             (Self::Logical(meaning @ Meaning::Decimal { precision, scale }), _) => {
                 let of_number =
                     || Decimal::parse(text)?.to_bytes(*precision, (*scale).into(), None).ok();
@@ -175,6 +182,12 @@ impl Layout {
             _ => None,
         })
     }
+}
+
+#[derive(Deserialize)]
+struct VariableDecimal {
+    scale: i32,
+    value: String,
 }
 
 fn members<'a>(

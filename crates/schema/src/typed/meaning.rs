@@ -4,6 +4,9 @@ use super::Datum;
 use crate::json::Json;
 use crate::{decimal, time};
 
+/// The record in which Debezium has a number without a fixed scale.
+pub(crate) const VARIABLE_DECIMAL: &str = "io.debezium.data.VariableScaleDecimal";
+
 /// What an integer, a string or bytes stand for. Times have `digits` of a fraction of a second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Meaning {
