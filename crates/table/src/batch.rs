@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::Write;
 
 use bytes::Bytes;
-use chronik_config_keys::TablePartitioning;
+use chronik_config_keys::{TableMode, TablePartitioning};
 use parquet::file::writer::SerializedFileWriter;
 
 use crate::decoder::{Decoder, Effect, Record, Schemas};
@@ -123,7 +123,7 @@ impl Batch {
     /// Of `memory`, half is for the files and keys, and a quarter for rows that are not encoded.
     #[must_use]
     pub fn new(decoder: Decoder, partitioning: TablePartitioning, memory: usize) -> Self {
-        let keys = decoder.is_keyed().then(Keys::default);
+        let keys = decoder.mode.is_keyed().then(|| Keys::new(decoder.mode == TableMode::Debezium));
         let partitioning = if keys.is_some() { TablePartitioning::None } else { partitioning };
         Self {
             decoder,
@@ -145,9 +145,9 @@ impl Batch {
         self.output_bytes + of_keys >= self.memory / 2
     }
 
-    /// Replaces all earlier rows of a partition. Called before its first record is added.
-    pub fn restart(&mut self, partition: i32) {
-        self.keys.iter_mut().for_each(|keys| keys.restart(partition));
+    /// Replaces the earlier rows of a partition from an offset on. Called before its first record is added.
+    pub fn restart(&mut self, partition: i32, from: i64) {
+        self.keys.iter_mut().for_each(|keys| keys.restart(partition, from));
     }
 
     /// Adds a record.
@@ -164,10 +164,11 @@ impl Batch {
         };
         let rows = &mut self.targets.entry(partition.filter(has_room)).or_default().rows;
         let before = rows.bytes;
-        let effect = self.decoder.add(record, schemas, rows);
+        let key_json = self.decoder.key_json(record, schemas);
+        let effect = self.decoder.add(record, key_json.as_deref(), schemas, rows);
         let is_row = !matches!(effect, Effect::Removal);
         if let Some((keys, key)) = self.keys.as_mut().zip(record.key) {
-            keys.set(record.partition, key, is_row.then_some(self.rows));
+            keys.set(record.partition, key, key_json.as_deref(), is_row.then_some(self.rows));
         }
         self.rows += u64::from(is_row);
         self.error_rows += u64::from(matches!(effect, Effect::ErrorRow));
@@ -250,7 +251,8 @@ impl<W: Write + Send> Export<W> {
     /// # Errors
     /// Those of the output, or the record needs a column that none has needed in the first pass.
     pub fn add(&mut self, record: &Record<'_>, schemas: &mut dyn Schemas) -> Result<bool> {
-        let effect = self.decoder.add(record, schemas, &mut self.rows);
+        let key_json = self.decoder.key_json(record, schemas);
+        let effect = self.decoder.add(record, key_json.as_deref(), schemas, &mut self.rows);
         if self.rows.bytes >= EXPORT_GROUP_BYTES
             || is_large(self.rows.count.into(), &self.decoder.columns)
         {

@@ -18,8 +18,8 @@ const UNDECLARED_MAX: usize = 200;
 const NAME_MAX: (usize, usize) = (128, 1024);
 /// The names that a field is known by.
 const ALIASES_MAX: usize = 16;
-/// Names of Iceberg and its readers.
-const RESERVED: [&str; 9] = [
+/// Names of Iceberg, the partition fields, and pyarrow.
+const RESERVED: [&str; 16] = [
     "_file",
     "_pos",
     "_deleted",
@@ -28,7 +28,14 @@ const RESERVED: [&str; 9] = [
     "_row_id",
     "_last_updated_sequence_number",
     "_change_type",
+    "_change_ordinal",
     "_commit_snapshot_id",
+    "_kafka_day",
+    "_kafka_hour",
+    "__filename",
+    "__fragment_index",
+    "__batch_index",
+    "__last_in_fragment",
 ];
 
 /// The IDs of the columns that each table has.
@@ -76,6 +83,7 @@ pub(crate) struct Column {
 /// A field of records, with a column for each of its types.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Field {
+    /// The newest first.
     names: Vec<String>,
     /// Its Protobuf message and number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -195,6 +203,24 @@ impl Fields {
         self.all.get_mut(index)?.columns.get_mut(place)
     }
 
+    /// Frees the former name of a field if a struct has it beside a newer one: it is then that of another field.
+    pub fn free_reused_names(&mut self, members: &[Member<'_>]) {
+        if self.by_name.len() <= self.all.len() {
+            return;
+        }
+        for field in self.all.iter_mut().filter(|field| field.names.len() > 1) {
+            let mut is_found = false;
+            field.names.retain(|name| {
+                let is_reused = members.iter().any(|member| member.name == *name)
+                    && std::mem::replace(&mut is_found, true);
+                if is_reused {
+                    self.by_name.remove(name);
+                }
+                !is_reused
+            });
+        }
+    }
+
     fn find(&self, member: &Member<'_>, probable: usize) -> Option<usize> {
         let named = |name: &str| self.by_name.get(name).copied();
         match member.origin {
@@ -233,6 +259,7 @@ impl Fields {
                 field.number = Some((message.to_owned(), number))
             }
             Origin::Declared(aliases @ [_, ..]) => {
+                let is_new = !self.by_name.contains_key(&*member.name);
                 for name in aliases.iter().map(String::as_str).chain([&*member.name]) {
                     if field.names.len() < ALIASES_MAX
                         && name.len() <= NAME_MAX.1
@@ -242,6 +269,15 @@ impl Fields {
                         self.by_name.insert(name.to_owned(), index);
                     }
                 }
+                // The name is also the newest if the field was renamed back to it.
+                let is_newest =
+                    is_new || field.names.first().is_some_and(|first| aliases.contains(first));
+                let place = field.names.iter().position(|name| is_newest && *name == member.name);
+                field
+                    .names
+                    .get_mut(..=place.unwrap_or(0))
+                    .into_iter()
+                    .for_each(|names| names.rotate_right(1));
             }
             _ => {}
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use chronik_config_keys::TableMode;
 use chronik_schema::framing::{Framed, KEY_HEADER, Payload, SchemaId, VALUE_HEADER};
-use chronik_schema::typed::{Datum, JsonLayout, Typed, split_envelope};
+use chronik_schema::typed::{Datum, JsonLayout, Origin, Typed, split_envelope};
 use chronik_schema::{Format, Schema};
 
 use crate::columns::{Columns, id};
@@ -86,7 +86,7 @@ pub(crate) enum Effect {
 /// Turns the records of one topic into rows, and finds their columns.
 pub struct Decoder {
     pub(crate) columns: Columns,
-    mode: TableMode,
+    pub(crate) mode: TableMode,
     /// For values without a schema ID.
     json_schema: Option<Schema>,
     /// The layout of other JSON, with the text of its schema if that is in the change events.
@@ -113,14 +113,28 @@ impl Decoder {
         decoder
     }
 
-    pub(crate) fn is_keyed(&self) -> bool {
-        self.mode.is_keyed()
+    /// The JSON of a key with a schema. Numbers look like schema IDs, so a key that does not decode is no error.
+    pub(crate) fn key_json(
+        &self,
+        record: &Record<'_>,
+        schemas: &mut dyn Schemas,
+    ) -> Option<String> {
+        if let Some(framed) = record.framed(Part::Key) {
+            let schema = schemas.of(Part::Key, &framed).ok()?;
+            return schema.decode(&framed.payload(schema.format()).ok()?).ok();
+        }
+        let (schema, payload) =
+            split_envelope(record.key.filter(|_| self.mode == TableMode::Debezium)?);
+        schema
+            .filter(|text| text.starts_with('{'))
+            .and_then(|_| String::from_utf8(payload.to_vec()).ok())
     }
 
     /// Adds the row of a record to `rows`, unless it is a removal.
     pub(crate) fn add(
         &mut self,
         record: &Record<'_>,
+        key_json: Option<&str>,
         schemas: &mut dyn Schemas,
         rows: &mut Rows,
     ) -> Effect {
@@ -147,11 +161,6 @@ impl Decoder {
             }
         }
         record.key.and_then(|key| rows.set_bytes(id::KEY, slot, key));
-        // Numbers look like schema IDs, so a key that does not decode is no error.
-        let key_json = record.framed(Part::Key).and_then(|framed| {
-            let schema = schemas.of(Part::Key, &framed).ok()?;
-            schema.decode(&framed.payload(schema.format()).ok()?).ok()
-        });
         key_json.and_then(|text| rows.set_bytes(id::KEY_JSON, slot, text.as_bytes()));
         rows.set_headers(record.headers);
         if let Some(error) = &error {
@@ -206,6 +215,7 @@ impl Decoder {
         if self.mode == TableMode::Debezium {
             let Some(row) = row_of_event(value)? else { return Ok(false) };
             value = row;
+            forget_numbers(&mut value);
         }
         let unfit = rows.set_value(&mut self.columns, value);
         let unfit = unfit.map(|name| format!("the field {name} occurs twice, has items of several types, or is beyond the limit of columns"));
@@ -217,10 +227,23 @@ impl Decoder {
 fn declare(columns: &mut Columns, mode: TableMode, mut sample: Datum<'_>) {
     if mode == TableMode::Debezium {
         sample = sample.take("after").unwrap_or(Datum::Null);
+        forget_numbers(&mut sample);
     }
     // Values without a type are JSON text only within a struct.
     if !matches!(sample, Datum::Json(_)) {
         Rows::default().set_value(columns, sample);
+    }
+}
+
+/// The name identifies a column of a database. Connect's converter numbers Protobuf's fields by their position.
+fn forget_numbers(value: &mut Datum<'_>) {
+    if let Datum::Struct(members) = value {
+        for member in members {
+            if matches!(member.origin, Origin::Numbered(..)) {
+                member.origin = Origin::Declared(&[]);
+            }
+            forget_numbers(&mut member.value);
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! The keys of one commit, whose earlier rows it deletes.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 
 use crate::Result;
 use crate::parquet_file::Stored;
@@ -15,21 +15,38 @@ pub struct Keys {
     rows: HashMap<Box<[u8]>, Option<u64>>,
     /// New rows that a later record has replaced.
     pub(crate) replaced: Vec<u64>,
-    /// The partitions whose earlier rows are all replaced.
-    restarted: BTreeSet<i32>,
+    /// The partitions that are read again, with the offset from which their earlier rows are replaced.
+    restarted: BTreeMap<i32, i64>,
+    /// Whether a key that has JSON is that JSON. Its bytes change with the ID or the text of its schema.
+    is_by_json: bool,
     pub(crate) bytes: usize,
 }
 
 impl Keys {
-    pub(crate) fn set(&mut self, partition: i32, key: &[u8], row: Option<u64>) {
+    pub(crate) fn new(is_by_json: bool) -> Self {
+        Self { is_by_json, ..Self::default() }
+    }
+
+    pub(crate) fn set(&mut self, partition: i32, key: &[u8], json: Option<&str>, row: Option<u64>) {
+        match json.filter(|_| self.is_by_json) {
+            Some(json) => {
+                // An earlier row has only the bytes if their schema was unknown then.
+                self.insert(partition, key, None);
+                self.insert(partition, json.as_bytes(), row);
+            }
+            None => self.insert(partition, key, row),
+        }
+    }
+
+    fn insert(&mut self, partition: i32, key: &[u8], row: Option<u64>) {
         match self.rows.insert([&partition.to_be_bytes(), key].concat().into(), row) {
             Some(earlier) => self.replaced.extend(earlier),
             None => self.bytes += ENTRY_BYTES + key.len(),
         }
     }
 
-    pub(crate) fn restart(&mut self, partition: i32) {
-        self.restarted.insert(partition);
+    pub(crate) fn restart(&mut self, partition: i32, from: i64) {
+        self.restarted.insert(partition, from);
     }
 
     /// Whether no earlier row can be deleted.
@@ -44,11 +61,12 @@ impl Keys {
     /// If the file is damaged.
     pub fn find(&self, file: &Stored) -> Result<Vec<u64>> {
         let mut whole = Vec::new();
-        file.find(|partition, key| {
-            self.restarted.contains(&partition)
-                || key.is_some_and(|key| {
+        file.find(|row| {
+            let mut keys = row.key_json.filter(|_| self.is_by_json).into_iter().chain(row.key);
+            self.restarted.get(&row.partition).is_some_and(|from| row.offset >= *from)
+                || keys.any(|key| {
                     whole.clear();
-                    whole.extend(partition.to_be_bytes());
+                    whole.extend(row.partition.to_be_bytes());
                     whole.extend_from_slice(key);
                     self.rows.contains_key(&*whole)
                 })

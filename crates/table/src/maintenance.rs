@@ -19,6 +19,8 @@ const FILES_MAX: usize = 64;
 const DELETED_MAX: (u64, i64) = (5, 86_400_000);
 /// Few records arrive this long after the end of their day or hour.
 const LATE_MS: i64 = 3_600_000;
+/// A merge joins only files whose newest rows are in the same one of these parts of the retention time.
+const RETENTION_PARTS: i64 = 4;
 
 /// The settings and the time.
 #[derive(Clone, Copy, Debug)]
@@ -84,8 +86,13 @@ pub fn next(state: &State, rules: &Rules) -> Option<Task> {
         let is_finished =
             rules.finishes_partitions && end_ms.is_some_and(|end| end + LATE_MS < rules.now_ms);
         let class = (data.bytes / SMALLEST_CLASS_BYTES).checked_ilog(MERGED_AT_ONCE as u64);
+        // Otherwise, each merge would keep old rows for another retention time.
+        let length_ms = (rules.retention_ms / RETENTION_PARTS).max(1);
+        let age = newest_ms(data)
+            .filter(|ms| rules.retention_ms >= 0 && *ms - rules.now_ms < length_ms)
+            .map(|ms| ms / length_ms);
         groups
-            .entry((data.partition, data.tag(), (!is_finished).then_some(class)))
+            .entry((data.partition, data.tag(), age, (!is_finished).then_some(class)))
             .or_default()
             .push((data, deletes));
     }
@@ -93,7 +100,9 @@ pub fn next(state: &State, rules: &Rules) -> Option<Task> {
         files.len() >= if class.is_some() { MERGED_AT_ONCE } else { 2 }
     });
     let Some((_, mut files)) = due else {
-        return (state.metadata.expired(rules.now_ms) > 0).then_some(Task::Commit(changes));
+        return (state.metadata.expired(rules.now_ms) > 0
+            || state.metadata.is_ahead_of(rules.now_ms))
+        .then_some(Task::Commit(changes));
     };
     let mut bytes = 0;
     files.truncate(FILES_MAX);

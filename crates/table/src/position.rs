@@ -1,11 +1,16 @@
 //! Positions: where a table continues to read a partition.
 
+use std::cmp::Ordering;
+
 use chronik_metadata::record::TablePosition;
 
 use crate::mutations;
 
+/// The `replica` of a position that a restore has left behind the end of the log.
+const RESTORED: i32 = -1;
+
 /// The log of a leader.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct LogState {
     /// The broker.
     pub replica: i32,
@@ -13,6 +18,8 @@ pub struct LogState {
     pub start: i64,
     /// The end of the epoch of the position; the log end offset if the position has none.
     pub epoch_end: i64,
+    /// Whether the log has earlier and later epochs, but not that of the position.
+    pub lacks_epoch: bool,
     /// Compaction has removed tombstones below this offset.
     pub purged_end: i64,
 }
@@ -26,7 +33,7 @@ pub struct Resumption {
     pub lost: i64,
     /// Whether the log has lost records that the table has.
     pub has_diverged: bool,
-    /// Whether the records from here on replace all rows of the partition.
+    /// Whether the records from here on replace the rows of the partition from here on.
     pub restarts: bool,
 }
 
@@ -36,12 +43,14 @@ pub fn resume(position: Option<TablePosition>, log: &LogState, is_keyed: bool) -
     let Some(position) = position else {
         return Resumption { from: log.start, ..Resumption::default() };
     };
-    let has_diverged = log.epoch_end < position.offset && !mutations::skip_table_epoch();
-    let from = if has_diverged { log.epoch_end } else { position.offset };
+    let has_diverged =
+        (log.lacks_epoch || log.epoch_end < position.offset) && !mutations::skip_table_epoch();
+    let from = if has_diverged { log.epoch_end.min(position.offset) } else { position.offset };
     // Each replica removes tombstones at its own time, and has removed their values before.
     let is_same_log = (position.purged_end, position.replica) == (log.purged_end, log.replica);
-    let restarts =
-        is_keyed && log.purged_end > from && !is_same_log && !mutations::ignore_table_purges();
+    // A restored log does not know which ones it lacks.
+    let is_purged = log.purged_end > from && !is_same_log || position.replica == RESTORED;
+    let restarts = is_keyed && is_purged && !mutations::ignore_table_purges();
     let lost = (log.start - from).max(0);
     Resumption {
         from: if restarts { log.start } else { from + lost },
@@ -62,8 +71,11 @@ pub fn after_read(partition: i32, (offset, epoch): (i64, i32), log: &LogState) -
 /// The position in a partition that a restore has brought back up to `end`. Otherwise the table would skip new records.
 #[must_use]
 pub fn restored(position: TablePosition, end: i64) -> TablePosition {
-    match position.offset > end && !mutations::keep_table_positions() {
-        true => TablePosition { offset: end, epoch: -1, ..position },
-        false => position,
+    match position.offset.cmp(&end) {
+        Ordering::Less => TablePosition { replica: RESTORED, ..position },
+        Ordering::Greater if !mutations::keep_table_positions() => {
+            TablePosition { offset: end, epoch: -1, ..position }
+        }
+        _ => position,
     }
 }

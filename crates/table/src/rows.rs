@@ -106,6 +106,7 @@ impl Rows {
         members: &[Member<'_>],
         counters: &mut Counters,
     ) {
+        fields.free_reused_names(members);
         let mut next = 0;
         for member in members {
             if matches!(member.value, Datum::Null) {

@@ -70,7 +70,7 @@ async fn read_partition(
         .epoch_without_log(&topic.name, wanted.partition)
         .is_some_and(|own| own >= wanted.leader_epoch)
     {
-        let state = LogState { replica, start: 0, epoch_end: 0, purged_end: 0 };
+        let state = LogState { replica, ..LogState::default() };
         return Ok((
             result(
                 resume(wanted.position, &state, request.is_keyed),
@@ -92,13 +92,14 @@ async fn read_partition(
         return Err(ErrorCode::OffsetNotAvailable);
     }
     let (stable_end, _) = ReadCommitted.readable_end(core, log).await?;
-    let epoch_end = Some(log.end_offset_for_epoch(epoch).1)
-        .filter(|end| *end >= Offset::ZERO)
-        .unwrap_or(log.end());
+    let (found, epoch_end) = Some(log.end_offset_for_epoch(epoch))
+        .filter(|(_, end)| *end >= Offset::ZERO)
+        .unwrap_or((epoch, log.end()));
     let state = LogState {
         replica,
         start: partition.log_start().0,
         epoch_end: epoch_end.0,
+        lacks_epoch: found < epoch,
         purged_end: log.position().purged.end.0,
     };
     let resumed = resume(wanted.position, &state, request.is_keyed);
@@ -117,7 +118,8 @@ async fn read_partition(
             return Err(ErrorCode::OffsetNotAvailable);
         }
     }
-    let is_unmoved = wanted.position.is_some_and(|position| position.offset == next.0);
+    let is_unmoved =
+        !resumed.has_diverged && wanted.position.is_some_and(|position| position.offset == next.0);
     let epoch = if is_unmoved { epoch } else { log.epoch_at(Offset(next.0 - 1)) };
     let (bytes, waiting_bytes) =
         (batches.iter().map(|batch| batch.len() as u64).sum(), log.bytes_between(next, stable_end));

@@ -166,13 +166,12 @@ impl Round {
                     "partition {partition} was compacted while it was read"
                 )));
             } else if read.restarts {
-                self.batch.restart(partition);
+                self.batch.restart(partition, read.from);
             }
             let log = LogState {
                 replica: read.replica,
-                start: 0,
-                epoch_end: 0,
                 purged_end: read.purged_end,
+                ..LogState::default()
             };
             self.lost_offsets += read.lost.cast_unsigned();
             self.divergences += u64::from(read.has_diverged);

@@ -196,8 +196,21 @@ impl Metadata {
                 metadata_file: self.uri(name),
             });
         }
-        // Spark and Trino refuse a history that is not sorted.
-        self.last_updated_ms = (now_ms - DATED_BACK_MS).max(self.last_updated_ms + 1);
+        self.last_updated_ms = now_ms - DATED_BACK_MS;
+        // After a clock was ahead. Spark and Trino refuse a history that is not sorted.
+        date_before(
+            self.last_updated_ms,
+            self.snapshots.iter_mut().map(|one| &mut one.timestamp_ms),
+        );
+        date_before(
+            self.last_updated_ms,
+            self.metadata_log.iter_mut().map(|one| &mut one.timestamp_ms),
+        );
+    }
+
+    /// Whether DuckDB ignores the current snapshot, because a clock was ahead.
+    pub(crate) fn is_ahead_of(&self, now_ms: i64) -> bool {
+        self.last_updated_ms > now_ms
     }
 
     pub(super) fn add_snapshot(
@@ -243,5 +256,13 @@ impl Metadata {
         self.metadata_log.drain(..self.metadata_log.len().saturating_sub(HISTORY_MAX.0));
         let entry = |snapshot: &Snapshot| json!({"timestamp-ms": snapshot.timestamp_ms, "snapshot-id": snapshot.snapshot_id});
         self.snapshot_log = self.snapshots.iter().map(entry).collect();
+    }
+}
+
+/// Lowers times until each is before the next, and the last before `next_ms`.
+fn date_before<'t>(mut next_ms: i64, times: impl DoubleEndedIterator<Item = &'t mut i64>) {
+    for time in times.rev() {
+        next_ms = (next_ms - 1).min(*time);
+        *time = next_ms;
     }
 }

@@ -25,8 +25,10 @@ use crate::{Error, Result, names};
 
 /// The length and the magic after the footer.
 const END_BYTES: usize = 8;
-/// A merge joins row groups up to this size before compression.
+/// A merge joins row groups up to this size in memory.
 const GROUP_BYTES: i64 = 16 << 20;
+/// The memory of an item of a list, without its text.
+const ITEM_BYTES: i64 = 32;
 
 /// The size of the footer with the bytes after it, from the last bytes of a file.
 #[must_use]
@@ -72,6 +74,17 @@ fn range_of(chunk: &ColumnChunkMetaData) -> Range<u64> {
     start..start + length
 }
 
+/// The approximate memory of the values of a row group. Regular lists and repeated texts take almost no space in a file.
+fn decoded_bytes(group: &RowGroupMetaData) -> i64 {
+    let of_chunk = |chunk: &ColumnChunkMetaData| {
+        let items = chunk.num_values() - group.num_rows();
+        chunk
+            .uncompressed_size()
+            .max(chunk.unencoded_byte_array_data_bytes().unwrap_or(0) + ITEM_BYTES * items)
+    };
+    group.columns().iter().map(of_chunk).sum()
+}
+
 /// A file with a checked footer, and the parts of it that are downloaded.
 pub struct Stored {
     metadata: ParquetMetaData,
@@ -100,17 +113,14 @@ impl Stored {
         Ok(Self { metadata, checksums, parts: vec![Placed(start, tail)] })
     }
 
-    /// The parts with the keys that are not downloaded.
+    /// The parts with the keys that are not downloaded, one for each row group.
     #[must_use]
     pub fn missing_keys(&self) -> Vec<Range<u64>> {
-        let indexes: Vec<_> =
-            [id::PARTITION, id::KEY].into_iter().filter_map(|id| self.index_of(id).ok()).collect();
-        let chunks = self
-            .metadata
-            .row_groups()
-            .iter()
-            .flat_map(|group| indexes.iter().filter_map(|index| group.columns().get(*index)));
-        chunks.map(range_of).filter(|range| self.part(range).is_none()).collect()
+        let groups = self.metadata.row_groups().iter().filter_map(|group| {
+            let range = |id| group.columns().get(self.index_of(id).ok()?).map(range_of);
+            Some(range(id::PARTITION)?.start..range(id::KEY_JSON)?.end)
+        });
+        groups.filter(|range| self.part(range).is_none()).collect()
     }
 
     /// Adds a downloaded part.
@@ -152,27 +162,25 @@ impl Stored {
         Ok(ColumnReaderImpl::new(chunk.column_descr_ptr(), Box::new(pages)))
     }
 
-    /// The positions of the rows whose partition and key match.
-    pub(crate) fn find(
-        &self,
-        mut matches: impl FnMut(i32, Option<&[u8]>) -> bool,
-    ) -> Result<Vec<u64>> {
+    /// The positions of the rows that match.
+    pub(crate) fn find(&self, mut matches: impl FnMut(RowKey<'_>) -> bool) -> Result<Vec<u64>> {
         let (mut found, mut position) = (Vec::new(), 0);
         for group in 0..self.metadata.num_row_groups() {
             let mut partitions = self.reader::<Int32Type>(group, self.index_of(id::PARTITION)?)?;
+            let mut offsets = self.reader::<Int64Type>(group, self.index_of(id::OFFSET)?)?;
             let mut keys = self.reader::<ByteArrayType>(group, self.index_of(id::KEY)?)?;
-            loop {
-                let (mut numbers, mut levels, mut present) = (Vec::new(), Vec::new(), Vec::new());
-                if partitions.read_records(STEP_ROWS, Some(&mut Vec::new()), None, &mut numbers)?.0
-                    == 0
+            let mut texts = self.reader::<ByteArrayType>(group, self.index_of(id::KEY_JSON)?)?;
+            while let step @ [_, ..] = &next_rows(&mut partitions)?[..] {
+                let keys = next_rows(&mut keys)?.into_iter().zip(next_rows(&mut texts)?);
+                for ((partition, offset), (key, text)) in
+                    step.iter().zip(next_rows(&mut offsets)?).zip(keys)
                 {
-                    break;
-                }
-                keys.read_records(STEP_ROWS, Some(&mut levels), None, &mut present)?;
-                let mut present = present.iter();
-                for (partition, level) in numbers.into_iter().zip(levels) {
-                    let key = (level > 0).then(|| present.next()).flatten();
-                    found.extend(matches(partition, key.map(|key| key.data())).then_some(position));
+                    let (partition, offset) = partition.zip(offset).ok_or(Error::Malformed)?;
+                    let [key, key_json] =
+                        [&key, &text].map(|value| value.as_ref().map(|value| value.data()));
+                    found.extend(
+                        matches(RowKey { partition, offset, key, key_json }).then_some(position),
+                    );
                     position += 1;
                 }
             }
@@ -216,7 +224,7 @@ impl Stored {
                         outputs.push(Vec::new());
                         bytes = 0;
                     }
-                    bytes += RowGroupMetaData::total_byte_size(metadata);
+                    bytes += decoded_bytes(metadata);
                     outputs
                         .last_mut()
                         .into_iter()
@@ -247,6 +255,22 @@ impl Stored {
         }
         finish(out)
     }
+}
+
+/// The columns that identify a row.
+pub(crate) struct RowKey<'a> {
+    pub partition: i32,
+    pub offset: i64,
+    pub key: Option<&'a [u8]>,
+    pub key_json: Option<&'a [u8]>,
+}
+
+/// The next values of a column at the top level.
+fn next_rows<T: DataType>(reader: &mut ColumnReaderImpl<T>) -> Result<Vec<Option<T::T>>> {
+    let (mut levels, mut present) = (Vec::new(), Vec::new());
+    reader.read_records(STEP_ROWS, Some(&mut levels), None, &mut present)?;
+    let mut present = present.into_iter();
+    Ok(levels.into_iter().map(|level| (level > 0).then(|| present.next()).flatten()).collect())
 }
 
 /// A row group of a merge.

@@ -160,6 +160,36 @@ fn avro_has_structs_lists_and_maps_and_recursion_is_text() {
 }
 
 #[test]
+fn a_new_avro_field_with_the_former_name_of_another_has_its_own_column() {
+    let (name, login) =
+        (r#"{"name":"name","type":"int"}"#, r#"{"name":"login","type":["null","int"]}"#);
+    let renamed = (r#"{"name":"login","type":"int","aliases":["name"]}"#, r#"{"login":2}"#);
+    let both = format!("{name},{login}");
+    let table = evolved(
+        Avro,
+        &[(name, r#"{"name":1}"#), renamed, (&both, r#"{"name":3,"login":null}"#), renamed],
+    );
+    assert_eq!(table.texts(), ["name=1", "name=2", "name_2=3", "name=2"]);
+    let back = (r#"{"name":"name","type":"int","aliases":["login"]}"#, r#"{"name":1}"#);
+    let table = evolved(Avro, &[back, renamed, back, (&both, r#"{"name":3,"login":4}"#)]);
+    assert_eq!(table.texts()[3], "name=3 login=4");
+}
+
+#[test]
+fn names_of_readers_and_of_partition_fields_get_a_number() {
+    let mut table = Table::new(TableMode::Append);
+    table.add(&[r#"{"__filename":true,"_kafka_day":true}"#]);
+    assert_eq!(table.columns(), "__filename_2 boolean, _kafka_day_2 boolean");
+}
+
+#[test]
+fn avro_containers_of_only_nulls_are_text() {
+    let fields = r#"{"name":"l","type":{"type":"array","items":"null"}},{"name":"m","type":{"type":"map","values":["null"]}}"#;
+    let table = evolved(Avro, &[(fields, r#"{"l":[null],"m":{}}"#)]);
+    assert_eq!(table.texts(), [r#"l="[null]" m="{}""#]);
+}
+
+#[test]
 fn protobuf_fields_follow_their_numbers() {
     let mut table = evolved(
         Protobuf,
@@ -215,6 +245,30 @@ fn change_events_replace_and_remove_the_row_of_their_key() {
     assert!(table.texts().concat().contains("truncated") && table.pointer.rows == 1);
     table.add(&[r#"{"op":"d","after":null}"#]);
     assert_eq!(table.pointer.files, 0);
+}
+
+#[test]
+fn the_fields_of_change_events_follow_their_names() {
+    let mut table = Table::new(TableMode::Debezium);
+    for fields in ["int32 discount = 1; int32 price = 2;", "int32 price = 1;"] {
+        let schema = format!(
+            "syntax = 'proto3'; message E {{ V after = 1; string op = 2; message V {{ {fields} }} }}"
+        );
+        let value = table.registry.encode(Protobuf, &schema, r#"{"op":"u","after":{"price":7}}"#);
+        table.add(&[value]);
+    }
+    assert_eq!(table.texts(), ["price=7"]);
+}
+
+#[test]
+fn a_decimal_of_debezium_without_a_fixed_scale_is_a_number_as_text() {
+    let mut table = Table::new(TableMode::Debezium);
+    let field = r#"{"field":"n","type":"struct","name":"io.debezium.data.VariableScaleDecimal"}"#;
+    let schema = format!(
+        r#"{{"type":"struct","fields":[{{"field":"after","type":"struct","fields":[{field}]}}]}}"#
+    );
+    table.add(&[format!(r#"{{"schema":{schema},"payload":{{"op":"c","after":{{"n":{{"scale":2,"value":"BOI="}}}}}}}}"#)]);
+    assert_eq!(table.texts(), [r#"n="12.50""#]);
 }
 
 #[test]

@@ -22,7 +22,7 @@ fn a_table_equals_its_model_through_rounds_and_merges() {
         let (mut model, mut offset) = (BTreeMap::new(), 0);
         for round in 0..24 {
             let restarted = (mode.is_keyed() && random.random_ratio(1, 12)).then_some(0);
-            model.retain(|(partition, _), _| Some(*partition) != restarted);
+            model.retain(|(partition, _), _| *partition != 0 || restarted.is_none());
             let mut all = Vec::new();
             for _ in 0..random.random_range(1..20) {
                 offset += 1;
@@ -109,6 +109,86 @@ fn wild_timestamps_share_a_file_and_time_ends_files_and_snapshots() {
 }
 
 #[test]
+fn a_partition_that_is_read_again_keeps_its_rows_below_the_log_start() {
+    let mut table = Table::new(TableMode::Latest);
+    let record =
+        |(offset, key)| Record { offset, key: Some(key), value: Some(key), ..Record::default() };
+    table.round(&[(0, &b"1"[..]), (1, b"2"), (2, b"3")].map(record), None);
+    table.round(&[(2, &b"3"[..])].map(record), Some(1));
+    assert_eq!(table.texts(), ["value=1.0", "value=3.0"]);
+}
+
+#[test]
+fn a_key_of_debezium_is_the_same_with_another_schema() {
+    for (mode, rows) in [(TableMode::Debezium, 2), (TableMode::Latest, 4)] {
+        let mut table = Table::new(mode);
+        for of in ["int", "long"] {
+            let avro = table.registry.encode(Format::Avro, &format!(r#""{of}""#), "1");
+            let envelope = format!(r#"{{"schema":{{"type":"{of}"}},"payload":2}}"#);
+            let value = Some(&br#"{"op":"u","after":{"a":1}}"#[..]);
+            table.round(
+                &[&avro[..], envelope.as_bytes()].map(|key| Record {
+                    key: Some(key),
+                    value,
+                    ..Record::default()
+                }),
+                None,
+            );
+        }
+        assert_eq!(table.rows().len(), rows);
+    }
+}
+
+#[test]
+fn a_key_of_debezium_is_the_same_when_its_schema_becomes_known() {
+    let mut table = Table::new(TableMode::Debezium);
+    let key = Registry::default().encode(Format::Avro, r#""int""#, "1");
+    let record = Record {
+        key: Some(&key),
+        value: Some(br#"{"op":"u","after":{"a":1}}"#),
+        ..Record::default()
+    };
+    table.round(&[record], None);
+    table.registry.encode(Format::Avro, r#""int""#, "1");
+    table.round(&[record, record], None);
+    assert_eq!(table.rows().len(), 1);
+}
+
+#[test]
+fn merges_of_a_trickle_delay_retention_by_at_most_a_quarter() {
+    let mut table = Table::new(TableMode::Append);
+    // All rows are in the partition of one day.
+    for _ in 0..100 {
+        table.round(&[Record { timestamp: table.now_ms, ..Record::default() }], None);
+        table.maintain(40_000, false);
+        table.now_ms += 1_000;
+    }
+    assert!(
+        (40..=51).contains(&table.pointer.rows) && table.pointer.files < 25,
+        "{:?}",
+        table.pointer
+    );
+}
+
+#[test]
+fn a_merge_does_not_join_rows_that_are_small_only_in_their_files() {
+    let text = format!(r#""{}""#, "x".repeat(3 << 20));
+    let items = format!("[{}0]", "0,".repeat(100_000));
+    for (schema, value) in [(r#""string""#, text), (r#"{"type":"array","items":"long"}"#, items)] {
+        let mut table = Table::new(TableMode::Append);
+        let value = table.registry.encode(Format::Avro, schema, &value);
+        (0..8).for_each(|_| table.add(&[&value]));
+        table.maintain(-1, false);
+        let state = table.state();
+        let [(file, _)] = state.data_files()[..] else { panic!("{:?}", table.pointer) };
+        assert_eq!(
+            SerializedFileReader::new(table.store[&file.name].clone()).unwrap().num_row_groups(),
+            2
+        );
+    }
+}
+
+#[test]
 fn a_deleted_row_leaves_its_file_after_a_day() {
     let mut table = Table::new(TableMode::Latest);
     let keys: Vec<_> = (0..10).map(|key| [key]).collect();
@@ -134,6 +214,8 @@ fn snapshots_are_dated_back_but_in_order_when_the_clock_jumps() {
         table.now_ms = now_ms;
         table.add(&["1"]);
     }
+    table.now_ms = 30_000;
+    table.maintain(-1, false);
     let json: serde_json::Value =
         serde_json::from_slice(&table.store[&table.pointer.metadata_file]).unwrap();
     let times = |key: &str| {
@@ -144,10 +226,7 @@ fn snapshots_are_dated_back_but_in_order_when_the_clock_jumps() {
             .map(|one| one["timestamp-ms"].as_i64().unwrap())
             .collect::<Vec<_>>()
     };
-    assert_eq!(
-        [times("snapshots"), times("metadata-log")],
-        [vec![45_000, 45_001, 65_000], vec![45_000, 45_001]]
-    );
+    assert_eq!([times("snapshots"), times("metadata-log")], [[4_999, 5_000, 24_999]; 2]);
 }
 
 /// The bytes of Parquet files depend on the versions of libraries, so the samples are only read.
@@ -241,7 +320,7 @@ fn only_files_that_no_later_commit_can_add_are_decided() {
 
 #[test]
 fn a_position_follows_gaps_divergences_and_purges() {
-    let log = LogState { replica: 1, start: 2, epoch_end: 20, purged_end: 0 };
+    let log = LogState { replica: 1, start: 2, epoch_end: 20, ..LogState::default() };
     let at = |offset| TablePosition { offset, ..TablePosition::default() };
     let from = |from| Resumption { from, ..Resumption::default() };
     assert_eq!(
@@ -250,6 +329,9 @@ fn a_position_follows_gaps_divergences_and_purges() {
     );
     assert_eq!(resume(Some(at(0)), &log, false), Resumption { lost: 2, ..from(2) });
     assert_eq!(resume(Some(at(25)), &log, false), Resumption { has_diverged: true, ..from(20) });
+    // After two unclean elections, the log can be longer than the one that the table has read.
+    let other = LogState { lacks_epoch: true, ..log };
+    assert_eq!(resume(Some(at(9)), &other, false), Resumption { has_diverged: true, ..from(9) });
     let purged = LogState { purged_end: 10, ..log };
     let (restart, within) =
         (Resumption { restarts: true, ..from(2) }, after_read(0, (9, 0), &purged));
@@ -259,6 +341,11 @@ fn a_position_follows_gaps_divergences_and_purges() {
     );
     assert_eq!(
         [1, 2].map(|replica| resume(Some(within), &LogState { replica, ..purged }, true)),
+        [from(9), restart]
+    );
+    let behind = restored(at(9), 10);
+    assert_eq!(
+        [false, true].map(|is_keyed| resume(Some(behind), &log, is_keyed)),
         [from(9), restart]
     );
     assert_eq!(

@@ -21,7 +21,7 @@ use crate::simulation::workload::tier::{Tier, catalogs};
 
 /// Below the interval of catalogs.
 const INTERVAL: Duration = Duration::from_millis(250);
-/// A snapshot is dated 5 s back, but a millisecond after its predecessor.
+/// A snapshot is dated 5 s back.
 const AGE_MIN_MS: i64 = 4_000;
 
 /// Observes the newest catalog again and again. After each change, the files of the base must still exist.
