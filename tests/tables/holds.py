@@ -44,6 +44,7 @@ def run(environment):
                 cluster.restart()
             cluster.run("topic", "trim", "trimmed", "--before", 4, "--yes")
             cluster.restart()
+            cluster.await_table("the loss before a commit counts it", "trimmed", lambda status: status["lost_offsets"] == 4)
             cluster.await_problem("table_stopped")
         await_first_removed(CONFIGS)
         cluster.sync(*CONFIGS, "trimmed")

@@ -157,6 +157,7 @@ async fn describe_one(
     if let Some(topic) = topic {
         let progress = ReadPositions::measure(tables, image, topic).await;
         (table.state, table.lag) = ("paused".into(), progress.lag().unwrap_or(-1));
+        table.lost_offsets += progress.lost_offsets();
         if has_running_table(topic) {
             let (writer, question) = (
                 tables.writer_of(image, topic),

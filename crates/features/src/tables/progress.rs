@@ -71,6 +71,11 @@ impl ReadPositions {
         self.0.iter().filter_map(|source| source.read.ok()).map(|read| read.waiting_bytes).sum()
     }
 
+    /// The offsets that are deleted, but that no commit has counted yet.
+    pub fn lost_offsets(&self) -> i64 {
+        self.0.iter().filter_map(|source| source.read.ok()).map(|read| read.lost).sum()
+    }
+
     /// The first partition that cannot be read.
     pub fn failure(&self) -> Option<String> {
         self.0.iter().find_map(|source| {

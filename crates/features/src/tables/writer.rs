@@ -3,6 +3,7 @@
 //! **Invariant:** each commit starts from the committed pointer. A failed one leaves no state, only files for the collector.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -30,6 +31,8 @@ use crate::tier::catalogs;
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The interval of the maintenance that only time makes due.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(600);
+/// The time after which a step is reported as slow.
+const SLOW_STEP: Duration = Duration::from_secs(15);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(10));
 /// The time for a mirror to copy the schema of a record that it has copied.
 const MIRROR_DELAY: Duration = Duration::from_secs(60);
@@ -116,7 +119,7 @@ impl Work {
     async fn run(mut self) {
         let (core, mut backoff) = (Arc::clone(&self.tables.core), BACKOFF);
         loop {
-            let next = self.step().await;
+            let next = self.attempt().await;
             let since = self.writer.failure().map_or(core.now(), |(since, _)| since);
             *self.writer.failure.lock() =
                 next.as_ref().err().map(|cause| (since, cause.trim_end_matches('.').to_owned()));
@@ -134,6 +137,19 @@ impl Work {
                 }
             }
         }
+    }
+
+    /// A step during which an earlier failure does not pass for the present cause.
+    async fn attempt(&mut self) -> Result<Next, String> {
+        let (writer, mut step) = (Arc::clone(&self.writer), pin!(self.step()));
+        if let Ok(next) = tokio::time::timeout(SLOW_STEP, &mut step).await {
+            return next;
+        }
+        if let Some((_, cause)) = &mut *writer.failure.lock() {
+            *cause =
+                format!("a round waits for the store or for spare CPU time; before that, {cause}");
+        }
+        step.await
     }
 
     async fn step(&mut self) -> Result<Next, String> {
