@@ -14,7 +14,7 @@ from tables import DuckDb
 def run(environment):
     page = (REPOSITORY / "docs/tables.md").read_text()
     commands, statements = (re.search(f"```{language}\n(.*?)```", page, re.DOTALL)[1] for language in ("sh", "sql"))
-    attach, query = statements.splitlines()
+    *printed, query = statements.splitlines()
     (environment.dir / "chronik").symlink_to(chronik_command("", {})[0].resolve())
     variables = {"PATH": f"{environment.dir}:{os.defpath}", "HOME": str(environment.dir), "TMPDIR": str(environment.dir)}
 
@@ -32,8 +32,8 @@ def run(environment):
                 await_state(f"chronik {name}", is_ready, TIMEOUT_S, every_s=0.1)
                 if (done := shell(commands)).returncode:
                     raise Failure(f"the commands of the page failed with `chronik {name}`:\n{done.stdout}{done.stderr}")
-                expect("the printed statement", done.stdout.splitlines()[-1], attach)
-                expect(f"the result with `chronik {name}`", DuckDb(attach).connection.sql(query).fetchall(), [(950,)])
+                expect("the printed statements", done.stdout.splitlines()[-2:], printed)
+                expect(f"the result with `chronik {name}`", DuckDb("".join(printed)).connection.sql(query).fetchall(), [(950,)])
             finally:
                 # `chronik dev` ends its nodes.
                 code = cluster.stop()

@@ -81,7 +81,7 @@ pub struct TableOptions {
 
 impl Default for TableOptions {
     fn default() -> Self {
-        let (root, catalog_url) = ("s3://chronik".to_owned(), String::new());
+        let (root, catalog_url) = ("s3://sthree-chronik".to_owned(), String::new());
         Self {
             memory_bytes: 256 << 20,
             threads: 1,

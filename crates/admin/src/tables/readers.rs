@@ -55,7 +55,10 @@ impl Reader {
                     String::new()
                 };
                 let files = if is_direct { ", ACCESS_DELEGATION_MODE 'none'" } else { "" };
-                format!("ATTACH '' AS c (TYPE iceberg, ENDPOINT '{url}', {user}{tokens}{files});\n")
+                // In a transaction, DuckDB would request earlier metadata files from AWS instead of the broker.
+                format!(
+                    "ATTACH '' AS c (TYPE iceberg, ENDPOINT '{url}', {user}{tokens}{files});\nSET GLOBAL iceberg_use_metadata_log = false;\n"
+                )
             }
             Self::PyIceberg => {
                 let user = if needs_login { r#", credential="USER:PASSWORD""# } else { "" };

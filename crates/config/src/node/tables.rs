@@ -44,8 +44,9 @@ pub(super) fn resolve(values: &mut Values<'_>, host: &Host<'_>, tier: &Tier) -> 
         );
     }
     // A path would be wrong outside a container, and after a move.
-    let root =
-        bucket.map_or("chronik".to_owned(), |bucket| format!("{}/{}", bucket.name, bucket.folder));
+    // AWS reserves this prefix, so a reader that lacks the endpoint reaches nobody's bucket.
+    let root = bucket
+        .map_or("sthree-chronik".to_owned(), |bucket| format!("{}/{}", bucket.name, bucket.folder));
     let has_own = values.set_text(tier::URL).is_none() && host.roles.broker;
     Tables {
         memory_bytes: memory_at_most(values, "memory.table.bytes", host.memory_bytes / 8),
