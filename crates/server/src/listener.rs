@@ -16,7 +16,7 @@ use std::{io, net, pin::pin, sync::Arc, thread, time::Duration};
 use axum::{Router, extract::Request};
 use chronik_config::{HostPort, HttpAddress};
 #[cfg(not(chronik_sim))]
-use chronik_env::net::{ListenOptions, listen};
+use chronik_env::net::{Keepalive, ListenOptions, configure, listen};
 use chronik_env::{Env, LogLimit};
 use chronik_net::{TlsAcceptor, TlsError};
 use chronik_security::tls::describe;
@@ -50,6 +50,13 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 const AGE_MAX: Duration = Duration::from_secs(300);
 /// Time limit for the last response of a connection, unless it is an endless stream.
 const LAST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
+/// Also ends a response that the client does not read, which holds memory that other clients wait for.
+#[cfg(not(chronik_sim))]
+const KEEPALIVE: Keepalive = Keepalive {
+    idle: Duration::from_secs(60),
+    interval: Duration::from_secs(10),
+    user_timeout: Duration::from_secs(30),
+};
 /// Size limit of the first line and the headers of a request.
 const HEAD_BYTES_MAX: usize = 128 << 10;
 
@@ -198,7 +205,8 @@ struct Context {
 impl Context {
     async fn run(self: Arc<Self>, stream: TcpStream, place: Place, stop: watch::Receiver<bool>) {
         let peer = &place.peer;
-        let _ = stream.set_nodelay(true);
+        #[cfg(not(chronik_sim))]
+        configure(&stream, KEEPALIVE);
         let serving = async {
             let Some(tls) = &self.tls else { return self.serve(stream, peer, stop).await };
             match tls.accept(stream).await {
