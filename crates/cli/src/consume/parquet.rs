@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
-use chronik_admin::schemas::{self, Version};
+use chronik_admin::{
+    explanation::Cause,
+    schemas::{self, Version},
+};
 use chronik_client::{ConsumedRecord, Range};
 use chronik_schema::{
     Schema,
@@ -58,14 +61,16 @@ impl Consumption<'_> {
         let found = self.context.optional_registry()?;
         let mut latest = None;
         if let Some(found) = &found {
-            match found
-                .registry
-                .version(&schemas::Part::Value.subject(&topic), Version::Latest)
-                .await
-            {
-                Ok(body) => latest = found.registry.load(&body).await.ok(),
-                Err(error) if error.is_outage() && !found.is_guessed => return Err(error.into()),
-                Err(_) => {}
+            let subject = schemas::Part::Value.subject(&topic);
+            match found.registry.version(&subject, Version::Latest).await {
+                // Without it, JSON would get other columns.
+                Ok(body) => {
+                    latest = Some(
+                        found.registry.load(&body).await.map_err(|error| error.about(&subject))?,
+                    )
+                }
+                Err(error) if error.cause == Cause::NotFound || found.is_guessed => {}
+                Err(error) => return Err(error.into()),
             }
         }
         let is_guessed = found.as_ref().is_none_or(|found| found.is_guessed);

@@ -221,6 +221,8 @@ impl Plan {
             "journal.file.bytes=16777216".to_owned(),
             "worker.threads=1".to_owned(),
             "table.commit.interval.ms=1000".to_owned(),
+            // Each of these commits replaces up to 100 kB of metadata.
+            "remote.log.delete.delay.ms=3600000".to_owned(),
         ]
         .into_iter()
         .chain(store.map(|path| format!("remote.log.storage.url=file://{path}")))

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use chronik_admin::{tier, topics::delete_topics};
+use chronik_admin::{tables, tier, topics::delete_topics};
 use chronik_client::{Client, Isolation, Topic};
 use clap::Args;
 
@@ -68,6 +68,10 @@ pub(super) async fn run(context: &Context, args: &DeleteArgs) -> Result<()> {
 async fn effects(client: &Client, topics: &[Topic]) -> String {
     let sizes = in_time(sizes::read(client)).await.unwrap_or_default();
     let tiered = tokio::time::timeout(LOOKUP_TIMEOUT, tier::tiered_bytes(client)).await.ok();
+    let tables = in_time(tables::status(client, None))
+        .await
+        .map(|catalog| catalog.tables)
+        .unwrap_or_default();
     let mut lines = Vec::new();
     let mut has_coordinators = true;
     for topic in topics {
@@ -95,7 +99,15 @@ async fn effects(client: &Client, topics: &[Topic]) -> String {
             Some(groups) if groups.len() == 1 => format!(" Group {} is reading it.", list(&groups)),
             Some(groups) => format!(" Groups {} are reading it.", list(&groups)),
         };
-        lines.push(format!("Topic {} contains {records}{size}.{readers}", topic.name));
+        let table = tables.iter().find(|table| table.name == *topic.name).map(|table| match (table.lag, &table.name) {
+            (Some(0), name) => format!(" Its table stays until `chronik table drop {name}`."),
+            (_, name) => format!(" Its table stays, but without the newest records; `chronik table sync {name}` adds them."),
+        });
+        lines.push(format!(
+            "Topic {} contains {records}{size}.{readers}{}",
+            topic.name,
+            table.unwrap_or_default()
+        ));
     }
     lines.join("\n")
 }
