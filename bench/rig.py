@@ -107,6 +107,9 @@ class Broker:
     def rss(self, field="VmRSS"):
         return resident_mb(self.process.pid, field)
 
+    def cpu_seconds(self):
+        return cpu_seconds(self.process.pid)
+
     def metric(self, name):
         with urllib.request.urlopen(f"http://127.0.0.1:{self.admin}/metrics", timeout=10) as response:
             text = response.read().decode()

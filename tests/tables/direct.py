@@ -13,10 +13,7 @@ def run(environment):
         TableCluster(environment.dir / "cluster", 1, proxy, {"table.access": "direct"}) as cluster,
     ):
         readers = duckdb, pyiceberg = cluster.readers()
-        duckdb.connection.execute(
-            f"CREATE SECRET (TYPE s3, KEY_ID '{ACCESS_KEY}', SECRET '{SECRET_KEY}', REGION '{REGION}', ENDPOINT '{store.address}', "
-            "URL_STYLE 'path', USE_SSL false)"
-        )
+        duckdb.add_keys(store)
         pyiceberg.catalog.properties |= {
             "s3.access-key-id": ACCESS_KEY, "s3.secret-access-key": SECRET_KEY, "s3.region": REGION, "s3.endpoint": f"http://{store.address}",
         }

@@ -15,6 +15,7 @@ import records
 from nodes import TIMEOUT_S, Node, TierCluster, expect
 from runner.cluster import DIRECT
 from runner.common import Failure, await_state
+from store import ACCESS_KEY, REGION, SECRET_KEY
 
 # In place of a proxy: the node uses its folder `remote`.
 NO_STORE = SimpleNamespace(settings={})
@@ -118,6 +119,12 @@ class DuckDb(Reader):
             self.connection.load_extension(str(next(Path(sysconfig.get_path("purelib")).glob(f"duckdb_extension_{extension}/extensions/*/*"))))
         self.connection.execute(f"SET GLOBAL ca_cert_file = '{os.environ['SSL_CERT_FILE']}'; SET TimeZone = 'UTC'")
         self.connection.execute(statements)
+
+    def add_keys(self, store):
+        self.connection.execute(
+            f"CREATE SECRET (TYPE s3, KEY_ID '{ACCESS_KEY}', SECRET '{SECRET_KEY}', REGION '{REGION}', ENDPOINT '{store.address}', "
+            "URL_STYLE 'path', USE_SSL false)"
+        )
 
     def scan(self, topic, where=None):
         return self.connection.sql(f'SELECT * FROM c.topics."{topic}" WHERE {where or "true"}').to_arrow_table()

@@ -26,10 +26,10 @@ def install_readers():
     install_python(HERE / "requirements.txt", "tables/python")
 
 
-def install_libraries(name, unpack=lambda _: None):
+def install_libraries(name, unpack=lambda _: None, parent=HERE):
     """The dependencies in the `pom.xml` of a folder."""
     need("mvn", "Apache Maven (Debian package maven)")
-    pom, target = HERE / name / "pom.xml", FOLDER / name
+    pom, target = parent / name / "pom.xml", FOLDER / name
 
     def download():
         shutil.rmtree(target, ignore_errors=True)

@@ -1,0 +1,174 @@
+"""The measurements of `bench/iceberg`. Each starts its own broker with default settings."""
+
+import json
+import random
+import statistics
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import rig
+import store  # type: ignore[import-not-found]
+from confluent_kafka import Producer  # type: ignore[import-not-found]
+from iceberg_sink import Sink
+from tables import DuckDb  # type: ignore[import-not-found]
+
+RECORDS = 2_000_000
+# A day with the default interval.
+COMMITS = 1440
+QUERY = "SELECT country, count(*), sum(amount), max(note) FROM c.topics.{} GROUP BY country"
+
+
+def orders(count: int) -> Iterator[tuple[str, str]]:
+    """Keys, and JSON of about 180 bytes."""
+    draw = random.Random(count)
+    for number in range(count):
+        yield str(number), (
+            f'{{"id":{number},"customer":"customer-{draw.getrandbits(16)}","product":"product-{draw.getrandbits(10)}",'
+            f'"country":"c{draw.getrandbits(5)}","quantity":{draw.getrandbits(3)},"amount":{draw.getrandbits(17) / 100},"paid":true,'
+            f'"status":"confirmed","note":"{draw.getrandbits(128):032x}"}}'
+        )
+
+
+def fill(broker: rig.Broker, topic: str, count: int = RECORDS, before_commit: Callable[[], object] = lambda: None) -> None:
+    """In one transaction, so that a running reader finds a backlog."""
+    producer = Producer({
+        "bootstrap.servers": broker.address, "queue.buffering.max.messages": count, "linger.ms": 100, "log_level": 0,
+        "transactional.id": "fill", "transaction.timeout.ms": 600_000,
+    })
+    producer.init_transactions()
+    producer.begin_transaction()
+    for key, value in orders(count):
+        producer.produce(topic, value, key)
+    producer.flush()
+    before_commit()
+    producer.commit_transaction()
+
+
+@contextmanager
+def running(folder: Path, settings: dict[str, str] | None = None) -> Iterator[rig.Broker]:
+    folder.mkdir(exist_ok=True)
+    broker = rig.Broker(folder, [f"{key}={value}" for key, value in (settings or {}).items()])
+    broker.start()
+    yield broker
+    broker.stop()
+
+
+def enable(broker: rig.Broker, topic: str, is_enabled: bool = True) -> None:
+    rig.client(broker, "topic", "alter", topic, "-y", "-c", f"table.enable={str(is_enabled).lower()}")
+
+
+def sync(broker: rig.Broker, topic: str, rows: int) -> dict[str, int]:
+    """Returns the status of the table."""
+    rig.client(broker, "table", "sync", topic, "--wait", "10m")
+    status: dict[str, int] = next(table for table in json.loads(rig.client(broker, "table", "status")) if table["name"] == topic)
+    if (status["rows"], status["error_rows"]) != (rows, 0):
+        sys.exit(f"the table must have {rows} rows without errors: {status}")
+    return status
+
+
+def backlog(table: rig.Table, folder: Path, partitions: int) -> None:
+    with running(folder) as broker:
+        rig.client(broker, "topic", "create", "orders", "--partitions", partitions)
+        fill(broker, "orders")
+    # A new process has no free memory left from the producer.
+    with running(folder) as broker:
+        cpu, memory = broker.cpu_seconds(), broker.rss()
+        enable(broker, "orders")
+        status, name = sync(broker, "orders", RECORDS), f"Chronik, partitions: {partitions}"
+        table.add(f"{name}: speed", "records per CPU second", RECORDS / (broker.cpu_seconds() - cpu))
+        table.add(f"{name}: added memory, peak", "MB", broker.rss("VmHWM") - memory)
+        table.add(f"{name}: data files", "", status["files"])
+
+
+def baseline(table: rig.Table, folder: Path, libraries: Path) -> None:
+    """Neither the first records, which warm the JVM up, nor the work of the broker count."""
+    with running(folder) as broker:
+        for topic in "orders", "control-iceberg":
+            rig.client(broker, "topic", "create", topic)
+        fill(broker, "orders", RECORDS // 2)
+        sink = Sink(libraries, folder / "sink", broker.address, "orders")
+        sink.await_rows(RECORDS // 2)
+        cpu = []
+        fill(broker, "orders", before_commit=lambda: cpu.append(rig.cpu_seconds(sink.process.pid)))
+        sink.await_rows(RECORDS // 2 + RECORDS)
+        table.add("Connect's sink: speed", "records per CPU second", RECORDS / (rig.cpu_seconds(sink.process.pid) - cpu[0]))
+        table.add("Connect's sink: memory, peak", "MB", rig.resident_mb(sink.process.pid, "VmHWM"))
+        sink.process.kill()
+
+
+def producer_latency(table: rig.Table, folder: Path) -> None:
+    def p99() -> float:
+        output = rig.client(broker, "bench", "produce", "other", "--rate", 1000, "--for", "3s", "--warm-up", "500ms", "-y")
+        return float(json.loads(output)["latency_ms"]["p99"])
+
+    with store.Store(folder / "minio") as minio, store.Proxy(minio) as proxy, running(folder / "broker", proxy.settings) as broker:
+        for topic in "orders", "other":
+            rig.client(broker, "topic", "create", topic)
+        fill(broker, "orders", 3 * RECORDS)
+        rig.await_quiet_disk(folder)
+        before = p99()
+        enable(broker, "orders")
+        during = p99()
+        with proxy.failing("hanging"):
+            hanging = p99()
+        if not proxy.affected:
+            sys.exit("the table was current before the end of the measurement")
+        sync(broker, "orders", 3 * RECORDS)
+    table.add("1,000 records/s to another topic, acks=all: p99", "ms", before)
+    table.add("p99 during a backlog / without a table", "×", during / before)
+    table.add("p99 while the store hangs / without a table", "×", hanging / before)
+
+
+def reader(broker: rig.Broker) -> DuckDb:
+    return DuckDb(subprocess.check_output([rig.SERVER, "-b", broker.address, "table", "connect", "duckdb"], text=True))
+
+
+def query_ms(duckdb: DuckDb, topic: str) -> float:
+    duckdb.connection.execute("SET enable_external_file_cache = false")
+    times = []
+    for _ in range(7):
+        begin = time.monotonic()
+        duckdb.connection.sql(QUERY.format(topic)).fetchall()
+        times.append(1000 * (time.monotonic() - begin))
+    return statistics.median(times)
+
+
+def many_commits(table: rig.Table, folder: Path) -> None:
+    count = RECORDS // COMMITS
+    with running(folder) as broker:
+        for topic in "once", "often":
+            rig.client(broker, "topic", "create", topic)
+        fill(broker, "once", count * COMMITS)
+        for topic in "once", "often":
+            enable(broker, topic)
+        producer = Producer({"bootstrap.servers": broker.address, "log_level": 0})
+        for number, (key, value) in enumerate(orders(count * COMMITS), 1):
+            producer.produce("often", value, key)
+            if number % count == 0:
+                producer.flush()
+                rig.client(broker, "table", "sync", "often")
+        files = [sync(broker, topic, count * COMMITS)["files"] for topic in ("once", "often")]
+        duckdb = reader(broker)
+        once, often = query_ms(duckdb, "once"), query_ms(duckdb, "often")
+    table.add(f"data files after {COMMITS:,} commits", "", files[1])
+    table.add(f"DuckDB's scan after {COMMITS:,} commits / after a backlog", "×", often / once)
+
+
+def access(table: rig.Table, folder: Path) -> None:
+    with store.Store(folder / "minio") as minio, store.Proxy(minio) as proxy:
+        settings = proxy.settings | {"remote.log.storage.endpoint": f"http://{minio.address}"}
+        with running(folder / "broker", settings) as broker:
+            rig.client(broker, "topic", "create", "orders", "-c", "table.enable=true")
+            fill(broker, "orders")
+            sync(broker, "orders", RECORDS)
+            through_broker = query_ms(reader(broker), "orders")
+        with running(folder / "broker", settings | {"table.access": "direct"}) as broker:
+            duckdb = reader(broker)
+            duckdb.add_keys(minio)
+            direct = query_ms(duckdb, "orders")
+    table.add("DuckDB's scan at MinIO", "ms", direct)
+    table.add("DuckDB's scan through the broker / at MinIO", "×", through_broker / direct)
