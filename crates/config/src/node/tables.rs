@@ -44,7 +44,7 @@ pub(super) fn resolve(values: &mut Values<'_>, host: &Host<'_>, tier: &Tier) -> 
         );
     }
     // A path would be wrong outside a container, and after a move.
-    // AWS reserves this prefix, so a reader that lacks the endpoint reaches nobody's bucket.
+    // AWS reserves this prefix, so a reader that lacks the endpoint cannot reach a bucket of another account.
     let root = bucket
         .map_or("sthree-chronik".to_owned(), |bucket| format!("{}/{}", bucket.name, bucket.folder));
     let has_own = values.set_text(tier::URL).is_none() && host.roles.broker;

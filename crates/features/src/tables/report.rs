@@ -15,7 +15,7 @@ use super::writer::Writer;
 
 kinds! {
     TABLE_STOPPED: "table_stopped", Warn,
-        "Resolve the cause; the table continues by itself. Meanwhile, retention keeps the records that it lacks, unless a disk is nearly full. If one of its files is lost, pause, drop and enable it.", "chronik table status";
+        "Resolve the cause; the table continues by itself. Meanwhile, retention keeps the records that it lacks, unless a disk is nearly full.", "chronik table status";
     TABLE_GAP: "table_gap", Warn,
         "Check the queries that depend on these rows. The problem ends after a day.", "chronik table status";
     TABLE_TYPE_CONFLICT: "table_type_conflict", Notice,
