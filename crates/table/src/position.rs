@@ -1,12 +1,10 @@
 //! Positions: where a table continues to read a partition.
 
-use std::cmp::Ordering;
-
 use chronik_metadata::record::TablePosition;
 
 use crate::mutations;
 
-/// The `replica` of a position that a restore has left behind the end of the log.
+/// The `replica` of a restored position until its first read. Its `purged_end` is the restored end of the log.
 const RESTORED: i32 = -1;
 
 /// The log of a leader.
@@ -22,6 +20,10 @@ pub struct LogState {
     pub lacks_epoch: bool,
     /// Compaction has removed tombstones below this offset.
     pub purged_end: i64,
+    /// Whether the topic is compacted.
+    pub is_compacted: bool,
+    /// Whether the restore of the cluster was allowed to skip records.
+    pub is_restored_in_part: bool,
 }
 
 /// The place of the next read.
@@ -31,8 +33,10 @@ pub struct Resumption {
     pub from: i64,
     /// The offsets that were deleted before they were read.
     pub lost: i64,
-    /// Whether the log has lost records that the table has.
+    /// Whether the log has lost records that the table has, or the table keeps rows whose tombstones it has missed.
     pub has_diverged: bool,
+    /// The value for the next position.
+    pub has_own_rows: bool,
     /// Whether the records from here on replace the rows of the partition from here on.
     pub restarts: bool,
 }
@@ -48,34 +52,43 @@ pub fn resume(position: Option<TablePosition>, log: &LogState, is_keyed: bool) -
     let from = if has_diverged { log.epoch_end.min(position.offset) } else { position.offset };
     // Each replica removes tombstones at its own time, and has removed their values before.
     let is_same_log = (position.purged_end, position.replica) == (log.purged_end, log.replica);
+    let is_restored = position.replica == RESTORED;
     // A restored log does not know which ones it lacks.
-    let is_purged = log.purged_end > from && !is_same_log || position.replica == RESTORED;
-    let restarts = is_keyed && is_purged && !mutations::ignore_table_purges();
-    let lost = (log.start - from).max(0);
+    let is_purged = log.purged_end > from && !is_same_log
+        || is_restored && log.is_compacted && position.purged_end > from;
+    let misses_tombstones = is_keyed && is_purged && !mutations::ignore_table_purges();
+    // A new read would remove the only copy of these rows.
+    let has_own_rows =
+        position.has_own_rows || has_diverged || is_restored && log.is_restored_in_part;
+    let (restarts, lost) = (misses_tombstones && !has_own_rows, (log.start - from).max(0));
     Resumption {
         from: if restarts { log.start } else { from + lost },
         lost,
-        has_diverged,
+        has_diverged: has_diverged || misses_tombstones && has_own_rows,
+        has_own_rows,
         restarts,
     }
 }
 
 /// The position after a read up to `offset`.
 #[must_use]
-pub fn after_read(partition: i32, (offset, epoch): (i64, i32), log: &LogState) -> TablePosition {
+pub fn after_read(
+    partition: i32,
+    (offset, epoch): (i64, i32),
+    log: &LogState,
+    has_own_rows: bool,
+) -> TablePosition {
     let (purged_end, replica) =
         if log.purged_end > offset { (log.purged_end, log.replica) } else { (0, 0) };
-    TablePosition { partition, offset, epoch, purged_end, replica }
+    TablePosition { partition, offset, epoch, purged_end, replica, has_own_rows }
 }
 
 /// The position in a partition that a restore has brought back up to `end`. Otherwise the table would skip new records.
 #[must_use]
 pub fn restored(position: TablePosition, end: i64) -> TablePosition {
-    match position.offset.cmp(&end) {
-        Ordering::Less => TablePosition { replica: RESTORED, ..position },
-        Ordering::Greater if !mutations::keep_table_positions() => {
-            TablePosition { offset: end, epoch: -1, ..position }
-        }
-        _ => position,
+    let position = TablePosition { purged_end: end, replica: RESTORED, ..position };
+    if position.offset > end && !mutations::keep_table_positions() {
+        return TablePosition { offset: end, epoch: -1, has_own_rows: true, ..position };
     }
+    position
 }

@@ -536,7 +536,14 @@ fn table_samples(version: u32) -> Vec<Sample> {
 
     let (topic_id, next) = (
         TopicId(Uuid([7; 16])),
-        TablePosition { partition: 1, offset: 2, epoch: 3, purged_end: 4, replica: 5 },
+        TablePosition {
+            partition: 1,
+            offset: 2,
+            epoch: 3,
+            purged_end: 4,
+            replica: 5,
+            has_own_rows: true,
+        },
     );
     let partitions = vec![PartitionRequest {
         partition: 1,

@@ -37,8 +37,8 @@ fn result(
     next: (i64, i32),
     state: &LogState,
 ) -> PartitionRead {
-    let Resumption { from, lost, has_diverged, restarts } = resumed;
-    let (next, purged_end) = (after_read(partition, next, state), state.purged_end);
+    let Resumption { from, lost, has_diverged, has_own_rows, restarts } = resumed;
+    let (next, purged_end) = (after_read(partition, next, state, has_own_rows), state.purged_end);
     PartitionRead {
         from,
         lost,
@@ -101,6 +101,8 @@ async fn read_partition(
         epoch_end: epoch_end.0,
         lacks_epoch: found < epoch,
         purged_end: log.position().purged.end.0,
+        is_compacted: core.partitions.settings_of(&image, topic).config.cleanup_policy.compact,
+        is_restored_in_part: image.tier_state().restore.as_ref().is_some_and(|it| it.skips_missing),
     };
     let resumed = resume(wanted.position, &state, request.is_keyed);
     let (from, end) = (Offset(resumed.from), stable_end.min(Offset(wanted.end)));

@@ -209,8 +209,9 @@ impl Round {
                     .add(&row, &mut self.schemas)
                     .map_err(|error| Fault::Other(error.to_string()))?;
             }
-            self.positions
-                .insert(partition, after_read(partition, (end, header.leader_epoch.0), &log));
+            let position =
+                after_read(partition, (end, header.leader_epoch.0), &log, next.has_own_rows);
+            self.positions.insert(partition, position);
             let length = whole.len();
             drop(records);
             drop(bytes.split_to(length));

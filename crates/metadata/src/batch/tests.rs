@@ -426,10 +426,23 @@ fn the_records_of_tables_match_their_golden_file() {
         gap_ms: 11,
         conflict_ms: 12,
     };
-    let positions =
-        vec![TablePosition { partition: 1, offset: 2, epoch: -1, purged_end: 3, replica: 4 }];
+    let position = TablePosition {
+        partition: 1,
+        offset: 2,
+        epoch: -1,
+        purged_end: 3,
+        replica: 4,
+        has_own_rows: false,
+    };
+    let commit = |position| {
+        Change::TableCommit(Box::new(TableCommit {
+            pointer: pointer.clone(),
+            positions: vec![position],
+        }))
+    };
     for (sample, change) in [
-        ("record 35", Change::TableCommit(Box::new(TableCommit { pointer, positions }))),
+        ("record 35", commit(position)),
+        ("record 35 with own rows", commit(TablePosition { has_own_rows: true, ..position })),
         ("record 36", Change::RemoveTable(RemoveTable { name: "orders".into() })),
         ("record 37", Change::TableTokenKey(TableTokenKey { key: vec![1, 2] })),
     ] {

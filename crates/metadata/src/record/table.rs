@@ -75,6 +75,9 @@ pub struct TablePosition {
     /// With a `purged_end`, the broker of that replica.
     #[prost(int32, tag = "5")]
     pub replica: i32,
+    /// Whether the table has rows of the partition that the log has lost.
+    #[prost(bool, tag = "6")]
+    pub has_own_rows: bool,
 }
 
 /// Creates a table, or replaces its pointer and some of its positions.

@@ -328,13 +328,14 @@ fn a_position_follows_gaps_divergences_and_purges() {
         [from(2), from(9)]
     );
     assert_eq!(resume(Some(at(0)), &log, false), Resumption { lost: 2, ..from(2) });
-    assert_eq!(resume(Some(at(25)), &log, false), Resumption { has_diverged: true, ..from(20) });
+    let diverged = |at| Resumption { has_diverged: true, has_own_rows: true, ..from(at) };
+    assert_eq!(resume(Some(at(25)), &log, false), diverged(20));
     // After two unclean elections, the log can be longer than the one that the table has read.
     let other = LogState { lacks_epoch: true, ..log };
-    assert_eq!(resume(Some(at(9)), &other, false), Resumption { has_diverged: true, ..from(9) });
+    assert_eq!(resume(Some(at(9)), &other, false), diverged(9));
     let purged = LogState { purged_end: 10, ..log };
     let (restart, within) =
-        (Resumption { restarts: true, ..from(2) }, after_read(0, (9, 0), &purged));
+        (Resumption { restarts: true, ..from(2) }, after_read(0, (9, 0), &purged, false));
     assert_eq!(
         [false, true].map(|is_keyed| resume(Some(at(9)), &purged, is_keyed)),
         [from(9), restart]
@@ -343,13 +344,36 @@ fn a_position_follows_gaps_divergences_and_purges() {
         [1, 2].map(|replica| resume(Some(within), &LogState { replica, ..purged }, true)),
         [from(9), restart]
     );
-    let behind = restored(at(9), 10);
+    let (behind, compacted) = (restored(at(9), 10), LogState { is_compacted: true, ..log });
     assert_eq!(
-        [false, true].map(|is_keyed| resume(Some(behind), &log, is_keyed)),
+        [false, true].map(|is_keyed| resume(Some(behind), &compacted, is_keyed)),
         [from(9), restart]
     );
-    assert_eq!(
-        [9, 5].map(|end| restored(at(9), end)),
-        [at(9), TablePosition { epoch: -1, ..at(5) }]
-    );
+    assert_eq!(resume(Some(behind), &log, true), from(9));
+    assert_eq!(resume(Some(restored(at(9), 9)), &compacted, true), from(9));
+}
+
+#[test]
+fn a_partition_with_rows_that_the_log_has_lost_is_not_read_again() {
+    let log = LogState { replica: 1, epoch_end: 20, is_compacted: true, ..LogState::default() };
+    let (purged, in_part) =
+        (LogState { purged_end: 30, ..log }, LogState { is_restored_in_part: true, ..log });
+    let at = |offset| TablePosition { offset, ..TablePosition::default() };
+    for (position, first, from) in [
+        (at(25), log, 20),
+        (at(25), purged, 20),
+        (restored(at(9), 5), log, 5),
+        (restored(at(9), 9), in_part, 9),
+        (restored(at(9), 10), in_part, 9),
+    ] {
+        let read = |position, log: &LogState| {
+            let resumed = resume(Some(position), log, true);
+            assert_eq!((resumed.from, resumed.restarts), (from, false), "{position:?} {log:?}");
+            (after_read(0, (from, 0), log, resumed.has_own_rows), resumed.has_diverged)
+        };
+        let (next, later) = (read(position, &first).0, LogState { purged_end: 40, ..log });
+        let (after_purge, is_reported) = read(next, &later);
+        assert!(is_reported && !read(after_purge, &later).1);
+        assert!(read(restored(next, from + 1), &log).1);
+    }
 }

@@ -1,0 +1,41 @@
+"""A keyed table that misses a tombstone reads its partition again, unless it has the only copy of some rows."""
+
+import records
+from nodes import TIMEOUT_S, expect
+from runner.common import await_state
+from store import Proxy, Store
+from tables import TableCluster, objects
+
+CONFIG = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "100"}
+
+
+def run(environment):
+    with Store(environment.dir / "minio") as store, Proxy(store) as proxy:
+        with TableCluster(environment.dir / "lost", 1, proxy) as lost:
+            lost.create("prices", 1, CONFIG)
+            lost.write("prices", objects(({"number": number} for number in range(10)), lambda value: str(value["number"])))
+            expect("the keys after a new read", keys_after_missed_tombstone(lost, b"9"), set(range(9)))
+            expect("the divergences", lost.status("prices")["divergences"], 0)
+            lost.await_catalog()
+            lost_id = lost.id
+        # The topic has no backup.
+        with TableCluster(environment.dir / "restored", 1, proxy) as cluster:
+            cluster.run("tier", "restore", lost_id, "--take-over", "--yes")
+            expect("the keys of the restored table", keys_after_missed_tombstone(cluster, b"8"), set(range(9)))
+            cluster.await_problem("table_gap")
+
+
+def keys_after_missed_tombstone(cluster, key):
+    cluster.sync("prices")
+    cluster.run("topic", "alter", "prices", "-c", "table.enable=false")
+    cluster.write("prices", [{"key": key, "value": None}])
+
+    def is_purged():
+        """Further records close the segments."""
+        cluster.write("prices", [{"key": "other", "value": "{}"}])
+        records.flush(cluster.nodes[0])
+        return all(found != key for _, found, _ in records.read(cluster, "prices"))
+    await_state("the removal of the tombstone", is_purged, TIMEOUT_S, every_s=0.2)
+    cluster.run("topic", "alter", "prices", "-c", "table.enable=true")
+    cluster.sync("prices")
+    return {int(row["_kafka_key"]) for row in cluster.readers()[0].rows("prices") if row["_kafka_key"] != b"other"}
