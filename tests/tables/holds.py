@@ -45,6 +45,7 @@ def run(environment):
             cluster.run("topic", "trim", "trimmed", "--before", 4, "--yes")
             cluster.restart()
             cluster.await_table("the loss before a commit counts it", "trimmed", lambda status: status["lost_offsets"] == 4)
+            cluster.await_problem("table_gap")
             cluster.await_problem("table_stopped")
         await_first_removed(CONFIGS)
         cluster.sync(*CONFIGS, "trimmed")

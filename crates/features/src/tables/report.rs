@@ -58,8 +58,10 @@ pub(super) fn problems(tables: &Tables) -> Vec<Problem> {
             );
         }
         let is_recent = |time_ms: i64| time_ms > 0 && now_ms - time_ms < EVENT_MS;
-        if is_recent(pointer.gap_ms) {
-            let TablePointer { lost_offsets, divergences, .. } = *pointer;
+        let uncounted = writer.uncounted_offsets();
+        if is_recent(pointer.gap_ms) || uncounted > 0 {
+            let (lost_offsets, divergences) =
+                (pointer.lost_offsets + uncounted, pointer.divergences);
             let lost = (lost_offsets > 0).then(|| {
                 format!("lacks {lost_offsets} offsets that were deleted before it read them")
             });
@@ -94,9 +96,11 @@ pub(super) fn encode_metrics(tables: &Tables, encoder: &mut DescriptorEncoder<'_
         ("table_error_rows", "Rows with an error that were written to it", |pointer, _| {
             Some(pointer.error_rows)
         }),
-        ("table_lost_offsets", "Offsets that were deleted before it read them", |pointer, _| {
-            Some(pointer.lost_offsets)
-        }),
+        (
+            "table_lost_offsets",
+            "Offsets that were deleted before it read them",
+            |pointer, writer| Some(pointer.lost_offsets + writer.uncounted_offsets()),
+        ),
         ("table_files", "Files of its current snapshot", |pointer, _| Some(pointer.files)),
         ("table_bytes", "Size of these files", |pointer, _| Some(pointer.bytes)),
     ];

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use chronik_config_keys::{TableConfig, TableMode, TablePartitioning};
@@ -47,6 +47,7 @@ pub(super) struct Writer {
     /// Since when and why it fails.
     failure: Mutex<Option<(Monotonic, String)>>,
     lag: Mutex<Option<i64>>,
+    uncounted: AtomicI64,
 }
 
 impl Writer {
@@ -59,6 +60,7 @@ impl Writer {
             woken,
             failure: Mutex::default(),
             lag: Mutex::default(),
+            uncounted: AtomicI64::default(),
         });
         let now = tables.core.now();
         let work = Work {
@@ -92,6 +94,11 @@ impl Writer {
     /// The offsets that the table has lacked at the last check.
     pub fn lag(&self) -> Option<i64> {
         *self.lag.lock()
+    }
+
+    /// The lost offsets that the last failed attempt could not add to the pointer.
+    pub fn uncounted_offsets(&self) -> u64 {
+        self.failure().map_or(0, |_| self.uncounted.load(Ordering::Relaxed).cast_unsigned())
     }
 }
 
@@ -165,6 +172,7 @@ impl Work {
         }
         let progress = ReadPositions::measure(&tables, &image, topic).await;
         *self.writer.lag.lock() = progress.lag();
+        self.writer.uncounted.store(progress.lost_offsets(), Ordering::Relaxed);
         let (began, mut next, mut failure) =
             (core.now(), Next::After(Duration::ZERO), progress.failure());
         let is_due = began >= self.round_at
@@ -175,6 +183,7 @@ impl Work {
             let _turn = tables.rounds.acquire().await;
             let of_round;
             (next, of_round) = self.round(&image, topic, &progress).await?;
+            self.writer.uncounted.store(0, Ordering::Relaxed);
             failure = failure.or(of_round);
         }
         if is_due && failure.is_none() && !matches!(next, Next::Now) {
