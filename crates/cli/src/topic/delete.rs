@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use chronik_admin::{tables, tier, topics::delete_topics};
+use chronik_admin::tables::{self, TableStatus};
+use chronik_admin::{tier, topics::delete_topics};
 use chronik_client::{Client, Isolation, Topic};
 use clap::Args;
 
@@ -99,10 +100,7 @@ async fn effects(client: &Client, topics: &[Topic]) -> String {
             Some(groups) if groups.len() == 1 => format!(" Group {} is reading it.", list(&groups)),
             Some(groups) => format!(" Groups {} are reading it.", list(&groups)),
         };
-        let table = tables.iter().find(|table| table.name == *topic.name).map(|table| match (table.lag, &table.name) {
-            (Some(0), name) => format!(" Its table stays until `chronik table drop {name}`."),
-            (_, name) => format!(" Its table stays, but without the newest records; `chronik table sync {name}` adds them."),
-        });
+        let table = tables.iter().find(|table| table.name == *topic.name).and_then(fate_of);
         lines.push(format!(
             "Topic {} contains {records}{size}.{readers}{}",
             topic.name,
@@ -110,6 +108,17 @@ async fn effects(client: &Client, topics: &[Topic]) -> String {
         ));
     }
     lines.join("\n")
+}
+
+/// What becomes of a table without its topic; nothing if it belongs to an earlier topic with that name.
+fn fate_of(table: &TableStatus) -> Option<String> {
+    let (name, lacking) = (&table.name, " Its table stays, but without the newest records");
+    match (&*table.state, table.lag) {
+        ("no-topic", _) => None,
+        (_, Some(0)) => Some(format!(" Its table stays until `chronik table drop {name}`.")),
+        ("paused", _) => Some(format!("{lacking}, because it is paused.")),
+        _ => Some(format!("{lacking}; `chronik table sync {name}` adds them.")),
+    }
 }
 
 /// The result of a lookup; `None` if it fails or takes too long.
