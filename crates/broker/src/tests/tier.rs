@@ -259,10 +259,9 @@ pub(crate) async fn a_store_that_fails_loses_no_record_and_resets_no_consumer() 
     test.set_outage(true);
     let (end, store) = (test.append().await, &test.cluster.broker(1).features.tier.store);
     let has_moved = || (test.pointer().end, test.local_start(1)) != (uploaded.0, uploaded);
-    eventually("several failed rounds", || {
-        store.requests(Operation::Put).failed >= 12 || has_moved()
-    })
-    .await;
+    // If the newest trailer has left the cache, a round fails when it reads that.
+    let failed = || store.requests(Operation::Put).failed + store.requests(Operation::Get).failed;
+    eventually("several failed rounds", || failed() >= 12 || has_moved()).await;
     assert!(!has_moved());
     assert_eq!(
         (test.fetch(1, 0).await, test.causes()),
