@@ -9,6 +9,7 @@ use chronik_controller::{ApiError, TierChange};
 use chronik_core::tasks::Backoff;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::TierCatalog;
+use chronik_table::names::FileName;
 use chronik_tier::catalog::{Catalog, foreign, is_own, next_number};
 use chronik_tier::{Cause, CauseKind, names};
 use chronik_types::{ErrorCode, Monotonic, Uuid};
@@ -117,8 +118,10 @@ pub(super) async fn run(tier: &Arc<Tier>) {
         {
             listed_at = Some(now);
             result = refresh(tier).await;
-            if writes && result.is_ok() && tier.listing.lock().may_write(&tier.core.image()) {
-                let is_new = tier.listing.lock().without_own_since.is_some();
+            if writes
+                && result.is_ok()
+                && let Some(is_new) = prepare_write(tier)
+            {
                 result = write(tier, &mut unstored, is_new).await;
                 is_outdated &= result.is_err();
             }
@@ -126,6 +129,25 @@ pub(super) async fn run(tier: &Arc<Tier>) {
         }
         retry.wait(result.map_err(|cause| cause.text), tick).await;
     }
+}
+
+/// `None` if this broker must not write a catalog; otherwise whether any store may get it.
+fn prepare_write(tier: &Tier) -> Option<bool> {
+    let (image, own) = (tier.core.image(), tier.core.cluster_id);
+    let listing = tier.listing.lock();
+    if listing.may_write(&image) {
+        return Some(listing.without_own_since.is_some());
+    }
+    // A restore can begin before the first catalog is stored. The restored one then identifies the store.
+    let restore = image.tier_state().restore.as_ref()?;
+    let objects = image.pointers().filter_map(|pointer| Some(pointer.newest?.cluster_id.into()));
+    let files = image.tables().filter_map(|table| FileName::parse(&table.pointer.metadata_file));
+    let has_written = objects.chain(files.map(|file| file.cluster)).any(|id: Uuid| id == own);
+    if has_written || foreign(&image, &listing.catalogs).is_some() {
+        return None;
+    }
+    *tier.store.identity.lock() = Some(names::catalog(restore.cluster_id.into(), &restore.catalog));
+    Some(false)
 }
 
 /// Whether the store works, and its newest catalog is that of the image.
