@@ -88,6 +88,19 @@ pub(super) async fn put(tables: &Tables, files: Vec<(String, Bytes)>) -> Result<
     })
 }
 
+/// Checks that the store with the catalogs has these new files.
+pub(super) async fn confirm(tables: &Tables, names: &[String]) -> Result<(), Cause> {
+    if mutations::commit_table_before_put() {
+        return Ok(());
+    }
+    // In this order, a file in an empty mount point fails one of the two, whenever the store returns.
+    let store = &tables.tier.store;
+    store.confirm().await?;
+    let reads: Vec<_> =
+        names.iter().map(|name| store.get_checked(name, Some(0..1), |_| Ok(()))).collect();
+    stream::iter(reads).buffer_unordered(REQUESTS_MAX).try_collect().await
+}
+
 /// Stores files, and adds them to the changes.
 pub(super) async fn add(
     tables: &Tables,

@@ -421,13 +421,14 @@ impl Work {
         );
         if let Some(changes) = changes {
             let (committed, new);
+            let mut names: Vec<_> = changes.added.iter().map(|file| file.name.clone()).collect();
             let now_ms = tables.core.env.clock.wall().0;
             (committed, state) =
                 tables.compute(move || (state.commit(changes, &mut namer, now_ms), state)).await;
             (pointer, new) = committed.map_err(|error| error.to_string())?;
+            names.extend(new.iter().map(|(name, _)| name.clone()));
             files::put(tables, new).await?;
-            // An empty mount point must not pass for the store.
-            tables.tier.store.confirm().await.map_err(|cause| cause.text)?;
+            files::confirm(tables, &names).await.map_err(|cause| cause.text)?;
         }
         let commit = TableCommit { pointer: pointer.clone(), positions };
         // After an unknown outcome, the next commit starts from the image, and only one of the two is accepted.
