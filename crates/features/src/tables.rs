@@ -246,6 +246,11 @@ async fn catch_up_with_quorum(core: &Core) {
         .await;
 }
 
+/// Whether the restore of this cluster was allowed to skip records.
+fn is_restored_in_part(image: &MetadataImage) -> bool {
+    image.tier_state().restore.as_ref().is_some_and(|restore| restore.skips_missing)
+}
+
 /// Creates the tables of a catalog. A table is usually ahead of the backup of its topic.
 pub(crate) async fn restore(core: &Core, catalog: &MetadataImage) -> Result<(), ApiError> {
     let commits: Vec<_> = catalog.tables().flat_map(chronik_metadata::Table::to_commits).collect();
@@ -257,7 +262,8 @@ pub(crate) async fn restore(core: &Core, catalog: &MetadataImage) -> Result<(), 
             };
             *position = chronik_table::position::restored(
                 *position,
-                catalog.pointer(tp).map_or(0, |pointer| pointer.end),
+                catalog.pointer(tp).map(Arc::as_ref),
+                is_restored_in_part(catalog),
             );
         }
         send(core, TableChange::Restore(Box::new(commit))).await?;

@@ -1,10 +1,10 @@
 //! Positions: where a table continues to read a partition.
 
-use chronik_metadata::record::TablePosition;
+use chronik_metadata::record::{TablePosition, TierPointer};
 
 use crate::mutations;
 
-/// The `replica` of a restored position until its first read. Its `purged_end` is the restored end of the log.
+/// The `replica` of a restored position until its first read. The log can lack tombstones below its `purged_end`.
 const RESTORED: i32 = -1;
 
 /// The log of a leader.
@@ -20,8 +20,6 @@ pub struct LogState {
     pub lacks_epoch: bool,
     /// Compaction has removed tombstones below this offset.
     pub purged_end: i64,
-    /// Whether the topic is compacted.
-    pub is_compacted: bool,
     /// Whether the restore of the cluster was allowed to skip records.
     pub is_restored_in_part: bool,
 }
@@ -53,9 +51,8 @@ pub fn resume(position: Option<TablePosition>, log: &LogState, is_keyed: bool) -
     // Each replica removes tombstones at its own time, and has removed their values before.
     let is_same_log = (position.purged_end, position.replica) == (log.purged_end, log.replica);
     let is_restored = position.replica == RESTORED;
-    // A restored log does not know which ones it lacks.
-    let is_purged = log.purged_end > from && !is_same_log
-        || is_restored && log.is_compacted && position.purged_end > from;
+    let is_purged =
+        log.purged_end > from && !is_same_log || is_restored && position.purged_end > from;
     let misses_tombstones = is_keyed && is_purged && !mutations::ignore_table_purges();
     // A new read would remove the only copy of these rows.
     let has_own_rows =
@@ -83,10 +80,22 @@ pub fn after_read(
     TablePosition { partition, offset, epoch, purged_end, replica, has_own_rows }
 }
 
-/// The position in a partition that a restore has brought back up to `end`. Otherwise the table would skip new records.
+/// The position in a partition that is restored from `backup`. Above its end, the table would skip new records.
+/// `was_restored_in_part` is [`LogState::is_restored_in_part`] of the lost cluster.
 #[must_use]
-pub fn restored(position: TablePosition, end: i64) -> TablePosition {
-    let position = TablePosition { purged_end: end, replica: RESTORED, ..position };
+pub fn restored(
+    position: TablePosition,
+    backup: Option<&TierPointer>,
+    was_restored_in_part: bool,
+) -> TablePosition {
+    let (end, compacted_end) = backup.map_or((0, 0), |it| (it.end, it.compacted_end));
+    let position = TablePosition {
+        // A restored log does not know which tombstones it lacks. Compaction usually stays below the position.
+        purged_end: compacted_end.max(position.purged_end).min(end),
+        replica: RESTORED,
+        has_own_rows: position.has_own_rows || position.replica == RESTORED && was_restored_in_part,
+        ..position
+    };
     if position.offset > end && !mutations::keep_table_positions() {
         return TablePosition { offset: end, epoch: -1, has_own_rows: true, ..position };
     }

@@ -1,5 +1,7 @@
 //! The leader of a partition: compares a position with its log, and reads the committed batches after it.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use chronik_core::Core;
 use chronik_core::error::read_error_code;
@@ -7,6 +9,7 @@ use chronik_core::partition::Partition;
 use chronik_core::reader::isolation::IsolationLevel::ReadCommitted;
 use chronik_core::reader::remote;
 use chronik_log::{FetchedBatches, ReadError, ReadLimit, Visibility};
+use chronik_protocol::batch;
 use chronik_table::position::{LogState, Resumption, after_read, resume};
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
@@ -92,17 +95,24 @@ async fn read_partition(
         return Err(ErrorCode::OffsetNotAvailable);
     }
     let (stable_end, _) = ReadCommitted.readable_end(core, log).await?;
-    let (found, epoch_end) = Some(log.end_offset_for_epoch(epoch))
+    let (found, mut epoch_end) = Some(log.end_offset_for_epoch(epoch))
         .filter(|(_, end)| *end >= Offset::ZERO)
         .unwrap_or((epoch, log.end()));
+    // The log forgets epochs with their records, although the tier has these.
+    if let Some(position) = wanted.position.filter(|_| *left > 0 && epoch >= LeaderEpoch::ZERO)
+        && position.offset <= log.start().0
+        && epoch < log.epoch_at(log.start())
+    {
+        let offsets = partition.log_start().0..position.offset;
+        epoch_end = end_of_older_epoch(core, &partition, epoch, offsets).await?;
+    }
     let state = LogState {
         replica,
         start: partition.log_start().0,
         epoch_end: epoch_end.0,
         lacks_epoch: found < epoch,
         purged_end: log.position().purged.end.0,
-        is_compacted: core.partitions.settings_of(&image, topic).config.cleanup_policy.compact,
-        is_restored_in_part: image.tier_state().restore.as_ref().is_some_and(|it| it.skips_missing),
+        is_restored_in_part: super::is_restored_in_part(&image),
     };
     let resumed = resume(wanted.position, &state, request.is_keyed);
     let (from, end) = (Offset(resumed.from), stable_end.min(Offset(wanted.end)));
@@ -124,13 +134,37 @@ async fn read_partition(
         !resumed.has_diverged && wanted.position.is_some_and(|position| position.offset == next.0);
     let epoch = if is_unmoved { epoch } else { log.epoch_at(Offset(next.0 - 1)) };
     let (bytes, waiting_bytes) =
-        (batches.iter().map(|batch| batch.len() as u64).sum(), log.bytes_between(next, stable_end));
+        (batches.iter().map(|bytes| bytes.len() as u64).sum(), log.bytes_between(next, stable_end));
     // The log can already have the records of another leader.
     if partition.has_ended() {
         return Err(ErrorCode::NotLeaderOrFollower);
     }
     let read = result(resumed, wanted.partition, (next.0, epoch.0), &state);
     Ok((PartitionRead { stable_end: stable_end.0, bytes, waiting_bytes, ..read }, batches))
+}
+
+/// The first of these offsets that has a later epoch, or their end.
+async fn end_of_older_epoch(
+    core: &Core,
+    partition: &Partition,
+    epoch: LeaderEpoch,
+    mut offsets: Range<i64>,
+) -> Result<Offset, ErrorCode> {
+    // Usually, the last one decides.
+    let mut probe = offsets.end - 1;
+    while !offsets.is_empty() {
+        let limit = ReadLimit { max_bytes: 1, end: partition.log.start(), at_least_one: true };
+        let bytes = fetch(core, partition, Offset(probe), limit).await?.chunks.concat();
+        let mut headers = batch::batches(&bytes).map_while(Result::ok).map(|(header, _)| header);
+        let header = headers.find(|header| header.next_offset().0 > probe);
+        if header.ok_or(ErrorCode::OffsetNotAvailable)?.leader_epoch > epoch {
+            offsets.end = probe;
+        } else {
+            offsets.start = probe + 1;
+        }
+        probe = offsets.start + (offsets.end - offsets.start) / 2;
+    }
+    Ok(Offset(offsets.end))
 }
 
 /// Reads from the log or the tier.

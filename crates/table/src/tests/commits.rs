@@ -1,7 +1,7 @@
 //! Rounds and maintenance against a model, the stored formats, and positions.
 
 use chronik_metadata::MetadataImage;
-use chronik_metadata::record::{Change, TableCommit, TablePosition};
+use chronik_metadata::record::{Change, TableCommit, TablePosition, TierPointer};
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 
@@ -344,27 +344,36 @@ fn a_position_follows_gaps_divergences_and_purges() {
         [1, 2].map(|replica| resume(Some(within), &LogState { replica, ..purged }, true)),
         [from(9), restart]
     );
-    let (behind, compacted) = (restored(at(9), 10), LogState { is_compacted: true, ..log });
+    let behind = restored_to(at(9), 10, false);
     assert_eq!(
-        [false, true].map(|is_keyed| resume(Some(behind), &compacted, is_keyed)),
+        [false, true].map(|is_keyed| resume(Some(behind), &log, is_keyed)),
         [from(9), restart]
     );
-    assert_eq!(resume(Some(behind), &log, true), from(9));
-    assert_eq!(resume(Some(restored(at(9), 9)), &compacted, true), from(9));
+    assert_eq!(resume(Some(restored_to(at(9), 9, false)), &log, true), from(9));
+    // A new read would need the schemas of the old records, which the backup can lack.
+    let held = TierPointer { end: 15, compacted_end: 9, ..TierPointer::default() };
+    assert_eq!(resume(Some(restored(at(9), Some(&held), false)), &log, true), from(9));
+}
+
+/// The whole backup is compacted.
+fn restored_to(position: TablePosition, end: i64, was_restored_in_part: bool) -> TablePosition {
+    let backup = TierPointer { end, compacted_end: end, ..TierPointer::default() };
+    restored(position, Some(&backup), was_restored_in_part)
 }
 
 #[test]
 fn a_partition_with_rows_that_the_log_has_lost_is_not_read_again() {
-    let log = LogState { replica: 1, epoch_end: 20, is_compacted: true, ..LogState::default() };
+    let log = LogState { replica: 1, epoch_end: 20, ..LogState::default() };
     let (purged, in_part) =
         (LogState { purged_end: 30, ..log }, LogState { is_restored_in_part: true, ..log });
     let at = |offset| TablePosition { offset, ..TablePosition::default() };
     for (position, first, from) in [
         (at(25), log, 20),
         (at(25), purged, 20),
-        (restored(at(9), 5), log, 5),
-        (restored(at(9), 9), in_part, 9),
-        (restored(at(9), 10), in_part, 9),
+        (restored_to(at(9), 5, false), log, 5),
+        (restored_to(at(9), 9, false), in_part, 9),
+        (restored_to(at(9), 10, false), in_part, 9),
+        (restored_to(restored_to(at(9), 10, false), 10, true), log, 9),
     ] {
         let read = |position, log: &LogState| {
             let resumed = resume(Some(position), log, true);
@@ -374,6 +383,6 @@ fn a_partition_with_rows_that_the_log_has_lost_is_not_read_again() {
         let (next, later) = (read(position, &first).0, LogState { purged_end: 40, ..log });
         let (after_purge, is_reported) = read(next, &later);
         assert!(is_reported && !read(after_purge, &later).1);
-        assert!(read(restored(next, from + 1), &log).1);
+        assert!(read(restored_to(next, from + 1, false), &log).1);
     }
 }
