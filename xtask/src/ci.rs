@@ -136,6 +136,12 @@ const SOAK: Lane = &[
          collect_new_topic,keep_offsets_above_final",
     ),
     Stage::new(
+        "table-mutations",
+        60,
+        "cargo xtask sim --with faults,tables --groups none --detect commit_table_before_put,add_aborted_rows,skip_table_holds,\
+         skip_table_epoch,keep_table_positions,merge_ignores_deletes",
+    ),
+    Stage::new(
         "mirror-mutations",
         60,
         "cargo xtask sim --with faults,mirror --groups none --detect begin_epoch_while_copying,count_producer_ids_from_zero,\

@@ -32,8 +32,8 @@ const PARTS: [(Part, &str, f64); 10] = [
     (Part::HalfFailures, "half-failures", 0.15),
     (Part::Schemas, "schemas", 0.25),
     (Part::Tier, "tier", 0.3),
-    // Of the seeds that have a store. None until its checks are validated.
-    (Part::Tables, "tables", 0.0),
+    // Of the seeds that have a store.
+    (Part::Tables, "tables", 0.5),
     (Part::Mirror, "mirror", 0.2),
     (Part::Defaults, "defaults", 0.15),
     (Part::WriteCaching, "write-caching", 0.2),
