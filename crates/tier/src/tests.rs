@@ -13,7 +13,7 @@ use chronik_types::mutations::is_detected_by;
 use chronik_types::{Monotonic, Offset, Timestamp, TopicId, TopicPartition, Uuid};
 use proptest::prelude::*;
 
-use super::catalog::{Catalog, due_base, foreign, is_decided};
+use super::catalog::{Catalog, due_base, foreign, is_decided, to_restore};
 use super::names::ObjectName;
 use super::*;
 
@@ -178,6 +178,16 @@ fn a_catalog_of_a_clone_is_foreign_until_a_claim_or_the_next_base() {
     assert_eq!((foreign(&state(0, 2), &listed), foreign(&state(3, 0), &listed)), (None, None));
     let base = |first, now_ms| due_base(&state(first, 0), &listed, now_ms, Duration::from_secs(4));
     assert_eq!([base(0, 5_500), base(0, 6_500), base(2, 6_500)], [None, Some(own[1]), None]);
+}
+
+#[test]
+fn a_restore_takes_the_last_catalog_also_after_a_clock_was_ahead() {
+    let listed = [(1, 100), (2, 9_000), (3, 300), (4, 400), (1_004, 100)]
+        .map(|(number, time_ms)| TierCatalog { number, time_ms, random: 0 });
+    let selected = |at_ms| to_restore(&listed, at_ms).map(|catalog| catalog.number);
+    assert_eq!(selected(None), Some(4));
+    let times = [99, 100, 399, 400, 9_000].map(Some);
+    assert_eq!(times.map(selected), [None, Some(1), Some(3), Some(4), Some(2)]);
 }
 
 #[test]

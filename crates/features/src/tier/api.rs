@@ -17,6 +17,7 @@ use chronik_protocol::messages::{
     TierProbe,
 };
 use chronik_security::acl;
+use chronik_tier::catalog::to_restore;
 use chronik_tier::{Cause, CauseKind};
 use chronik_types::{ErrorCode, TopicPartition, Uuid};
 
@@ -215,12 +216,12 @@ async fn list_catalogs(
     };
     let calls: Vec<_> = clusters.iter().map(|id| catalogs::list(tier, *id)).collect();
     let mut described = Vec::new();
-    for (id, mut listed) in
+    for (id, listed) in
         clusters.iter().zip(futures_util::future::try_join_all(calls).await.map_err(store_error)?)
     {
-        listed.sort_by_key(|catalog| catalog.time_ms);
-        let omitted = if cluster.is_empty() { listed.len().saturating_sub(1) } else { 0 };
-        described.extend(listed.iter().skip(omitted).map(|catalog| wire_catalog(*id, catalog)));
+        let newest = to_restore(&listed, None);
+        let shown = listed.iter().filter(|one| !cluster.is_empty() || Some(*one) == newest);
+        described.extend(shown.map(|catalog| wire_catalog(*id, catalog)));
     }
     Ok(described)
 }
@@ -344,10 +345,8 @@ async fn begin_restore(
     request: &AlterTierRequest<'_>,
     image: &MetadataImage,
 ) -> Result<AlterTierResponse<'static>, ApiError> {
-    let (cluster, at_ms) = (
-        cluster_id(&request.cluster_id)?,
-        if request.at_ms < 0 { i64::MAX } else { request.at_ms },
-    );
+    let (cluster, at_ms) =
+        (cluster_id(&request.cluster_id)?, (request.at_ms >= 0).then_some(request.at_ms));
     let mut selected = restore::select(tier, cluster, at_ms).await?;
     let (begun, skips) =
         (image.tier_state().restore.as_ref(), request.action == AlterTierRequest::RESTORE_REST);

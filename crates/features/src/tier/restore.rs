@@ -21,7 +21,7 @@ use chronik_core::controller::client::{ITEMS_PER_REQUEST, split_by_weight};
 use chronik_metadata::record::{RestoreState, TakenOver, TierKind, TierPointer, TierRestore};
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_mirror::{SourceSetting, settings_to_copy};
-use chronik_tier::catalog::Catalog;
+use chronik_tier::catalog::{Catalog, to_restore};
 use chronik_tier::{Cause, CauseKind};
 use chronik_types::internal_topics::{
     CONSUMER_OFFSETS, SCHEMAS, TRANSACTION_STATE, is_internal_log,
@@ -57,23 +57,26 @@ pub(crate) fn restored_topics(image: &MetadataImage) -> impl Iterator<Item = &Ar
 }
 
 /// Reads the newest catalog of `cluster` up to a time. A repetition selects the catalog of the running restore.
-pub(crate) async fn select(tier: &Tier, cluster: Uuid, at_ms: i64) -> Result<Selected, ApiError> {
+pub(crate) async fn select(
+    tier: &Tier,
+    cluster: Uuid,
+    at_ms: Option<i64>,
+) -> Result<Selected, ApiError> {
     if cluster == tier.core.cluster_id {
         let message = "A restored cluster needs a new ID. Start an empty one without cluster.id, or with another value.";
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
     }
     let image = tier.core.image();
     let begun = image.tier_state().restore.as_ref();
-    let begun = begun
-        .filter(|begun| Uuid::from(begun.cluster_id) == cluster && begun.catalog.time_ms <= at_ms);
+    let begun = begun.filter(|begun| {
+        Uuid::from(begun.cluster_id) == cluster
+            && at_ms.is_none_or(|at| begun.catalog.time_ms <= at)
+    });
     let listed = catalogs::list(tier, cluster).await.map_err(store_error)?;
-    let newest = listed
-        .iter()
-        .filter(|one| one.time_ms <= at_ms)
-        .max_by_key(|one| (one.time_ms, std::cmp::Reverse(one.number)));
+    let newest = to_restore(&listed, at_ms);
     let catalog = match begun {
         Some(begun)
-            if at_ms == i64::MAX
+            if at_ms.is_none()
                 || newest.is_none_or(|newest| newest.time_ms == begun.catalog.time_ms) =>
         {
             Some(&begun.catalog)

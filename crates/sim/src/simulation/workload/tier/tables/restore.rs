@@ -31,7 +31,7 @@ impl Originals {
     /// Reads them before the restore.
     pub fn read(tier: &Tier, store: &SimStore, cluster: Uuid) -> Self {
         let mut snapshots = Vec::new();
-        for table in watch::latest_in_time(store, cluster) {
+        for table in watch::newest(store, cluster) {
             trace::check(watch::read(tier, store, table).map(|snapshot| snapshots.push(snapshot)));
         }
         Self { store: store.clone(), cluster, snapshots }

@@ -1,6 +1,5 @@
 //! Reads the tables of each new catalog, and checks what needs no knowledge of the logs.
 
-use std::cmp::Reverse;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -53,13 +52,6 @@ fn tables_in(store: &SimStore, cluster: Uuid, catalog: &TierCatalog) -> Vec<Tabl
 /// The tables in the newest catalog of a cluster.
 pub(super) fn newest(store: &SimStore, cluster: Uuid) -> Vec<Table> {
     let last = store.names().iter().rev().find_map(|name| names::parse_catalog(cluster, name));
-    last.map(|catalog| tables_in(store, cluster, &catalog)).unwrap_or_default()
-}
-
-/// The tables in the catalog that a restore selects. After a clock was set back, that is not the newest one.
-pub(super) fn latest_in_time(store: &SimStore, cluster: Uuid) -> Vec<Table> {
-    let all = store.names().into_iter().filter_map(|name| names::parse_catalog(cluster, &name));
-    let last = all.max_by_key(|catalog| (catalog.time_ms, Reverse(catalog.number)));
     last.map(|catalog| tables_in(store, cluster, &catalog)).unwrap_or_default()
 }
 
