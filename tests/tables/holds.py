@@ -55,6 +55,20 @@ def run(environment):
         check(readers, "trimmed", [{"number": number} for number in range(4, 10)])
         expect("the lost offsets", [cluster.status(topic)["lost_offsets"] for topic in [*CONFIGS, "trimmed"]], [0, 0, 4])
         cluster.await_problem("table_gap")
+        check_deletion(cluster, "Its table stays until `chronik table drop trimmed`.")
+        with proxy.failing("hanging"):
+            cluster.write("trimmed", objects([{"number": 10}]))
+            # The upload has a longer time limit than the requests that show the fault.
+            cluster.await_table("the cause of a round that hangs", "trimmed", lambda status: "within 10 s" in (status["cause"] or ""))
+            cluster.await_problem("table_stopped")
+            check_deletion(cluster, "without the newest records; `chronik table sync trimmed` adds them.")
+            cluster.run("topic", "alter", "trimmed", "-c", "table.enable=false")
+            check_deletion(cluster, "without the newest records, because it is paused.")
+
+
+def check_deletion(cluster, sentence):
+    shown = cluster.run("topic", "delete", "trimmed", "--dry-run")
+    expect(f"whether {shown!r} has {sentence!r}", sentence in shown, True)
 
 
 def first_offset(cluster, topic):

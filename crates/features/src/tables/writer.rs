@@ -91,6 +91,10 @@ impl Writer {
         self.failure.lock().clone()
     }
 
+    fn set_failure(&self, since: Monotonic, cause: Option<&String>) {
+        *self.failure.lock() = cause.map(|cause| (since, cause.trim_end_matches('.').to_owned()));
+    }
+
     /// The offsets that the table has lacked at the last check.
     pub fn lag(&self) -> Option<i64> {
         *self.lag.lock()
@@ -128,8 +132,7 @@ impl Work {
         loop {
             let next = self.attempt().await;
             let since = self.writer.failure().map_or(core.now(), |(since, _)| since);
-            *self.writer.failure.lock() =
-                next.as_ref().err().map(|cause| (since, cause.trim_end_matches('.').to_owned()));
+            self.writer.set_failure(since, next.as_ref().err());
             match next {
                 Ok(Next::Now) => backoff.reset(),
                 Ok(Next::After(pause)) => {
@@ -146,17 +149,21 @@ impl Work {
         }
     }
 
-    /// A step during which an earlier failure does not pass for the present cause.
+    /// A step. While it is slow, it has the present cause instead of an earlier one.
     async fn attempt(&mut self) -> Result<Next, String> {
-        let (writer, mut step) = (Arc::clone(&self.writer), pin!(self.step()));
-        if let Ok(next) = tokio::time::timeout(SLOW_STEP, &mut step).await {
-            return next;
+        let (tables, writer) = (Arc::clone(&self.tables), Arc::clone(&self.writer));
+        let (began, earlier, mut step) = (tables.core.now(), writer.failure(), pin!(self.step()));
+        let since = earlier.as_ref().map_or(began, |(since, _)| *since);
+        let waits = earlier.map(|(_, cause)| {
+            format!("a round waits for the store or for spare CPU time; before that, {cause}")
+        });
+        loop {
+            if let Ok(next) = tokio::time::timeout(SLOW_STEP, &mut step).await {
+                return next;
+            }
+            let cause = tables.tier.store.failure().map(|cause| cause.text);
+            writer.set_failure(since, cause.as_ref().or(waits.as_ref()));
         }
-        if let Some((_, cause)) = &mut *writer.failure.lock() {
-            *cause =
-                format!("a round waits for the store or for spare CPU time; before that, {cause}");
-        }
-        step.await
     }
 
     async fn step(&mut self) -> Result<Next, String> {
