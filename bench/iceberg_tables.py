@@ -14,9 +14,12 @@ import rig
 import store  # type: ignore[import-not-found]
 from confluent_kafka import Producer  # type: ignore[import-not-found]
 from iceberg_sink import Sink
+from runner.common import await_state
 from tables import DuckDb  # type: ignore[import-not-found]
 
 RECORDS = 2_000_000
+# The default size of the queue of the producer.
+QUEUE_RECORDS = 100_000
 # A day with the default interval.
 COMMITS = 1440
 QUERY = "SELECT country, count(*), sum(amount), max(note) FROM c.topics.{} GROUP BY country"
@@ -36,13 +39,15 @@ def orders(count: int) -> Iterator[tuple[str, str]]:
 def fill(broker: rig.Broker, topic: str, count: int = RECORDS, before_commit: Callable[[], object] = lambda: None) -> None:
     """In one transaction, so that a running reader finds a backlog."""
     producer = Producer({
-        "bootstrap.servers": broker.address, "queue.buffering.max.messages": count, "linger.ms": 100, "log_level": 0,
+        "bootstrap.servers": broker.address, "linger.ms": 100, "log_level": 0,
         "transactional.id": "fill", "transaction.timeout.ms": 600_000,
     })
     producer.init_transactions()
     producer.begin_transaction()
-    for key, value in orders(count):
+    for number, (key, value) in enumerate(orders(count), 1):
         producer.produce(topic, value, key)
+        if number % QUEUE_RECORDS == 0:
+            producer.flush()
     producer.flush()
     before_commit()
     producer.commit_transaction()
@@ -102,22 +107,26 @@ def baseline(table: rig.Table, folder: Path, libraries: Path) -> None:
 
 def producer_latency(table: rig.Table, folder: Path) -> None:
     def p99() -> float:
-        output = rig.client(broker, "bench", "produce", "other", "--rate", 1000, "--for", "3s", "--warm-up", "500ms", "-y")
+        output = rig.client(broker, "bench", "produce", "other", "--rate", 1000, "--for", "10s", "--warm-up", "500ms", "-y")
         return float(json.loads(output)["latency_ms"]["p99"])
 
-    with store.Store(folder / "minio") as minio, store.Proxy(minio) as proxy, running(folder / "broker", proxy.settings) as broker:
-        for topic in "orders", "other":
-            rig.client(broker, "topic", "create", topic)
-        fill(broker, "orders", 3 * RECORDS)
-        rig.await_quiet_disk(folder)
-        before = p99()
-        enable(broker, "orders")
-        during = p99()
-        with proxy.failing("hanging"):
-            hanging = p99()
-        if not proxy.affected:
-            sys.exit("the table was current before the end of the measurement")
-        sync(broker, "orders", 3 * RECORDS)
+    with store.Store(folder / "minio") as minio, store.Proxy(minio) as proxy:
+        with running(folder / "broker", proxy.settings) as broker:
+            for topic in "orders", "other":
+                rig.client(broker, "topic", "create", topic)
+            fill(broker, "orders", 3 * RECORDS)
+        # A new process has no work left from these records, which would raise the first figure.
+        with running(folder / "broker", proxy.settings) as broker:
+            rig.await_quiet_disk(folder)
+            before = p99()
+            enable(broker, "orders")
+            during = p99()
+            with proxy.failing("hanging"):
+                if not json.loads(rig.client(broker, "table", "status"))[0]["lag"]:
+                    sys.exit("the table was current before the end of the measurement")
+                await_state("a request that hangs", lambda: proxy.affected, 120)
+                hanging = p99()
+            sync(broker, "orders", 3 * RECORDS)
     table.add("1,000 records/s to another topic, acks=all: p99", "ms", before)
     table.add("p99 during a backlog / without a table", "×", during / before)
     table.add("p99 while the store hangs / without a table", "×", hanging / before)
