@@ -37,10 +37,12 @@ impl Test {
         eventually("local retention", || self.local_start(1) == end).await;
     }
 
-    /// Empties the caches. Without the flush, deleted records could be back.
+    /// Empties the caches. Without the shutdown, a new log start could be lost, and deleted records would be back.
     async fn restart(&mut self) {
         let storage = self.cluster.broker(1).storage.clone();
-        chronik_env::blocking(move || storage.flush_all()).await.unwrap();
+        chronik_env::blocking(move || storage.flush_all().map(|()| storage.shutdown()))
+            .await
+            .unwrap();
         self.cluster.power_cut(1).await;
         self.cluster.start_node(1).await;
         let tier = &self.cluster.broker(1).features.tier;
