@@ -33,7 +33,8 @@ def keys_after_missed_tombstone(cluster, key):
     def is_purged():
         """Further records close the segments."""
         cluster.write("prices", [{"key": "other", "value": "{}"}])
-        records.flush(cluster.nodes[0])
+        for node in cluster.nodes:
+            records.flush(node)
         return all(found != key for _, found, _ in records.read(cluster, "prices"))
     await_state("the removal of the tombstone", is_purged, TIMEOUT_S, every_s=0.2)
     cluster.run("topic", "alter", "prices", "-c", "table.enable=true")

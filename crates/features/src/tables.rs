@@ -5,6 +5,7 @@
 //! | the writer of a table | rounds, merges, commits | `writer`, `round`, `files` |
 //! | each partition leader | reads for writers | `leader` |
 //! | each broker | the catalog, commands | `catalog`, `api`, `progress` |
+//! | the repair of a log or a tier | records that an operator gives up | `given_up` |
 //! | the collector of the tier | all deletions | `collector` |
 //!
 //! **Invariants**
@@ -18,6 +19,7 @@ pub mod api;
 mod catalog;
 pub(crate) mod collector;
 mod files;
+pub(crate) mod given_up;
 mod leader;
 pub mod messages;
 mod progress;

@@ -1,5 +1,7 @@
 //! Positions: where a table continues to read a partition.
 
+use std::ops::Range;
+
 use chronik_metadata::record::{TablePosition, TierPointer};
 
 use crate::mutations;
@@ -70,14 +72,37 @@ pub fn resume(position: Option<TablePosition>, log: &LogState, is_keyed: bool) -
 /// The position after a read up to `offset`.
 #[must_use]
 pub fn after_read(
-    partition: i32,
+    before: TablePosition,
     (offset, epoch): (i64, i32),
     log: &LogState,
-    has_own_rows: bool,
 ) -> TablePosition {
     let (purged_end, replica) =
         if log.purged_end > offset { (log.purged_end, log.replica) } else { (0, 0) };
-    TablePosition { partition, offset, epoch, purged_end, replica, has_own_rows }
+    TablePosition { offset, epoch, purged_end, replica, ..before }
+}
+
+/// The position in a log whose records at these offsets are about to become placeholders. A repetition changes nothing.
+#[must_use]
+pub fn give_up(position: TablePosition, offsets: &Range<i64>) -> TablePosition {
+    let has_own_rows = position.has_own_rows || offsets.start < position.offset;
+    let unread = [offsets.clone(), position.given_up_start..position.given_up_end]
+        .map(|range| range.start.max(position.offset)..range.end);
+    let ranges = unread.into_iter().filter(|range| !range.is_empty());
+    let all = ranges.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end)).unwrap_or(0..0);
+    TablePosition { has_own_rows, given_up_start: all.start, given_up_end: all.end, ..position }
+}
+
+/// The position without the given up offsets that it has passed, so that a new read does not count them again.
+#[must_use]
+pub fn to_commit(position: TablePosition) -> TablePosition {
+    give_up(position, &(position.offset..position.offset))
+}
+
+/// How many offsets of a placeholder are lost. The others stand for records that compaction has removed.
+#[must_use]
+pub fn lost_among(position: &TablePosition, offsets: &Range<i64>) -> u64 {
+    let start = offsets.start.max(position.given_up_start);
+    (offsets.end.min(position.given_up_end) - start).max(0).cast_unsigned()
 }
 
 /// The position in a partition that is restored from `backup`. Above its end, the table would skip new records.

@@ -543,6 +543,8 @@ fn table_samples(version: u32) -> Vec<Sample> {
             purged_end: 4,
             replica: 5,
             has_own_rows: true,
+            given_up_start: 6,
+            given_up_end: 7,
         },
     );
     let partitions = vec![PartitionRequest {

@@ -8,8 +8,9 @@ use chronik_controller::{
     RECOVERY_LEVEL, Request, ResourceName, Response, TableChange, UpdateFeatures,
 };
 use chronik_env::store::{SimStore, StoreErrorKind, StoreFaults};
-use chronik_features::tier::{TierLimits, TierOptions};
+use chronik_features::tier::{TierLimits, TierOptions, repair};
 use chronik_metadata::record::{TableCommit, TablePointer};
+use chronik_protocol::batch::batches;
 use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::AlterTableRequest;
 use chronik_types::{BrokerId, ErrorCode, Offset, TopicPartition};
@@ -205,6 +206,32 @@ async fn a_table_reads_the_tier_and_holds_its_retention() {
     test.set_outage(false);
     test.await_rows(80).await;
     eventually("retention", || test.start_on(1) == 80).await;
+    test.cluster.stop().await;
+}
+
+#[tokio::test]
+async fn unread_objects_that_are_given_up_are_a_gap() {
+    let test =
+        Test::start(1, NEVER, &[("remote.storage.enable", "true"), ("local.retention.bytes", "0")])
+            .await;
+    let (broker, image) = (test.cluster.broker(1), || test.cluster.controller.image());
+    eventually("the position", || image().table("t").unwrap().position(0).is_some()).await;
+    test.set("table.enable", "false").unwrap();
+    eventually("the pause", || broker.image().topics().eq(image().topics())).await;
+    test.append().await;
+    eventually("local retention", || broker.storage.log(test.tp).unwrap().start() == Offset(80))
+        .await;
+    let has_records = |name: &&String| {
+        batches(&test.store.object(name).unwrap()).next().is_some_and(|first| first.is_ok())
+    };
+    test.store.names().iter().filter(has_records).for_each(|name| test.store.remove(name));
+    for _ in 0..2 {
+        assert_eq!(repair::give_up(&broker.features.tier, test.tp, 0..80).await.unwrap(), []);
+    }
+    test.set("table.enable", "true").unwrap();
+    test.append().await;
+    test.await_rows(80).await;
+    assert_eq!(test.pointer().lost_offsets, 80);
     test.cluster.stop().await;
 }
 

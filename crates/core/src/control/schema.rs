@@ -119,7 +119,9 @@ messages! {
     struct AlterTable { 1 = broker_id, 2 = broker_epoch, 3 = change }
     enum TableChange { 1 = Commit(commit), 2 = Restore(commit), 3 = Drop { name, table_id }, 4 = TokenKey(key) }
     struct TableTokenKey { 1 = key }
-    struct TablePosition { 1 = partition, 2 = offset, 3 = epoch, 4 = purged_end, 5 = replica, 6 = has_own_rows }
+    struct TablePosition {
+        1 = partition, 2 = offset, 3 = epoch, 4 = purged_end, 5 = replica, 6 = has_own_rows, 7 = given_up_start, 8 = given_up_end,
+    }
     struct AlterTier { 1 = broker_id, 2 = broker_epoch, 3 = change }
     enum TierChange {
         1 = Pointers(updates),

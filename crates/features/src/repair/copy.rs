@@ -13,6 +13,7 @@ use futures_util::stream::FuturesUnordered;
 
 use crate::repair::messages::{self, READ_BYTES_MAX};
 use crate::repair::{Obstacle, Repairs};
+use crate::tables::given_up;
 
 /// The time limit for a response. Without an index, the replica reads its segment from the start.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -139,7 +140,13 @@ impl<'b> SegmentCopy<'b> {
                     let lost = needed.start..found.as_ref().map_or(needed.end, |(at, _)| *at);
                     if scope == RepairScope::Skip && !lost.is_empty() {
                         if self.unavailable.is_some() || !self.may_skip(&lost) {
-                            break Err(RepairError::NoCopy);
+                            break Err(self.obstacle(RepairError::NoCopy, scope));
+                        }
+                        let (tp, offsets) = (self.log.partition(), lost.start.0..lost.end.0);
+                        if let Err(cause) =
+                            given_up::announce(&self.repairs.core, tp, offsets).await
+                        {
+                            break Err(Obstacle::Failed(cause));
                         }
                         self.skipped.push(lost);
                     }
@@ -149,12 +156,12 @@ impl<'b> SegmentCopy<'b> {
                     input = found.map_or(Input::GiveUp(needed.end), |(_, input)| input);
                 }
                 Ok(RepairStep::Finished) => break Ok(()),
-                Err(error) => break Err(error),
+                Err(error) => break Err(self.obstacle(error, scope)),
             }
         };
         // Removes temporary files.
         chronik_env::blocking(move || drop(repair)).await;
-        result.map_err(|error| self.obstacle(error, scope))
+        result
     }
 
     /// Without compaction, a placeholder stands for records that were skipped on another replica.

@@ -9,6 +9,7 @@ use chronik_core::partition::Partition;
 use chronik_core::reader::isolation::IsolationLevel::ReadCommitted;
 use chronik_core::reader::remote;
 use chronik_log::{FetchedBatches, ReadError, ReadLimit, Visibility};
+use chronik_metadata::record::TablePosition;
 use chronik_protocol::batch;
 use chronik_table::position::{LogState, Resumption, after_read, resume};
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
@@ -36,12 +37,17 @@ pub(super) async fn read(core: &Core, request: &ReadForTable) -> (Reads, Vec<Byt
 
 fn result(
     resumed: Resumption,
-    partition: i32,
+    wanted: &PartitionRequest,
     next: (i64, i32),
     state: &LogState,
 ) -> PartitionRead {
     let Resumption { from, lost, has_diverged, has_own_rows, restarts } = resumed;
-    let (next, purged_end) = (after_read(partition, next, state, has_own_rows), state.purged_end);
+    let before = TablePosition {
+        partition: wanted.partition,
+        has_own_rows,
+        ..wanted.position.unwrap_or_default()
+    };
+    let (next, purged_end) = (after_read(before, next, state), state.purged_end);
     PartitionRead {
         from,
         lost,
@@ -75,12 +81,7 @@ async fn read_partition(
     {
         let state = LogState { replica, ..LogState::default() };
         return Ok((
-            result(
-                resume(wanted.position, &state, request.is_keyed),
-                wanted.partition,
-                (0, -1),
-                &state,
-            ),
+            result(resume(wanted.position, &state, request.is_keyed), wanted, (0, -1), &state),
             Vec::new(),
         ));
     }
@@ -139,7 +140,7 @@ async fn read_partition(
     if partition.has_ended() {
         return Err(ErrorCode::NotLeaderOrFollower);
     }
-    let read = result(resumed, wanted.partition, (next.0, epoch.0), &state);
+    let read = result(resumed, wanted, (next.0, epoch.0), &state);
     Ok((PartitionRead { stable_end: stable_end.0, bytes, waiting_bytes, ..read }, batches))
 }
 

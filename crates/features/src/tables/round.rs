@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use chronik_metadata::record::{TableCommit, TablePosition};
 use chronik_protocol::batch::{self, BatchError};
-use chronik_table::position::{LogState, after_read};
+use chronik_table::position::{LogState, after_read, lost_among};
 use chronik_table::{Batch, Record};
 use chronik_types::{BrokerId, ErrorCode, PartitionId, TopicId};
 
@@ -209,9 +209,10 @@ impl Round {
                     .add(&row, &mut self.schemas)
                     .map_err(|error| Fault::Other(error.to_string()))?;
             }
-            let position =
-                after_read(partition, (end, header.leader_epoch.0), &log, next.has_own_rows);
-            self.positions.insert(partition, position);
+            if header.is_placeholder() {
+                self.lost_offsets += lost_among(&next, &(header.base_offset.0.max(from)..end));
+            }
+            self.positions.insert(partition, after_read(next, (end, header.leader_epoch.0), &log));
             let length = whole.len();
             drop(records);
             drop(bytes.split_to(length));

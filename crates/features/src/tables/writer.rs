@@ -15,7 +15,7 @@ use chronik_metadata::record::{TableCommit, TablePointer, TablePosition};
 use chronik_metadata::{MetadataImage, Topic};
 use chronik_table::maintenance::{self, Rules, Task};
 use chronik_table::names::Namer;
-use chronik_table::{Batch, Changes, Decoder, Encoded, State};
+use chronik_table::{Batch, Changes, Decoder, Encoded, State, position};
 use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{Monotonic, PartitionId, TopicId, Uuid};
 use parking_lot::Mutex;
@@ -365,7 +365,7 @@ impl Work {
                 state,
                 namer,
                 has_changes.then_some(changes),
-                positions.into_values().collect(),
+                positions.into_values().map(position::to_commit).collect(),
             )
             .await?;
         }

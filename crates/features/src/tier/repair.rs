@@ -71,6 +71,10 @@ pub(super) async fn run(tier: &Tier, led: &LeaderTier, given_up: Range<i64>) -> 
         led.state.lock().unrepaired = offsets(&damage);
         return Ok(());
     }
+    if !repair.given_up.is_empty() {
+        crate::tables::given_up::announce(&tier.core, partition.tp, repair.given_up.clone())
+            .await?;
+    }
     let new = repair.finish().await?;
     replace(tier, partition, new.clone()).await?;
     let now = pointer_of(partition)

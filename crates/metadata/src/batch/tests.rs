@@ -432,7 +432,7 @@ fn the_records_of_tables_match_their_golden_file() {
         epoch: -1,
         purged_end: 3,
         replica: 4,
-        has_own_rows: false,
+        ..TablePosition::default()
     };
     let commit = |position| {
         Change::TableCommit(Box::new(TableCommit {
@@ -443,6 +443,10 @@ fn the_records_of_tables_match_their_golden_file() {
     for (sample, change) in [
         ("record 35", commit(position)),
         ("record 35 with own rows", commit(TablePosition { has_own_rows: true, ..position })),
+        (
+            "record 35 with given up offsets",
+            commit(TablePosition { given_up_start: 5, given_up_end: 6, ..position }),
+        ),
         ("record 36", Change::RemoveTable(RemoveTable { name: "orders".into() })),
         ("record 37", Change::TableTokenKey(TableTokenKey { key: vec![1, 2] })),
     ] {

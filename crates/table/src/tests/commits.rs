@@ -7,7 +7,9 @@ use rand::{Rng as _, SeedableRng as _};
 
 use super::*;
 use crate::names::FileName;
-use crate::position::{LogState, Resumption, after_read, restored, resume};
+use crate::position::{
+    LogState, Resumption, after_read, give_up, lost_among, restored, resume, to_commit,
+};
 
 #[test]
 fn a_table_equals_its_model_through_rounds_and_merges() {
@@ -335,7 +337,7 @@ fn a_position_follows_gaps_divergences_and_purges() {
     assert_eq!(resume(Some(at(9)), &other, false), diverged(9));
     let purged = LogState { purged_end: 10, ..log };
     let (restart, within) =
-        (Resumption { restarts: true, ..from(2) }, after_read(0, (9, 0), &purged, false));
+        (Resumption { restarts: true, ..from(2) }, after_read(at(0), (9, 0), &purged));
     assert_eq!(
         [false, true].map(|is_keyed| resume(Some(at(9)), &purged, is_keyed)),
         [from(9), restart]
@@ -370,6 +372,7 @@ fn a_partition_with_rows_that_the_log_has_lost_is_not_read_again() {
     for (position, first, from) in [
         (at(25), log, 20),
         (at(25), purged, 20),
+        (give_up(at(9), &(8..9)), log, 9),
         (restored_to(at(9), 5, false), log, 5),
         (restored_to(at(9), 9, false), in_part, 9),
         (restored_to(at(9), 10, false), in_part, 9),
@@ -378,11 +381,26 @@ fn a_partition_with_rows_that_the_log_has_lost_is_not_read_again() {
         let read = |position, log: &LogState| {
             let resumed = resume(Some(position), log, true);
             assert_eq!((resumed.from, resumed.restarts), (from, false), "{position:?} {log:?}");
-            (after_read(0, (from, 0), log, resumed.has_own_rows), resumed.has_diverged)
+            let before = TablePosition { has_own_rows: resumed.has_own_rows, ..position };
+            (after_read(before, (from, 0), log), resumed.has_diverged)
         };
         let (next, later) = (read(position, &first).0, LogState { purged_end: 40, ..log });
         let (after_purge, is_reported) = read(next, &later);
         assert!(is_reported && !read(after_purge, &later).1);
         assert!(read(restored_to(next, from + 1, false), &log).1);
     }
+}
+
+#[test]
+fn unread_offsets_that_are_given_up_count_once() {
+    let at = TablePosition { offset: 10, ..TablePosition::default() };
+    let lost = |position| lost_among(&position, &(0..100));
+    assert_eq!([0..10, 8..13, 10..14].map(|offsets| lost(give_up(at, &offsets))), [0, 3, 4]);
+    // Each replica repairs its newest segment first.
+    let ranges = [30..35, 10..14];
+    let both = ranges.iter().fold(at, give_up);
+    assert!(!both.has_own_rows && ranges.iter().fold(both, give_up) == both);
+    assert_eq!([5..14, 30..40, 50..60].map(|offsets| lost_among(&both, &offsets)), [4, 5, 0]);
+    let after = |offset| to_commit(after_read(both, (offset, 0), &LogState::default()));
+    assert_eq!((lost(after(32)), after(35)), (3, TablePosition { offset: 35, ..at }));
 }
