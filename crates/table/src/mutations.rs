@@ -9,4 +9,6 @@ chronik_types::define_mutations! {
     keep_table_positions;
     /// A merge keeps the deleted rows.
     merge_ignores_deletes;
+    /// A snapshot has the time of its commit.
+    date_snapshots_now;
 }

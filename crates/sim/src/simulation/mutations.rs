@@ -156,6 +156,7 @@ table! {
     ignore_table_purges: "a keyed table does not read a partition again after it has missed tombstones";
     keep_table_positions: "a restore keeps positions of tables above the restored ends";
     merge_ignores_deletes: "a merge of the files of a table keeps the deleted rows";
+    date_snapshots_now: "a snapshot of a table has the time of its commit";
     elect_without_comparison: "if no replica is known to be complete, the last leader is elected without a comparison of the logs";
     forget_missing_replicas: "a node assumes that a missing data directory had no replica";
     ignore_stalled_disks: "a broker whose disk is stalled keeps its partitions";

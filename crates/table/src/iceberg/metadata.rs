@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::columns::{Column, Columns, Kind, id};
 use crate::names::{self, TABLES};
-use crate::{Error, Result};
+use crate::{Error, Result, mutations};
 
 pub(super) const PARTITION_FIELD_ID: i32 = 1000;
 /// The version of the properties and of the layout of the other files.
@@ -196,7 +196,8 @@ impl Metadata {
                 metadata_file: self.uri(name),
             });
         }
-        self.last_updated_ms = now_ms - DATED_BACK_MS;
+        self.last_updated_ms =
+            now_ms - if mutations::date_snapshots_now() { 0 } else { DATED_BACK_MS };
         // After a clock was ahead. Spark and Trino refuse a history that is not sorted.
         date_before(
             self.last_updated_ms,

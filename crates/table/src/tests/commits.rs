@@ -404,3 +404,17 @@ fn unread_offsets_that_are_given_up_count_once() {
     let after = |offset| to_commit(after_read(both, (offset, 0), &LogState::default()));
     assert_eq!((lost(after(32)), after(35)), (3, TablePosition { offset: 35, ..at }));
 }
+
+#[test]
+fn every_mutation_is_detected_by_a_test() {
+    let detected_by: [(&str, fn()); mutations::ALL.len()] = [
+        ("skip_table_epoch", a_position_follows_gaps_divergences_and_purges),
+        ("ignore_table_purges", a_position_follows_gaps_divergences_and_purges),
+        ("keep_table_positions", a_partition_with_rows_that_the_log_has_lost_is_not_read_again),
+        ("merge_ignores_deletes", a_deleted_row_leaves_its_file_after_a_day),
+        ("date_snapshots_now", snapshots_are_dated_back_but_in_order_when_the_clock_jumps),
+    ];
+    for (mutation, test) in detected_by {
+        assert!(chronik_types::mutations::is_detected_by(mutation, test), "{mutation}");
+    }
+}
