@@ -7,17 +7,19 @@ use chronik_protocol::batch::{
     EndTransactionMarker, TransactionResult, assign_base_offset, end_transaction_marker,
     placeholder,
 };
-use chronik_types::{LeaderEpoch, Offset, ProducerEpoch, Timestamp};
+use chronik_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 
+use crate::damage::lost_commits::LostCommit;
 use crate::damage::scan::FlushedLog;
 use crate::transactions::AbortedTransaction;
 
 /// Batches without records for `offsets`, one for each leader epoch. The markers of `aborted` transactions
-/// are restored, because consumers would otherwise receive their records.
+/// are restored, because consumers would otherwise receive their records. So are the `commits` that fit, which leave the list.
 pub(super) fn cover(
     log: &FlushedLog,
     offsets: Range<Offset>,
     aborted: &[AbortedTransaction],
+    commits: &mut Vec<LostCommit>,
 ) -> Vec<Bytes> {
     let mut batches = Vec::new();
     let mut at = offsets.start;
@@ -25,7 +27,17 @@ pub(super) fn cover(
         let (epoch, next_epoch) = log.epoch_at(at);
         let epoch = epoch.unwrap_or(LeaderEpoch::ZERO);
         let next_aborted = aborted.iter().find(|transaction| transaction.last_offset >= at);
-        if let Some(marker) = next_aborted.and_then(|aborted| abort_marker(aborted, at, epoch)) {
+        // The epoch of an abort is unknown. 0 fences no producer.
+        let ended = match next_aborted.filter(|aborted| aborted.last_offset == at) {
+            Some(aborted) => {
+                Some((TransactionResult::Abort, aborted.producer_id, ProducerEpoch(0)))
+            }
+            None => commits
+                .extract_if(.., |commit| commit.offsets.contains(&at))
+                .next()
+                .map(|commit| (TransactionResult::Commit, commit.producer_id, commit.epoch)),
+        };
+        if let Some(marker) = ended.and_then(|ended| marker(ended, at, epoch)) {
             batches.push(marker);
             at = at.next();
             continue;
@@ -39,13 +51,14 @@ pub(super) fn cover(
     batches
 }
 
-/// The marker of `aborted`, if it has the offset `at`. Its epochs are unknown, and fence no producer.
-fn abort_marker(aborted: &AbortedTransaction, at: Offset, epoch: LeaderEpoch) -> Option<Bytes> {
-    let marker = EndTransactionMarker { result: TransactionResult::Abort, coordinator_epoch: 0 };
-    let built = (aborted.last_offset == at).then(|| {
-        end_transaction_marker(marker, aborted.producer_id, ProducerEpoch(0), Timestamp(0))
-    });
-    let mut batch = built?.ok()?;
+fn marker(
+    (result, producer_id, producer_epoch): (TransactionResult, ProducerId, ProducerEpoch),
+    at: Offset,
+    epoch: LeaderEpoch,
+) -> Option<Bytes> {
+    let marker = EndTransactionMarker { result, coordinator_epoch: 0 };
+    let mut batch =
+        end_transaction_marker(marker, producer_id, producer_epoch, Timestamp(0)).ok()?;
     assign_base_offset(&mut batch, at, epoch);
     Some(batch.freeze())
 }

@@ -167,8 +167,10 @@ impl Repair {
         let Some(current) = &mut self.current else {
             let Some(extent) = self.waiting.pop_front() else { return self.commit() };
             let mut current = RepairedSegment::open(&self.log, &self.flushed, extent)?;
-            if self.scope == RepairScope::FromStart {
-                self.needed = current.copy_all()?;
+            match self.scope {
+                RepairScope::FromStart => self.needed = current.copy_all()?,
+                RepairScope::Skip => current.find_lost_commits()?,
+                RepairScope::Range => {}
             }
             self.current = Some(current);
             return Ok(RepairStep::Worked);

@@ -7,9 +7,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_env::{CrashKind, Disk as _, DiskCallKind, DiskFault, OpenMode, Rng, SimDisk};
+use chronik_protocol::batch::{TransactionResult, batches};
 use chronik_types::mutations::is_detected_by;
 use chronik_types::{BrokerId, LeaderEpoch, Offset};
 
+use crate::append::parse_marker;
 use crate::compaction::tests::disk_log::DiskLog;
 use crate::compaction::tests::generated::GeneratedLog;
 use crate::{
@@ -290,6 +292,40 @@ fn a_skipped_marker_leaves_its_transaction_aborted() {
     repair_with(&mut log, &lost, RepairScope::Skip, &[], |_| ()).unwrap();
     let found = log.log.aborted_transactions(Offset::ZERO, log.log.end()).unwrap();
     assert!(found.contains(&aborted), "{found:?}");
+}
+
+/// Each batch of a transaction, with the result in the next marker of its producer.
+fn results(content: &[u8]) -> Vec<(Offset, Option<TransactionResult>)> {
+    let mut all: Vec<_> = batches(content).map(Result::unwrap).collect();
+    all.retain(|(header, _)| header.attributes.is_transactional());
+    let records = all.iter().enumerate().filter(|(_, (header, _))| !header.attributes.is_control());
+    let results = records.map(|(index, (own, _))| {
+        let mut later =
+            all[index..].iter().filter(|(header, _)| header.producer_id == own.producer_id);
+        (
+            own.base_offset,
+            later.find_map(|(header, batch)| Some(parse_marker(header, batch)?.result)),
+        )
+    });
+    results.collect()
+}
+
+#[test]
+fn skipped_batches_change_the_result_of_no_transaction() {
+    for seed in 1..4 {
+        let generated = generated(seed);
+        for erased in (0..BATCHES).flat_map(|at| [at..at + 1, at..BATCHES.min(at + 6)]) {
+            let mut log = replica(seed, &generated, false);
+            let (mut expected, lost) =
+                (results(&content(&log)), offsets_of(&generated, erased.clone()));
+            expected.retain(|(offset, _)| !lost.contains(&offset.0));
+            erase(&log, &generated, erased.clone());
+            while let Some(last) = damage(&log).pop() {
+                repair_with(&mut log, &last, RepairScope::Skip, &[], |_| ()).unwrap();
+            }
+            assert_eq!(results(&content(&log)), expected, "seed {seed}, batches {erased:?}");
+        }
+    }
 }
 
 #[test]

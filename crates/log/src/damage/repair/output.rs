@@ -11,6 +11,7 @@ use chronik_types::Offset;
 
 use crate::compaction::rewriter::CompactedBatch;
 use crate::compaction::segment_output::SegmentOutput;
+use crate::damage::lost_commits::{self, LostCommit};
 use crate::damage::placeholders;
 use crate::damage::scan::{DamageScan, Extent, FlushedLog, Part, READ_BYTES};
 use crate::error::{DiskError, RepairError};
@@ -33,6 +34,8 @@ pub(super) struct RepairedSegment {
     bytes: u64,
     /// The entries of the old transaction index.
     aborted: Vec<AbortedTransaction>,
+    /// The markers that lost offsets must still get.
+    commits: Vec<LostCommit>,
     /// The first offset and the bytes of the current damage, until they are kept in a file.
     damaged: Option<(Offset, Range<u64>)>,
 }
@@ -55,9 +58,16 @@ impl RepairedSegment {
             output: None,
             bytes: 0,
             aborted: txn_index::decode(&index, start, end),
+            commits: Vec::new(),
             damaged: None,
             extent,
         })
+    }
+
+    /// Prepares to give up records. Reads the whole segment.
+    pub(super) fn find_lost_commits(&mut self) -> Result<(), RepairError> {
+        self.commits = lost_commits::find(&self.log, &self.flushed, &self.extent, &self.aborted)?;
+        Ok(())
     }
 
     pub(super) fn position(&self) -> u64 {
@@ -115,7 +125,9 @@ impl RepairedSegment {
     pub(super) fn cover(&mut self, offsets: Range<Offset>) -> Result<(), RepairError> {
         let from =
             if offsets.start <= self.flushed.start { self.offsets.end } else { offsets.start };
-        for batch in placeholders::cover(&self.flushed, from..offsets.end, &self.aborted) {
+        for batch in
+            placeholders::cover(&self.flushed, from..offsets.end, &self.aborted, &mut self.commits)
+        {
             let header = BatchHeader::of(&batch).map_err(|_| RepairError::NoCopy)?;
             self.add(&header, batch)?;
         }

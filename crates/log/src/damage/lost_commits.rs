@@ -1,0 +1,84 @@
+//! The commit markers that a damaged segment lacks. Without one, a transaction would stay open, or share the abort of the next one.
+//!
+//! **Invariant:** a transaction counts as committed only if it is known to have ended in the segment, and the index lacks it.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use chronik_types::{Offset, ProducerEpoch, ProducerId};
+
+use crate::damage::scan::{DamageScan, Extent, FlushedLog, Part};
+use crate::error::RepairError;
+use crate::log::Log;
+use crate::transactions::AbortedTransaction;
+
+/// See the module.
+pub(super) struct LostCommit {
+    pub(super) producer_id: ProducerId,
+    pub(super) epoch: ProducerEpoch,
+    /// A marker at any of these offsets has the effect of the lost one.
+    pub(super) offsets: Range<Offset>,
+}
+
+/// The first offset and the epoch of the transaction of each producer.
+type Open = BTreeMap<ProducerId, (Offset, ProducerEpoch)>;
+
+/// Reads the segment, whose index has `aborted`. The result is in the order of the ends of its offsets.
+pub(super) fn find(
+    log: &Log,
+    flushed: &FlushedLog,
+    extent: &Extent,
+    aborted: &[AbortedTransaction],
+) -> Result<Vec<LostCommit>, RepairError> {
+    let Range { start, end } = extent.offsets;
+    let at_end = open_at(log, end)?;
+    // The first and the last offset of each transaction that the segment does not commit.
+    let mut others: Vec<_> =
+        aborted.iter().map(|one| (one.first_offset, one.last_offset, one.producer_id)).collect();
+    others.extend(at_end.iter().flatten().map(|(id, (first, _))| (*first, end, *id)));
+    others.sort_unstable();
+    let (mut others, mut other_ends) = (others.into_iter().peekable(), BTreeMap::new());
+    let after = |producer_id, epoch, from| {
+        (producer_id, LostCommit { producer_id, epoch, offsets: from..end })
+    };
+    let at_start = open_at(log, start)?.into_iter().flatten();
+    let mut unmarked: BTreeMap<_, _> =
+        at_start.map(|(id, (_, epoch))| after(id, epoch, start)).collect();
+    let (mut scan, mut lost) = (DamageScan::open(log, flushed, extent)?, Vec::new());
+    while let Some(part) = scan.next()? {
+        let (header, next) = match part {
+            Part::Intact(header, _) => (Some(header), header.next_offset()),
+            Part::Damaged { offsets, .. } => (None, offsets.end),
+        };
+        while let Some((first, last, id)) = others.next_if(|(first, ..)| *first < next) {
+            other_ends.insert(id, last);
+            let earlier = unmarked.remove(&id).filter(|earlier| earlier.offsets.start < first);
+            lost.extend(earlier.map(|it| LostCommit { offsets: it.offsets.start..first, ..it }));
+        }
+        let Some(header) = header.filter(|header| header.attributes.is_transactional()) else {
+            continue;
+        };
+        let id = header.producer_id;
+        if header.attributes.is_control() {
+            unmarked.remove(&id);
+        } else if other_ends.get(&id).is_none_or(|last| *last < header.base_offset) {
+            unmarked.extend([after(id, header.producer_epoch, next)]);
+        }
+    }
+    lost.extend(unmarked.into_values().filter(|_| at_end.is_some()));
+    Ok(lost)
+}
+
+/// `None` if damage is between the offset and the snapshot before it.
+fn open_at(log: &Log, at: Offset) -> Result<Option<Open>, RepairError> {
+    let loader =
+        log.lock().written.as_ref().map(|it| it.segments.producer_loader(&log.shared, at, at));
+    let producers = match loader.ok_or(RepairError::Changed)?.verifying(true).load() {
+        Err(error) if error.damaged_segment().is_some() => return Ok(None),
+        loaded => loaded?.producers,
+    };
+    let open = producers
+        .iter()
+        .filter_map(|(id, it)| Some((ProducerId(id), (it.transaction_start?, it.epoch))));
+    Ok(Some(open.collect()))
+}
