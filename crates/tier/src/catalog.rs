@@ -102,17 +102,14 @@ pub fn next_number(image: &MetadataImage) -> u64 {
     last.max(image.tier_state().claimed).saturating_add(1)
 }
 
-/// The catalog for a restore, of these in the order of their numbers: the newest up to a time, or else the last one.
+/// The catalog for a restore, of these in the order of their numbers: the last one, or the last up to a time.
 /// After a clock was ahead, the last one does not have the latest time.
 #[must_use]
 pub fn to_restore(listed: &[TierCatalog], at_ms: Option<i64>) -> Option<&TierCatalog> {
     // A takeover stores an earlier catalog again, with the time of that one.
     let mut times = BTreeSet::new();
     let written = listed.iter().filter(|one| times.insert(one.time_ms));
-    match at_ms {
-        Some(at_ms) => written.filter(|one| one.time_ms <= at_ms).max_by_key(|one| one.time_ms),
-        None => written.max_by_key(|one| one.number),
-    }
+    written.filter(|one| at_ms.is_none_or(|at| one.time_ms <= at)).max_by_key(|one| one.number)
 }
 
 /// The base for the collector, if it is time to collect: the newest own catalog that is older than `delay`.

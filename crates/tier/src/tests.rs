@@ -187,7 +187,7 @@ fn a_restore_takes_the_last_catalog_also_after_a_clock_was_ahead() {
     let selected = |at_ms| to_restore(&listed, at_ms).map(|catalog| catalog.number);
     assert_eq!(selected(None), Some(4));
     let times = [99, 100, 399, 400, 9_000].map(Some);
-    assert_eq!(times.map(selected), [None, Some(1), Some(3), Some(4), Some(2)]);
+    assert_eq!(times.map(selected), [None, Some(1), Some(3), Some(4), Some(4)]);
 }
 
 #[test]
