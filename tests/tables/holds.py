@@ -56,8 +56,12 @@ def run(environment):
         expect("the lost offsets", [cluster.status(topic)["lost_offsets"] for topic in [*CONFIGS, "trimmed"]], [0, 0, 4])
         cluster.await_problem("table_gap")
         check_deletion(cluster, "Its table stays until `chronik table drop trimmed`.")
+        # No failed catalog shows the fault.
+        cluster.restart({"remote.log.catalog.interval.ms": 600_000})
+        cluster.write("trimmed", objects([{"number": 10}]))
+        cluster.sync("trimmed")
         with proxy.failing("hanging"):
-            cluster.write("trimmed", objects([{"number": 10}]))
+            cluster.write("trimmed", objects([{"number": 11}]))
             # The upload has a longer time limit than the requests that show the fault.
             cluster.await_table("the cause of a round that hangs", "trimmed", lambda status: "within 10 s" in (status["cause"] or ""))
             cluster.await_problem("table_stopped")

@@ -157,12 +157,19 @@ impl Work {
         let waits = earlier.map(|(_, cause)| {
             format!("a round waits for the store or for spare CPU time; before that, {cause}")
         });
+        let report = || async {
+            tokio::time::sleep(SLOW_STEP).await;
+            // An upload has minutes. This request shows within seconds that the store hangs.
+            let store = &tables.tier.store;
+            let cause = store.confirm().await.err().or_else(|| store.failure());
+            writer.set_failure(since, cause.map(|cause| cause.text).as_ref().or(waits.as_ref()));
+        };
         loop {
-            if let Ok(next) = tokio::time::timeout(SLOW_STEP, &mut step).await {
-                return next;
+            tokio::select! {
+                biased;
+                next = &mut step => return next,
+                () = report() => {}
             }
-            let cause = tables.tier.store.failure().map(|cause| cause.text);
-            writer.set_failure(since, cause.as_ref().or(waits.as_ref()));
         }
     }
 
