@@ -1,44 +1,69 @@
 """An operator gives up damaged records: a table counts those that it lacks, and keeps those that it has."""
 
-import own_rows
+import clients
 import records
-from nodes import expect
+from nodes import TIERED, expect
+from own_rows import CONFIG, keys_after_missed_tombstone, miss_tombstone
 from store import Proxy, Store
 from tables import TableCluster, check, objects
 
-DAMAGED = [2, 6, 8]
+DAMAGED = [0, 2, 5, 8]
+# What a table has if it had read the first five of ten records.
+KEPT = [0, 1, 2, 3, 4, 6, 7, 9]
 
 
 def run(environment):
     with Store(environment.dir / "minio") as store, Proxy(store) as proxy, TableCluster(environment.dir / "cluster", 3, proxy) as cluster:
-        configs = {"orders": {}, "prices": own_rows.CONFIG}
-        for topic, config in configs.items():
+        for topic, config in {"orders": {}, "prices": CONFIG, "tiered": {}}.items():
             cluster.create(topic, 1, config)
             write(cluster, topic, range(5))
             cluster.sync(topic)
             cluster.run("topic", "alter", topic, "-c", "table.enable=false")
             write(cluster, topic, range(5, 10))
-        for node in cluster.nodes:
-            records.flush(node)
-        cluster.stop()
-        for path in cluster.dir.rglob("0*.log"):
-            for number in DAMAGED:
-                path.write_bytes(path.read_bytes().replace(b'"number": %d' % number, b'"damage": %d' % number))
-        cluster.start_nodes(cluster.nodes)
-        kept = [0, 1, 2, 3, 4, 5, 7, 9]
-        for topic in configs:
+        clients.create_topics(cluster.bootstrap, ["new"], 1, {})
+        write(cluster, "new", range(10))
+        cluster.create("checked", 1, CONFIG)
+        write(cluster, "checked", range(1, 10))
+        miss_tombstone(cluster, "checked", b"9")
+        damage(cluster)
+        for topic, numbers, lost in ("orders", KEPT, 2), ("prices", KEPT, 2), ("new", [1, 3, 4, 6, 7, 9], 4), ("checked", range(1, 9), 0):
             cluster.run("topic", "alter", topic, "-c", "table.enable=true")
             cluster.await_table(f"the stop of {topic}", topic, lambda status: "CORRUPT_MESSAGE" in (status["cause"] or ""))
-            expect("the exit code of the check", cluster.attempt("partition", "verify", topic).returncode, 10)
-            cluster.run("partition", "repair", f"{topic}:0", "--skip", "--yes")
-            cluster.sync(topic)
-            check(cluster.readers(), topic, [{"number": number} for number in kept])
-            expect(f"the lost offsets of {topic}", cluster.status(topic)["lost_offsets"], 2)
+            skip(cluster, topic)
+            check_table(cluster, topic, numbers, lost)
         cluster.await_problem("table_gap")
-        expect("the keys after a missed tombstone", own_rows.keys_after_missed_tombstone(cluster, b"9"), set(kept))
+        expect("the keys after a missed tombstone", keys_after_missed_tombstone(cluster, b"9"), set(KEPT))
+
+        skip(cluster, "tiered")
+        cluster.run("topic", "alter", "tiered", *(f"-c{key}={value}" for key, value in TIERED.items()))
+        cluster.write("tiered", objects([{"padding": "x" * 500_000}] * 10))
+        cluster.await_tiered({("tiered", 0): 20})
+        cluster.run("topic", "alter", "tiered", "-c", "table.enable=true")
+        check_table(cluster, "tiered", KEPT, 2)
 
 
 def write(cluster, topic, numbers):
     """One batch for each record."""
     for number in numbers:
         cluster.write(topic, objects([{"number": number}], lambda value: str(value["number"])))
+
+
+def damage(cluster):
+    for node in cluster.nodes:
+        records.flush(node)
+    cluster.stop()
+    for path in cluster.dir.rglob("0*.log"):
+        for number in DAMAGED:
+            path.write_bytes(path.read_bytes().replace(b'"number": %d' % number, b'"damage": %d' % number))
+    cluster.start_nodes(cluster.nodes)
+
+
+def skip(cluster, topic):
+    expect("the exit code of the check", cluster.attempt("partition", "verify", topic).returncode, 10)
+    cluster.run("partition", "repair", f"{topic}:0", "--skip", "--yes")
+
+
+def check_table(cluster, topic, numbers, lost):
+    cluster.sync(topic)
+    check(cluster.readers(), topic, [{"number": number} for number in numbers], "number IS NOT NULL")
+    expect(f"the lost offsets of {topic}", cluster.status(topic)["lost_offsets"], lost)

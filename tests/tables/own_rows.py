@@ -25,18 +25,22 @@ def run(environment):
             cluster.await_problem("table_gap")
 
 
-def keys_after_missed_tombstone(cluster, key):
-    cluster.sync("prices")
-    cluster.run("topic", "alter", "prices", "-c", "table.enable=false")
-    cluster.write("prices", [{"key": key, "value": None}])
+def miss_tombstone(cluster, topic, key):
+    cluster.sync(topic)
+    cluster.run("topic", "alter", topic, "-c", "table.enable=false")
+    cluster.write(topic, [{"key": key, "value": None}])
 
     def is_purged():
         """Further records close the segments."""
-        cluster.write("prices", [{"key": "other", "value": "{}"}])
+        cluster.write(topic, [{"key": "other", "value": "{}"}])
         for node in cluster.nodes:
             records.flush(node)
-        return all(found != key for _, found, _ in records.read(cluster, "prices"))
+        return all(found != key for _, found, _ in records.read(cluster, topic))
     await_state("the removal of the tombstone", is_purged, TIMEOUT_S, every_s=0.2)
+
+
+def keys_after_missed_tombstone(cluster, key):
+    miss_tombstone(cluster, "prices", key)
     cluster.run("topic", "alter", "prices", "-c", "table.enable=true")
     cluster.sync("prices")
     return {int(row["_kafka_key"]) for row in cluster.readers()[0].rows("prices") if row["_kafka_key"] != b"other"}

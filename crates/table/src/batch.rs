@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::Write;
+use std::ops::Range;
 
 use bytes::Bytes;
 use chronik_config_keys::{TableMode, TablePartitioning};
@@ -145,9 +146,11 @@ impl Batch {
         self.output_bytes + of_keys >= self.memory / 2
     }
 
-    /// Replaces the earlier rows of a partition from an offset on. Called before its first record is added.
-    pub fn restart(&mut self, partition: i32, from: i64) {
-        self.keys.iter_mut().for_each(|keys| keys.restart(partition, from));
+    /// Deletes the rows of earlier commits at these offsets, in a keyed table. The ranges of a batch must not overlap.
+    pub fn remove(&mut self, partition: i32, offsets: Range<i64>) {
+        if let Some(keys) = &mut self.keys {
+            keys.remove(partition, offsets);
+        }
     }
 
     /// Adds a record.

@@ -1,6 +1,7 @@
 //! The keys of one commit, whose earlier rows it deletes.
 
 use std::collections::{BTreeMap, HashMap};
+use std::ops::Range;
 
 use crate::Result;
 use crate::parquet_file::Stored;
@@ -15,8 +16,8 @@ pub struct Keys {
     rows: HashMap<Box<[u8]>, Option<u64>>,
     /// New rows that a later record has replaced.
     pub(crate) replaced: Vec<u64>,
-    /// The partitions that are read again, with the offset from which their earlier rows are replaced.
-    restarted: BTreeMap<i32, i64>,
+    /// Offsets whose earlier rows are deleted: the ends of ranges, by partition and start. They do not overlap.
+    removed: BTreeMap<(i32, i64), i64>,
     /// Whether a key that has JSON is that JSON. Its bytes change with the ID or the text of its schema.
     is_by_json: bool,
     pub(crate) bytes: usize,
@@ -45,14 +46,17 @@ impl Keys {
         }
     }
 
-    pub(crate) fn restart(&mut self, partition: i32, from: i64) {
-        self.restarted.insert(partition, from);
+    pub(crate) fn remove(&mut self, partition: i32, offsets: Range<i64>) {
+        if !offsets.is_empty() {
+            self.removed.insert((partition, offsets.start), offsets.end);
+            self.bytes += ENTRY_BYTES;
+        }
     }
 
     /// Whether no earlier row can be deleted.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.rows.is_empty() && self.restarted.is_empty()
+        self.rows.is_empty() && self.removed.is_empty()
     }
 
     /// The rows that the commit replaces in a file of an earlier one, in order.
@@ -63,7 +67,8 @@ impl Keys {
         let mut whole = Vec::new();
         file.find(|row| {
             let mut keys = row.key_json.filter(|_| self.is_by_json).into_iter().chain(row.key);
-            self.restarted.get(&row.partition).is_some_and(|from| row.offset >= *from)
+            let before = self.removed.range(..=(row.partition, row.offset)).next_back();
+            before.is_some_and(|((own, _), end)| *own == row.partition && row.offset < *end)
                 || keys.any(|key| {
                     whole.clear();
                     whole.extend(row.partition.to_be_bytes());

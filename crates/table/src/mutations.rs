@@ -3,7 +3,7 @@
 chronik_types::define_mutations! {
     /// The epoch of a position is not compared with the log.
     skip_table_epoch;
-    /// A keyed partition is not read again although tombstones after its position were removed.
+    /// A keyed partition is not checked although tombstones after its position were removed.
     ignore_table_purges;
     /// A restore keeps positions above the restored ends.
     keep_table_positions;

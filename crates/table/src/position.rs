@@ -1,4 +1,7 @@
 //! Positions: where a table continues to read a partition.
+//!
+//! A keyed table that can have missed a tombstone first *checks* the offsets before its position: it reads them again, and deletes
+//! the rows whose records have left the log. The other rows stay as they are.
 
 use std::ops::Range;
 
@@ -37,8 +40,8 @@ pub struct Resumption {
     pub has_diverged: bool,
     /// The value for the next position.
     pub has_own_rows: bool,
-    /// Whether the records from here on replace the rows of the partition from here on.
-    pub restarts: bool,
+    /// The offsets before `from` that are checked first.
+    pub unchecked: i64,
 }
 
 /// Compares a position with the log. A partition without one is read from its start.
@@ -56,17 +59,40 @@ pub fn resume(position: Option<TablePosition>, log: &LogState, is_keyed: bool) -
     let is_purged =
         log.purged_end > from && !is_same_log || is_restored && position.purged_end > from;
     let misses_tombstones = is_keyed && is_purged && !mutations::ignore_table_purges();
-    // A new read would remove the only copy of these rows.
+    // A check would remove the only copy of these rows.
     let has_own_rows =
         position.has_own_rows || has_diverged || is_restored && log.is_restored_in_part;
-    let (restarts, lost) = (misses_tombstones && !has_own_rows, (log.start - from).max(0));
+    let is_due = misses_tombstones || position.unchecked > 0;
+    // Only a check that has begun knows the given up offsets.
+    let is_safe = !(has_own_rows && (misses_tombstones || has_diverged || is_restored));
+    let first = if misses_tombstones { log.start } else { next_read(&position).max(log.start) };
+    let lost = (log.start - from).max(0);
     Resumption {
-        from: if restarts { log.start } else { from + lost },
+        from: from + lost,
         lost,
-        has_diverged: has_diverged || misses_tombstones && has_own_rows,
+        has_diverged: has_diverged || is_due && !is_safe,
         has_own_rows,
-        restarts,
+        unchecked: if is_due && is_safe { (from - first).max(0) } else { 0 },
     }
+}
+
+/// The next offset that is checked or added.
+#[must_use]
+pub fn next_read(position: &TablePosition) -> i64 {
+    position.offset - position.unchecked
+}
+
+/// The position after a check up to `offset`.
+#[must_use]
+pub fn after_check(before: TablePosition, offset: i64) -> TablePosition {
+    TablePosition { unchecked: (before.offset - offset).max(0), ..before }
+}
+
+/// The rows that a check deletes if the log has no records at these offsets. The ranges can be empty.
+#[must_use]
+pub fn outdated(position: &TablePosition, offsets: Range<i64>) -> [Range<i64>; 2] {
+    let (start, end) = (offsets.start, offsets.end.min(position.offset));
+    [start..end.min(position.given_up_start), start.max(position.given_up_end)..end]
 }
 
 /// The position after a read up to `offset`.
@@ -78,7 +104,7 @@ pub fn after_read(
 ) -> TablePosition {
     let (purged_end, replica) =
         if log.purged_end > offset { (log.purged_end, log.replica) } else { (0, 0) };
-    TablePosition { offset, epoch, purged_end, replica, ..before }
+    TablePosition { offset, epoch, purged_end, replica, unchecked: 0, ..before }
 }
 
 /// The position in a log whose records at these offsets are about to become placeholders. A repetition changes nothing.
@@ -86,13 +112,13 @@ pub fn after_read(
 pub fn give_up(position: TablePosition, offsets: &Range<i64>) -> TablePosition {
     let has_own_rows = position.has_own_rows || offsets.start < position.offset;
     let unread = [offsets.clone(), position.given_up_start..position.given_up_end]
-        .map(|range| range.start.max(position.offset)..range.end);
+        .map(|range| range.start.max(next_read(&position))..range.end);
     let ranges = unread.into_iter().filter(|range| !range.is_empty());
     let all = ranges.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end)).unwrap_or(0..0);
     TablePosition { has_own_rows, given_up_start: all.start, given_up_end: all.end, ..position }
 }
 
-/// The position without the given up offsets that it has passed, so that a new read does not count them again.
+/// The position without the given up offsets that it has passed.
 #[must_use]
 pub fn to_commit(position: TablePosition) -> TablePosition {
     give_up(position, &(position.offset..position.offset))

@@ -126,15 +126,15 @@ impl Table {
         );
     }
 
-    /// `restarted` is the offset from which partition 0 is read again.
-    fn round(&mut self, records: &[Record<'_>], restarted: Option<i64>) {
+    /// `removed` are the offsets of partition 0 whose rows a check deletes.
+    fn round(&mut self, records: &[Record<'_>], removed: Option<std::ops::Range<i64>>) {
         let (mut state, mut namer, mut changes) = (self.state(), self.namer(), Changes::default());
         let mut batch = Batch::new(
             Decoder::new(state.columns.clone(), self.mode, None),
             TablePartitioning::Day,
             self.memory,
         );
-        restarted.into_iter().for_each(|from| batch.restart(0, from));
+        removed.into_iter().for_each(|offsets| batch.remove(0, offsets));
         records.iter().for_each(|record| batch.add(record, &mut self.registry).unwrap());
         let Encoded { files, columns, keys, .. } = batch.finish(&mut namer).unwrap();
         let earlier = state.data_files().into_iter();

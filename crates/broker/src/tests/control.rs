@@ -545,6 +545,7 @@ fn table_samples(version: u32) -> Vec<Sample> {
             has_own_rows: true,
             given_up_start: 6,
             given_up_end: 7,
+            unchecked: 8,
         },
     );
     let partitions = vec![PartitionRequest {
@@ -557,7 +558,7 @@ fn table_samples(version: u32) -> Vec<Sample> {
         from: 1,
         lost: 2,
         has_diverged: true,
-        restarts: true,
+        is_check: true,
         next,
         purged_end: 3,
         replica: 4,

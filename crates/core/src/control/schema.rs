@@ -121,6 +121,7 @@ messages! {
     struct TableTokenKey { 1 = key }
     struct TablePosition {
         1 = partition, 2 = offset, 3 = epoch, 4 = purged_end, 5 = replica, 6 = has_own_rows, 7 = given_up_start, 8 = given_up_end,
+        9 = unchecked,
     }
     struct AlterTier { 1 = broker_id, 2 = broker_epoch, 3 = change }
     enum TierChange {

@@ -11,7 +11,7 @@ use chronik_core::reader::remote;
 use chronik_log::{FetchedBatches, ReadError, ReadLimit, Visibility};
 use chronik_metadata::record::TablePosition;
 use chronik_protocol::batch;
-use chronik_table::position::{LogState, Resumption, after_read, resume};
+use chronik_table::position::{LogState, Resumption, after_check, after_read, lost_among, resume};
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
 use super::messages::{PartitionRead, PartitionRequest, ReadForTable, Reads};
@@ -41,20 +41,25 @@ fn result(
     next: (i64, i32),
     state: &LogState,
 ) -> PartitionRead {
-    let Resumption { from, lost, has_diverged, has_own_rows, restarts } = resumed;
+    let Resumption { from, lost, has_diverged, has_own_rows, unchecked } = resumed;
     let before = TablePosition {
         partition: wanted.partition,
         has_own_rows,
         ..wanted.position.unwrap_or_default()
     };
-    let (next, purged_end) = (after_read(before, next, state), state.purged_end);
+    let is_check = unchecked > 0;
+    let next = if is_check {
+        after_check(after_read(before, (from, before.epoch), state), next.0)
+    } else {
+        after_read(before, next, state)
+    };
     PartitionRead {
-        from,
+        from: from - unchecked,
         lost,
         has_diverged,
-        restarts,
+        is_check,
         next,
-        purged_end,
+        purged_end: state.purged_end,
         replica: state.replica,
         stable_end: 0,
         bytes: 0,
@@ -115,10 +120,12 @@ async fn read_partition(
         purged_end: log.position().purged.end.0,
         is_restored_in_part: super::is_restored_in_part(&image),
     };
-    let resumed = resume(wanted.position, &state, request.is_keyed);
-    let (from, end) = (Offset(resumed.from), stable_end.min(Offset(wanted.end)));
+    let mut resumed = resume(wanted.position, &state, request.is_keyed);
+    let (from, end) =
+        (Offset(resumed.from - resumed.unchecked), stable_end.min(Offset(wanted.end)));
     let (mut next, mut batches) = (from, Vec::new());
-    if from < end && *left > 0 {
+    // A partition first gets a position, so that it counts its losses even if no record can be read.
+    if let Some(position) = wanted.position.filter(|_| from < end && *left > 0) {
         let mut fetched =
             fetch(core, &partition, from, ReadLimit { max_bytes: *left, end, at_least_one: true })
                 .await?;
@@ -126,6 +133,12 @@ async fn read_partition(
             fetched.aborted.clear();
         }
         (next, batches) = (fetched.next_offset, committed(&fetched)?);
+        if resumed.unchecked == 0 {
+            // The tier omits placeholders before its first batch. The writer counts the others.
+            let first = fetched.chunks.iter().find_map(|chunk| batch::batches(chunk).next()?.ok());
+            let omitted = from.0..first.map_or(next, |(header, _)| header.base_offset).0;
+            resumed.lost += lost_among(&position, &omitted).cast_signed();
+        }
         *left = if next < end { 0 } else { left.saturating_sub(fetched.bytes) };
         if next <= from || log.position().purged.end.0 > state.purged_end.max(from.0) {
             return Err(ErrorCode::OffsetNotAvailable);

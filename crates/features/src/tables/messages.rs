@@ -6,6 +6,7 @@ use bytes::Bytes;
 use chronik_core::control::{self, kind};
 use chronik_metadata::record::TablePosition;
 use chronik_peer::Message;
+use chronik_table::position::next_read;
 use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, PartitionId, TopicId};
 
 use super::{Tables, leader};
@@ -39,11 +40,12 @@ pub struct PartitionRequest {
 /// The result for a [`PartitionRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PartitionRead {
-    /// The first offset of the read; see [`chronik_table::position::Resumption`] also for the next three.
+    /// The first offset of the read; see [`chronik_table::position::Resumption`] also for the next two.
     pub from: i64,
     pub lost: i64,
     pub has_diverged: bool,
-    pub restarts: bool,
+    /// Whether the batches are those of a check, and add no rows.
+    pub is_check: bool,
     /// The position after the batches.
     pub next: TablePosition,
     /// The offset below which this replica has removed tombstones.
@@ -61,12 +63,12 @@ pub struct PartitionRead {
 impl PartitionRead {
     /// Whether the table must change although no record follows.
     pub(super) fn has_event(&self) -> bool {
-        self.lost > 0 || self.has_diverged || self.restarts
+        self.lost > 0 || self.has_diverged || self.is_check
     }
 
     /// The offsets after the batches.
     pub(super) fn lag(&self) -> i64 {
-        (self.stable_end - self.next.offset).max(0)
+        (self.stable_end - next_read(&self.next)).max(0)
     }
 }
 
@@ -147,7 +149,7 @@ chronik_core::messages! {
     struct ReadForTable { 1 = topic_id, 2 = is_keyed, 3 = max_bytes, 4 = partitions }
     struct PartitionRequest { 1 = partition, 2 = leader_epoch, 3 = position, 4 = end }
     struct PartitionRead {
-        1 = from, 2 = lost, 3 = has_diverged, 4 = restarts, 5 = next, 6 = purged_end, 7 = stable_end, 8 = bytes,
+        1 = from, 2 = lost, 3 = has_diverged, 4 = is_check, 5 = next, 6 = purged_end, 7 = stable_end, 8 = bytes,
         9 = waiting_bytes, 10 = replica,
     }
     struct AskWriter { 1 = topic_id, 2 = starts_round }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use chronik_metadata::record::{TableCommit, TablePosition};
 use chronik_protocol::batch::{self, BatchError};
-use chronik_table::position::{LogState, after_read, lost_among};
+use chronik_table::position::{LogState, after_check, after_read, lost_among, next_read, outdated};
 use chronik_table::{Batch, Record};
 use chronik_types::{BrokerId, ErrorCode, PartitionId, TopicId};
 
@@ -117,7 +117,14 @@ impl Round {
                         continue;
                     }
                 };
-                if read.next.offset < wanted.end.min(read.stable_end) {
+                let reached = self.positions.get(&wanted.partition).map(next_read);
+                if read.is_check && reached.is_some_and(|reached| read.from < reached) {
+                    return Err(format!(
+                        "partition {} was compacted while it was read",
+                        wanted.partition
+                    ));
+                }
+                if next_read(&read.next) < wanted.end.min(read.stable_end) {
                     unfinished
                         .push((leader, PartitionRequest { position: Some(read.next), ..wanted }));
                 }
@@ -161,13 +168,6 @@ impl Round {
         while let Some((read, bytes)) = self.pending.front_mut().filter(|_| !self.batch.is_full()) {
             let partition = read.next.partition;
             let invalid = |error| Fault::Batch(partition, error);
-            if read.restarts && self.positions.contains_key(&partition) {
-                return Err(Fault::Other(format!(
-                    "partition {partition} was compacted while it was read"
-                )));
-            } else if read.restarts {
-                self.batch.restart(partition, read.from);
-            }
             let log = LogState {
                 replica: read.replica,
                 purged_end: read.purged_end,
@@ -177,8 +177,11 @@ impl Round {
             self.divergences += u64::from(read.has_diverged);
             let (from, next) = (read.from, read.next);
             let first = batch::batches(bytes).next().transpose().map_err(invalid)?;
-            (read.lost, read.has_diverged, read.restarts) = (0, false, false);
+            (read.lost, read.has_diverged) = (0, false);
             let Some((header, whole)) = first else {
+                if read.is_check {
+                    check_up_to(&mut self.batch, read, next_read(&next));
+                }
                 self.positions.insert(partition, next);
                 self.pending.pop_front();
                 continue;
@@ -193,6 +196,10 @@ impl Round {
                 } else if self.batch.is_full() {
                     end = record.offset.0;
                     break;
+                } else if read.is_check {
+                    check_up_to(&mut self.batch, read, record.offset.0);
+                    read.from += 1;
+                    continue;
                 }
                 headers.clear();
                 headers.extend(record.headers.map(|header| (header.key, header.value)));
@@ -209,16 +216,29 @@ impl Round {
                     .add(&row, &mut self.schemas)
                     .map_err(|error| Fault::Other(error.to_string()))?;
             }
-            if header.is_placeholder() {
+            if header.is_placeholder() && !read.is_check {
                 self.lost_offsets += lost_among(&next, &(header.base_offset.0.max(from)..end));
             }
-            self.positions.insert(partition, after_read(next, (end, header.leader_epoch.0), &log));
+            let position = if read.is_check {
+                after_check(next, read.from)
+            } else {
+                after_read(next, (end, header.leader_epoch.0), &log)
+            };
+            self.positions.insert(partition, position);
             let length = whole.len();
             drop(records);
             drop(bytes.split_to(length));
         }
         Ok(())
     }
+}
+
+/// Advances a check over offsets without records.
+fn check_up_to(batch: &mut Batch, read: &mut PartitionRead, end: i64) {
+    for offsets in outdated(&read.next, read.from..end) {
+        batch.remove(read.next.partition, offsets);
+    }
+    read.from = end;
 }
 
 enum Fault {

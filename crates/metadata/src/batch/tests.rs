@@ -447,6 +447,7 @@ fn the_records_of_tables_match_their_golden_file() {
             "record 35 with given up offsets",
             commit(TablePosition { given_up_start: 5, given_up_end: 6, ..position }),
         ),
+        ("record 35 with unchecked offsets", commit(TablePosition { unchecked: 1, ..position })),
         ("record 36", Change::RemoveTable(RemoveTable { name: "orders".into() })),
         ("record 37", Change::TableTokenKey(TableTokenKey { key: vec![1, 2] })),
     ] {

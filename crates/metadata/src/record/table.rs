@@ -78,12 +78,15 @@ pub struct TablePosition {
     /// Whether the table has rows of the partition that the log has lost.
     #[prost(bool, tag = "6")]
     pub has_own_rows: bool,
-    /// The start of a range with all unread offsets that an operator has given up.
+    /// The start of a range with all unread or unchecked offsets that an operator has given up.
     #[prost(int64, tag = "7")]
     pub given_up_start: i64,
     /// The end of that range; 0 without one.
     #[prost(int64, tag = "8")]
     pub given_up_end: i64,
+    /// After missed tombstones, the number of offsets before `offset` whose rows must still be compared with the log.
+    #[prost(int64, tag = "9")]
+    pub unchecked: i64,
 }
 
 /// Creates a table, or replaces its pointer and some of its positions.

@@ -8,7 +8,8 @@ use rand::{Rng as _, SeedableRng as _};
 use super::*;
 use crate::names::FileName;
 use crate::position::{
-    LogState, Resumption, after_read, give_up, lost_among, restored, resume, to_commit,
+    LogState, Resumption, after_check, after_read, give_up, lost_among, outdated, restored, resume,
+    to_commit,
 };
 
 #[test]
@@ -23,8 +24,8 @@ fn a_table_equals_its_model_through_rounds_and_merges() {
             Table { memory: [8_000, 1 << 20][seed as usize / 2 % 2], ..Table::new(mode) };
         let (mut model, mut offset) = (BTreeMap::new(), 0);
         for round in 0..24 {
-            let restarted = (mode.is_keyed() && random.random_ratio(1, 12)).then_some(0);
-            model.retain(|(partition, _), _| *partition != 0 || restarted.is_none());
+            let removed = (mode.is_keyed() && random.random_ratio(1, 12)).then_some(0..i64::MAX);
+            model.retain(|(partition, _), _| *partition != 0 || removed.is_none());
             let mut all = Vec::new();
             for _ in 0..random.random_range(1..20) {
                 offset += 1;
@@ -67,7 +68,7 @@ fn a_table_equals_its_model_through_rounds_and_merges() {
                     value: value.as_ref().map(String::as_bytes),
                     headers: &two_headers[..*count],
                 });
-            table.round(&records.collect::<Vec<_>>(), restarted);
+            table.round(&records.collect::<Vec<_>>(), removed);
             table.maintain(-1, false);
             let mut rows: Vec<_> = table
                 .rows()
@@ -111,12 +112,12 @@ fn wild_timestamps_share_a_file_and_time_ends_files_and_snapshots() {
 }
 
 #[test]
-fn a_partition_that_is_read_again_keeps_its_rows_below_the_log_start() {
+fn a_check_deletes_only_the_rows_at_its_offsets() {
     let mut table = Table::new(TableMode::Latest);
     let record =
         |(offset, key)| Record { offset, key: Some(key), value: Some(key), ..Record::default() };
     table.round(&[(0, &b"1"[..]), (1, b"2"), (2, b"3")].map(record), None);
-    table.round(&[(2, &b"3"[..])].map(record), Some(1));
+    table.round(&[], Some(1..2));
     assert_eq!(table.texts(), ["value=1.0", "value=3.0"]);
 }
 
@@ -336,23 +337,22 @@ fn a_position_follows_gaps_divergences_and_purges() {
     let other = LogState { lacks_epoch: true, ..log };
     assert_eq!(resume(Some(at(9)), &other, false), diverged(9));
     let purged = LogState { purged_end: 10, ..log };
-    let (restart, within) =
-        (Resumption { restarts: true, ..from(2) }, after_read(at(0), (9, 0), &purged));
+    let (check, within) =
+        (Resumption { unchecked: 7, ..from(9) }, after_read(at(0), (9, 0), &purged));
     assert_eq!(
         [false, true].map(|is_keyed| resume(Some(at(9)), &purged, is_keyed)),
-        [from(9), restart]
+        [from(9), check]
     );
     assert_eq!(
         [1, 2].map(|replica| resume(Some(within), &LogState { replica, ..purged }, true)),
-        [from(9), restart]
+        [from(9), check]
     );
     let behind = restored_to(at(9), 10, false);
     assert_eq!(
         [false, true].map(|is_keyed| resume(Some(behind), &log, is_keyed)),
-        [from(9), restart]
+        [from(9), check]
     );
     assert_eq!(resume(Some(restored_to(at(9), 9, false)), &log, true), from(9));
-    // A new read would need the schemas of the old records, which the backup can lack.
     let held = TierPointer { end: 15, compacted_end: 9, ..TierPointer::default() };
     assert_eq!(resume(Some(restored(at(9), Some(&held), false)), &log, true), from(9));
 }
@@ -380,7 +380,7 @@ fn a_partition_with_rows_that_the_log_has_lost_is_not_read_again() {
     ] {
         let read = |position, log: &LogState| {
             let resumed = resume(Some(position), log, true);
-            assert_eq!((resumed.from, resumed.restarts), (from, false), "{position:?} {log:?}");
+            assert_eq!((resumed.from, resumed.unchecked), (from, 0), "{position:?} {log:?}");
             let before = TablePosition { has_own_rows: resumed.has_own_rows, ..position };
             (after_read(before, (from, 0), log), resumed.has_diverged)
         };
@@ -403,6 +403,25 @@ fn unread_offsets_that_are_given_up_count_once() {
     assert_eq!([5..14, 30..40, 50..60].map(|offsets| lost_among(&both, &offsets)), [4, 5, 0]);
     let after = |offset| to_commit(after_read(both, (offset, 0), &LogState::default()));
     assert_eq!((lost(after(32)), after(35)), (3, TablePosition { offset: 35, ..at }));
+}
+
+#[test]
+fn a_check_continues_around_given_up_offsets_and_ends_after_other_losses() {
+    let log = LogState { replica: 1, epoch_end: 20, purged_end: 15, ..LogState::default() };
+    let begun = after_check(after_read(TablePosition::default(), (10, 0), &log), 3);
+    let damaged = to_commit(give_up(begun, &(5..7)));
+    let next = |position, log| {
+        let resumed = resume(Some(position), &log, true);
+        (resumed.from, resumed.unchecked, resumed.has_diverged)
+    };
+    assert_eq!([next(begun, log), next(damaged, log)], [(10, 7, false); 2]);
+    assert_eq!(outdated(&damaged, 4..12), [4..5, 7..10]);
+    assert_eq!(next(after_check(damaged, 12), log), (10, 0, false));
+    assert_eq!(next(begun, LogState { start: 8, ..log }), (10, 2, false));
+    let other = LogState { replica: 2, ..log };
+    assert_eq!([next(begun, other), next(damaged, other)], [(10, 10, false), (10, 0, true)]);
+    assert_eq!(next(begun, LogState { epoch_end: 8, ..log }), (8, 0, true));
+    assert_eq!(next(restored_to(begun, 8, false), LogState { purged_end: 0, ..log }), (8, 0, true));
 }
 
 #[test]
