@@ -31,11 +31,15 @@ pub(super) fn find(
     aborted: &[AbortedTransaction],
 ) -> Result<Vec<LostCommit>, RepairError> {
     let Range { start, end } = extent.offsets;
-    let at_end = open_at(log, end)?;
-    // The first and the last offset of each transaction that the segment does not commit.
+    let (known_end, still_open) = last_known(log, start..end)?;
+    // Nothing shows the end of a transaction, and without snapshots the state at the start needs all earlier segments.
+    if known_end == start && aborted.is_empty() {
+        return Ok(Vec::new());
+    }
+    // The first and the last offset of each aborted transaction, and the first of each open one.
     let mut others: Vec<_> =
         aborted.iter().map(|one| (one.first_offset, one.last_offset, one.producer_id)).collect();
-    others.extend(at_end.iter().flatten().map(|(id, (first, _))| (*first, end, *id)));
+    others.extend(still_open.iter().map(|(id, (first, _))| (*first, Offset::UNKNOWN, *id)));
     others.sort_unstable();
     let (mut others, mut other_ends) = (others.into_iter().peekable(), BTreeMap::new());
     let after = |producer_id, epoch, from| {
@@ -65,14 +69,29 @@ pub(super) fn find(
             unmarked.extend([after(id, header.producer_epoch, next)]);
         }
     }
-    lost.extend(unmarked.into_values().filter(|_| at_end.is_some()));
+    let ended = unmarked.into_values().filter(|it| !still_open.contains_key(&it.producer_id));
+    lost.extend(ended.map(|it| LostCommit { offsets: it.offsets.start..known_end, ..it }));
+    lost.sort_by_key(|it| it.offsets.end);
     Ok(lost)
+}
+
+/// The open transactions at the last usable snapshot of a segment, with its offset. After all producers have expired, there is none.
+fn last_known(log: &Log, offsets: Range<Offset>) -> Result<(Offset, Open), RepairError> {
+    let snapshots = log.lock().written.as_ref().map(|it| it.segments.snapshots.clone());
+    let within =
+        snapshots.into_iter().flatten().filter(|at| offsets.start < *at && *at <= offsets.end);
+    for at in within.rev() {
+        if let Some(open) = open_at(log, at)? {
+            return Ok((at, open));
+        }
+    }
+    Ok((offsets.start, Open::new()))
 }
 
 /// `None` if damage is between the offset and the snapshot before it.
 fn open_at(log: &Log, at: Offset) -> Result<Option<Open>, RepairError> {
     let loader =
-        log.lock().written.as_ref().map(|it| it.segments.producer_loader(&log.shared, at, at));
+        log.lock().written.as_ref().map(|it| it.segments.transaction_loader(&log.shared, at, at));
     let producers = match loader.ok_or(RepairError::Changed)?.verifying(true).load() {
         Err(error) if error.damaged_segment().is_some() => return Ok(None),
         loaded => loaded?.producers,

@@ -310,20 +310,46 @@ fn results(content: &[u8]) -> Vec<(Offset, Option<TransactionResult>)> {
     results.collect()
 }
 
+fn assert_skip_keeps_results(mut log: DiskLog, generated: &GeneratedLog, erased: Range<usize>) {
+    let (mut expected, lost) = (results(&content(&log)), offsets_of(generated, erased.clone()));
+    expected.retain(|(offset, _)| !lost.contains(&offset.0));
+    erase(&log, generated, erased.clone());
+    while let Some(last) = damage(&log).pop() {
+        repair_with(&mut log, &last, RepairScope::Skip, &[], |_| ()).unwrap();
+    }
+    assert_eq!(results(&content(&log)), expected, "batches {erased:?}");
+}
+
 #[test]
 fn skipped_batches_change_the_result_of_no_transaction() {
     for seed in 1..4 {
         let generated = generated(seed);
         for erased in (0..BATCHES).flat_map(|at| [at..at + 1, at..BATCHES.min(at + 6)]) {
-            let mut log = replica(seed, &generated, false);
-            let (mut expected, lost) =
-                (results(&content(&log)), offsets_of(&generated, erased.clone()));
-            expected.retain(|(offset, _)| !lost.contains(&offset.0));
-            erase(&log, &generated, erased.clone());
-            while let Some(last) = damage(&log).pop() {
-                repair_with(&mut log, &last, RepairScope::Skip, &[], |_| ()).unwrap();
-            }
-            assert_eq!(results(&content(&log)), expected, "seed {seed}, batches {erased:?}");
+            assert_skip_keeps_results(replica(seed, &generated, false), &generated, erased);
+        }
+    }
+}
+
+#[test]
+fn a_marker_is_written_again_if_the_damage_reaches_beyond_the_last_snapshot() {
+    let generated = generated(1);
+    for at in (0..BATCHES - 1).filter(|at| generated.batches[*at].0.attributes.is_control()) {
+        let mut log = DiskLog::open(SimDisk::new(1), 1_000, config(false)).unwrap();
+        // A flush without a marker postpones its snapshot.
+        log.fill(&generated, 0..at + 1);
+        log.fill(&generated, at + 1..at + 2);
+        assert_skip_keeps_results(restart(log, CrashKind::Process), &generated, at..at + 2);
+    }
+}
+
+#[test]
+fn without_snapshots_a_skipped_record_commits_no_aborted_transaction() {
+    for seed in 1..8 {
+        let generated = generated(seed);
+        for at in (0..BATCHES).filter(|at| !generated.batches[*at].0.attributes.is_control()) {
+            let log = replica(seed, &generated, false);
+            log.log.lock().written.as_mut().unwrap().segments.snapshots.clear();
+            assert_skip_keeps_results(log, &generated, at..at + 1);
         }
     }
 }
