@@ -180,7 +180,7 @@ impl Round {
             (read.lost, read.has_diverged) = (0, false);
             let Some((header, whole)) = first else {
                 if read.is_check {
-                    check_up_to(&mut self.batch, read, next_read(&next));
+                    self.divergences += check_up_to(&mut self.batch, read, next_read(&next));
                 }
                 self.positions.insert(partition, next);
                 self.pending.pop_front();
@@ -197,7 +197,7 @@ impl Round {
                     end = record.offset.0;
                     break;
                 } else if read.is_check {
-                    check_up_to(&mut self.batch, read, record.offset.0);
+                    self.divergences += check_up_to(&mut self.batch, read, record.offset.0);
                     read.from += 1;
                     continue;
                 }
@@ -233,12 +233,15 @@ impl Round {
     }
 }
 
-/// Advances a check over offsets without records.
-fn check_up_to(batch: &mut Batch, read: &mut PartitionRead, end: i64) {
+/// Advances a check over offsets without records. Returns one divergence where it begins to keep rows among given up offsets.
+fn check_up_to(batch: &mut Batch, read: &mut PartitionRead, end: i64) -> u64 {
+    let TablePosition { offset, given_up_start, given_up_end, .. } = read.next;
+    let keeps = (read.from..end.min(offset).min(given_up_end)).contains(&given_up_start);
     for offsets in outdated(&read.next, read.from..end) {
         batch.remove(read.next.partition, offsets);
     }
     read.from = end;
+    u64::from(keeps)
 }
 
 enum Fault {
