@@ -139,7 +139,7 @@ const SOAK: Lane = &[
         "table-mutations",
         60,
         "cargo xtask sim --with faults,tables --groups none --detect commit_table_before_put,add_aborted_rows,skip_table_holds,\
-         skip_table_epoch,keep_table_positions,merge_ignores_deletes",
+         skip_table_epoch,keep_table_positions,merge_ignores_deletes,date_snapshots_now",
     ),
     Stage::new(
         "mirror-mutations",
