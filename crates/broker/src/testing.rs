@@ -43,7 +43,7 @@ use chronik_log::{AppendOrigin, Log, LogRead, ReadLimit, Storage};
 use chronik_metadata::{Listener, MetadataImage, Partition as PartitionState, StorageHealth};
 use chronik_net::{Connection, ListenerInfo, RequestFrame, ServiceResponse};
 use chronik_peer::{Address, Identity, IdentityCell, Peers};
-use chronik_protocol::batch::{BatchBuilder, BatchHeader};
+use chronik_protocol::batch::{BatchBuilder, BatchHeader, assign_base_offset};
 use chronik_protocol::codec::Request as ProtocolRequest;
 use chronik_protocol::header::encode_request;
 use chronik_protocol::validate::ValidBatch;
@@ -706,6 +706,24 @@ pub(crate) fn append_to(
         .expect("append capacity");
     let appended = partition.append(&mut permit, batch, AppendOrigin::Client);
     appended.map(|appended| appended.last_offset.next()).map_err(|error| error.code)
+}
+
+/// Appends batches that become durable together, so that no round of a background task sees only some. Returns the end offset.
+pub(crate) fn append_together(
+    broker: &Broker,
+    partition: &Partition,
+    batches: impl IntoIterator<Item = BytesMut>,
+) -> Offset {
+    let (mut all, mut end) = (Vec::new(), partition.log.end());
+    for mut batch in batches {
+        assign_base_offset(&mut batch, end, partition.leader_epoch());
+        end = BatchHeader::of(&batch).expect("a header").next_offset();
+        all.extend_from_slice(&batch);
+    }
+    let permit = broker.storage.primary().try_admit(chronik_journal::WriteClass::Client, all.len());
+    partition.log.append_at(&mut permit.expect("append capacity"), all).expect("an append");
+    partition.update_leader(|leader| leader.on_append(end));
+    end
 }
 
 /// Waits until the high watermark reaches `end`.

@@ -15,7 +15,7 @@ use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::AlterTableRequest;
 use chronik_types::{BrokerId, ErrorCode, Offset, TopicPartition};
 
-use crate::testing::{Cluster, append_to, batch, eventually, replicated, send};
+use crate::testing::{Cluster, append_together, batch, eventually, replicated, send};
 
 const OFTEN: Duration = Duration::from_millis(10);
 const NEVER: Duration = Duration::from_secs(3_600);
@@ -73,9 +73,8 @@ impl Test {
         let broker = self.cluster.broker(self.cluster.state(self.tp).leader.0);
         eventually("a leader", || broker.partitions.by_id(self.tp).is_ok()).await;
         let partition = broker.partitions.by_id(self.tp).unwrap();
-        let end =
-            (0..10).map(|_| append_to(broker, &partition, batch("a record", 8)).unwrap()).max();
-        replicated(broker, self.tp, end.unwrap()).await;
+        let end = append_together(broker, &partition, (0..10).map(|_| batch("a record", 8).batch));
+        replicated(broker, self.tp, end).await;
     }
 
     fn pointer(&self) -> TablePointer {

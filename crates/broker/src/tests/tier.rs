@@ -12,21 +12,17 @@ use chronik_controller::{
 use chronik_env::store::{SimStore, StoreErrorKind, StoreFaults};
 use chronik_features::tier::store::Operation;
 use chronik_features::tier::{TierLimits, TierOptions, catalogs, report};
-use chronik_journal::WriteClass;
 use chronik_metadata::record::{TierCatalog, TierPointer};
 use chronik_protocol::batch::{
-    BatchBuilder, EndTransactionMarker, TransactionResult, assign_base_offset, batches,
-    end_transaction_marker,
+    BatchBuilder, EndTransactionMarker, TransactionResult, batches, end_transaction_marker,
 };
 use chronik_protocol::codec::Records;
 use chronik_protocol::header::decode_response;
 use chronik_protocol::messages::*;
 use chronik_tier::{CauseKind, names};
-use chronik_types::{
-    ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp, TopicPartition,
-};
+use chronik_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Timestamp, TopicPartition};
 
-use crate::testing::{Cluster, append_to, batch, content, eventually, replicated, send};
+use crate::testing::{Cluster, append_together, batch, content, eventually, replicated, send};
 
 const OFTEN: Duration = Duration::from_millis(10);
 const NEVER: Duration = Duration::from_secs(3_600);
@@ -95,10 +91,7 @@ impl Test {
         let broker = self.cluster.broker(1);
         eventually("a leader", || broker.partitions.by_id(self.tp).is_ok()).await;
         let partition = broker.partitions.by_id(self.tp).unwrap();
-        let end = (0..100)
-            .map(|_| append_to(broker, &partition, batch("a record", 8)).unwrap())
-            .max()
-            .unwrap();
+        let end = append_together(broker, &partition, (0..100).map(|_| batch("a record", 8).batch));
         replicated(broker, self.tp, end).await;
         end
     }
@@ -279,25 +272,13 @@ pub(crate) async fn a_store_that_fails_loses_no_record_and_resets_no_consumer() 
 pub(crate) async fn a_transaction_is_uploaded_when_it_is_decided() {
     let test = Test::start(&[1], NEVER, &[NO_LOCAL_RECORDS]).await;
     let (broker, producer, now) = (test.cluster.broker(1), ProducerId(7), Timestamp(i64::MAX / 2));
-    let log = Arc::clone(&broker.partitions.by_id(test.tp).unwrap().log);
-    let append = |batches: Vec<bytes::BytesMut>| {
-        let mut all = Vec::new();
-        for (mut batch, offset) in batches.into_iter().zip(log.end().0..) {
-            assign_base_offset(&mut batch, Offset(offset), LeaderEpoch::ZERO);
-            all.extend_from_slice(&batch);
-        }
-        log.append_at(
-            &mut broker.storage.primary().try_admit(WriteClass::Client, all.len()).unwrap(),
-            all,
-        )
-        .unwrap();
-    };
+    let partition = broker.partitions.by_id(test.tp).unwrap();
+    let append = |batches| append_together(broker, &partition, batches);
     let mut open = BatchBuilder::new().producer(producer, ProducerEpoch(0), 0).transactional();
     open.append(now, None, Some(b"aborted"), &[]).unwrap();
     append(vec![batch("before", 1).batch, open.build().unwrap()]);
     let end = test.append().await;
     eventually("the first upload", || test.pointer().end > 0).await;
-    let partition = broker.partitions.by_id(test.tp).unwrap();
     eventually("nothing to upload", || {
         !chronik_features::tier::upload::is_due(&broker.features.tier, &partition)
     })
