@@ -22,8 +22,10 @@ mod suspects;
 #[cfg(test)]
 mod tests;
 mod unopenable;
+mod unproven;
 
 pub use check::{Damage, SegmentCheck};
 pub use copy::{IntactBatches, SourceVersion};
 pub use repair::{Repair, RepairScope, RepairStep};
 pub(crate) use suspects::Suspects;
+pub use unproven::UnprovenTransaction;

@@ -420,6 +420,11 @@ pub enum RepairError {
     /// The log was changed or deleted, or a reader needs its segments. The repair can be repeated.
     #[error("the log changed during the repair")]
     Changed,
+    /// Records are not given up while the list of aborted transactions may only be unreadable for a time.
+    #[error(
+        "{0}; repeat the command, or remove that index of aborted transactions to skip without it"
+    )]
+    UnreadableIndex(DiskError),
     /// No other replica has the records in a form that fits this log.
     #[error("no other replica has an intact copy")]
     NoCopy,

@@ -81,6 +81,7 @@ pub use completions::JournalCompletions;
 pub use config::{LogConfig, Options};
 pub use damage::{
     Damage, IntactBatches, Repair, RepairScope, RepairStep, SegmentCheck, SourceVersion,
+    UnprovenTransaction,
 };
 pub use dir_move::{DirMove, DirMoveError, DirMoveStep};
 pub use error::{

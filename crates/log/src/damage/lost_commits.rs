@@ -23,19 +23,39 @@ pub(super) struct LostCommit {
 /// The first offset and the epoch of the transaction of each producer.
 type Open = BTreeMap<ProducerId, (Offset, ProducerEpoch)>;
 
+/// The open transactions that producer snapshots show for a segment.
+pub(super) struct KnownTransactions {
+    /// `None` if they are unknown.
+    pub(super) at_start: Option<Open>,
+    /// The offset of the last usable snapshot, or else the start.
+    pub(super) end: Offset,
+    pub(super) at_end: Open,
+}
+
+impl KnownTransactions {
+    pub(super) fn load(
+        log: &Log,
+        offsets: &Range<Offset>,
+        aborted: &[AbortedTransaction],
+    ) -> Result<Self, RepairError> {
+        let (end, at_end) = last_known(log, offsets.clone())?;
+        // Without snapshots, the state at the start needs all earlier segments. That is useless if no transaction is known to end.
+        let is_useful = end > offsets.start || !aborted.is_empty();
+        let at_start = if is_useful { open_at(log, offsets.start)? } else { None };
+        Ok(Self { at_start, end, at_end })
+    }
+}
+
 /// Reads the segment, whose index has `aborted`. The result is in the order of the ends of its offsets.
 pub(super) fn find(
     log: &Log,
     flushed: &FlushedLog,
     extent: &Extent,
     aborted: &[AbortedTransaction],
+    known: &KnownTransactions,
 ) -> Result<Vec<LostCommit>, RepairError> {
     let Range { start, end } = extent.offsets;
-    let (known_end, still_open) = last_known(log, start..end)?;
-    // Nothing shows the end of a transaction, and without snapshots the state at the start needs all earlier segments.
-    if known_end == start && aborted.is_empty() {
-        return Ok(Vec::new());
-    }
+    let (known_end, still_open) = (known.end, &known.at_end);
     // The first and the last offset of each aborted transaction, and the first of each open one.
     let mut others: Vec<_> =
         aborted.iter().map(|one| (one.first_offset, one.last_offset, one.producer_id)).collect();
@@ -45,9 +65,9 @@ pub(super) fn find(
     let after = |producer_id, epoch, from| {
         (producer_id, LostCommit { producer_id, epoch, offsets: from..end })
     };
-    let at_start = open_at(log, start)?.into_iter().flatten();
+    let at_start = known.at_start.iter().flatten();
     let mut unmarked: BTreeMap<_, _> =
-        at_start.map(|(id, (_, epoch))| after(id, epoch, start)).collect();
+        at_start.map(|(id, (_, epoch))| after(*id, *epoch, start)).collect();
     let (mut scan, mut lost) = (DamageScan::open(log, flushed, extent)?, Vec::new());
     while let Some(part) = scan.next()? {
         let (header, next) = match part {

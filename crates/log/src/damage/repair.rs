@@ -24,6 +24,7 @@ use crate::damage::check::Damage;
 use crate::damage::copy::{IntactBatches, SourceVersion};
 use crate::damage::repair::output::RepairedSegment;
 use crate::damage::scan::{Extent, FlushedLog, Part, READ_BYTES};
+use crate::damage::unproven::UnprovenTransaction;
 use crate::error::RepairError;
 use crate::log::Log;
 use crate::mutations;
@@ -72,6 +73,7 @@ pub struct Repair {
     purged_end: Offset,
     /// Records stay missing.
     has_gap: bool,
+    unproven: Vec<UnprovenTransaction>,
     is_journaled: bool,
     is_finished: bool,
 }
@@ -138,6 +140,7 @@ impl Log {
             copied_from: None,
             purged_end: Offset::ZERO,
             has_gap: false,
+            unproven: Vec::new(),
             is_journaled: false,
             is_finished: false,
         })
@@ -169,7 +172,7 @@ impl Repair {
             let mut current = RepairedSegment::open(&self.log, &self.flushed, extent)?;
             match self.scope {
                 RepairScope::FromStart => self.needed = current.copy_all()?,
-                RepairScope::Skip => current.find_lost_commits()?,
+                RepairScope::Skip => current.prepare_skip()?,
                 RepairScope::Range => {}
             }
             self.current = Some(current);
@@ -281,9 +284,16 @@ impl Repair {
         current.keep_damaged_bytes()?;
         self.needed.start = lost.end;
         if self.scope == RepairScope::Skip {
-            return current.cover(lost);
+            self.unproven.extend(current.skip(lost)?);
+        } else {
+            self.has_gap = true;
         }
-        self.has_gap = true;
         Ok(())
+    }
+
+    /// The transactions whose marker can be among the records that were given up.
+    #[must_use]
+    pub fn unproven_transactions(&self) -> &[UnprovenTransaction] {
+        &self.unproven
     }
 }

@@ -1,5 +1,7 @@
 //! Tests of checks and repairs, with replicas on simulated disks.
 
+mod transactions;
+
 use std::io::IoSlice;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -7,15 +9,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_env::{CrashKind, Disk as _, DiskCallKind, DiskFault, OpenMode, Rng, SimDisk};
-use chronik_protocol::batch::{TransactionResult, batches};
 use chronik_types::mutations::is_detected_by;
 use chronik_types::{BrokerId, LeaderEpoch, Offset};
 
-use crate::append::parse_marker;
 use crate::compaction::tests::disk_log::DiskLog;
 use crate::compaction::tests::generated::GeneratedLog;
 use crate::{
     AppendError, Damage, LogConfig, LogRead, ReadLimit, RepairError, RepairScope, RepairStep,
+    UnprovenTransaction,
 };
 
 const DIR: &str = "/data/a/topic-0";
@@ -108,14 +109,14 @@ fn repair_with(
     scope: RepairScope,
     sources: &[&DiskLog],
     mut between: impl FnMut(&mut DiskLog),
-) -> Result<(), RepairError> {
+) -> Result<Vec<UnprovenTransaction>, RepairError> {
     let mut repair = log.log.begin_repair(damage, scope)?;
     loop {
         between(log);
         match repair.step()? {
             RepairStep::Worked => {}
             RepairStep::JournalPending => log.sync_journal(),
-            RepairStep::Finished => return Ok(()),
+            RepairStep::Finished => return Ok(repair.unproven_transactions().to_vec()),
             RepairStep::Needs(needed) => {
                 let copies = (1..).map(BrokerId).zip(sources).filter_map(|(id, source)| {
                     let copy = source.log.read_intact(needed.clone(), 300).unwrap();
@@ -139,7 +140,7 @@ fn repair(log: &mut DiskLog, sources: &[&DiskLog]) -> Result<(), RepairError> {
             match repair_with(log, damage, scope, sources, |_| ()) {
                 Err(RepairError::NoCopy) => {}
                 Err(error) => return Err(error),
-                Ok(()) => continue 'check,
+                Ok(_) => continue 'check,
             }
         }
         return Ok(());
@@ -279,79 +280,6 @@ fn only_the_records_without_a_copy_stay_damaged_until_they_are_skipped() {
     let lost: Vec<_> = (0..BATCHES).filter(|index| !has(&generated.batches[*index].1)).collect();
     assert_eq!(lost, [4, 5]);
     assert_eq!(files(&b, ".damaged").len(), 1);
-}
-
-#[test]
-fn a_skipped_marker_leaves_its_transaction_aborted() {
-    let generated = (1..).map(generated).find(|log| !log.aborted.is_empty()).unwrap();
-    let aborted = generated.aborted[0];
-    let index = generated.batches.iter().position(|(h, _)| h.base_offset == aborted.last_offset);
-    let mut log = replica(1, &generated, false);
-    erase(&log, &generated, index.unwrap()..index.unwrap() + 1);
-    let lost = damage(&log).remove(0);
-    repair_with(&mut log, &lost, RepairScope::Skip, &[], |_| ()).unwrap();
-    let found = log.log.aborted_transactions(Offset::ZERO, log.log.end()).unwrap();
-    assert!(found.contains(&aborted), "{found:?}");
-}
-
-/// Each batch of a transaction, with the result in the next marker of its producer.
-fn results(content: &[u8]) -> Vec<(Offset, Option<TransactionResult>)> {
-    let mut all: Vec<_> = batches(content).map(Result::unwrap).collect();
-    all.retain(|(header, _)| header.attributes.is_transactional());
-    let records = all.iter().enumerate().filter(|(_, (header, _))| !header.attributes.is_control());
-    let results = records.map(|(index, (own, _))| {
-        let mut later =
-            all[index..].iter().filter(|(header, _)| header.producer_id == own.producer_id);
-        (
-            own.base_offset,
-            later.find_map(|(header, batch)| Some(parse_marker(header, batch)?.result)),
-        )
-    });
-    results.collect()
-}
-
-fn assert_skip_keeps_results(mut log: DiskLog, generated: &GeneratedLog, erased: Range<usize>) {
-    let (mut expected, lost) = (results(&content(&log)), offsets_of(generated, erased.clone()));
-    expected.retain(|(offset, _)| !lost.contains(&offset.0));
-    erase(&log, generated, erased.clone());
-    while let Some(last) = damage(&log).pop() {
-        repair_with(&mut log, &last, RepairScope::Skip, &[], |_| ()).unwrap();
-    }
-    assert_eq!(results(&content(&log)), expected, "batches {erased:?}");
-}
-
-#[test]
-fn skipped_batches_change_the_result_of_no_transaction() {
-    for seed in 1..4 {
-        let generated = generated(seed);
-        for erased in (0..BATCHES).flat_map(|at| [at..at + 1, at..BATCHES.min(at + 6)]) {
-            assert_skip_keeps_results(replica(seed, &generated, false), &generated, erased);
-        }
-    }
-}
-
-#[test]
-fn a_marker_is_written_again_if_the_damage_reaches_beyond_the_last_snapshot() {
-    let generated = generated(1);
-    for at in (0..BATCHES - 1).filter(|at| generated.batches[*at].0.attributes.is_control()) {
-        let mut log = DiskLog::open(SimDisk::new(1), 1_000, config(false)).unwrap();
-        // A flush without a marker postpones its snapshot.
-        log.fill(&generated, 0..at + 1);
-        log.fill(&generated, at + 1..at + 2);
-        assert_skip_keeps_results(restart(log, CrashKind::Process), &generated, at..at + 2);
-    }
-}
-
-#[test]
-fn without_snapshots_a_skipped_record_commits_no_aborted_transaction() {
-    for seed in 1..8 {
-        let generated = generated(seed);
-        for at in (0..BATCHES).filter(|at| !generated.batches[*at].0.attributes.is_control()) {
-            let log = replica(seed, &generated, false);
-            log.log.lock().written.as_mut().unwrap().segments.snapshots.clear();
-            assert_skip_keeps_results(log, &generated, at..at + 1);
-        }
-    }
 }
 
 #[test]

@@ -11,9 +11,10 @@ use chronik_types::Offset;
 
 use crate::compaction::rewriter::CompactedBatch;
 use crate::compaction::segment_output::SegmentOutput;
-use crate::damage::lost_commits::{self, LostCommit};
+use crate::damage::lost_commits::{self, KnownTransactions, LostCommit};
 use crate::damage::placeholders;
 use crate::damage::scan::{DamageScan, Extent, FlushedLog, Part, READ_BYTES};
+use crate::damage::unproven::{OpenTransactions, UnprovenTransaction};
 use crate::error::{DiskError, RepairError};
 use crate::log::Log;
 use crate::segment::active::read_index;
@@ -36,6 +37,8 @@ pub(super) struct RepairedSegment {
     aborted: Vec<AbortedTransaction>,
     /// The markers that lost offsets must still get.
     commits: Vec<LostCommit>,
+    /// Only for a skip.
+    open: Option<OpenTransactions>,
     /// The first offset and the bytes of the current damage, until they are kept in a file.
     damaged: Option<(Offset, Range<u64>)>,
 }
@@ -46,9 +49,7 @@ impl RepairedSegment {
         flushed: &FlushedLog,
         extent: Extent,
     ) -> Result<Self, DiskError> {
-        let Range { start, end } = extent.offsets;
-        let path = path_of(&flushed.dir, start, "txnindex");
-        let index = read_index(&log.shared.files, &path).unwrap_or_default();
+        let start = extent.offsets.start;
         Ok(Self {
             log: Arc::clone(log),
             flushed: flushed.clone(),
@@ -57,7 +58,9 @@ impl RepairedSegment {
             is_scanned: false,
             output: None,
             bytes: 0,
-            aborted: txn_index::decode(&index, start, end),
+            // If all markers are restored, the first read rebuilds the index.
+            aborted: read_aborted(log, flushed, &extent).unwrap_or_default(),
+            open: None,
             commits: Vec::new(),
             damaged: None,
             extent,
@@ -65,9 +68,23 @@ impl RepairedSegment {
     }
 
     /// Prepares to give up records. Reads the whole segment.
-    pub(super) fn find_lost_commits(&mut self) -> Result<(), RepairError> {
-        self.commits = lost_commits::find(&self.log, &self.flushed, &self.extent, &self.aborted)?;
+    pub(super) fn prepare_skip(&mut self) -> Result<(), RepairError> {
+        let (log, flushed, extent) = (&self.log, &self.flushed, &self.extent);
+        self.aborted = read_aborted(log, flushed, extent).map_err(RepairError::UnreadableIndex)?;
+        let known = KnownTransactions::load(log, &extent.offsets, &self.aborted)?;
+        self.commits = lost_commits::find(log, flushed, extent, &self.aborted, &known)?;
+        self.open = Some(OpenTransactions::at(log, flushed, extent.offsets.start, known)?);
         Ok(())
+    }
+
+    /// Replaces lost records by placeholders and markers.
+    pub(super) fn skip(
+        &mut self,
+        lost: Range<Offset>,
+    ) -> Result<Vec<UnprovenTransaction>, RepairError> {
+        let unproven = self.open.as_mut().map(|open| open.take_unproven(&lost, &self.aborted));
+        self.cover(lost)?;
+        Ok(unproven.unwrap_or_default())
     }
 
     pub(super) fn position(&self) -> u64 {
@@ -122,7 +139,7 @@ impl RepairedSegment {
     }
 
     /// Adds placeholders up to the end of `offsets`.
-    pub(super) fn cover(&mut self, offsets: Range<Offset>) -> Result<(), RepairError> {
+    fn cover(&mut self, offsets: Range<Offset>) -> Result<(), RepairError> {
         let from =
             if offsets.start <= self.flushed.start { self.offsets.end } else { offsets.start };
         for batch in
@@ -138,6 +155,9 @@ impl RepairedSegment {
         let found = self.aborted.binary_search_by_key(&header.last_offset(), |t| t.last_offset);
         let aborted = found.ok().and_then(|index| self.aborted.get(index)).copied();
         let aborted = aborted.filter(|_| header.attributes.is_control());
+        if let Some(open) = &mut self.open {
+            open.add(header);
+        }
         self.bytes += bytes.len() as u64;
         self.offsets.end = header.next_offset();
         Ok(self.output()?.add(&CompactedBatch { header: *header, bytes, aborted })?)
@@ -218,4 +238,16 @@ impl RepairedSegment {
         output.sync()?;
         Ok(segment)
     }
+}
+
+fn read_aborted(
+    log: &Log,
+    flushed: &FlushedLog,
+    extent: &Extent,
+) -> Result<Vec<AbortedTransaction>, DiskError> {
+    let Range { start, end } = extent.offsets;
+    let (files, path) = (&log.shared.files, path_of(&flushed.dir, start, "txnindex"));
+    // An operator can remove or replace the file.
+    let index = read_index(files, &path).inspect_err(|_| files.forget(&path))?;
+    Ok(txn_index::decode(&index, start, end))
 }

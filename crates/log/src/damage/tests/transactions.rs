@@ -1,0 +1,127 @@
+//! Tests of the results of transactions after a skip.
+
+use chronik_protocol::batch::{TransactionResult, batches};
+
+use super::*;
+use crate::append::parse_marker;
+
+fn skip_all(log: &mut DiskLog) -> Result<Vec<UnprovenTransaction>, RepairError> {
+    let mut unproven = Vec::new();
+    while let Some(last) = damage(log).pop() {
+        unproven.extend(repair_with(log, &last, RepairScope::Skip, &[], |_| ())?);
+    }
+    Ok(unproven)
+}
+
+#[test]
+fn a_skipped_marker_leaves_its_transaction_aborted_also_after_a_read_error() {
+    let generated = (1..).map(generated).find(|log| !log.aborted.is_empty()).unwrap();
+    let aborted = generated.aborted[0];
+    let index = generated.batches.iter().position(|(h, _)| h.base_offset == aborted.last_offset);
+    let mut log = replica(1, &generated, false);
+    erase(&log, &generated, index.unwrap()..index.unwrap() + 1);
+    let index = files(&log, ".txnindex").remove(0).0;
+    log.disk.set_hook(move |call| match call.kind == DiskCallKind::Read && call.path == index {
+        true => DiskFault::Fail(5),
+        false => DiskFault::None,
+    });
+    assert!(matches!(skip_all(&mut log), Err(RepairError::UnreadableIndex(_))));
+    log.disk.set_hook(|_| DiskFault::None);
+    let unproven = skip_all(&mut log).unwrap();
+    assert!(unproven.iter().all(|it| it.producer_id != aborted.producer_id), "{unproven:?}");
+    let found = log.log.aborted_transactions(Offset::ZERO, log.log.end()).unwrap();
+    assert!(found.contains(&aborted), "{found:?}");
+}
+
+/// Each batch of a transaction, with the result in the next marker of its producer.
+fn results(content: &[u8]) -> Vec<(Offset, Option<TransactionResult>)> {
+    let mut all: Vec<_> = batches(content).map(Result::unwrap).collect();
+    all.retain(|(header, _)| header.attributes.is_transactional());
+    let records = all.iter().enumerate().filter(|(_, (header, _))| !header.attributes.is_control());
+    let results = records.map(|(index, (own, _))| {
+        let mut later =
+            all[index..].iter().filter(|(header, _)| header.producer_id == own.producer_id);
+        (
+            own.base_offset,
+            later.find_map(|(header, batch)| Some(parse_marker(header, batch)?.result)),
+        )
+    });
+    results.collect()
+}
+
+fn assert_skip_keeps_results(mut log: DiskLog, generated: &GeneratedLog, erased: Range<usize>) {
+    let (mut expected, lost) = (results(&content(&log)), offsets_of(generated, erased.clone()));
+    expected.retain(|(offset, _)| !lost.contains(&offset.0));
+    erase(&log, generated, erased.clone());
+    skip_all(&mut log).unwrap();
+    assert_eq!(results(&content(&log)), expected, "batches {erased:?}");
+}
+
+#[test]
+fn skipped_batches_change_the_result_of_no_transaction() {
+    for seed in 1..4 {
+        let generated = generated(seed);
+        for erased in (0..BATCHES).flat_map(|at| [at..at + 1, at..BATCHES.min(at + 6)]) {
+            assert_skip_keeps_results(replica(seed, &generated, false), &generated, erased);
+        }
+    }
+}
+
+#[test]
+fn a_marker_is_written_again_if_the_damage_reaches_beyond_the_last_snapshot() {
+    let generated = generated(1);
+    for at in (0..BATCHES - 1).filter(|at| generated.batches[*at].0.attributes.is_control()) {
+        let mut log = DiskLog::open(SimDisk::new(1), 1_000, config(false)).unwrap();
+        // A flush without a marker postpones its snapshot.
+        log.fill(&generated, 0..at + 1);
+        log.fill(&generated, at + 1..at + 2);
+        assert_skip_keeps_results(restart(log, CrashKind::Process), &generated, at..at + 2);
+    }
+}
+
+#[test]
+fn without_snapshots_a_skipped_record_commits_no_aborted_transaction() {
+    for seed in 1..8 {
+        let generated = generated(seed);
+        for at in (0..BATCHES).filter(|at| !generated.batches[*at].0.attributes.is_control()) {
+            let log = replica(seed, &generated, false);
+            log.log.lock().written.as_mut().unwrap().segments.snapshots.clear();
+            assert_skip_keeps_results(log, &generated, at..at + 1);
+        }
+    }
+}
+
+#[test]
+fn without_indexes_or_snapshots_each_changed_result_is_reported() {
+    let mut changes = 0;
+    for seed in 0..400 {
+        let (generated, rng) = (generated(seed), Rng::from_seed(!seed));
+        let draw = |count: usize| (rng.u64() % count as u64) as usize;
+        let mut log = replica(seed, &generated, false);
+        let before = results(&content(&log));
+        for (path, bytes) in [files(&log, ".txnindex"), files(&log, ".producers")].concat() {
+            match draw(3) {
+                0 => log.disk.remove_file(&path).unwrap(),
+                1 => truncate(&log, &path, bytes / 2),
+                _ => {}
+            }
+        }
+        if draw(4) == 0 {
+            log.log.lock().written.as_mut().unwrap().segments.snapshots.clear();
+        }
+        for at in [(); 3].map(|()| draw(BATCHES)) {
+            erase(&log, &generated, at..BATCHES.min(at + 1 + draw(5)));
+        }
+        let unproven = skip_all(&mut log).unwrap();
+        for (offset, _) in results(&content(&log)).iter().filter(|now| !before.contains(now)) {
+            let (own, _) =
+                generated.batches.iter().find(|(h, _)| h.base_offset == *offset).unwrap();
+            let is_named = unproven
+                .iter()
+                .any(|it| it.producer_id == own.producer_id && it.offsets.contains(offset));
+            assert!(is_named, "seed {seed}, offset {offset}: {unproven:?}");
+            changes += 1;
+        }
+    }
+    assert!(changes > 100, "{changes}");
+}
