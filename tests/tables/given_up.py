@@ -1,9 +1,12 @@
 """An operator gives up damaged records: a table counts those that it lacks, and keeps those that it has."""
 
+import json
+
 import clients
 import records
-from nodes import TIERED, expect
+from nodes import TIERED, TIMEOUT_S, expect
 from own_rows import CONFIG, keys_after_missed_tombstone, miss_tombstone
+from runner.common import await_state
 from store import Proxy, Store
 from tables import TableCluster, check, objects
 
@@ -14,18 +17,21 @@ KEPT = [0, 1, 2, 3, 4, 6, 7, 9]
 
 def run(environment):
     with Store(environment.dir / "minio") as store, Proxy(store) as proxy, TableCluster(environment.dir / "cluster", 3, proxy) as cluster:
-        for topic, config in {"orders": {}, "prices": CONFIG, "tiered": {}}.items():
+        for topic, config in {"orders": {}, "prices": CONFIG, "tiered": {}, "single": {"min.insync.replicas": "1"}}.items():
             cluster.create(topic, 1, config)
             write(cluster, topic, range(5))
             cluster.sync(topic)
             cluster.run("topic", "alter", topic, "-c", "table.enable=false")
             write(cluster, topic, range(5, 10))
+        cluster.run("partition", "move", "single:0", "--to", cluster.nodes[0].number, "--yes")
         clients.create_topics(cluster.bootstrap, ["new"], 1, {})
         write(cluster, "new", range(10))
         cluster.create("checked", 1, CONFIG)
         write(cluster, "checked", range(1, 10))
         miss_tombstone(cluster, "checked", b"9")
+        write_transactions(cluster)
         damage(cluster)
+        check_transactions(cluster)
         for topic, numbers, lost in ("orders", KEPT, 2), ("prices", KEPT, 2), ("new", [1, 3, 4, 6, 7, 9], 4), ("checked", range(1, 9), 0):
             cluster.run("topic", "alter", topic, "-c", "table.enable=true")
             cluster.await_table(f"the stop of {topic}", topic, lambda status: "CORRUPT_MESSAGE" in (status["cause"] or ""))
@@ -41,12 +47,44 @@ def run(environment):
         cluster.await_tiered({("tiered", 0): 20})
         cluster.run("topic", "alter", "tiered", "-c", "table.enable=true")
         check_table(cluster, "tiered", KEPT, 2)
+        check_without_controller(cluster)
 
 
 def write(cluster, topic, numbers):
     """One batch for each record."""
     for number in numbers:
         cluster.write(topic, objects([{"number": number}], lambda value: str(value["number"])))
+
+
+def write_transactions(cluster):
+    """The second record of each will be damaged. For the node, it could be the marker."""
+    clients.create_topics(cluster.bootstrap, ["transactions"], 1, {})
+    producer = records.producer(cluster, {"transactional.id": "both"})
+    for numbers, end in ((1, 2), producer.abort_transaction), ((4, 5), producer.commit_transaction):
+        producer.begin_transaction()
+        for number in numbers:
+            records.write(producer, "transactions", [("key", json.dumps({"number": number}))])
+        end(TIMEOUT_S)
+    await_state("the commit marker", lambda: records.read(cluster, "transactions"), TIMEOUT_S)
+
+
+def check_transactions(cluster):
+    cluster.attempt("partition", "verify", "transactions")
+    done = cluster.attempt("partition", "repair", "transactions:0", "--skip", "--yes", "-f", "json")
+    named = [(one["first_offset"], one["end_offset"]) for replica in json.loads(done.stdout) for one in replica["unproven_transactions"]]
+    expect("the exit code, the unproven transactions and their warning", (done.returncode, named, "offset 3\n" in done.stderr), (0, [(3, 4)], True))
+    expect("the committed offsets", [offset for offset, _, _ in records.read(cluster, "transactions")], [3])
+
+
+def check_without_controller(cluster):
+    cluster.attempt("partition", "verify", "single")
+    for node in cluster.nodes[1:]:
+        node.kill()
+    cluster.refused("partition", "repair", "single:0", "--skip", "--yes", naming="the controller has not confirmed it")
+    cluster.start_nodes(cluster.nodes[1:])
+    cluster.run("topic", "alter", "single", "-c", "table.enable=true")
+    skip(cluster, "single")
+    check_table(cluster, "single", KEPT, 2)
 
 
 def damage(cluster):

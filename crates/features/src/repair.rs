@@ -33,7 +33,7 @@ use chronik_core::Core;
 use chronik_core::control::kind;
 use chronik_core::feature::Feature;
 use chronik_core::problem::{Kind, Problem};
-use chronik_log::Damage;
+use chronik_log::{Damage, UnprovenTransaction};
 use chronik_peer::Message;
 use chronik_types::{BrokerId, Offset, Timestamp, TopicPartition};
 use futures_util::future::BoxFuture;
@@ -129,11 +129,14 @@ pub struct DamagedLog {
 }
 
 /// The work on a log that an operator has requested.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
     pub checked_bytes: u64,
     pub repaired_records: u64,
     pub skipped_records: u64,
+    pub unproven_transactions: Vec<UnprovenTransaction>,
+    /// Why records were not given up. The next attempt replaces the obstacle.
+    pub skip_error: Option<String>,
     /// The check was not completed, because the data directory is offline.
     pub was_offline: bool,
 }
@@ -259,7 +262,7 @@ impl Repairs {
         let is_running =
             state.to_verify.contains(&tp) || state.logs.get(&tp).is_some_and(|log| log.is_running);
         let totals = match is_running {
-            true => state.totals.get(&tp).copied(),
+            true => state.totals.get(&tp).cloned(),
             false => state.totals.remove(&tp),
         };
         (is_running, totals.unwrap_or_default())

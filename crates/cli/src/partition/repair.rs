@@ -6,13 +6,14 @@ use chronik_client::{Client, PartitionName, Topics};
 use chronik_protocol::messages::DescribeLogDirsRequest;
 use clap::Args;
 
-use self::checks::{Checks, Damage, Replica};
+use self::checks::{Checks, Damage, Replica, Transaction};
 use super::{TopicPart, find};
 use crate::{
     columns::{Align, Cell, Column},
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    output::write_error,
     style,
     units::{self, plural},
 };
@@ -126,11 +127,32 @@ async fn skip(context: &Context, client: &Client, checks: &mut Checks, yes: bool
 }
 
 fn offsets(damage: &Damage) -> String {
-    match damage.first_offset.zip(damage.end_offset) {
+    describe_offsets(damage.first_offset.zip(damage.end_offset))
+}
+
+fn describe_offsets(bounds: Option<(i64, i64)>) -> String {
+    match bounds {
         Some((first, end)) if end <= first => "no records".to_owned(),
         Some((first, end)) if end == first + 1 => format!("offset {first}"),
         Some((first, end)) => format!("offsets {first} to {}", end - 1),
         None => "the whole log".to_owned(),
+    }
+}
+
+/// Also with `--quiet`, because no later command shows it.
+fn warn_of_unproven_transactions(rows: &[Replica]) {
+    let mut lines = String::new();
+    for Replica { topic, partition, unproven_transactions, .. } in rows {
+        for Transaction { producer_id, first_offset, end_offset } in unproven_transactions {
+            let offsets = describe_offsets(Some((*first_offset, *end_offset)));
+            lines += &format!("  {topic}-{partition}: producer {producer_id}, {offsets}\n");
+        }
+    }
+    if !lines.is_empty() {
+        write_error(&format!(
+            "warning: the markers of these transactions may have been skipped, so their results can be wrong:\n{lines}\
+             Check that a read_committed consumer receives these records only if the application committed them, and that none is missing.\n"
+        ));
     }
 }
 
@@ -141,6 +163,7 @@ fn finish(context: &Context, checks: Checks, summary: &str) -> Result<()> {
     if !rows.is_empty() || !context.output.is_for_people() {
         context.output.rows(&COLUMNS, &rows)?;
     }
+    warn_of_unproven_transactions(&rows);
     let damaged: Vec<_> = rows.iter().filter(|row| !row.damage.is_empty()).collect();
     if !summary.is_empty() {
         context.output.note(summary);
@@ -153,12 +176,16 @@ fn finish(context: &Context, checks: Checks, summary: &str) -> Result<()> {
                 count => format!("{count} replicas are"),
             }
         );
-        for Replica { topic, partition, node, damage, .. } in &damaged {
+        for Replica { topic, partition, node, damage, skip_error, .. } in &damaged {
             for one in damage {
                 let file = one.file.as_ref().map(|file| format!(" in {file}")).unwrap_or_default();
                 let (offsets, reason) = (offsets(one), &one.reason);
                 message +=
                     &format!("\n  {topic}-{partition} on node {node}: {offsets}{file}: {reason}");
+            }
+            if let Some(cause) = skip_error {
+                message +=
+                    &format!("\n  {topic}-{partition} on node {node} was not skipped: {cause}");
             }
         }
         for (node, why) in &failures {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chronik_protocol::messages::{
     DescribeLogDirsCheck, DescribeLogDirsDamage, DescribeLogDirsPartition, DescribeLogDirsRequest,
     DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
+    DescribeLogDirsTransaction,
 };
 use chronik_types::internal_topics::METADATA_TOPIC;
 use chronik_types::{ErrorCode, Offset, TopicPartition};
@@ -66,6 +67,11 @@ pub fn handle(
                 partitions: vec![partition],
             });
         }
+        let unproven = totals.unproven_transactions.iter().map(|it| DescribeLogDirsTransaction {
+            producer_id: it.producer_id.0,
+            first_offset: it.offsets.start.0,
+            end_offset: it.offsets.end.0,
+        });
         let check = DescribeLogDirsCheck {
             topic: topic.to_string().into(),
             partition_index: tp.partition,
@@ -74,6 +80,8 @@ pub fn handle(
             repaired_records: count(totals.repaired_records),
             skipped_records: count(totals.skipped_records),
             damage: Vec::new(),
+            unproven_transactions: unproven.collect(),
+            skip_error: totals.skip_error.unwrap_or_default().into(),
         };
         checks.insert(tp, check);
     }

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::{OPERATIONS_LEVEL, RECORD_VERSION};
-use chronik_log::{Damage, IntactBatches, Log, Repair, RepairError, RepairScope, RepairStep};
+use chronik_log::{
+    Damage, IntactBatches, Log, Repair, RepairError, RepairScope, RepairStep, UnprovenTransaction,
+};
 use chronik_protocol::batch::batches;
 use chronik_types::{BrokerId, Offset};
 use futures_util::StreamExt as _;
@@ -32,6 +34,7 @@ pub(super) struct SegmentCopy<'b> {
     skip: Option<Range<Offset>>,
     /// The records that placeholders replace.
     pub skipped: Vec<Range<Offset>>,
+    pub unproven: Vec<UnprovenTransaction>,
 }
 
 impl<'b> SegmentCopy<'b> {
@@ -41,7 +44,15 @@ impl<'b> SegmentCopy<'b> {
         let mut replicas = replicas.unwrap_or_default();
         replicas.retain(|id| *id != repairs.core.options.node_id);
         replicas.extend(image.has_tier(log.partition().topic_id).then_some(messages::TIER));
-        Self { repairs, log, replicas, unavailable: None, skip, skipped: Vec::new() }
+        Self {
+            repairs,
+            log,
+            replicas,
+            unavailable: None,
+            skip,
+            skipped: Vec::new(),
+            unproven: Vec::new(),
+        }
     }
 
     /// Repairs as much of `damage`, which one check has found, as the replicas have. Returns the scope
@@ -159,6 +170,7 @@ impl<'b> SegmentCopy<'b> {
                 Err(error) => break Err(self.obstacle(error, scope)),
             }
         };
+        self.unproven = repair.unproven_transactions().to_vec();
         // Removes temporary files.
         chronik_env::blocking(move || drop(repair)).await;
         result

@@ -8,7 +8,7 @@ use std::time::Duration;
 use chronik_core::event::{Event, Severity};
 use chronik_core::replication::Replication;
 use chronik_core::tasks::Backoff;
-use chronik_log::{Damage, Log, ReadError, RepairScope};
+use chronik_log::{Damage, Log, ReadError, RepairScope, UnprovenTransaction};
 use chronik_types::{ErrorCode, Offset, TopicPartition};
 
 use crate::repair::copy::SegmentCopy;
@@ -169,6 +169,9 @@ impl Task<'_> {
             }
             if let Err(obstacle) = repaired {
                 tried.insert(base);
+                if let (Some(_), Obstacle::Failed(cause)) = (&skip, &obstacle) {
+                    repairs.count(tp, |totals| totals.skip_error = Some(cause.clone()));
+                }
                 let changed = repairs.with_log(tp, |log| {
                     let known = &mut log.segments.get_mut(&base)?.obstacle;
                     (known.replace(obstacle.clone()).as_ref() != Some(&obstacle)).then_some(())
@@ -178,6 +181,7 @@ impl Task<'_> {
                 }
                 continue;
             }
+            self.report_unproven(copy.unproven);
             // A new segment can have replaced a missing one.
             let mut after = self.check(log, base).await?;
             for damage in before.iter().filter(|damage| damage.segment != base) {
@@ -252,6 +256,19 @@ impl Task<'_> {
                 &format!("restored {repaired} {records} from other replicas"),
             );
         }
+    }
+
+    fn report_unproven(&self, unproven: Vec<UnprovenTransaction>) {
+        let (topic, partition) = (&*self.topic, self.tp.partition);
+        for UnprovenTransaction { producer_id, offsets } in &unproven {
+            let offsets = describe_offsets(offsets);
+            tracing::warn!(topic, partition, %producer_id, offsets, "the marker of a transaction may have been skipped");
+        }
+        if !unproven.is_empty() {
+            let what = "may have skipped the markers of transactions, which can have the wrong result; the log of the node names them";
+            self.event(Severity::Warn, what);
+        }
+        self.repairs.count(self.tp, |totals| totals.unproven_transactions.extend(unproven));
     }
 
     fn event(&self, severity: Severity, what: &str) {

@@ -50,6 +50,15 @@ messages! {
         repaired_records: i64;
         skipped_records: i64;
         damage: Vec<DescribeLogDirsDamage<'a>>;
+        unproven_transactions: Vec<DescribeLogDirsTransaction>, 2+ ignorable, tag 0;
+        skip_error: Cow<'a, str>, 2+ ignorable, tag 1;
+    }
+
+    /// A transaction whose marker can be among the skipped offsets, which begin at `end_offset`.
+    struct DescribeLogDirsTransaction {
+        producer_id: i64;
+        first_offset: i64;
+        end_offset: i64;
     }
 
     /// Offsets that are not repaired; both are -1 if they are unknown.

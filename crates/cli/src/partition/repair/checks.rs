@@ -28,6 +28,9 @@ pub(super) struct Replica {
     pub repaired_records: i64,
     pub skipped_records: i64,
     pub damage: Vec<Damage>,
+    pub unproven_transactions: Vec<Transaction>,
+    /// Why records were not given up.
+    pub skip_error: Option<String>,
 }
 
 impl Replica {
@@ -48,7 +51,25 @@ impl Replica {
             reason: damage.reason.to_string(),
         });
         self.damage = damage.collect();
+        self.unproven_transactions.extend(check.unproven_transactions.iter().map(|it| {
+            Transaction {
+                producer_id: it.producer_id,
+                first_offset: it.first_offset,
+                end_offset: it.end_offset,
+            }
+        }));
+        if !check.skip_error.is_empty() {
+            self.skip_error = Some(check.skip_error.to_string());
+        }
     }
+}
+
+/// A transaction whose marker can be among the skipped offsets, which begin at `end_offset`.
+#[derive(Debug, Serialize)]
+pub(super) struct Transaction {
+    pub producer_id: i64,
+    pub first_offset: i64,
+    pub end_offset: i64,
 }
 
 /// Records that are not repaired. The place is unknown if the log cannot be opened.
