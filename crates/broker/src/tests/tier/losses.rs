@@ -104,10 +104,12 @@ async fn a_restart_does_not_end_the_uploads_after_a_claim() {
     test.store.names().iter().for_each(|name| test.store.remove(name));
     catalogs::claim(tier, |change| chronik_features::tier::send(tier, change)).await.unwrap();
     test.restart().await;
-    eventually("the upload", || {
-        test.by_offset().last().is_some_and(|(_, offsets)| offsets.end == end)
-    })
-    .await;
+    // Reading all objects at each poll would leave the broker little of their shared thread.
+    let mut seen = test.pointer().generation;
+    while test.by_offset().last().is_none_or(|(_, offsets)| offsets.end < end) {
+        eventually("the next upload", || test.pointer().generation > seen).await;
+        seen = test.pointer().generation;
+    }
     test.cluster.stop().await;
 }
 
