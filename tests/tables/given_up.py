@@ -72,7 +72,7 @@ def check_transactions(cluster):
     cluster.attempt("partition", "verify", "transactions")
     done = cluster.attempt("partition", "repair", "transactions:0", "--skip", "--yes", "-f", "json")
     named = [(one["first_offset"], one["end_offset"]) for replica in json.loads(done.stdout) for one in replica["unproven_transactions"]]
-    expect("the exit code, the unproven transactions and their warning", (done.returncode, named, "offset 3\n" in done.stderr), (0, [(3, 4)], True))
+    expect("the exit code, the unproven transactions and their warning", (done.returncode, named, "offset 3\n" in done.stderr), (0, [(0, 1), (3, 4)], True))
     expect("the committed offsets", [offset for offset, _, _ in records.read(cluster, "transactions")], [3])
 
 

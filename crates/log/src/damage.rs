@@ -14,6 +14,7 @@
 
 mod check;
 mod copy;
+mod known_transactions;
 mod lost_commits;
 mod placeholders;
 mod repair;

@@ -422,7 +422,7 @@ pub enum RepairError {
     Changed,
     /// Records are not given up while the list of aborted transactions may only be unreadable for a time.
     #[error(
-        "{0}; repeat the command, or remove that index of aborted transactions to skip without it"
+        "{0}; repeat the command, or remove that index of aborted transactions to continue without it"
     )]
     UnreadableIndex(DiskError),
     /// No other replica has the records in a form that fits this log.

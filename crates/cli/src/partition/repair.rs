@@ -151,7 +151,8 @@ fn warn_of_unproven_transactions(rows: &[Replica]) {
     if !lines.is_empty() {
         write_error(&format!(
             "warning: the markers of these transactions may have been skipped, so their results can be wrong:\n{lines}\
-             Check that a read_committed consumer receives these records only if the application committed them, and that none is missing.\n"
+             Check that a read_committed consumer receives these records only if the application committed them, and that none is missing.\n\
+             `chronik transaction list --hanging` shows those that do not end.\n"
         ));
     }
 }

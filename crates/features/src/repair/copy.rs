@@ -176,13 +176,16 @@ impl<'b> SegmentCopy<'b> {
         result
     }
 
-    /// Without compaction, a placeholder stands for records that were skipped on another replica.
+    /// Without compaction, a placeholder or a marker without a time stands for records that were skipped on another replica.
     fn note_skipped(&mut self, copy: &IntactBatches, needed: &Range<Offset>) {
         if self.log.config().cleanup_compact {
             return;
         }
         let headers = copy.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
-        let ranges = headers.filter(|(header, _)| header.is_placeholder()).map(|(header, _)| {
+        let replaced = headers.filter(|(header, _)| {
+            header.is_placeholder() || (header.attributes.is_control() && header.max_timestamp == 0)
+        });
+        let ranges = replaced.map(|(header, _)| {
             header.base_offset.max(needed.start)..header.next_offset().min(needed.end)
         });
         self.skipped.extend(ranges.filter(|range| !range.is_empty()));

@@ -17,6 +17,7 @@ use crate::dirs::remove_file;
 use crate::error::DiskError;
 use crate::segment::active::{ActiveSegment, SegmentWrite};
 use crate::segment::{SEGMENT_SUFFIXES, Segment};
+use crate::transactions::AbortedTransaction;
 
 /// See the module.
 pub(crate) struct SegmentOutput {
@@ -53,11 +54,16 @@ impl SegmentOutput {
         Ok(Self { config: Arc::clone(config), files, segment, write, write_bytes })
     }
 
+    /// Adds the next entry of the transaction index.
+    pub(crate) fn add_aborted(&mut self, transaction: &AbortedTransaction) {
+        self.segment.add_aborted(&mut self.write, transaction);
+    }
+
     /// Adds the next batch.
     pub(crate) fn add(&mut self, batch: &CompactedBatch) -> Result<(), DiskError> {
         self.segment.add(&mut self.write, &batch.header, &batch.bytes, &self.config);
         if let Some(transaction) = &batch.aborted {
-            self.segment.add_aborted(&mut self.write, transaction);
+            self.add_aborted(transaction);
         }
         if self.segment.bytes - self.write.log_at >= self.write_bytes {
             self.flush()

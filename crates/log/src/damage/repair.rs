@@ -286,6 +286,7 @@ impl Repair {
         if self.scope == RepairScope::Skip {
             self.unproven.extend(current.skip(lost)?);
         } else {
+            current.leave_gap(&lost)?;
             self.has_gap = true;
         }
         Ok(())

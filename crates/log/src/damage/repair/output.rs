@@ -11,14 +11,14 @@ use chronik_types::Offset;
 
 use crate::compaction::rewriter::CompactedBatch;
 use crate::compaction::segment_output::SegmentOutput;
-use crate::damage::lost_commits::{self, KnownTransactions, LostCommit};
+use crate::damage::known_transactions::{KnownTransactions, read_aborted};
+use crate::damage::lost_commits::{self, LostCommit};
 use crate::damage::placeholders;
 use crate::damage::scan::{DamageScan, Extent, FlushedLog, Part, READ_BYTES};
 use crate::damage::unproven::{OpenTransactions, UnprovenTransaction};
 use crate::error::{DiskError, RepairError};
 use crate::log::Log;
-use crate::segment::active::read_index;
-use crate::segment::{Segment, path_of, txn_index};
+use crate::segment::{Segment, path_of};
 use crate::transactions::AbortedTransaction;
 
 /// See the module.
@@ -59,7 +59,7 @@ impl RepairedSegment {
             output: None,
             bytes: 0,
             // If all markers are restored, the first read rebuilds the index.
-            aborted: read_aborted(log, flushed, &extent).unwrap_or_default(),
+            aborted: read_aborted(log, flushed, &extent.offsets).unwrap_or_default(),
             open: None,
             commits: Vec::new(),
             damaged: None,
@@ -67,13 +67,21 @@ impl RepairedSegment {
         })
     }
 
-    /// Prepares to give up records. Reads the whole segment.
+    /// Prepares to give up records. Reads at least the whole segment.
     pub(super) fn prepare_skip(&mut self) -> Result<(), RepairError> {
         let (log, flushed, extent) = (&self.log, &self.flushed, &self.extent);
-        self.aborted = read_aborted(log, flushed, extent).map_err(RepairError::UnreadableIndex)?;
-        let known = KnownTransactions::load(log, &extent.offsets, &self.aborted)?;
-        self.commits = lost_commits::find(log, flushed, extent, &self.aborted, &known)?;
-        self.open = Some(OpenTransactions::at(log, flushed, extent.offsets.start, known)?);
+        self.aborted = read_aborted(log, flushed, &extent.offsets)?;
+        let known = KnownTransactions::load(log, flushed, extent)?;
+        self.commits = lost_commits::find(log, flushed, &extent.offsets, &known)?;
+        self.open = Some(OpenTransactions::new(known));
+        Ok(())
+    }
+
+    /// Keeps the index entries of markers that stay missing, for a later skip.
+    pub(super) fn leave_gap(&mut self, lost: &Range<Offset>) -> Result<(), RepairError> {
+        for transaction in &read_aborted(&self.log, &self.flushed, lost)? {
+            self.output()?.add_aborted(transaction);
+        }
         Ok(())
     }
 
@@ -82,7 +90,7 @@ impl RepairedSegment {
         &mut self,
         lost: Range<Offset>,
     ) -> Result<Vec<UnprovenTransaction>, RepairError> {
-        let unproven = self.open.as_mut().map(|open| open.take_unproven(&lost, &self.aborted));
+        let unproven = self.open.as_mut().map(|open| open.take_unproven(&lost));
         self.cover(lost)?;
         Ok(unproven.unwrap_or_default())
     }
@@ -238,16 +246,4 @@ impl RepairedSegment {
         output.sync()?;
         Ok(segment)
     }
-}
-
-fn read_aborted(
-    log: &Log,
-    flushed: &FlushedLog,
-    extent: &Extent,
-) -> Result<Vec<AbortedTransaction>, DiskError> {
-    let Range { start, end } = extent.offsets;
-    let (files, path) = (&log.shared.files, path_of(&flushed.dir, start, "txnindex"));
-    // An operator can remove or replace the file.
-    let index = read_index(files, &path).inspect_err(|_| files.forget(&path))?;
-    Ok(txn_index::decode(&index, start, end))
 }

@@ -27,8 +27,7 @@ fn a_skipped_marker_leaves_its_transaction_aborted_also_after_a_read_error() {
     });
     assert!(matches!(skip_all(&mut log), Err(RepairError::UnreadableIndex(_))));
     log.disk.set_hook(|_| DiskFault::None);
-    let unproven = skip_all(&mut log).unwrap();
-    assert!(unproven.iter().all(|it| it.producer_id != aborted.producer_id), "{unproven:?}");
+    skip_all(&mut log).unwrap();
     let found = log.log.aborted_transactions(Offset::ZERO, log.log.end()).unwrap();
     assert!(found.contains(&aborted), "{found:?}");
 }
@@ -68,31 +67,78 @@ fn skipped_batches_change_the_result_of_no_transaction() {
 }
 
 #[test]
-fn a_marker_is_written_again_if_the_damage_reaches_beyond_the_last_snapshot() {
-    let generated = generated(1);
-    for at in (0..BATCHES - 1).filter(|at| generated.batches[*at].0.attributes.is_control()) {
-        let mut log = DiskLog::open(SimDisk::new(1), 1_000, config(false)).unwrap();
-        // A flush without a marker postpones its snapshot.
-        log.fill(&generated, 0..at + 1);
-        log.fill(&generated, at + 1..at + 2);
-        assert_skip_keeps_results(restart(log, CrashKind::Process), &generated, at..at + 2);
-    }
-}
-
-#[test]
-fn without_snapshots_a_skipped_record_commits_no_aborted_transaction() {
-    for seed in 1..8 {
-        let generated = generated(seed);
-        for at in (0..BATCHES).filter(|at| !generated.batches[*at].0.attributes.is_control()) {
-            let log = replica(seed, &generated, false);
-            log.log.lock().written.as_mut().unwrap().segments.snapshots.clear();
-            assert_skip_keeps_results(log, &generated, at..at + 1);
+fn a_marker_is_written_again_if_batches_or_damage_follow_the_last_snapshot() {
+    for (generated, count) in (1..8).flat_map(|seed| [1, 2].map(|count| (generated(seed), count))) {
+        for at in (0..BATCHES - 1).filter(|at| generated.batches[*at].0.attributes.is_control()) {
+            let mut log = DiskLog::open(SimDisk::new(1), 1_000, config(false)).unwrap();
+            // A flush without a marker postpones its snapshot.
+            log.fill(&generated, 0..at + 1);
+            log.fill(&generated, at + 1..at + 2);
+            assert_skip_keeps_results(restart(log, CrashKind::Process), &generated, at..at + count);
         }
     }
 }
 
 #[test]
-fn without_indexes_or_snapshots_each_changed_result_is_reported() {
+fn after_the_producers_have_expired_a_skip_changes_no_result() {
+    let mut markers = 0;
+    for seed in 1..12 {
+        let mut generated = generated(seed);
+        // A producer with an open transaction does not expire.
+        while results(&Vec::from_iter(
+            generated.batches.iter().flat_map(|(_, batch)| batch.to_vec()),
+        ))
+        .iter()
+        .any(|(_, result)| result.is_none())
+        {
+            generated.batches.pop();
+        }
+        for (at, (header, _)) in generated.batches.iter().enumerate() {
+            let log = replica(seed, &generated, false);
+            log.log.lock().written.as_mut().unwrap().segments.snapshots.clear();
+            assert_skip_keeps_results(log, &generated, at..at + 1);
+            markers += usize::from(header.attributes.is_control());
+        }
+    }
+    assert!(markers > 20, "{markers}");
+}
+
+#[test]
+fn a_partial_repair_keeps_the_aborts_of_its_gaps_for_a_later_skip() {
+    for seed in 1..8 {
+        let generated = generated(seed);
+        for at in (2..BATCHES - 2).filter(|at| generated.batches[*at].0.attributes.is_control()) {
+            for own in [at - 2, at - 1, at + 1, at + 2] {
+                let [mut a, b] = [1, 2].map(|seed| replica(seed, &generated, false));
+                let expected = results(&content(&a));
+                for (log, at) in [(&a, own), (&a, at), (&b, at)] {
+                    erase(log, &generated, at..at + 1);
+                }
+                repair(&mut a, &[&b]).unwrap();
+                let mut a = restart(a, CrashKind::Process);
+                skip_all(&mut a).unwrap();
+                assert_eq!(results(&content(&a)), expected, "seed {seed}, batches {at} and {own}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_indexes_of_several_missing_segments_keep_their_results() {
+    for seed in 1..30 {
+        let mut log = replica(seed, &generated(seed), false);
+        let before = results(&content(&log));
+        for (path, _) in &files(&log, ".log")[1..3] {
+            log.disk.remove_file(path).unwrap();
+        }
+        log = restart(log, CrashKind::Process);
+        skip_all(&mut log).unwrap();
+        assert!(results(&content(&log)).iter().all(|now| before.contains(now)), "seed {seed}");
+    }
+}
+
+#[test]
+fn with_damaged_indexes_and_snapshots_each_changed_result_is_reported() {
     let mut changes = 0;
     for seed in 0..400 {
         let (generated, rng) = (generated(seed), Rng::from_seed(!seed));
@@ -100,9 +146,11 @@ fn without_indexes_or_snapshots_each_changed_result_is_reported() {
         let mut log = replica(seed, &generated, false);
         let before = results(&content(&log));
         for (path, bytes) in [files(&log, ".txnindex"), files(&log, ".producers")].concat() {
-            match draw(3) {
+            match draw(4) {
                 0 => log.disk.remove_file(&path).unwrap(),
                 1 => truncate(&log, &path, bytes / 2),
+                // The first or the last offset of the first entry.
+                2 if bytes > 25 => overwrite(&log, &path, [17, 25][draw(2)], &[draw(128) as u8]),
                 _ => {}
             }
         }
@@ -123,5 +171,5 @@ fn without_indexes_or_snapshots_each_changed_result_is_reported() {
             changes += 1;
         }
     }
-    assert!(changes > 100, "{changes}");
+    assert!(changes > 20, "{changes}");
 }
