@@ -64,6 +64,8 @@ def run(environment):
             cluster.write("trimmed", objects([{"number": 11}]))
             # The upload has a longer time limit than the requests that show the fault.
             cluster.await_table("the cause of a round that hangs", "trimmed", lambda status: "within 10 s" in (status["cause"] or ""))
+            cluster.write("trimmed", objects([{"number": 12}]))
+            await_state("the lag during that round", lambda: cluster.metric('chronik_table_lag_offsets{topic="trimmed"') == 2, 40)
             cluster.await_problem("table_stopped")
             check_deletion(cluster, "without the newest records; `chronik table sync trimmed` adds them.")
             cluster.run("topic", "alter", "trimmed", "-c", "table.enable=false")

@@ -3,7 +3,6 @@
 //! **Invariant:** each commit starts from the committed pointer. A failed one leaves no state, only files for the collector.
 
 use std::collections::BTreeMap;
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
@@ -149,27 +148,38 @@ impl Work {
         }
     }
 
-    /// A step. While it is slow, it has the present cause instead of an earlier one.
+    /// A step. While it is slow, it has the present cause and lag instead of earlier ones.
     async fn attempt(&mut self) -> Result<Next, String> {
         let (tables, writer) = (Arc::clone(&self.tables), Arc::clone(&self.writer));
-        let (began, earlier, mut step) = (tables.core.now(), writer.failure(), pin!(self.step()));
+        let (began, earlier, topic_id) = (tables.core.now(), writer.failure(), self.topic_id);
         let since = earlier.as_ref().map_or(began, |(since, _)| *since);
         let waits = earlier.map(|(_, cause)| {
             format!("a round waits for the store or for spare CPU time; before that, {cause}")
         });
-        let report = || async {
-            tokio::time::sleep(SLOW_STEP).await;
-            // An upload has minutes. This request shows within seconds that the store hangs.
-            let store = &tables.tier.store;
-            let cause = store.confirm().await.err().or_else(|| store.failure());
-            writer.set_failure(since, cause.map(|cause| cause.text).as_ref().or(waits.as_ref()));
-        };
-        loop {
-            tokio::select! {
-                biased;
-                next = &mut step => return next,
-                () = report() => {}
+        let report_cause = async {
+            loop {
+                tokio::time::sleep(SLOW_STEP).await;
+                // An upload has minutes. This request shows much earlier that the store hangs.
+                let store = &tables.tier.store;
+                let cause = store.confirm().await.err().or_else(|| store.failure());
+                writer
+                    .set_failure(since, cause.map(|cause| cause.text).as_ref().or(waits.as_ref()));
             }
+        };
+        let report_lag = async {
+            loop {
+                tokio::time::sleep(SLOW_STEP).await;
+                let image = tables.core.image();
+                let Some(topic) = image.topic(topic_id) else { continue };
+                let lag = ReadPositions::measure(&tables, &image, topic).await.lag();
+                *writer.lag.lock() = lag;
+            }
+        };
+        tokio::select! {
+            biased;
+            next = self.step() => next,
+            never = report_cause => never,
+            never = report_lag => never,
         }
     }
 
