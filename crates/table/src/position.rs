@@ -63,14 +63,15 @@ pub fn resume(position: Option<TablePosition>, log: &LogState, is_keyed: bool) -
     let has_own_rows =
         position.has_own_rows || has_diverged || is_restored && log.is_restored_in_part;
     let is_due = misses_tombstones || position.unchecked > 0;
-    // Only a check that has begun knows the given up offsets.
-    let is_safe = !(has_own_rows && (misses_tombstones || has_diverged || is_restored));
-    let first = if misses_tombstones { log.start } else { next_read(&position).max(log.start) };
+    // Only a check that has begun knows the given up offsets. It continues, also with a new leader, but does not begin again.
+    let is_safe = !(has_own_rows && (has_diverged || is_restored));
+    let begins = misses_tombstones && !has_own_rows;
+    let first = if begins { log.start } else { next_read(&position).max(log.start) };
     let lost = (log.start - from).max(0);
     Resumption {
         from: from + lost,
         lost,
-        has_diverged: has_diverged || is_due && !is_safe,
+        has_diverged: has_diverged || is_due && !is_safe || misses_tombstones && !begins,
         has_own_rows,
         unchecked: if is_due && is_safe { (from - first).max(0) } else { 0 },
     }

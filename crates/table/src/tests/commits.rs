@@ -419,7 +419,8 @@ fn a_check_continues_around_given_up_offsets_and_ends_after_other_losses() {
     assert_eq!(next(after_check(damaged, 12), log), (10, 0, false));
     assert_eq!(next(begun, LogState { start: 8, ..log }), (10, 2, false));
     let other = LogState { replica: 2, ..log };
-    assert_eq!([next(begun, other), next(damaged, other)], [(10, 10, false), (10, 0, true)]);
+    assert_eq!([next(begun, other), next(damaged, other)], [(10, 10, false), (10, 7, true)]);
+    assert_eq!(next(after_check(damaged, 12), other), (10, 0, true));
     assert_eq!(next(begun, LogState { epoch_end: 8, ..log }), (8, 0, true));
     assert_eq!(next(restored_to(begun, 8, false), LogState { purged_end: 0, ..log }), (8, 0, true));
 }
