@@ -62,7 +62,11 @@ impl<'b> SegmentCopy<'b> {
     /// If nothing was repaired.
     pub async fn run(&mut self, damage: &[Damage]) -> Result<RepairScope, Obstacle> {
         let mut obstacle = Obstacle::NoCopy;
-        for damage in damage.iter().rev() {
+        let mut in_order = Vec::from_iter(damage);
+        if self.skip.is_none() {
+            in_order.reverse();
+        }
+        for damage in in_order {
             // Without a copy, writing the segment again would be useless.
             let repaired = match self.scope(damage).await {
                 Ok(scope) => self.repair(damage, scope).await.map(|()| scope),

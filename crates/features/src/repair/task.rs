@@ -131,7 +131,7 @@ impl Task<'_> {
     }
 
     /// Checks the suspects, and repairs the damaged segments, the newest first: its damage can prevent
-    /// appends.
+    /// appends. A skip begins with the oldest; see [`RepairScope::Skip`].
     async fn attempt(
         &mut self,
         log: &Arc<Log>,
@@ -157,8 +157,9 @@ impl Task<'_> {
                 self.check(log, offset).await?;
             }
             let next = repairs.with_log(tp, |log| {
-                let mut segments = log.segments.iter().rev();
-                let (base, segment) = segments.find(|(base, _)| !tried.contains(*base))?;
+                let mut segments = log.segments.iter().filter(|(base, _)| !tried.contains(*base));
+                let (base, segment) =
+                    if skip.is_some() { segments.next() } else { segments.next_back() }?;
                 Some((*base, segment.damage.clone()))
             });
             let Some((base, before)) = next.flatten() else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! What the producer snapshots and transaction indexes around a damaged segment show about its transactions.
+//! The transactions of a damaged segment, as far as the producer snapshots and transaction indexes around it show them.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

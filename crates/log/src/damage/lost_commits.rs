@@ -5,8 +5,10 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use chronik_protocol::batch::TransactionResult;
 use chronik_types::{Offset, ProducerEpoch, ProducerId};
 
+use crate::append::parse_marker;
 use crate::damage::known_transactions::KnownTransactions;
 use crate::damage::scan::{DamageScan, FlushedLog, Part};
 use crate::error::DiskError;
@@ -48,19 +50,25 @@ pub(super) fn find(
     for extent in &known.extents {
         let mut scan = DamageScan::open(log, flushed, extent)?;
         while let Some(part) = scan.next()? {
-            let (header, next) = match part {
-                Part::Intact(header, _) => (Some(header), header.next_offset()),
-                Part::Damaged { offsets, .. } => (None, offsets.end),
+            let next = match &part {
+                Part::Intact(header, _) => header.next_offset(),
+                Part::Damaged { offsets, .. } => offsets.end,
             };
             while let Some((first, last, id)) = others.next_if(|(first, ..)| *first < next) {
                 other_ends.insert(id, last);
                 let earlier = unmarked.remove(&id).filter(|earlier| earlier.offsets.start < first);
                 lost.extend(earlier.map(|it| until(it, first)));
             }
-            if let Some(header) = header.filter(|header| header.attributes.is_transactional()) {
+            if let Part::Intact(header, batch) = part
+                && header.attributes.is_transactional()
+            {
                 let id = header.producer_id;
                 if header.attributes.is_control() {
-                    unmarked.remove(&id);
+                    // An abort without an index entry is that of a later transaction without records.
+                    let result = parse_marker(&header, &batch).map(|marker| marker.result);
+                    let earlier =
+                        unmarked.remove(&id).filter(|_| result == Some(TransactionResult::Abort));
+                    lost.extend(earlier.map(|it| until(it, header.base_offset)));
                 } else if other_ends.get(&id).is_none_or(|last| *last < header.base_offset) {
                     unmarked.extend([after(id, header.producer_epoch, next)]);
                 }

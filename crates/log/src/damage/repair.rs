@@ -37,7 +37,8 @@ pub enum RepairScope {
     Range,
     /// All from the log start to the damage, and to the last tombstone that compaction has removed.
     FromStart,
-    /// As `Range`, for an operator who gives up records: deleted keys can reappear.
+    /// As `Range`, for an operator who gives up records: deleted keys can reappear. The oldest damage must be first, or its
+    /// transactions take the offsets that later ones need for their markers.
     Skip,
 }
 
@@ -181,6 +182,12 @@ impl Repair {
         if !self.needed.is_empty() {
             if self.scope == RepairScope::FromStart || !current.ends_before(&self.needed) {
                 return Ok(RepairStep::Needs(self.needed.clone()));
+            }
+            // The new segment can replace an index that has entries after its end.
+            match current.leave_gap(&self.needed) {
+                // Only a skip needs them.
+                Err(RepairError::UnreadableIndex(_)) => {}
+                kept => kept?,
             }
             self.needed.start = self.needed.end;
         }

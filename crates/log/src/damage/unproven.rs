@@ -17,7 +17,7 @@ pub struct UnprovenTransaction {
     pub offsets: Range<Offset>,
 }
 
-/// Follows the batches of a new segment.
+/// The transactions that are open at the end of a new segment so far.
 pub(super) struct OpenTransactions {
     now: Open,
     /// See [`KnownTransactions::end`].

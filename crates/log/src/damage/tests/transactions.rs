@@ -1,14 +1,17 @@
 //! Tests of the results of transactions after a skip.
 
-use chronik_protocol::batch::{TransactionResult, batches};
+use chronik_protocol::batch::{
+    BatchHeader, TransactionResult, assign_base_offset, batches, end_transaction_marker,
+};
+use chronik_types::Timestamp;
 
 use super::*;
 use crate::append::parse_marker;
 
 fn skip_all(log: &mut DiskLog) -> Result<Vec<UnprovenTransaction>, RepairError> {
     let mut unproven = Vec::new();
-    while let Some(last) = damage(log).pop() {
-        unproven.extend(repair_with(log, &last, RepairScope::Skip, &[], |_| ())?);
+    while let Some(first) = damage(log).first() {
+        unproven.extend(repair_with(log, first, RepairScope::Skip, &[], |_| ())?);
     }
     Ok(unproven)
 }
@@ -81,9 +84,9 @@ fn a_marker_is_written_again_if_batches_or_damage_follow_the_last_snapshot() {
 
 #[test]
 fn after_the_producers_have_expired_a_skip_changes_no_result() {
-    let mut markers = 0;
+    let mut count = 0;
     for seed in 1..12 {
-        let mut generated = generated(seed);
+        let (mut generated, mut markers) = (generated(seed), Vec::new());
         // A producer with an open transaction does not expire.
         while results(&Vec::from_iter(
             generated.batches.iter().flat_map(|(_, batch)| batch.to_vec()),
@@ -97,10 +100,25 @@ fn after_the_producers_have_expired_a_skip_changes_no_result() {
             let log = replica(seed, &generated, false);
             log.log.lock().written.as_mut().unwrap().segments.snapshots.clear();
             assert_skip_keeps_results(log, &generated, at..at + 1);
-            markers += usize::from(header.attributes.is_control());
+            if header.attributes.is_control() {
+                markers.push(at);
+            }
         }
+        for erased in markers.windows(2).chain([&markers[..]]) {
+            let mut log = replica(seed, &generated, false);
+            let expected = results(&content(&log));
+            log.log.lock().written.as_mut().unwrap().segments.snapshots.clear();
+            erased.iter().for_each(|at| erase(&log, &generated, *at..at + 1));
+            skip_all(&mut log).unwrap();
+            // A single batch between two damaged ones is lost too.
+            assert!(
+                results(&content(&log)).iter().all(|now| expected.contains(now)),
+                "seed {seed}, batches {erased:?}"
+            );
+        }
+        count += markers.len();
     }
-    assert!(markers > 20, "{markers}");
+    assert!(count > 20, "{count}");
 }
 
 #[test]
@@ -134,6 +152,43 @@ fn the_indexes_of_several_missing_segments_keep_their_results() {
         log = restart(log, CrashKind::Process);
         skip_all(&mut log).unwrap();
         assert!(results(&content(&log)).iter().all(|now| before.contains(now)), "seed {seed}");
+    }
+}
+
+#[test]
+fn the_abort_of_a_later_transaction_without_records_does_not_replace_a_commit() {
+    let all = generated(1);
+    for (at, (header, batch)) in all.batches.iter().enumerate() {
+        let Some(mut marker) = parse_marker(header, batch) else { continue };
+        marker.result = TransactionResult::Abort;
+        let mut abort = end_transaction_marker(
+            marker,
+            header.producer_id,
+            header.producer_epoch,
+            Timestamp(500),
+        )
+        .unwrap();
+        assign_base_offset(&mut abort, header.next_offset(), header.leader_epoch);
+        let mut generated = all.clone();
+        generated.batches.splice(at + 1.., [(BatchHeader::of(&abort).unwrap(), abort.freeze())]);
+        assert_skip_keeps_results(replica(1, &generated, false), &generated, at..at + 1);
+    }
+}
+
+#[test]
+fn a_partial_repair_of_missing_segments_keeps_their_aborts() {
+    for seed in 1..12 {
+        let generated = generated(seed);
+        for at in (0..BATCHES).filter(|at| generated.batches[*at].0.attributes.is_control()) {
+            let [mut a, b] = [1, 2].map(|seed| replica(seed, &generated, false));
+            let expected = results(&content(&a));
+            files(&a, ".log")[1..3].iter().for_each(|(path, _)| a.disk.remove_file(path).unwrap());
+            erase(&b, &generated, at..at + 1);
+            a = restart(a, CrashKind::Process);
+            repair(&mut a, &[&b]).unwrap();
+            skip_all(&mut a).unwrap();
+            assert_eq!(results(&content(&a)), expected, "seed {seed}, batch {at}");
+        }
     }
 }
 
