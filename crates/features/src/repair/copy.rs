@@ -69,6 +69,9 @@ impl<'b> SegmentCopy<'b> {
         for damage in in_order {
             // Without a copy, writing the segment again would be useless.
             let repaired = match self.scope(damage).await {
+                Ok(RepairScope::Skip) if self.log.config().cleanup_compact => {
+                    self.skip_compacted(damage).await
+                }
                 Ok(scope) => self.repair(damage, scope).await.map(|()| scope),
                 Err(obstacle) => Err(obstacle),
             };
@@ -79,6 +82,16 @@ impl<'b> SegmentCopy<'b> {
             }
         }
         Err(obstacle)
+    }
+
+    /// If this only copies records, the task repeats it for the remaining damage.
+    async fn skip_compacted(&mut self, damage: &Damage) -> Result<RepairScope, Obstacle> {
+        match self.repair(damage, RepairScope::AnyCopy).await {
+            Err(Obstacle::NoCopy) => {
+                self.repair(damage, RepairScope::Skip).await.map(|()| RepairScope::Skip)
+            }
+            copied => copied.map(|()| RepairScope::AnyCopy),
+        }
     }
 
     /// Asks all replicas at once, so that one that hangs causes no delay.
@@ -153,10 +166,13 @@ impl<'b> SegmentCopy<'b> {
                 Ok(RepairStep::Needs(needed)) => {
                     let found = self.fetch(&repair, &needed).await;
                     let lost = needed.start..found.as_ref().map_or(needed.end, |(at, _)| *at);
+                    if matches!(scope, RepairScope::Skip | RepairScope::AnyCopy)
+                        && !lost.is_empty()
+                        && (self.unavailable.is_some() || !self.may_skip(&lost))
+                    {
+                        break Err(self.obstacle(RepairError::NoCopy, scope));
+                    }
                     if scope == RepairScope::Skip && !lost.is_empty() {
-                        if self.unavailable.is_some() || !self.may_skip(&lost) {
-                            break Err(self.obstacle(RepairError::NoCopy, scope));
-                        }
                         let (tp, offsets) = (self.log.partition(), lost.start.0..lost.end.0);
                         if let Err(cause) =
                             given_up::announce(&self.repairs.core, tp, offsets).await

@@ -42,7 +42,9 @@ impl KnownTransactions {
         let snapshots = log.lock().written.as_ref().map(|it| it.segments.snapshots.to_vec());
         let snapshots = snapshots.ok_or(RepairError::Changed)?;
         let has_snapshot = snapshots.first().is_some_and(|first| *first <= offsets.start);
-        let at_start = if has_snapshot { open_at(log, offsets.start)? } else { None };
+        // A snapshot still has the transactions that compaction has removed.
+        let is_current = has_snapshot && log.position().purged.end <= offsets.start;
+        let at_start = if is_current { open_at(log, offsets.start)? } else { None };
         let at_start = at_start.map_or_else(|| search(log, flushed, offsets.start), Ok)?;
         let (end, at_end) = state_after(log, flushed, &snapshots, offsets)?;
         let later =

@@ -40,6 +40,8 @@ pub enum RepairScope {
     /// As `Range`, for an operator who gives up records: deleted keys can reappear. The oldest damage must be first, or its
     /// transactions take the offsets that later ones need for their markers.
     Skip,
+    /// The step before `Skip` in a compacted log: takes the copies that `Range` refuses, so that the skip knows their transactions.
+    AnyCopy,
 }
 
 /// The state of a repair after a step.
@@ -174,7 +176,7 @@ impl Repair {
             match self.scope {
                 RepairScope::FromStart => self.needed = current.copy_all()?,
                 RepairScope::Skip => current.prepare_skip()?,
-                RepairScope::Range => {}
+                RepairScope::Range | RepairScope::AnyCopy => {}
             }
             self.current = Some(current);
             return Ok(RepairStep::Worked);
@@ -222,7 +224,7 @@ impl Repair {
                     || mutations::repair_range_of_compacted_log()
             }
             RepairScope::FromStart => has_tombstones && at == self.needed.start,
-            RepairScope::Skip => true,
+            RepairScope::Skip | RepairScope::AnyCopy => true,
         };
         (fits && self.is_usable(&header, batch, at)).then_some(at)
     }

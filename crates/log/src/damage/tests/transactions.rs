@@ -7,6 +7,7 @@ use chronik_types::Timestamp;
 
 use super::*;
 use crate::append::parse_marker;
+use crate::damage::known_transactions::KnownTransactions;
 
 fn skip_all(log: &mut DiskLog) -> Result<Vec<UnprovenTransaction>, RepairError> {
     let mut unproven = Vec::new();
@@ -39,7 +40,10 @@ fn a_skipped_marker_leaves_its_transaction_aborted_also_after_a_read_error() {
 fn results(content: &[u8]) -> Vec<(Offset, Option<TransactionResult>)> {
     let mut all: Vec<_> = batches(content).map(Result::unwrap).collect();
     all.retain(|(header, _)| header.attributes.is_transactional());
-    let records = all.iter().enumerate().filter(|(_, (header, _))| !header.attributes.is_control());
+    let records = all
+        .iter()
+        .enumerate()
+        .filter(|(_, (header, _))| !header.attributes.is_control() && header.record_count > 0);
     let results = records.map(|(index, (own, _))| {
         let mut later =
             all[index..].iter().filter(|(header, _)| header.producer_id == own.producer_id);
@@ -227,4 +231,66 @@ fn with_damaged_indexes_and_snapshots_each_changed_result_is_reported() {
         }
     }
     assert!(changes > 20, "{changes}");
+}
+
+/// Damages the batch with this base offset.
+fn flip(log: &DiskLog, all: &[u8], offset: Offset) {
+    let up_to =
+        batches(all).map(Result::unwrap).take_while(|(header, _)| header.base_offset <= offset);
+    let mut end: u64 = up_to.map(|(_, batch)| batch.len() as u64).sum();
+    for (path, bytes) in files(log, ".log") {
+        if end <= bytes {
+            return log.disk.flip_bits(&path, end - 1, 1).unwrap();
+        }
+        end -= bytes;
+    }
+}
+
+#[test]
+fn in_a_compacted_log_a_skip_changes_no_result() {
+    for seed in 1..40 {
+        let (_, mut source, _) = compacted_pair(seed);
+        let (_, mut log, _) = compacted_pair(seed);
+        let all = content(&log);
+        let expected = results(&all);
+        for (header, _) in batches(&all).map(Result::unwrap) {
+            // Only the source has the records of transactions, and no replica has their markers.
+            flip(&log, &all, header.base_offset);
+            if header.attributes.is_control()
+                || (seed % 2 == 0 && !header.attributes.is_transactional())
+            {
+                flip(&source, &all, header.base_offset);
+            }
+        }
+        source = restart(source, CrashKind::Process);
+        while let Some(first) = damage(&log).first() {
+            let mut repair = |scope| repair_with(&mut log, first, scope, &[&source], |_| ());
+            repair(RepairScope::AnyCopy).or_else(|_| repair(RepairScope::Skip)).unwrap();
+        }
+        assert_eq!(results(&content(&log)), expected, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_transaction_that_compaction_has_removed_needs_no_marker() {
+    for seed in 1..40 {
+        let (_, log, _) = compacted_pair(seed);
+        let (all, flushed) = (content(&log), log.log.flushed().unwrap().unwrap());
+        let remaining = Vec::from_iter(batches(&all).map(|batch| batch.unwrap().0));
+        for extent in
+            flushed.extents.iter().filter(|it| it.offsets.start < log.log.position().purged.end)
+        {
+            for (id, (first, _)) in
+                KnownTransactions::load(&log.log, &flushed, extent).unwrap().at_start
+            {
+                let offsets = first..extent.offsets.start;
+                assert!(
+                    remaining
+                        .iter()
+                        .any(|it| it.producer_id == id && offsets.contains(&it.base_offset)),
+                    "seed {seed}"
+                );
+            }
+        }
+    }
 }
