@@ -6,7 +6,7 @@ import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from .common import CACHE, HERE, KAFKA_SH, SetupError, command, need, once
+from .common import CACHE, HERE, KAFKA_SH, REPOSITORY, SetupError, command, need, once
 from .results import FAILED, Case, from_go_json, from_junit
 
 SUITE_TIMEOUT_S = 900
@@ -85,7 +85,7 @@ def install_node(folder=HERE / "node", name="node"):
         target.mkdir(parents=True, exist_ok=True)
         for file in files:
             (target / file.name).write_bytes(file.read_bytes())
-        command(["npm", "ci", "--no-fund", "--no-audit", "--ignore-scripts"], cwd=target)
+        command([REPOSITORY / "tests/npm", "ci"], cwd=target, timeout=None)
 
     once(name, files, build)
 
