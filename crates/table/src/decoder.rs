@@ -92,6 +92,8 @@ pub struct Decoder {
     /// The layout of other JSON, with the text of its schema if that is in the change events.
     layout: (Option<String>, JsonLayout),
     declared: BTreeSet<(SchemaId, Vec<usize>)>,
+    /// The newest schema of a table without columns, while no record has shown which of its Protobuf messages is meant.
+    latest: Option<Schema>,
 }
 
 impl Decoder {
@@ -105,9 +107,18 @@ impl Decoder {
         };
         let json_schema = latest.clone().filter(|schema| schema.format() == Format::Json);
         let is_declared = columns == Columns::default() || json_schema.is_some();
-        let mut decoder =
-            Self { columns, mode, json_schema, layout: (None, layout), declared: BTreeSet::new() };
-        if let Some(latest) = latest.filter(|_| is_declared) {
+        let mut decoder = Self {
+            columns,
+            mode,
+            json_schema,
+            layout: (None, layout),
+            declared: BTreeSet::new(),
+            latest: latest.filter(|_| is_declared),
+        };
+        let has_several_messages = |schema: &Schema| {
+            schema.format() == Format::Protobuf && schema.record_name(&[1]).is_some()
+        };
+        if let Some(latest) = decoder.latest.take_if(|latest| !has_several_messages(latest)) {
             declare(&mut decoder.columns, mode, latest.sample(&[]));
         }
         decoder
@@ -191,6 +202,13 @@ impl Decoder {
                 })?;
                 let key = (framed.id, message);
                 if !self.declared.contains(&key) {
+                    // Another version can have the message at another index.
+                    if let Some(latest) = self.latest.take()
+                        && let Some(name) = schema.record_name(&key.1)
+                        && let Ok(message) = latest.message_indexes(&name)
+                    {
+                        declare(&mut self.columns, self.mode, latest.sample(&message));
+                    }
                     declare(&mut self.columns, self.mode, schema.sample(&key.1));
                     if self.declared.len() >= DECLARED_MAX {
                         self.declared.clear();

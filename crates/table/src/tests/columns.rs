@@ -218,6 +218,30 @@ fn protobuf_fields_follow_their_numbers() {
 }
 
 #[test]
+fn a_table_starts_with_the_protobuf_message_of_its_records() {
+    let parse = |messages: &str| {
+        Schema::parse(Protobuf, &format!("syntax = 'proto3'; {messages}"), &[], Checks::New)
+            .unwrap()
+    };
+    let customer = "message Customer { string id = 1; string city = 2; }";
+    let old = parse(&format!("{customer} message Order {{ int64 id = 1; }}"));
+    let latest = parse(&format!(
+        "{customer} message Line {{ bool gift = 1; }} message Order {{ int64 id = 1; string note = 2; }}"
+    ));
+    let value =
+        [SchemaId::Id(0).to_bytes(Protobuf, &[1]), old.encode(&[1], r#"{"id":7}"#).unwrap()]
+            .concat();
+    let decoder = Decoder::new(Columns::default(), TableMode::Append, Some(latest));
+    let mut batch = Batch::new(decoder, TablePartitioning::None, 1 << 20);
+    let record = Record { value: Some(&value), ..Record::default() };
+    batch.add(&record, &mut Registry(vec![old])).unwrap();
+    let columns = batch.finish(&mut Table::new(TableMode::Append).namer()).unwrap().columns;
+    let described: Vec<_> =
+        columns.describe().iter().map(|(name, of)| format!("{name} {of}")).collect();
+    assert_eq!(described[..3], ["id long", "note string", "_kafka_partition int"]);
+}
+
+#[test]
 fn json_schema_gives_types_and_other_values_keep_theirs() {
     let schema = r##"{"type":"object","properties":{"z":{"type":"integer"},"at":{"type":"string","format":"date-time"},"self":{"$ref":"#"},
         "o":{"oneOf":[{"type":"null"},{"properties":{"l":{"type":"array","items":{"type":"number"}}}}]}}}"##;
