@@ -98,6 +98,12 @@ impl<'n> FileName<'n> {
     }
 }
 
+/// The folder with the files of a table.
+#[must_use]
+pub fn folder(pointer: &TablePointer) -> String {
+    format!("{TABLES}/{}/{}", pointer.name, Uuid::from(pointer.table_id))
+}
+
 /// The name of the file at the end of a URI or key.
 #[must_use]
 pub fn at_end_of(path: &str) -> &str {

@@ -9,8 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::columns::{Column, Columns, Kind, id};
-use crate::names::{self, TABLES};
-use crate::{Error, Result, mutations};
+use crate::{Error, Result, mutations, names};
 
 pub(super) const PARTITION_FIELD_ID: i32 = 1000;
 /// The version of the properties and of the layout of the other files.
@@ -104,7 +103,7 @@ impl Metadata {
         Self {
             format_version: 2,
             table_uuid: chronik_schema::framing::Guid(table_id.0).to_string(),
-            location: format!("{root}/{TABLES}/{}/{table_id}", pointer.name),
+            location: format!("{root}/{}", names::folder(pointer)),
             last_sequence_number: 0,
             last_updated_ms: 0,
             last_column_id: 0,

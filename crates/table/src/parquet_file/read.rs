@@ -140,25 +140,37 @@ impl Stored {
             .ok_or(Error::Malformed)
     }
 
-    fn reader<T: DataType>(&self, group: usize, column: usize) -> Result<ColumnReaderImpl<T>> {
+    /// Compares the checksums of a file that is downloaded whole.
+    ///
+    /// # Errors
+    /// If it is damaged.
+    pub fn verify(&self) -> Result<()> {
+        self.part(&(0..4)).filter(|magic| magic == "PAR1").ok_or(Error::Malformed)?;
+        let columns = self.metadata.file_metadata().schema_descr().num_columns();
+        (0..self.metadata.num_row_groups()).try_for_each(|group| {
+            (0..columns).try_for_each(|column| self.checked_chunk(group, column).map(drop))
+        })
+    }
+
+    fn checked_chunk(&self, group: usize, column: usize) -> Result<(&ColumnChunkMetaData, Placed)> {
         let of_group = self.metadata.row_groups().get(group).ok_or(Error::Malformed)?;
-        let chunk = of_group
-            .columns()
-            .get(column)
-            .filter(|chunk| chunk.column_type() == T::get_physical_type())
-            .ok_or(Error::Malformed)?;
+        let chunk = of_group.columns().get(column).ok_or(Error::Malformed)?;
         let (range, at) = (range_of(chunk), 8 * (group * of_group.num_columns() + column));
         let bytes = self.part(&range).ok_or(Error::Checksum)?;
         if self.checksums.get(at..at + 8) != Some(&format!("{:08x}", crc_fast::crc32_iscsi(&bytes)))
         {
             return Err(Error::Checksum);
         }
-        let pages = SerializedPageReader::new(
-            Arc::new(Placed(range.start, bytes)),
-            chunk,
-            of_group.num_rows() as usize,
-            None,
-        )?;
+        Ok((chunk, Placed(range.start, bytes)))
+    }
+
+    fn reader<T: DataType>(&self, group: usize, column: usize) -> Result<ColumnReaderImpl<T>> {
+        let (chunk, bytes) = self.checked_chunk(group, column)?;
+        if chunk.column_type() != T::get_physical_type() {
+            return Err(Error::Malformed);
+        }
+        let rows = self.metadata.row_group(group).num_rows() as usize;
+        let pages = SerializedPageReader::new(Arc::new(bytes), chunk, rows, None)?;
         Ok(ColumnReaderImpl::new(chunk.column_descr_ptr(), Box::new(pages)))
     }
 

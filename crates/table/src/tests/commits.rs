@@ -279,6 +279,11 @@ fn each_damaged_byte_is_detected_before_it_is_parsed() {
             "{at}"
         );
     }
+    let verify = |bytes| Stored::open(&data.name, data.bytes, bytes)?.verify();
+    verify(table.store[&data.name].clone()).unwrap();
+    for at in 0..data.bytes as usize {
+        assert!(verify(damaged(&data.name, at)).is_err(), "{at}");
+    }
     let (list, metadata) =
         (state.metadata.manifest_lists().next().unwrap(), &table.pointer.metadata_file);
     assert!(matches!(
