@@ -96,7 +96,8 @@ def check_catalog(cluster, ann):
         expect(f"a password in the settings of {kind.name}", password("admin") in cluster.connect(kind.name), False)
     cluster.user = "bob"
     expect("the columns for a user who may not read", cluster.json("table", "status", "orders")[0]["columns"], None)
-    cluster.refused("table", "sync", "orders", naming="authoriz")
+    for command in "sync", "verify":
+        cluster.refused("table", command, "orders", naming="authoriz")
     cluster.user = "admin"
 
 

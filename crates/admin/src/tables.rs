@@ -1,15 +1,19 @@
-//! Tables: their state, the wait for one, its removal, and the settings of readers.
+//! Tables: their state, the wait for one, its removal, its damage, and the settings of readers.
 
+mod damage;
 mod readers;
 
 use std::time::Duration;
 
 use chronik_client::{Client, Connection, Rejection};
-use chronik_protocol::messages::{AlterTableRequest, DescribeTablesRequest, DescribedTable};
+use chronik_protocol::messages::{
+    AlterTableRequest, AlterTableResponse, DescribeTablesRequest, DescribedTable,
+};
 use chronik_types::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+pub use self::damage::{Fault, Verification, give_up, verify};
 pub use self::readers::Reader;
 use crate::{Result, versions};
 
@@ -138,11 +142,17 @@ pub async fn status(client: &Client, name: Option<&str>) -> Result<TableCatalog>
     })
 }
 
-async fn alter(client: &Client, request: &AlterTableRequest<'_>, wait: Duration) -> Result<()> {
+async fn alter<T>(
+    client: &Client,
+    request: &AlterTableRequest<'_>,
+    wait: Duration,
+    read: impl FnOnce(&AlterTableResponse<'_>) -> T,
+) -> Result<T> {
     let reply = connection(client).await?.call_up_to(i16::MAX, request, wait).await?;
     let response = reply.decode()?;
     Rejection::check(response.error_code, response.error_message.as_deref())
-        .map_err(|rejection| rejection.about(ABOUT))
+        .map_err(|rejection| rejection.about(ABOUT))?;
+    Ok(read(&response))
 }
 
 /// Waits until a table has all records that are committed now.
@@ -157,7 +167,7 @@ pub async fn sync(client: &Client, name: &str, timeout: Duration) -> Result<()> 
         timeout_ms,
         ..Default::default()
     };
-    alter(client, &request, timeout.saturating_add(WAIT)).await
+    alter(client, &request, timeout.saturating_add(WAIT), |_| ()).await
 }
 
 /// Drops a table that is paused or has no topic.
@@ -171,5 +181,5 @@ pub async fn drop(client: &Client, name: &str, validate_only: bool) -> Result<()
         validate_only,
         ..Default::default()
     };
-    alter(client, &request, WAIT).await
+    alter(client, &request, WAIT, |_| ()).await
 }

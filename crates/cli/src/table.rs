@@ -1,5 +1,7 @@
 //! `chronik table`: the Iceberg tables of topics.
 
+mod damage;
+
 use std::time::Duration;
 
 use chronik_admin::tables::{self, Reader, TableColumn, TableStatus};
@@ -45,6 +47,26 @@ pub enum TableCommand {
         #[arg(add = ArgValueCandidates::new(completion::topics))]
         /// The topic
         topic: String,
+        #[command(flatten)]
+        options: ChangeArgs,
+    },
+    /// Check that the files of all tables, or of one, exist and are intact
+    Verify {
+        #[arg(add = ArgValueCandidates::new(completion::topics))]
+        /// The topic
+        topic: Option<String>,
+        /// Download all files and check their CRCs, not only their sizes
+        #[arg(long)]
+        deep: bool,
+    },
+    /// Remove the rows of missing or damaged files from a table, so that its other rows can be read
+    GiveUp {
+        #[arg(add = ArgValueCandidates::new(completion::topics))]
+        /// The topic
+        topic: String,
+        /// Download all files and check their CRCs, not only their sizes
+        #[arg(long)]
+        deep: bool,
         #[command(flatten)]
         options: ChangeArgs,
     },
@@ -118,6 +140,12 @@ pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()>
             context.confirm_loss(&effect, topic, options.yes)?;
             tables::drop(&client, topic, false).await?;
             output.message(&format!("Dropped the table {topic}.\n"))
+        }
+        TableCommand::Verify { topic, deep } => {
+            damage::verify(context, &client, topic.as_deref(), *deep).await
+        }
+        TableCommand::GiveUp { topic, deep, options } => {
+            damage::give_up(context, &client, topic, *deep, options).await
         }
         TableCommand::Connect { reader } => {
             let catalog = tables::status(&client, None).await?;

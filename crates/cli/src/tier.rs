@@ -7,6 +7,7 @@ mod status;
 
 use std::fmt::Write as _;
 
+use chronik_admin::tables;
 use chronik_admin::tier::{self, Cause, LostOffsets, Status};
 use chronik_client::{Client, Topics};
 use clap::{Args, Subcommand};
@@ -34,7 +35,7 @@ pub enum TierCommand {
         /// All catalogs of this cluster [default: the newest one of each cluster]
         cluster_id: Option<String>,
     },
-    /// Check that the objects of topics exist and are intact
+    /// Check that the objects of topics exist and are intact; `table verify` checks the files of tables
     Verify {
         /// The topics.
         #[command(flatten)]
@@ -132,6 +133,9 @@ async fn verify(
         };
         format!("Checked {part} of {objects} ({size}) in {partitions}.\n{faults}")
     })?;
+    if tables::status(client, None).await.is_ok_and(|catalog| !catalog.tables.is_empty()) {
+        context.output.note("`chronik table verify` checks the files of tables.");
+    }
     match result.faults.len() {
         0 => Ok(()),
         faults => Err(Failure::other(format!("the store has {}", plural(faults, "fault")))),

@@ -2,9 +2,10 @@
 //!
 //! | owner | task | module |
 //! |---|---|---|
-//! | the writer of a table | rounds, merges, commits | `writer`, `round`, `files` |
+//! | the writer of a table | rounds, merges, commits | `writer`, `round`, `commit`, `files` |
 //! | each partition leader | reads for writers | `leader` |
 //! | each broker | the catalog, commands | `catalog`, `api`, `progress` |
+//! | the writer, and commands | missing and damaged files | `damage` |
 //! | the repair of a log or a tier | records that an operator gives up | `given_up` |
 //! | the collector of the tier | all deletions | `collector` |
 //!
@@ -18,6 +19,8 @@
 pub mod api;
 mod catalog;
 pub(crate) mod collector;
+mod commit;
+mod damage;
 mod files;
 pub(crate) mod given_up;
 mod leader;

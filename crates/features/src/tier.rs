@@ -193,6 +193,11 @@ impl Tier {
         self.store.exists()
     }
 
+    /// The interval of the search for missing objects.
+    pub(crate) fn check_interval(&self) -> Duration {
+        self.options.check_interval
+    }
+
     /// Whether the task of a led partition has begun.
     pub fn maintains(&self, tp: TopicPartition) -> bool {
         self.led.get(tp).is_some_and(|led| !led.partition.has_ended())

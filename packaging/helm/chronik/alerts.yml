@@ -346,6 +346,14 @@ groups:
           description: >-
             `chronik table status` has the cause. Watch the free disk space.
 
+      - alert: ChronikTableDamaged
+        expr: max by (job) (chronik_problems{kind="table_damaged"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: a file of a table is missing, and its queries fail"
+          description: >-
+            `chronik table verify` shows the files and the remedies.
+
       - alert: ChronikTableGap
         expr: max by (job) (chronik_problems{kind="table_gap"}) > 0
         labels: { severity: warning }

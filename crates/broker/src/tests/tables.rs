@@ -1,8 +1,9 @@
-//! Tests of tables with a simulated store: holds, gaps, the change of the writer, settings and the collector.
+//! Tests of tables with a simulated store: holds, gaps, missing files, the change of the writer, settings and the collector.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use chronik_controller::{
     AlterTable, ConfigChange, FeatureUpdate, IncrementalAlterConfigs, PACKED_LEVEL, RECORD_VERSION,
     RECOVERY_LEVEL, Request, ResourceName, Response, TableChange, UpdateFeatures,
@@ -36,7 +37,7 @@ struct Test {
 }
 
 impl Test {
-    /// The topic `t` with a running table. Garbage is deleted after `delay`.
+    /// The topic `t` with a running table. Garbage is deleted after `delay`, which is also the interval of checks.
     async fn start(nodes: i32, delay: Duration, configs: &[(&str, &str)]) -> Self {
         let store = SimStore::new(1);
         let tier = TierOptions {
@@ -45,7 +46,7 @@ impl Test {
             upload_interval: OFTEN,
             delete_delay: delay,
             catalog_interval: delay,
-            check_interval: NEVER,
+            check_interval: delay,
             upload_bytes: 16 << 10,
             cache_bytes: 16 << 10,
             ..TierOptions::default()
@@ -119,24 +120,39 @@ impl Test {
         });
     }
 
-    async fn alter(&self, action: i8, timeout_ms: i32) -> (ErrorCode, String) {
+    async fn send(&self, request: AlterTableRequest<'_>) -> Bytes {
         let broker = self.cluster.broker(1);
         eventually("the image", || {
             broker.image().tables().eq(self.cluster.controller.image().tables())
         })
         .await;
-        let frame = send(
-            broker,
-            0,
-            &AlterTableRequest { action, name: "t".into(), timeout_ms, ..Default::default() },
-        )
-        .await
-        .unwrap();
+        send(broker, 0, &AlterTableRequest { name: "t".into(), ..request }).await.unwrap()
+    }
+
+    async fn alter(&self, action: i8, timeout_ms: i32) -> (ErrorCode, String) {
+        let frame = self.send(AlterTableRequest { action, timeout_ms, ..Default::default() }).await;
         let (_, response) = decode_response::<AlterTableRequest<'_>>(&frame, 0).unwrap();
         (
             ErrorCode::from_code(response.error_code).unwrap(),
             response.error_message.unwrap_or_default().into_owned(),
         )
+    }
+
+    /// The data files in the response, with their rows.
+    async fn faults(&self, request: AlterTableRequest<'_>) -> Vec<(String, i64)> {
+        let frame = self.send(request).await;
+        let (_, response) = decode_response::<AlterTableRequest<'_>>(&frame, 0).unwrap();
+        assert_eq!((response.error_message, response.last), (None, None));
+        response
+            .faults
+            .into_iter()
+            .map(|one| (one.data_file.unwrap().into_owned(), one.rows))
+            .collect()
+    }
+
+    fn has_problem(&self, kind: &str) -> bool {
+        let features = self.cluster.broker(1).core.features.iter();
+        features.flat_map(|feature| feature.known_problems()).any(|problem| problem.kind == kind)
     }
 
     fn files(&self) -> usize {
@@ -175,9 +191,7 @@ async fn records_that_expire_during_a_pause_are_a_gap() {
     test.append().await;
     test.await_rows(80).await;
     assert_eq!(test.pointer().lost_offsets, 80);
-    let problems =
-        || test.cluster.broker(1).core.features.iter().flat_map(|feature| feature.known_problems());
-    eventually("the problem", || problems().any(|problem| problem.kind == "table_gap")).await;
+    eventually("the problem", || test.has_problem("table_gap")).await;
     test.cluster.stop().await;
 }
 
@@ -231,6 +245,45 @@ async fn unread_objects_that_are_given_up_are_a_gap() {
     test.append().await;
     test.await_rows(80).await;
     assert_eq!(test.pointer().lost_offsets, 80);
+    test.cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_missing_file_is_a_problem_and_only_files_with_a_fault_are_given_up() {
+    let test = Test::start(1, Duration::from_millis(100), &[]).await;
+    for rows in [80, 160, 240] {
+        test.append().await;
+        test.await_rows(rows).await;
+    }
+    let mut files = test.store.names();
+    files.retain(|name| name.ends_with(".parquet"));
+    let mut bytes = test.store.object(&files[1]).unwrap().to_vec();
+    bytes[9] ^= 1;
+    test.store.insert(&files[1], bytes.into());
+    test.store.remove(&files[0]);
+    eventually("the problem", || test.has_problem("table_damaged")).await;
+    let faults = [(files[0].clone(), 80), (files[1].clone(), 80)];
+    let verify = |is_deep| AlterTableRequest {
+        action: AlterTableRequest::VERIFY,
+        is_deep,
+        ..Default::default()
+    };
+    assert_eq!(test.faults(verify(false)).await, faults[..1]);
+    assert_eq!(test.faults(verify(true)).await, faults);
+
+    let data_files = || files.iter().map(Into::into).collect();
+    let give_up = || AlterTableRequest {
+        action: AlterTableRequest::GIVE_UP,
+        data_files: data_files(),
+        ..Default::default()
+    };
+    assert_eq!(test.faults(give_up()).await, faults);
+    assert_eq!(test.faults(give_up()).await, []);
+    assert_eq!((test.pointer().rows, test.pointer().lost_offsets), (80, 160));
+    eventually("the end of the problem", || !test.has_problem("table_damaged")).await;
+    test.append().await;
+    test.await_rows(160).await;
+    assert_eq!(test.faults(verify(true)).await, []);
     test.cluster.stop().await;
 }
 

@@ -7,15 +7,17 @@ use chronik_core::feature::Caller;
 use chronik_metadata::MetadataImage;
 use chronik_protocol::messages::{
     AlterTableRequest, AlterTableResponse, DescribeTablesRequest, DescribeTablesResponse,
-    DescribedColumn, DescribedTable,
+    DescribedColumn, DescribedTable, TableFault,
 };
 use chronik_security::acl::Operation;
+use chronik_tier::{Cause, CauseKind};
 use chronik_types::ErrorCode;
 use futures_util::{StreamExt as _, stream};
 
+use super::damage::{self, Fault};
 use super::messages::{self, AskWriter};
 use super::progress::{self, ReadPositions};
-use super::{CONTROLLER_TIMEOUT, Tables, files};
+use super::{CONTROLLER_TIMEOUT, Tables, commit, files};
 
 /// The tables whose leaders are asked at the same time.
 const DESCRIBED_AT_ONCE: usize = 32;
@@ -69,6 +71,20 @@ pub async fn alter(
                 super::outcome(caller.change(change, core.after(CONTROLLER_TIMEOUT)).await)?;
             }
         }
+        AlterTableRequest::VERIFY => {
+            require(caller, Operation::Read, name)?;
+            return verify(tables, request).await;
+        }
+        AlterTableRequest::GIVE_UP => {
+            require(caller, Operation::Delete, name)?;
+            let files = request.data_files.iter().map(|file| &**file).collect();
+            let faults = damage::give_up(tables, name, files).await.map_err(storage_error)?;
+            for fault in &faults {
+                caller.audit_change(&format!("give up the file {}", fault.data_file));
+            }
+            let faults = faults.into_iter().map(wire_fault).collect();
+            return Ok(AlterTableResponse { faults, ..Default::default() });
+        }
         other => {
             return Err(ApiError::new(
                 ErrorCode::InvalidRequest,
@@ -77,6 +93,43 @@ pub async fn alter(
         }
     }
     Ok(AlterTableResponse::default())
+}
+
+fn storage_error(cause: String) -> ApiError {
+    ApiError::new(ErrorCode::KafkaStorageError, cause)
+}
+
+fn wire_fault(Fault { data_file, rows, text }: Fault) -> TableFault<'static> {
+    TableFault { data_file: Some(data_file.into()), rows: rows.cast_signed(), text: text.into() }
+}
+
+async fn verify(
+    tables: &Tables,
+    request: &AlterTableRequest<'_>,
+) -> Result<AlterTableResponse<'static>, ApiError> {
+    super::catch_up_with_quorum(&tables.core).await;
+    let image = tables.core.image();
+    let pointer = &image.table(&request.name).ok_or_else(|| not_found(&request.name))?.pointer;
+    commit::check_store(tables, &image).map_err(storage_error)?;
+    let state = match files::load(tables, pointer).await {
+        Ok(state) => state,
+        Err(Cause { kind: CauseKind::DamagedObject, text }) => {
+            let rows = pointer.rows.cast_signed();
+            let faults = vec![TableFault { data_file: None, rows, text: text.into() }];
+            return Ok(AlterTableResponse { faults, ..Default::default() });
+        }
+        Err(cause) => return Err(storage_error(cause.text)),
+    };
+    let verified = damage::verify(tables, &state, &request.after, request.is_deep)
+        .await
+        .map_err(storage_error)?;
+    Ok(AlterTableResponse {
+        files: verified.files.cast_signed(),
+        bytes: verified.bytes.cast_signed(),
+        faults: verified.faults.into_iter().map(wire_fault).collect(),
+        last: verified.last.map(Into::into),
+        ..Default::default()
+    })
 }
 
 async fn sync(tables: &Tables, name: &str, timeout: Duration) -> Result<(), ApiError> {

@@ -9,7 +9,7 @@ use chronik_table::parquet_file::{Stored, footer_bytes};
 use chronik_table::{
     Changes, DataFile, Keys, Manifest, ManifestFile, Metadata, NewFile, State, maintenance,
 };
-use chronik_tier::Cause;
+use chronik_tier::{Cause, CauseKind};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::Tables;
@@ -18,7 +18,7 @@ use crate::tier::Tier;
 use crate::tier::store::Operation;
 
 /// The requests to the store that one table has at a time.
-const REQUESTS_MAX: usize = 8;
+pub(super) const REQUESTS_MAX: usize = 8;
 /// The end of a file that is read for its footer. It is all of a small file.
 const TAIL_BYTES: u64 = 256 << 10;
 
@@ -51,22 +51,20 @@ pub(super) async fn manifest(tier: &Tier, file: ManifestFile) -> Result<Manifest
 }
 
 /// The state at a pointer.
-pub(super) async fn load(tables: &Tables, pointer: &TablePointer) -> Result<State, String> {
+pub(super) async fn load(tables: &Tables, pointer: &TablePointer) -> Result<State, Cause> {
     if pointer.metadata_file.is_empty() {
         return Ok(State::new(pointer, &tables.options.root));
     }
     let tier = &tables.tier;
-    let (metadata, _) = metadata(tier, &pointer.metadata_file).await.map_err(|cause| cause.text)?;
+    let (metadata, _) = metadata(tier, &pointer.metadata_file).await?;
     let list = metadata.manifest_lists().next_back().unwrap_or_default().to_owned();
-    let files = manifest_list(tier, &list).await.map_err(|cause| cause.text)?;
+    let files = manifest_list(tier, &list).await?;
     let reads: Vec<_> = files.into_iter().map(|file| manifest(tier, file)).collect();
-    let manifests = stream::iter(reads)
-        .buffered(REQUESTS_MAX)
-        .map_ok(Arc::new)
-        .try_collect()
-        .await
-        .map_err(|cause| cause.text)?;
-    let columns = metadata.columns().map_err(|error| unusable(&pointer.metadata_file, &error))?;
+    let manifests =
+        stream::iter(reads).buffered(REQUESTS_MAX).map_ok(Arc::new).try_collect().await?;
+    let columns = metadata.columns().map_err(|error| {
+        CauseKind::DamagedObject.because(unusable(&pointer.metadata_file, &error))
+    })?;
     Ok(State { metadata, columns, manifests })
 }
 

@@ -104,7 +104,7 @@ pub(super) async fn read(
     Ok((reads, response.payload.to_vec()))
 }
 
-/// The reason why the last round has failed, or why the writer does not tell.
+/// The reason why the last round has failed or queries fail, or why the writer does not tell.
 pub(super) async fn ask_writer(
     tables: &Tables,
     writer: Option<BrokerId>,
@@ -126,7 +126,8 @@ fn answer(tables: &Tables, request: AskWriter) -> Option<String> {
     if request.starts_round {
         writer.wake();
     }
-    writer.failure().map(|(_, cause)| cause)
+    let damage = || writer.damage().map(|text| text.trim_end_matches('.').to_owned());
+    writer.failure().map(|(_, cause)| cause).or_else(damage)
 }
 
 /// Handles the call of another node; `None` if the message is malformed.

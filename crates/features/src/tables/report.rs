@@ -15,7 +15,10 @@ use super::writer::Writer;
 
 kinds! {
     TABLE_STOPPED: "table_stopped", Warn,
-        "Resolve the cause; the table continues by itself. Meanwhile, retention keeps the records that it lacks, unless a disk is nearly full.", "chronik table status";
+        "Resolve the cause; the table continues by itself. Meanwhile, retention keeps the records that it lacks, unless a disk is nearly full. \
+         For a file that cannot be used, `chronik table verify --deep` shows the remedy.", "chronik table status";
+    TABLE_DAMAGED: "table_damaged", Bad,
+        "Put the file back, for example from an earlier version in the bucket. The command shows all missing files, and the other remedies.", "chronik table verify";
     TABLE_GAP: "table_gap", Warn,
         "Check the queries that depend on these rows. The problem ends after a day.", "chronik table status";
     TABLE_TYPE_CONFLICT: "table_type_conflict", Notice,
@@ -57,13 +60,16 @@ pub(super) fn problems(tables: &Tables) -> Vec<Problem> {
                 ),
             );
         }
+        if let Some(damage) = writer.damage() {
+            add(&TABLE_DAMAGED, format!("Queries of the table {name} fail. {damage}"));
+        }
         let is_recent = |time_ms: i64| time_ms > 0 && now_ms - time_ms < EVENT_MS;
         let uncounted = writer.uncounted_offsets();
         if is_recent(pointer.gap_ms) || uncounted > 0 {
             let (lost_offsets, divergences) =
                 (pointer.lost_offsets + uncounted, pointer.divergences);
             let lost = (lost_offsets > 0).then(|| {
-                format!("lacks {lost_offsets} offsets that were deleted before it read them")
+                format!("lacks {lost_offsets} offsets that were deleted before it read them, or given up")
             });
             let kept = (divergences > 0).then(|| "has rows that its topic has lost".to_owned());
             add(

@@ -1,6 +1,4 @@
-//! The writer of one table: decides when a round or a merge is due, and commits it.
-//!
-//! **Invariant:** each commit starts from the committed pointer. A failed one leaves no state, only files for the collector.
+//! The writer of one table: decides when a round, a merge or a search for missing files is due, and carries it out.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,9 +18,10 @@ use chronik_types::{Monotonic, PartitionId, TopicId, Uuid};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
+use super::commit::{self, KnownState};
 use super::progress::ReadPositions;
 use super::round::{self, Round};
-use super::{Tables, files};
+use super::{Tables, damage, files};
 use crate::registry::validation::RecordCheck;
 use crate::tier::catalogs;
 
@@ -30,6 +29,8 @@ use crate::tier::catalogs;
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The interval of the maintenance that only time makes due.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(600);
+/// The interval of the search for missing files while it fails or finds one.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// The time after which a step is reported as slow.
 const SLOW_STEP: Duration = Duration::from_secs(15);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(10));
@@ -47,6 +48,7 @@ pub(super) struct Writer {
     failure: Mutex<Option<(Monotonic, String)>>,
     lag: Mutex<Option<i64>>,
     uncounted: AtomicI64,
+    damage: Mutex<Option<String>>,
 }
 
 impl Writer {
@@ -60,6 +62,7 @@ impl Writer {
             failure: Mutex::default(),
             lag: Mutex::default(),
             uncounted: AtomicI64::default(),
+            damage: Mutex::default(),
         });
         let now = tables.core.now();
         let work = Work {
@@ -69,6 +72,8 @@ impl Writer {
             state: None,
             round_at: now,
             maintenance_at: now,
+            check_files_at: now,
+            store_losses: 0,
             first_partition: 0,
             unknown_schema: None,
         };
@@ -94,6 +99,11 @@ impl Writer {
         *self.failure.lock() = cause.map(|cause| (since, cause.trim_end_matches('.').to_owned()));
     }
 
+    /// The reason why queries fail, if the last search for missing files has found one.
+    pub fn damage(&self) -> Option<String> {
+        self.damage.lock().clone()
+    }
+
     /// The offsets that the table has lacked at the last check.
     pub fn lag(&self) -> Option<i64> {
         *self.lag.lock()
@@ -109,10 +119,12 @@ struct Work {
     tables: Arc<Tables>,
     writer: Arc<Writer>,
     topic_id: TopicId,
-    /// The state at the metadata file with this name.
-    state: Option<(String, State)>,
+    state: Option<KnownState>,
     round_at: Monotonic,
     maintenance_at: Monotonic,
+    check_files_at: Monotonic,
+    /// [`catalogs::losses`] at the last search for missing files.
+    store_losses: u64,
     first_partition: PartitionId,
     /// The time of the first round that has lacked a mirrored schema, and the ends of its partitions.
     unknown_schema: Option<(Monotonic, BTreeMap<PartitionId, i64>)>,
@@ -188,20 +200,21 @@ impl Work {
         let (core, image) = (&tables.core, tables.core.image());
         let topic = image.topic(self.topic_id).ok_or("the topic is deleted")?;
         let config = core.partitions.settings_of(&image, topic).config.table;
-        if image.table_of(topic).is_none() {
+        let Some(table) = image.table_of(topic) else {
             return self.create(topic, &config).await.map(|()| Next::Now);
-        }
+        };
         if self.writer.is_woken.swap(false, Ordering::AcqRel) {
             self.round_at = core.now();
         }
         let progress = ReadPositions::measure(&tables, &image, topic).await;
         *self.writer.lag.lock() = progress.lag();
         self.writer.uncounted.store(progress.lost_offsets(), Ordering::Relaxed);
+        self.check_files(&image, &table.pointer).await;
         let (began, mut next, mut failure) =
             (core.now(), Next::After(Duration::ZERO), progress.failure());
         let is_due = began >= self.round_at
             || progress.waiting_bytes() >= tables.options.memory_bytes as u64;
-        let is_new = image.table_of(topic).is_some_and(|table| table.pointer.generation == 0);
+        let is_new = table.pointer.generation == 0;
         let has_round = is_due && (is_new || !round::plan(&progress, 0).is_empty());
         if has_round {
             let _turn = tables.rounds.acquire().await;
@@ -215,7 +228,8 @@ impl Work {
                 began.after(Duration::from_millis(config.commit_interval_ms.cast_unsigned()));
         }
         let is_regular = began >= self.maintenance_at && !matches!(next, Next::Now);
-        if has_round || is_regular || config.retention_ms >= 0 {
+        // A merge that has failed is repeated, so that its failure lasts.
+        if has_round || is_regular || config.retention_ms >= 0 || self.writer.failure().is_some() {
             while self.maintain(topic, &config, is_regular).await? {}
         }
         if is_regular {
@@ -263,29 +277,27 @@ impl Work {
         image: &MetadataImage,
         topic: &Topic,
     ) -> Result<(State, Namer), String> {
-        let Tables { core, tier, options, .. } = &*self.tables;
-        let pointer =
-            TablePointer::clone(&image.table_of(topic).ok_or("the table is dropped")?.pointer);
-        if !tier.has_store(image) {
-            return Err(format!("node {} has no remote.log.storage.url", core.options.node_id));
-        } else if !catalogs::is_owner(tier, image) {
-            let cause = catalogs::obstacle(tier, image).or_else(|| tier.store.failure());
-            return Err(cause.map_or_else(
-                || "the object store has not responded yet".to_owned(),
-                |cause| cause.text,
-            ));
-        } else if options.is_local && core.storage.primary().is_nearly_full() {
-            return Err("the disk has less than twice journal.free.bytes.floor".to_owned());
+        let pointer = &image.table_of(topic).ok_or("the table is dropped")?.pointer;
+        commit::begin(&self.tables, image, TablePointer::clone(pointer), &mut self.state).await
+    }
+
+    /// Looks for missing files, if that is due. A failure is that of the store, which the tier and the rounds report.
+    async fn check_files(&mut self, image: &MetadataImage, pointer: &TablePointer) {
+        let tables = Arc::clone(&self.tables);
+        let losses = catalogs::losses(&tables.tier, image);
+        if tables.core.now() < self.check_files_at && losses == self.store_losses {
+            return;
         }
-        let state = match self.state.take().filter(|(name, _)| *name == pointer.metadata_file) {
-            Some((_, state)) => state,
-            None => files::load(&self.tables, &pointer).await?,
-        };
-        let catalog = image.catalogs().next_back().map_or(0, |newest| newest.number);
-        Ok((
-            state,
-            Namer { pointer, cluster: core.cluster_id, catalog, random: core.env.rng.u64() },
-        ))
+        // Without its metadata files, the table must stop, so that retention keeps the records for a new one.
+        self.state = None;
+        let mut interval = tables.tier.check_interval().min(RECHECK_INTERVAL);
+        if let Ok(damage) = damage::search(&tables, image, pointer).await {
+            if damage.is_none() {
+                interval = tables.tier.check_interval();
+            }
+            *self.writer.damage.lock() = damage;
+        }
+        (self.check_files_at, self.store_losses) = (tables.core.now().after(interval), losses);
     }
 
     /// Also returns the first partition that could not be read.
@@ -431,38 +443,15 @@ impl Work {
         self.commit(state, namer, Some(changes), Vec::new()).await.map(|()| true)
     }
 
-    /// Without `changes`, only the positions change.
     async fn commit(
         &mut self,
-        mut state: State,
-        mut namer: Namer,
+        state: State,
+        namer: Namer,
         changes: Option<Changes>,
         positions: Vec<TablePosition>,
     ) -> Result<(), String> {
-        let (tables, mut pointer) = (
-            &self.tables,
-            TablePointer { generation: namer.pointer.generation + 1, ..namer.pointer.clone() },
-        );
-        if let Some(changes) = changes {
-            let (committed, new);
-            let mut names: Vec<_> = changes.added.iter().map(|file| file.name.clone()).collect();
-            let now_ms = tables.core.env.clock.wall().0;
-            (committed, state) =
-                tables.compute(move || (state.commit(changes, &mut namer, now_ms), state)).await;
-            (pointer, new) = committed.map_err(|error| error.to_string())?;
-            names.extend(new.iter().map(|(name, _)| name.clone()));
-            files::put(tables, new).await?;
-            files::confirm(tables, &names).await.map_err(|cause| cause.text)?;
-        }
-        let commit = TableCommit { pointer: pointer.clone(), positions };
-        // After an unknown outcome, the next commit starts from the image, and only one of the two is accepted.
-        super::send(&tables.core, TableChange::Commit(Box::new(commit)))
-            .await
-            .map_err(|error| error.to_string())?;
-        if tables.core.image().table(&pointer.name).is_none_or(|table| *table.pointer != pointer) {
-            return Err("another commit came first".to_owned());
-        }
-        self.state = Some((pointer.metadata_file, state));
+        let committed = commit::finish(&self.tables, (state, namer), changes, positions).await?;
+        self.state = Some(committed.ok_or("another commit came first")?);
         Ok(())
     }
 }

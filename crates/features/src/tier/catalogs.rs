@@ -43,8 +43,8 @@ pub fn newest(tier: &Tier, image: &MetadataImage) -> Option<TierCatalog> {
     tier.listing.lock().newest(image)
 }
 
-/// Increases when the store can have lost objects: at a claim, and when it is set back. All leaders then check theirs.
-pub(super) fn losses(tier: &Tier, image: &MetadataImage) -> u64 {
+/// Increases when the store can have lost objects: at a claim, and when it is set back. All leaders and tables then check theirs.
+pub(crate) fn losses(tier: &Tier, image: &MetadataImage) -> u64 {
     image.tier_state().claimed + tier.listing.lock().setbacks
 }
 

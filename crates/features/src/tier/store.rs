@@ -337,7 +337,7 @@ impl Store {
     }
 
     /// All names in a folder.
-    pub(super) async fn names(&self, folder: &str) -> Result<Vec<String>, Cause> {
+    pub(crate) async fn names(&self, folder: &str) -> Result<Vec<String>, Cause> {
         let (mut names, mut token) = (Vec::new(), None);
         loop {
             let page = self

@@ -124,6 +124,7 @@ const WITH_MIRROR: &[Sample] = &[
 const WITH_STORE: &[Sample] = &[
     ("table sync events -P tiered", "message"),
     ("table status events -P tiered", "_kafka_offset"),
+    ("table verify events -P tiered", "faults"),
     ("tier status -P tiered", "tier_end"),
     ("tier catalogs -P tiered", "number"),
     ("tier verify -P tiered", "faults"),
@@ -142,7 +143,7 @@ const AFTER_FAILURE: &[Sample] = &[
 /// Commands whose subcommands have the same fields.
 const WITH_COMMON_FIELDS: [&str; 2] = ["bench", "why"];
 
-/// Commands that are not run: they print no JSON or only the `message` of `topic delete`, except `dev`, `tier give-up`, `tier restore` and `transaction describe`.
+/// Commands that are not run: they print no JSON or only the `message` of `topic delete`, except `dev`, `table give-up`, `tier give-up`, `tier restore` and `transaction describe`.
 const NOT_RUN: &str = "\
     acl grant, acl revoke, cluster drain, cluster finish-upgrade, cluster remove, \
     cluster voters add, cluster voters remove, completion, config set, config unset, console, \
@@ -150,7 +151,7 @@ const NOT_RUN: &str = "\
     mirror delete, mirror resume, mirror resync, partition elect, \
     partition move-dir, quorum inspect, quorum recover, \
     partition move, profile delete, profile import, profile set, profile use, \
-    quota set, quota unset, schema delete, schema import, start, table drop, tier give-up, tier restore, top, topic alter, topic trim, user create, \
+    quota set, quota unset, schema delete, schema import, start, table drop, table give-up, tier give-up, tier restore, top, topic alter, topic trim, user create, \
     transaction abort, transaction describe, user delete, user password, version";
 
 /// Objects whose keys are data.

@@ -1,0 +1,142 @@
+//! `chronik table verify` and `give-up`: missing and damaged files of tables.
+
+use std::fmt::Write as _;
+
+use chronik_admin::tables::{self, Fault, TableStatus, Verification};
+use chronik_client::Client;
+
+use crate::{
+    config::ChangeArgs,
+    context::Context,
+    failure::{Failure, Result},
+    progress::ProgressLine,
+    schema::plain,
+    units::{bytes, plural},
+};
+
+/// The faults of a table that are listed for people.
+const LISTED_MAX: usize = 20;
+
+/// Each table that has files, with its result.
+async fn check(
+    context: &Context,
+    client: &Client,
+    name: Option<&str>,
+    is_deep: bool,
+) -> Result<Vec<(TableStatus, Verification)>> {
+    let mut all = tables::status(client, name).await?.tables;
+    all.retain(|table| table.committed_ms.is_some());
+    let progress = ProgressLine::counting(context, "Checking", "files");
+    let (total, mut done, mut results) =
+        (all.iter().map(|one| one.files).sum::<i64>(), 0, Vec::new());
+    for table in all {
+        let show = |files: i64| progress.set((done + files).cast_unsigned(), total.cast_unsigned());
+        let result = tables::verify(client, &table.name, is_deep, show).await?;
+        done += result.files;
+        results.push((table, result));
+    }
+    Ok(results)
+}
+
+fn rows(faults: &[Fault]) -> String {
+    plural(faults.iter().map(|fault| fault.rows).sum::<i64>() as usize, "row")
+}
+
+fn list(faults: &[Fault]) -> String {
+    let mut text = String::new();
+    for fault in faults.iter().take(LISTED_MAX) {
+        let _ = writeln!(text, "  {}", plain(&fault.text));
+    }
+    if let others @ 1.. = faults.len().saturating_sub(LISTED_MAX) {
+        let _ = writeln!(text, "  {others} more; `-f json` lists all.");
+    }
+    text
+}
+
+fn has_metadata(faults: &[Fault]) -> bool {
+    faults.iter().all(|fault| fault.data_file.is_some())
+}
+
+/// The remedies that can work, the one without a loss first.
+fn remedies(table: &TableStatus, faults: &[Fault], is_deep: bool) -> String {
+    let name = &table.name;
+    let mut text =
+        "Put the files back, for example from earlier versions in the bucket.\n".to_owned();
+    if table.state != "no-topic" {
+        let _ = writeln!(
+            text,
+            "Or build the table again, with only the records that its topic still has: \
+             `chronik topic alter {name} -c table.enable=false`, `chronik table drop {name}`, \
+             `chronik topic alter {name} -c table.enable=true`."
+        );
+    }
+    if has_metadata(faults) {
+        let deep = if is_deep { " --deep" } else { "" };
+        let _ = writeln!(text, "Or keep the other rows: `chronik table give-up {name}{deep}`.");
+    }
+    text
+}
+
+pub(super) async fn verify(
+    context: &Context,
+    client: &Client,
+    name: Option<&str>,
+    is_deep: bool,
+) -> Result<()> {
+    let all = check(context, client, name, is_deep).await?;
+    let results: Vec<_> = all.iter().map(|(_, result)| result).collect();
+    context.output.object(&results, || {
+        let files = plural(results.iter().map(|one| one.files).sum::<i64>() as usize, "file");
+        let size = bytes(results.iter().map(|one| one.bytes).sum());
+        let (part, tables) =
+            (if is_deep { "all bytes" } else { "the sizes" }, plural(all.len(), "table"));
+        let mut text = format!("Checked {part} of {files} ({size}) in {tables}.\n");
+        for (table, Verification { name, faults, .. }) in
+            all.iter().filter(|(_, result)| !result.faults.is_empty())
+        {
+            let (lost, remedies) = (rows(faults), remedies(table, faults, is_deep));
+            let _ = write!(text, "\n{name}: {lost} cannot be read.\n{}{remedies}", list(faults));
+        }
+        if results.iter().all(|one| one.faults.is_empty()) {
+            text += "No fault.\n";
+        }
+        text
+    })?;
+    match results.iter().map(|one| one.faults.len()).sum() {
+        0 => Ok(()),
+        faults => Err(Failure::other(format!("the tables have {}", plural(faults, "fault")))),
+    }
+}
+
+pub(super) async fn give_up(
+    context: &Context,
+    client: &Client,
+    name: &str,
+    is_deep: bool,
+    options: &ChangeArgs,
+) -> Result<()> {
+    let checked = check(context, client, Some(name), is_deep).await?.pop();
+    let Some((table, Verification { faults, .. })) =
+        checked.filter(|(_, result)| !result.faults.is_empty())
+    else {
+        let hint = if is_deep { "" } else { " `--deep` also finds wrong bytes inside files." };
+        return context.output.object(&Vec::<Fault>::new(), || format!("No fault.{hint}\n"));
+    };
+    if !has_metadata(&faults) {
+        let message = format!("the metadata of {name} cannot be read:\n{}", list(&faults));
+        return Err(
+            Failure::other(message.trim_end()).help(remedies(&table, &faults, is_deep).trim_end())
+        );
+    }
+    let effect = format!(
+        "{}The table {name} will lose {}. These files cannot be put back afterwards.",
+        list(&faults),
+        rows(&faults)
+    );
+    if options.dry_run {
+        return context.output.object(&faults, || format!("{effect}\nNothing was changed.\n"));
+    }
+    context.confirm_loss(&effect, name, options.yes)?;
+    let removed = tables::give_up(client, name, &faults).await?;
+    context.output.object(&removed, || format!("{}Gave up {}.\n", list(&removed), rows(&removed)))
+}

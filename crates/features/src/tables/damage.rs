@@ -1,0 +1,173 @@
+//! Missing and damaged files of the current snapshot: the search for them, and their removal from the table.
+//!
+//! **Invariants**
+//! - A failure of the store is no damage of a file.
+//! - A data file leaves together with its delete file. Without that, its deleted rows would return.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bytes::Bytes;
+use chronik_metadata::MetadataImage;
+use chronik_metadata::record::TablePointer;
+use chronik_table::parquet_file::Stored;
+use chronik_table::{Changes, DataFile, State, names};
+use chronik_tier::{Cause, CauseKind};
+use futures_util::{StreamExt as _, stream};
+
+use super::{Tables, commit, files};
+
+/// The time after which a request checks no further file.
+const TIME_MAX: Duration = Duration::from_secs(5);
+/// The limit of the faults in a response.
+const FAULTS_MAX: usize = 100;
+/// A commit of the writer can come first.
+const ATTEMPTS: usize = 20;
+
+/// A data file that readers cannot use, because of itself or of its delete file.
+pub(super) struct Fault {
+    pub data_file: String,
+    pub rows: u64,
+    pub text: String,
+}
+
+/// The result of a part of a verification.
+#[derive(Default)]
+pub(super) struct Verified {
+    pub files: u64,
+    pub bytes: u64,
+    pub faults: Vec<Fault>,
+    /// The data file after which the next part begins.
+    pub last: Option<String>,
+}
+
+type WithDeletes<'s> = (&'s DataFile, Option<&'s DataFile>);
+
+fn both((data, deletes): WithDeletes<'_>) -> impl Iterator<Item = &DataFile> {
+    [data].into_iter().chain(deletes)
+}
+
+fn rows_of((data, deletes): WithDeletes<'_>) -> u64 {
+    data.rows.saturating_sub(deletes.map_or(0, |deletes| deletes.rows))
+}
+
+/// Reads the metadata of a table, and looks for its other files in a listing. Describes the first fault.
+pub(super) async fn search(
+    tables: &Tables,
+    image: &MetadataImage,
+    pointer: &TablePointer,
+) -> Result<Option<String>, String> {
+    commit::check_store(tables, image)?;
+    damage_of(find_missing(tables, pointer).await)
+}
+
+/// Separates the damage of a file from a failure of the store.
+fn damage_of(checked: Result<(), Cause>) -> Result<Option<String>, String> {
+    match checked {
+        Ok(()) => Ok(None),
+        Err(Cause { kind: CauseKind::DamagedObject, text }) => Ok(Some(text)),
+        Err(cause) => Err(cause.text),
+    }
+}
+
+async fn find_missing(tables: &Tables, pointer: &TablePointer) -> Result<(), Cause> {
+    let (store, state) = (&tables.tier.store, files::load(tables, pointer).await?);
+    let listed = BTreeSet::from_iter(store.names(&names::folder(pointer)).await?);
+    let mut unlisted = Vec::from_iter(state.data_files().into_iter().flat_map(both));
+    unlisted.retain(|file| !listed.contains(&file.name));
+    // A listing can omit objects.
+    for file in unlisted {
+        check(tables, file, false).await?;
+    }
+    Ok(())
+}
+
+/// Checks the size of a file, and with `is_deep` all its bytes.
+async fn check(tables: &Tables, file: &DataFile, is_deep: bool) -> Result<(), Cause> {
+    let (store, name, size) = (&tables.tier.store, file.name.clone(), file.bytes);
+    let damage = match store.size(&name).await? {
+        None => "is missing".to_owned(),
+        Some(found) if found != size => format!("has {found} bytes instead of {size}"),
+        Some(_) if !is_deep => return Ok(()),
+        Some(_) => {
+            let verify = move |bytes: Bytes| {
+                let verified = Stored::open(&name, size, bytes).and_then(|file| file.verify());
+                verified.map_err(|error| error.to_string())
+            };
+            // A file has up to half the memory of a round.
+            let _turn = tables.rounds.acquire().await;
+            return store.get_checked(&file.name, None, verify).await;
+        }
+    };
+    store.confirm().await?;
+    Err(CauseKind::DamagedObject.because(format!("The file {name} {damage}.")))
+}
+
+async fn fault_of(
+    tables: &Tables,
+    files: WithDeletes<'_>,
+    is_deep: bool,
+) -> Result<Option<Fault>, String> {
+    for file in Vec::from_iter(both(files)) {
+        if let Some(text) = damage_of(check(tables, file, is_deep).await)? {
+            return Ok(Some(Fault { data_file: files.0.name.clone(), rows: rows_of(files), text }));
+        }
+    }
+    Ok(None)
+}
+
+/// Checks the data files with names after this one, and their delete files, for a few seconds.
+pub(super) async fn verify(
+    tables: &Tables,
+    state: &State,
+    after: &str,
+    is_deep: bool,
+) -> Result<Verified, String> {
+    let (began, mut all, mut verified) =
+        (tables.core.now(), state.data_files(), Verified::default());
+    all.retain(|(data, _)| *data.name > *after);
+    all.sort_by_key(|(data, _)| &data.name);
+    let checks: Vec<_> = all.iter().map(|files| fault_of(tables, *files, is_deep)).collect();
+    let mut checks = stream::iter(checks).buffered(if is_deep { 1 } else { files::REQUESTS_MAX });
+    for &files in &all {
+        verified.faults.extend(checks.next().await.transpose()?.flatten());
+        verified.files += both(files).count() as u64;
+        verified.bytes += both(files).map(|file| file.bytes).sum::<u64>();
+        if verified.faults.len() >= FAULTS_MAX || tables.core.now().since(began) >= TIME_MAX {
+            verified.last = Some(files.0.name.clone());
+            break;
+        }
+    }
+    Ok(verified)
+}
+
+/// Removes those of these data files from a table that still have a fault, and counts their rows as lost.
+pub(super) async fn give_up(
+    tables: &Tables,
+    name: &str,
+    data_files: BTreeSet<&str>,
+) -> Result<Vec<Fault>, String> {
+    for _ in 0..ATTEMPTS {
+        let image = tables.core.image();
+        let pointer = &image.table(name).ok_or("the table is dropped")?.pointer;
+        let (state, mut namer) =
+            commit::begin(tables, &image, TablePointer::clone(pointer), &mut None).await?;
+        let (mut all, mut faults, mut changes) =
+            (state.data_files(), Vec::new(), Changes::default());
+        all.retain(|(data, _)| data_files.contains(&*data.name));
+        for files in all {
+            if let Some(fault) = fault_of(tables, files, true).await? {
+                changes.removed.extend(both(files).map(|file| file.name.clone()));
+                namer.pointer.lost_offsets += fault.rows;
+                faults.push(fault);
+            }
+        }
+        namer.pointer.gap_ms = tables.core.env.clock.wall().0;
+        if faults.is_empty()
+            || commit::finish(tables, (state, namer), Some(changes), Vec::new()).await?.is_some()
+        {
+            return Ok(faults);
+        }
+    }
+    Err("other commits came first; pause the table, and repeat the command".to_owned())
+}
