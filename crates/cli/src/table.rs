@@ -5,6 +5,7 @@ mod damage;
 use std::time::Duration;
 
 use chronik_admin::tables::{self, Reader, TableColumn, TableStatus};
+use chronik_client::Client;
 use chronik_types::ErrorCode;
 use clap::{
     Subcommand,
@@ -167,6 +168,26 @@ pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()>
             })
         }
     }
+}
+
+/// A line for each table that ends because a mirror deletes its topic, and creates one with the same name.
+pub(crate) async fn ending_with(client: &Client, topics: &[String]) -> Result<String> {
+    let all = match tables::status(client, None).await {
+        Err(chronik_client::Error::Rejected { rejection, .. })
+            if rejection.code == ErrorCode::UnsupportedVersion =>
+        {
+            Vec::new()
+        }
+        catalog => catalog?.tables,
+    };
+    let ending = all.iter().filter(|one| one.state != "no-topic" && topics.contains(&one.name));
+    let line = |TableStatus { name, .. }: &TableStatus| {
+        format!(
+            "The table {name} keeps its rows, but gets no new ones. To replace it with a table of the new copy, run \
+             `chronik table drop {name}` and `chronik topic alter {name} -c table.enable=true`.\n"
+        )
+    };
+    Ok(ending.map(line).collect())
 }
 
 fn status(context: &Context, all: &[TableStatus]) -> Result<()> {

@@ -10,6 +10,7 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
+    table,
     units::plural,
 };
 
@@ -105,13 +106,13 @@ pub(super) async fn resync(context: &Context, args: &ResyncArgs) -> Result<()> {
     let client = context.client().await?;
     require_topics(&mirrors::describe(&client, name).await?, &args.topics)?;
     mirrors::validate(&client.any().await?, name, action).await?;
-    let topics = listed(&args.topics);
+    let (topics, tables) = (listed(&args.topics), table::ending_with(&client, &args.topics).await?);
     let effect = format!(
-        "Delete the local records of {topics}. Those that the source no longer has are lost."
+        "{tables}Delete the local records of {topics}. Those that the source no longer has are lost."
     );
     context.confirm_loss(&effect, name, *yes)?;
     mirrors::alter(&client, name, action).await?;
-    context.output.message(&format!("Deleted {topics}. The copy starts again.\n"))
+    context.output.message(&format!("Deleted {topics}. The copy starts again.\n{tables}"))
 }
 
 pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {

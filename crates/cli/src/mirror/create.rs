@@ -18,6 +18,7 @@ use crate::{
     context::Context,
     failure::{Failure, Result},
     output::write_error,
+    table,
     topic::delete_topics,
     units::plural,
 };
@@ -50,7 +51,7 @@ pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
             .about(format!("mirror {name}"))
             .into());
     }
-    let mut conflicts = Vec::new();
+    let (mut conflicts, mut tables) = (Vec::new(), String::new());
     if !args.no_check || args.replace {
         let source = source::connect(context, &options).await?;
         if !args.no_check {
@@ -66,6 +67,7 @@ pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
         }
         if args.replace {
             conflicts = find_conflicts(&source, &client, &selection, &existing).await?;
+            tables = table::ending_with(&client, &conflicts).await?;
         }
     }
     let action = Action::Create(copy.definition(&options));
@@ -77,8 +79,9 @@ pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
         )?;
     } else {
         let (count, names) = (plural(conflicts.len(), "local topic"), listed(&conflicts));
-        let effect =
-            format!("Delete {count} with all records, also those that the source lacks: {names}.");
+        let effect = format!(
+            "{tables}Delete {count} with all records, also those that the source lacks: {names}."
+        );
         context.confirm_loss(&effect, name, args.yes)?;
     }
     // First, so that nothing is deleted if the cluster refuses the mirror.
@@ -90,7 +93,7 @@ pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
         })?;
     }
     context.output.message(&format!(
-        "Created mirror {name}. `chronik mirror status {name}` shows its progress.\n"
+        "Created mirror {name}. `chronik mirror status {name}` shows its progress.\n{tables}"
     ))
 }
 
