@@ -32,9 +32,10 @@ def run(environment):
                 ]
                 queries[f"SELECT count(*), count(_kafka_timestamp), count(_kafka_error) FROM {catalog}.topics.{topic}"] = [[len(rows), len(rows), 0]]
         queries[f"SELECT number FROM bob.topics.{APPEND}"] = None
-        for engine in spark, trino:
+        for engine, files in (spark, f"{APPEND}.data_files"), (trino, f'"{APPEND.lower()}$files"'):
+            own = queries | {f"SELECT sum(record_count) FROM c.topics.{files}": [[len(results["c"][APPEND])]]}
             settings = {catalog: source.connect(engine.__name__, user) for catalog, (source, user) in catalogs.items()}
-            for (query, expected), found in zip(queries.items(), engine(environment.dir / engine.__name__, settings, list(queries)), strict=True):
+            for (query, expected), found in zip(own.items(), engine(environment.dir / engine.__name__, settings, list(own)), strict=True):
                 if expected is not None:
                     expect(f"{engine.__name__}: {query}", found, expected)
                 elif not isinstance(found, str) or "may not read" not in found:

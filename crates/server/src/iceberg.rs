@@ -137,9 +137,8 @@ impl Call {
     }
 
     /// The user, and the names of the tables that it may describe.
-    async fn visible(&self, namespace: &str) -> Result<(Principal, Vec<String>), Error> {
+    async fn visible(&self) -> Result<(Principal, Vec<String>), Error> {
         let user = self.user().await?;
-        check_namespace(namespace)?;
         self.catalog.tables.catch_up().await;
         let mut names = self.catalog.tables.names();
         names.retain(|name| self.allows(&user, Operation::Describe, name));
@@ -169,6 +168,12 @@ fn check_namespace(namespace: &str) -> Result<(), Error> {
         .eq_ignore_ascii_case(NAMESPACE)
         .then_some(())
         .ok_or_else(|| Error(StatusCode::NOT_FOUND, "NoSuchNamespaceException", message()))
+}
+
+/// Spark first asks for `topics.T.snapshots` as a table, and takes it from the metadata of `T` only after this type of error.
+fn check_namespace_of_table(namespace: &str) -> Result<(), Error> {
+    check_namespace(namespace)
+        .map_err(|Error(status, _, message)| Error(status, "NoSuchTableException", message))
 }
 
 /// The name itself, or else the only one that differs in its case. Trino asks in lower case.
@@ -205,7 +210,8 @@ async fn namespace(call: Call, Path(namespace): Path<String>) -> Result<Json<Val
 }
 
 async fn list(call: Call, Path(namespace): Path<String>) -> Result<Json<Value>, Error> {
-    let (_, names) = call.visible(&namespace).await?;
+    let (_, names) = call.visible().await?;
+    check_namespace(&namespace)?;
     let identifiers: Vec<_> =
         names.iter().map(|name| json!({"namespace": [NAMESPACE], "name": name})).collect();
     Ok(Json(json!({"identifiers": identifiers})))
@@ -215,7 +221,8 @@ async fn exists(
     call: Call,
     Path((namespace, name)): Path<(String, String)>,
 ) -> Result<StatusCode, Error> {
-    let (_, names) = call.visible(&namespace).await?;
+    let (_, names) = call.visible().await?;
+    check_namespace_of_table(&namespace)?;
     let found = resolve(&names, &name);
     names
         .iter()
@@ -228,7 +235,8 @@ async fn load(
     call: Call,
     Path((namespace, name)): Path<(String, String)>,
 ) -> Result<Response, Error> {
-    let (user, names) = call.visible(&namespace).await?;
+    let (user, names) = call.visible().await?;
+    check_namespace_of_table(&namespace)?;
     let (tables, name) = (&call.catalog.tables, resolve(&names, &name));
     call.require_read(&user, name)?;
     let loaded = tables
