@@ -114,6 +114,10 @@ impl Rows {
                 continue;
             }
             let column = fields.column_for(member, &mut next, counters);
+            // No column exists while no item has shown its type.
+            if column.is_none() && is_empty(&member.value) {
+                continue;
+            }
             if column.and_then(|column| self.set(column, slot, &member.value, counters)).is_none()
                 && self.unfit.is_none()
             {
@@ -245,5 +249,13 @@ impl Rows {
             .iter()
             .enumerate()
             .try_for_each(|(index, part)| self.descend(part, &items, inner, !is_key(index), write))
+    }
+}
+
+fn is_empty(value: &Datum<'_>) -> bool {
+    match value {
+        Datum::List(items) => items.is_empty(),
+        Datum::Map(entries) => entries.is_empty(),
+        _ => false,
     }
 }

@@ -1,5 +1,7 @@
 //! The types that a schema gives to the values of its payloads.
 
+use std::collections::BTreeMap;
+
 use super::graph::{Graph, Node, NodeId};
 use super::keywords::Type;
 use crate::json::Json;
@@ -63,12 +65,8 @@ impl Walk<'_> {
             ([Type::String], _) => Layout::String,
             ([], []) if constants.is_some_and(is_text) => Layout::String,
             _ if levels >= LEVELS_MAX => Layout::Text,
-            ([] | [Type::Object], _) if has_properties => {
-                let named = node
-                    .properties
-                    .iter()
-                    .filter_map(|name| node.named("properties").get_key_value(name));
-                Layout::object(named.map(|(name, id)| (name.clone(), self.layout(*id, levels + 1))))
+            ([] | [Type::Object], _) if has_properties || !node.list("allOf").is_empty() => {
+                self.of_object(node, levels)
             }
             ([Type::Object], []) if node.patterns().is_empty() => {
                 let values =
@@ -80,5 +78,27 @@ impl Walk<'_> {
                 .map_or(Layout::Text, |id| Layout::Array(Box::new(self.layout(id, levels + 1)))),
             _ => Layout::Text,
         }
+    }
+
+    /// The properties of the schemas that the node extends, then its own. The first one with a type gives it.
+    fn of_object(&mut self, node: &Node, levels: usize) -> Layout {
+        let mut found = Vec::new();
+        for base in node.list("allOf").iter().copied().chain(node.target()) {
+            if let Layout::Object(properties) = self.layout(base, levels) {
+                let mut properties = Vec::from_iter(properties);
+                properties.sort_by_key(|(_, (place, _))| *place);
+                found.extend(properties.into_iter().map(|(name, (_, layout))| (name, layout)));
+            }
+        }
+        let named =
+            node.properties.iter().filter_map(|name| node.named("properties").get_key_value(name));
+        found.extend(named.map(|(name, id)| (name.clone(), self.layout(*id, levels + 1))));
+        let mut all = BTreeMap::new();
+        for (place, (name, layout)) in found.into_iter().enumerate() {
+            if let (_, untyped @ Layout::Text) = all.entry(name).or_insert((place, Layout::Text)) {
+                *untyped = layout;
+            }
+        }
+        if all.is_empty() { Layout::Text } else { Layout::Object(all) }
     }
 }

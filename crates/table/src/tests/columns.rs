@@ -253,6 +253,24 @@ fn json_schema_gives_types_and_other_values_keep_theirs() {
 }
 
 #[test]
+fn a_json_schema_has_the_properties_of_those_that_it_extends() {
+    let schema = r##"{"$defs":{"base":{"properties":{"z":{"type":"integer"},"at":{"type":"string","format":"date-time"},"n":{"minimum":0}}}},
+        "allOf":[{"$ref":"#/$defs/base"},{"properties":{"z":{"minimum":0},"n":{"type":"integer"}}},{"required":["z"]}],"properties":{"own":{"type":"boolean"}}}"##;
+    let table = evolved(Json, &[(schema, r#"{"z":1}"#)]);
+    assert_eq!(table.columns(), "z long, at timestamptz, n long, own boolean");
+}
+
+#[test]
+fn an_empty_list_whose_items_bring_their_type_is_no_error() {
+    let schema = "syntax = 'proto3'; import 'confluent/type/decimal.proto';
+        message M { int32 id = 1; repeated confluent.type.Decimal rates = 2; map<string, confluent.type.Decimal> named = 3; }";
+    let mut table = Table::new(TableMode::Append);
+    let value = table.registry.encode(Protobuf, schema, r#"{"id":1}"#);
+    table.add(&[value]);
+    assert_eq!(table.texts(), ["id=1"]);
+}
+
+#[test]
 fn change_events_replace_and_remove_the_row_of_their_key() {
     let mut table = Table::new(TableMode::Debezium);
     table.add(&[r#"{"op":"r","after":{"n":1}}"#, r#"{"before":{"n":1},"op":"u","after":{"n":2}}"#]);
