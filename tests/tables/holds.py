@@ -56,6 +56,7 @@ def run(environment):
         expect("the lost offsets", [cluster.status(topic)["lost_offsets"] for topic in [*CONFIGS, "trimmed"]], [0, 0, 4])
         cluster.await_problem("table_gap")
         check_deletion(cluster, "Its table stays until `chronik table drop trimmed`.")
+        check_open_transaction(cluster)
         # No failed catalog shows the fault.
         cluster.restart({"remote.log.catalog.interval.ms": 600_000})
         cluster.write("trimmed", objects([{"number": 10}]))
@@ -72,8 +73,20 @@ def run(environment):
             check_deletion(cluster, "without the newest records, because it is paused.")
 
 
-def check_deletion(cluster, sentence):
-    shown = cluster.run("topic", "delete", "trimmed", "--dry-run")
+def check_open_transaction(cluster):
+    cluster.create("blocked")
+    producer = records.producer(cluster, {"transactional.id": "open"})
+    producer.begin_transaction()
+    records.write(producer, "blocked", [("key", "{}")])
+    cluster.write("blocked", objects([{"number": 1}]))
+    sentence = "It lacks 2 offsets in or behind open transactions"
+    expect("whether `table sync` names the transaction", sentence in cluster.run("table", "sync", "blocked"), True)
+    check_deletion(cluster, sentence, "blocked")
+    producer.commit_transaction(TIMEOUT_S)
+
+
+def check_deletion(cluster, sentence, topic="trimmed"):
+    shown = cluster.run("topic", "delete", topic, "--dry-run")
     expect(f"whether {shown!r} has {sentence!r}", sentence in shown, True)
 
 

@@ -5,7 +5,7 @@ mod damage;
 use std::time::Duration;
 
 use chronik_admin::tables::{self, Reader, TableColumn, TableStatus};
-use chronik_client::Client;
+use chronik_client::{Client, Isolation, Topics};
 use chronik_types::ErrorCode;
 use clap::{
     Subcommand,
@@ -19,6 +19,7 @@ use crate::{
     config::ChangeArgs,
     context::Context,
     exit::Exit,
+    extent::{self, Extent},
     failure::{Failure, Result},
     schema::plain,
     units::{bytes, parse_duration, plural},
@@ -34,7 +35,7 @@ pub enum TableCommand {
         /// The topic
         topic: Option<String>,
     },
-    /// Wait until a table has all records that are committed now
+    /// Wait until a table has all records that a `read_committed` consumer can read now
     Sync {
         #[arg(add = ArgValueCandidates::new(completion::topics))]
         /// The topic
@@ -115,7 +116,10 @@ pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()>
             status(context, &tables::status(&client, topic.as_deref()).await?.tables)
         }
         TableCommand::Sync { topic, wait } => match tables::sync(&client, topic, *wait).await {
-            Ok(()) => output.message(&format!("The table {topic} is current.\n")),
+            Ok(()) => {
+                let rest = behind_transactions(&client, topic).await.unwrap_or_default();
+                output.message(&format!("The table {topic} is current.{rest}\n"))
+            }
             Err(chronik_client::Error::Rejected { rejection, .. })
                 if rejection.code == ErrorCode::RequestTimedOut =>
             {
@@ -168,6 +172,23 @@ pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()>
             })
         }
     }
+}
+
+/// A sentence about the offsets from the last stable ones on. They can have committed records, but are no lag of a table.
+pub(crate) async fn behind_transactions(client: &Client, name: &str) -> Option<String> {
+    let metadata = client.metadata(Topics::Named(&[name])).await.ok()?;
+    let partitions = extent::partitions(metadata.topic(name)?);
+    // In this order, new records are not counted.
+    let all = extent::read(client, &partitions, Isolation::ReadUncommitted).await.ok()?;
+    let stable = extent::read(client, &partitions, Isolation::ReadCommitted).await.ok()?;
+    let behind = |(all, stable): (&Extent, &Extent)| Some((all.end? - stable.end?).max(0));
+    let count: i64 = all.values().zip(stable.values()).filter_map(behind).sum();
+    (count > 0).then(|| {
+        format!(
+            " It lacks {} in or behind open transactions; `chronik transaction list` shows these.",
+            plural(count as usize, "offset")
+        )
+    })
 }
 
 /// A line for each table that ends because a mirror deletes its topic, and creates one with the same name.

@@ -16,6 +16,7 @@ use crate::{
     extent,
     failure::{Failure, Result},
     sizes,
+    table::behind_transactions,
     units::{bytes, plural},
 };
 
@@ -100,7 +101,11 @@ async fn effects(client: &Client, topics: &[Topic]) -> String {
             Some(groups) if groups.len() == 1 => format!(" Group {} is reading it.", list(&groups)),
             Some(groups) => format!(" Groups {} are reading it.", list(&groups)),
         };
-        let table = tables.iter().find(|table| table.name == *topic.name).and_then(fate_of);
+        let mut table = tables.iter().find(|table| table.name == *topic.name).and_then(fate_of);
+        if let Some(text) = &mut table {
+            let behind = behind_transactions(client, &topic.name);
+            text.extend(tokio::time::timeout(LOOKUP_TIMEOUT, behind).await.ok().flatten());
+        }
         lines.push(format!(
             "Topic {} contains {records}{size}.{readers}{}",
             topic.name,
