@@ -1,5 +1,7 @@
 """Retention and compaction wait for a table while the store is down. Topics without a table show when they would have acted."""
 
+import shutil
+
 import clients
 import records
 from confluent_kafka import OFFSET_BEGINNING, TopicPartition
@@ -71,6 +73,20 @@ def run(environment):
             check_deletion(cluster, "without the newest records; `chronik table sync trimmed` adds them.")
             cluster.run("topic", "alter", "trimmed", "-c", "table.enable=false")
             check_deletion(cluster, "without the newest records, because it is paused.")
+    check_full_disk(environment.dir)
+
+
+def check_full_disk(folder):
+    """A table in the folder `remote` gets no rows, but its retention removes the old ones."""
+    with TableCluster(folder / "local") as cluster:
+        cluster.create("events")
+        cluster.write("events", objects([{"number": 1}]))
+        cluster.sync("events")
+        cluster.restart({"journal.free.bytes.floor": shutil.disk_usage(folder).free * 7 // 10})
+        cluster.write("events", objects([{"number": 2}]))
+        cluster.await_table("the stop", "events", lambda status: "journal.free.bytes.floor" in (status["cause"] or ""))
+        cluster.run("topic", "alter", "events", "-c", "table.retention.ms=1")
+        cluster.await_table("the retention", "events", lambda status: (status["rows"], status["lag"]) == (0, 1))
 
 
 def check_open_transaction(cluster):

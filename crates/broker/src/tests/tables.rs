@@ -62,7 +62,7 @@ impl Test {
         .await;
         upgrade(&cluster, RECOVERY_LEVEL);
         let configs =
-            [configs, &[("table.enable", "true"), ("table.commit.interval.ms", "100")]].concat();
+            [&[("table.enable", "true"), ("table.commit.interval.ms", "100")], configs].concat();
         let topic_id = cluster.create_topic_with("t", 1, &Vec::from_iter(1..=nodes), &configs);
         let test = Self { cluster, store, tp: TopicPartition { topic_id, partition: 0 } };
         test.await_rows(0).await;
@@ -284,6 +284,15 @@ async fn a_missing_file_is_a_problem_and_only_files_with_a_fault_are_given_up() 
     test.append().await;
     test.await_rows(160).await;
     assert_eq!(test.faults(verify(true)).await, []);
+    test.cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_lower_interval_ends_the_wait_for_the_next_round() {
+    let test = Test::start(1, NEVER, &[("table.commit.interval.ms", "3600000")]).await;
+    test.append().await;
+    test.set("table.commit.interval.ms", "100").unwrap();
+    test.await_rows(80).await;
     test.cluster.stop().await;
 }
 

@@ -38,9 +38,6 @@ pub(super) async fn begin(
 ) -> Result<(State, Namer), String> {
     let core = &tables.core;
     check_store(tables, image)?;
-    if tables.options.is_local && core.storage.primary().is_nearly_full() {
-        return Err("the disk has less than twice journal.free.bytes.floor".to_owned());
-    }
     let state = match known.take().filter(|(name, _)| *name == pointer.metadata_file) {
         Some((_, state)) => state,
         None => files::load(tables, &pointer).await.map_err(|cause| cause.text)?,

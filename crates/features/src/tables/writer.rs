@@ -203,6 +203,9 @@ impl Work {
         let Some(table) = image.table_of(topic) else {
             return self.create(topic, &config).await.map(|()| Next::Now);
         };
+        let interval = Duration::from_millis(config.commit_interval_ms.cast_unsigned());
+        // The interval can have been lowered.
+        self.round_at = self.round_at.min(core.now().after(interval));
         if self.writer.is_woken.swap(false, Ordering::AcqRel) {
             self.round_at = core.now();
         }
@@ -216,7 +219,9 @@ impl Work {
             || progress.waiting_bytes() >= tables.options.memory_bytes as u64;
         let is_new = table.pointer.generation == 0;
         let has_round = is_due && (is_new || !round::plan(&progress, 0).is_empty());
-        if has_round {
+        if has_round && let Err(cause) = self.check_space() {
+            failure = Some(cause);
+        } else if has_round {
             let _turn = tables.rounds.acquire().await;
             let of_round;
             (next, of_round) = self.round(&image, topic, &progress).await?;
@@ -224,8 +229,7 @@ impl Work {
             failure = failure.or(of_round);
         }
         if is_due && failure.is_none() && !matches!(next, Next::Now) {
-            self.round_at =
-                began.after(Duration::from_millis(config.commit_interval_ms.cast_unsigned()));
+            self.round_at = began.after(interval);
         }
         let is_regular = began >= self.maintenance_at && !matches!(next, Next::Now);
         // A merge that has failed is repeated, so that its failure lasts.
@@ -279,6 +283,14 @@ impl Work {
     ) -> Result<(State, Namer), String> {
         let pointer = &image.table_of(topic).ok_or("the table is dropped")?.pointer;
         commit::begin(&self.tables, image, TablePointer::clone(pointer), &mut self.state).await
+    }
+
+    /// Checks that data files can be added. Retention continues without that, because it frees space.
+    fn check_space(&self) -> Result<(), String> {
+        if self.tables.options.is_local && self.tables.core.storage.primary().is_nearly_full() {
+            return Err("the disk has less than twice journal.free.bytes.floor".to_owned());
+        }
+        Ok(())
     }
 
     /// Looks for missing files, if that is due. A failure is that of the store, which the tier and the rounds report.
@@ -436,6 +448,7 @@ impl Work {
             }
             Some(Task::Commit(changes)) => changes,
             Some(Task::Merge(merged)) => {
+                self.check_space()?;
                 let _turn = tables.rounds.acquire().await;
                 files::merge(&tables, merged, &mut namer).await?
             }
