@@ -116,7 +116,8 @@ impl Decoder {
             latest: latest.filter(|_| is_declared),
         };
         let has_several_messages = |schema: &Schema| {
-            schema.format() == Format::Protobuf && schema.record_name(&[1]).is_some()
+            schema.format() == Format::Protobuf
+                && schema.record_name(&[1]).or(schema.record_name(&[0, 0])).is_some()
         };
         if let Some(latest) = decoder.latest.take_if(|latest| !has_several_messages(latest)) {
             declare(&mut decoder.columns, mode, latest.sample(&[]));

@@ -1,7 +1,5 @@
 //! The types that a schema gives to the values of its payloads.
 
-use std::collections::BTreeMap;
-
 use super::graph::{Graph, Node, NodeId};
 use super::keywords::Type;
 use crate::json::Json;
@@ -66,7 +64,7 @@ impl Walk<'_> {
             ([], []) if constants.is_some_and(is_text) => Layout::String,
             _ if levels >= LEVELS_MAX => Layout::Text,
             ([] | [Type::Object], _) if has_properties || !node.list("allOf").is_empty() => {
-                self.of_object(node, levels)
+                self.of_all(node, levels)
             }
             ([Type::Object], []) if node.patterns().is_empty() => {
                 let values =
@@ -80,25 +78,32 @@ impl Walk<'_> {
         }
     }
 
-    /// The properties of the schemas that the node extends, then its own. The first one with a type gives it.
-    fn of_object(&mut self, node: &Node, levels: usize) -> Layout {
-        let mut found = Vec::new();
-        for base in node.list("allOf").iter().copied().chain(node.target()) {
-            if let Layout::Object(properties) = self.layout(base, levels) {
-                let mut properties = Vec::from_iter(properties);
-                properties.sort_by_key(|(_, (place, _))| *place);
-                found.extend(properties.into_iter().map(|(name, (_, layout))| (name, layout)));
-            }
+    /// The schemas that the node extends, with its own properties.
+    fn of_all(&mut self, node: &Node, levels: usize) -> Layout {
+        let bases = node.list("allOf").iter().copied().chain(node.target());
+        let base = bases.fold(Layout::Text, |all, id| merged(all, self.layout(id, levels)));
+        if node.properties.is_empty() {
+            return base;
         }
         let named =
             node.properties.iter().filter_map(|name| node.named("properties").get_key_value(name));
-        found.extend(named.map(|(name, id)| (name.clone(), self.layout(*id, levels + 1))));
-        let mut all = BTreeMap::new();
-        for (place, (name, layout)) in found.into_iter().enumerate() {
-            if let (_, untyped @ Layout::Text) = all.entry(name).or_insert((place, Layout::Text)) {
-                *untyped = layout;
+        let own = named.map(|(name, id)| (name.clone(), self.layout(*id, levels + 1)));
+        merged(base, Layout::object(own))
+    }
+}
+
+/// The layout of a value that matches two schemas: the first that has a type, with the properties of both.
+fn merged(first: Layout, second: Layout) -> Layout {
+    match (first, second) {
+        (Layout::Text, second) => second,
+        (Layout::Object(mut all), Layout::Object(further)) => {
+            let end = all.values().map(|(place, _)| place + 1).max().unwrap_or(0);
+            for (name, (place, layout)) in further {
+                let (place, earlier) = all.remove(&name).unwrap_or((end + place, Layout::Text));
+                all.insert(name, (place, merged(earlier, layout)));
             }
+            Layout::Object(all)
         }
-        if all.is_empty() { Layout::Text } else { Layout::Object(all) }
+        (first, _) => first,
     }
 }

@@ -219,26 +219,33 @@ fn protobuf_fields_follow_their_numbers() {
 
 #[test]
 fn a_table_starts_with_the_protobuf_message_of_its_records() {
-    let parse = |messages: &str| {
-        Schema::parse(Protobuf, &format!("syntax = 'proto3'; {messages}"), &[], Checks::New)
-            .unwrap()
-    };
-    let customer = "message Customer { string id = 1; string city = 2; }";
-    let old = parse(&format!("{customer} message Order {{ int64 id = 1; }}"));
-    let latest = parse(&format!(
-        "{customer} message Line {{ bool gift = 1; }} message Order {{ int64 id = 1; string note = 2; }}"
-    ));
-    let value =
-        [SchemaId::Id(0).to_bytes(Protobuf, &[1]), old.encode(&[1], r#"{"id":7}"#).unwrap()]
-            .concat();
-    let decoder = Decoder::new(Columns::default(), TableMode::Append, Some(latest));
-    let mut batch = Batch::new(decoder, TablePartitioning::None, 1 << 20);
-    let record = Record { value: Some(&value), ..Record::default() };
-    batch.add(&record, &mut Registry(vec![old])).unwrap();
-    let columns = batch.finish(&mut Table::new(TableMode::Append).namer()).unwrap().columns;
-    let described: Vec<_> =
-        columns.describe().iter().map(|(name, of)| format!("{name} {of}")).collect();
-    assert_eq!(described[..3], ["id long", "note string", "_kafka_partition int"]);
+    // The order follows the customer, or is nested in it.
+    for (text, message) in [
+        ("message Customer { string id = 1; } MESSAGES", &[1][..]),
+        ("message Customer { string id = 1; MESSAGES }", &[0, 0]),
+    ] {
+        let [old, latest] = [
+            "message Order { int64 id = 1; }",
+            "message Line { bool gift = 1; } message Order { int64 id = 1; string note = 2; }",
+        ]
+        .map(|messages| {
+            let text = format!("syntax = 'proto3'; {}", text.replace("MESSAGES", messages));
+            Schema::parse(Protobuf, &text, &[], Checks::New).unwrap()
+        });
+        let value = [
+            SchemaId::Id(0).to_bytes(Protobuf, message),
+            old.encode(message, r#"{"id":7}"#).unwrap(),
+        ]
+        .concat();
+        let decoder = Decoder::new(Columns::default(), TableMode::Append, Some(latest));
+        let mut batch = Batch::new(decoder, TablePartitioning::None, 1 << 20);
+        let record = Record { value: Some(&value), ..Record::default() };
+        batch.add(&record, &mut Registry(vec![old])).unwrap();
+        let columns = batch.finish(&mut Table::new(TableMode::Append).namer()).unwrap().columns;
+        let described: Vec<_> =
+            columns.describe().iter().map(|(name, of)| format!("{name} {of}")).collect();
+        assert_eq!(described[..3], ["id long", "note string", "_kafka_partition int"]);
+    }
 }
 
 #[test]
@@ -254,10 +261,15 @@ fn json_schema_gives_types_and_other_values_keep_theirs() {
 
 #[test]
 fn a_json_schema_has_the_properties_of_those_that_it_extends() {
-    let schema = r##"{"$defs":{"base":{"properties":{"z":{"type":"integer"},"at":{"type":"string","format":"date-time"},"n":{"minimum":0}}}},
-        "allOf":[{"$ref":"#/$defs/base"},{"properties":{"z":{"minimum":0},"n":{"type":"integer"}}},{"required":["z"]}],"properties":{"own":{"type":"boolean"}}}"##;
+    let schema = r##"{"$defs":{"base":{"properties":{"z":{"type":"integer"},"at":{"type":"string","format":"date-time"},"n":{"minimum":0},
+        "o":{"properties":{"b":{"type":"string"}}}}}},
+        "allOf":[{"$ref":"#/$defs/base"},{"properties":{"z":{"minimum":0},"n":{"type":"integer"}}},{"required":["z"]}],
+        "properties":{"own":{"allOf":[{"minimum":0},{"type":"integer"}]},"o":{"properties":{"a":{"type":"integer"}}}}}"##;
     let table = evolved(Json, &[(schema, r#"{"z":1}"#)]);
-    assert_eq!(table.columns(), "z long, at timestamptz, n long, own boolean");
+    assert_eq!(
+        table.columns(),
+        "z long, at timestamptz, n long, o struct<b: string, a: long>, own long"
+    );
 }
 
 #[test]
