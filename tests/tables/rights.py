@@ -98,6 +98,7 @@ def check_catalog(cluster, ann):
     expect("the columns for a user who may not read", cluster.json("table", "status", "orders")[0]["columns"], None)
     for command in "sync", "verify":
         cluster.refused("table", command, "orders", naming="authoriz")
+    cluster.refused("table", "give-up", "orders", "--dry-run", naming="authoriz")
     cluster.user = "admin"
 
 

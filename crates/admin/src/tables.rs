@@ -13,7 +13,7 @@ use chronik_types::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-pub use self::damage::{Fault, Verification, give_up, verify};
+pub use self::damage::{Fault, Verification, check_give_up, give_up, verify};
 pub use self::readers::Reader;
 use crate::{Result, versions};
 

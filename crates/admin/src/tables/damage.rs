@@ -11,8 +11,8 @@ use crate::Result;
 
 /// The time for one request, which can wait for a round, and download a file several times.
 const WAIT: Duration = Duration::from_secs(600);
-/// The files that one commit gives up. Each attempt of it checks them again, while the writer can come first.
-const GIVEN_UP_AT_ONCE: usize = 16;
+/// The files that one request gives up.
+const GIVEN_UP_AT_ONCE: usize = 50;
 
 /// Rows of a table that readers cannot get.
 #[derive(Clone, Debug, Serialize)]
@@ -78,6 +78,20 @@ pub async fn verify(
         progress(result.files);
     }
     Ok(result)
+}
+
+/// Checks the right for [`give_up`].
+///
+/// # Errors
+/// If the user lacks it.
+pub async fn check_give_up(client: &Client, name: &str) -> Result<()> {
+    let request = AlterTableRequest {
+        action: AlterTableRequest::GIVE_UP,
+        name: name.into(),
+        validate_only: true,
+        ..Default::default()
+    };
+    alter(client, &request, WAIT, |_| ()).await
 }
 
 /// Removes the data files of these faults from a table, unless they are intact now. Returns the faults of the removed ones.

@@ -17,25 +17,32 @@ use crate::{
 /// The faults of a table that are listed for people.
 const LISTED_MAX: usize = 20;
 
-/// Each table that has files, with its result.
+/// Each table that has files, with its result, and the failures of those that could not be checked.
 async fn check(
     context: &Context,
     client: &Client,
     name: Option<&str>,
     is_deep: bool,
-) -> Result<Vec<(TableStatus, Verification)>> {
+) -> Result<(Vec<(TableStatus, Verification)>, Vec<Failure>)> {
     let mut all = tables::status(client, name).await?.tables;
     all.retain(|table| table.committed_ms.is_some());
     let progress = ProgressLine::counting(context, "Checking", "files");
-    let (total, mut done, mut results) =
-        (all.iter().map(|one| one.files).sum::<i64>(), 0, Vec::new());
+    let (total, mut done) = (all.iter().map(|one| one.files).sum::<i64>(), 0);
+    let (mut results, mut failures) = (Vec::new(), Vec::new());
     for table in all {
         let show = |files: i64| progress.set((done + files).cast_unsigned(), total.cast_unsigned());
-        let result = tables::verify(client, &table.name, is_deep, show).await?;
-        done += result.files;
-        results.push((table, result));
+        let verified = tables::verify(client, &table.name, is_deep, show).await;
+        done += table.files;
+        match verified.map_err(Failure::from) {
+            Ok(result) => results.push((table, result)),
+            Err(failure) => {
+                let message =
+                    format!("{} was not checked: {}", table.name, plain(&failure.message));
+                failures.push(Failure { message, ..failure });
+            }
+        }
     }
-    Ok(results)
+    Ok((results, failures))
 }
 
 fn rows(faults: &[Fault]) -> String {
@@ -83,7 +90,11 @@ pub(super) async fn verify(
     name: Option<&str>,
     is_deep: bool,
 ) -> Result<()> {
-    let all = check(context, client, name, is_deep).await?;
+    let (all, failures) = check(context, client, name, is_deep).await?;
+    if all.is_empty() && !failures.is_empty() {
+        let total = failures.len();
+        return Failure::summary(failures, total);
+    }
     let results: Vec<_> = all.iter().map(|(_, result)| result).collect();
     context.output.object(&results, || {
         let files = plural(results.iter().map(|one| one.files).sum::<i64>() as usize, "file");
@@ -102,6 +113,8 @@ pub(super) async fn verify(
         }
         text
     })?;
+    let total = all.len() + failures.len();
+    Failure::summary(failures, total)?;
     match results.iter().map(|one| one.faults.len()).sum() {
         0 => Ok(()),
         faults => Err(Failure::other(format!("the tables have {}", plural(faults, "fault")))),
@@ -115,9 +128,11 @@ pub(super) async fn give_up(
     is_deep: bool,
     options: &ChangeArgs,
 ) -> Result<()> {
-    let checked = check(context, client, Some(name), is_deep).await?.pop();
+    tables::check_give_up(client, name).await?;
+    let (mut checked, failures) = check(context, client, Some(name), is_deep).await?;
+    Failure::summary(failures, 1)?;
     let Some((table, Verification { faults, .. })) =
-        checked.filter(|(_, result)| !result.faults.is_empty())
+        checked.pop().filter(|(_, result)| !result.faults.is_empty())
     else {
         let hint = if is_deep { "" } else { " `--deep` also finds wrong bytes inside files." };
         return context.output.object(&Vec::<Fault>::new(), || format!("No fault.{hint}\n"));

@@ -72,8 +72,12 @@ pub async fn alter(
             }
         }
         AlterTableRequest::VERIFY => {
-            require(caller, Operation::Read, name)?;
+            require(caller, Operation::Read, name)
+                .or_else(|_| require(caller, Operation::Delete, name))?;
             return verify(tables, request).await;
+        }
+        AlterTableRequest::GIVE_UP if request.validate_only => {
+            require(caller, Operation::Delete, name)?
         }
         AlterTableRequest::GIVE_UP => {
             require(caller, Operation::Delete, name)?;
@@ -99,7 +103,7 @@ fn storage_error(cause: String) -> ApiError {
     ApiError::new(ErrorCode::KafkaStorageError, cause)
 }
 
-fn wire_fault(Fault { data_file, rows, text }: Fault) -> TableFault<'static> {
+fn wire_fault(Fault { data_file, rows, text, .. }: Fault) -> TableFault<'static> {
     TableFault { data_file: Some(data_file.into()), rows: rows.cast_signed(), text: text.into() }
 }
 

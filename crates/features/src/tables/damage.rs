@@ -4,7 +4,7 @@
 //! - A failure of the store is no damage of a file.
 //! - A data file leaves together with its delete file. Without that, its deleted rows would return.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -21,12 +21,17 @@ use super::{Tables, commit, files};
 const TIME_MAX: Duration = Duration::from_secs(5);
 /// The limit of the faults in a response.
 const FAULTS_MAX: usize = 100;
+/// The number of checks that must show a fault before its file is given up, and the pause after each but the last. A store
+/// can be away, and return before it is confirmed.
+const CONFIRMATIONS: (usize, Duration) = (4, Duration::from_millis(500));
 /// A commit of the writer can come first.
 const ATTEMPTS: usize = 20;
 
 /// A data file that readers cannot use, because of itself or of its delete file.
 pub(super) struct Fault {
     pub data_file: String,
+    /// It or its delete file.
+    file: String,
     pub rows: u64,
     pub text: String,
 }
@@ -85,7 +90,13 @@ async fn find_missing(tables: &Tables, pointer: &TablePointer) -> Result<(), Cau
 /// Checks the size of a file, and with `is_deep` all its bytes.
 async fn check(tables: &Tables, file: &DataFile, is_deep: bool) -> Result<(), Cause> {
     let (store, name, size) = (&tables.tier.store, file.name.clone(), file.bytes);
-    let damage = match store.size(&name).await? {
+    let mut found = store.size(&name).await?;
+    if found != Some(size) {
+        // The store can have been an empty mount point.
+        store.confirm().await?;
+        found = store.size(&name).await?;
+    }
+    let damage = match found {
         None => "is missing".to_owned(),
         Some(found) if found != size => format!("has {found} bytes instead of {size}"),
         Some(_) if !is_deep => return Ok(()),
@@ -109,8 +120,19 @@ async fn fault_of(
     is_deep: bool,
 ) -> Result<Option<Fault>, String> {
     for file in Vec::from_iter(both(files)) {
-        if let Some(text) = damage_of(check(tables, file, is_deep).await)? {
-            return Ok(Some(Fault { data_file: files.0.name.clone(), rows: rows_of(files), text }));
+        if let Some(mut text) = damage_of(check(tables, file, is_deep).await)? {
+            let data_file = files.0.name.clone();
+            if file.name != data_file {
+                text += &format!(
+                    " It lists the deleted rows of {data_file}, so no row of that file can be used."
+                );
+            }
+            return Ok(Some(Fault {
+                data_file,
+                file: file.name.clone(),
+                rows: rows_of(files),
+                text,
+            }));
         }
     }
     Ok(None)
@@ -147,21 +169,29 @@ pub(super) async fn give_up(
     name: &str,
     data_files: BTreeSet<&str>,
 ) -> Result<Vec<Fault>, String> {
-    for _ in 0..ATTEMPTS {
+    let begin = || async {
         let image = tables.core.image();
         let pointer = &image.table(name).ok_or("the table is dropped")?.pointer;
-        let (state, mut namer) =
-            commit::begin(tables, &image, TablePointer::clone(pointer), &mut None).await?;
-        let (mut all, mut faults, mut changes) =
-            (state.data_files(), Vec::new(), Changes::default());
-        all.retain(|(data, _)| data_files.contains(&*data.name));
-        for files in all {
-            if let Some(fault) = fault_of(tables, files, true).await? {
-                changes.removed.extend(both(files).map(|file| file.name.clone()));
-                namer.pointer.lost_offsets += fault.rows;
-                faults.push(fault);
-            }
-        }
+        commit::begin(tables, &image, TablePointer::clone(pointer), &mut None).await
+    };
+    let (first, _) = begin().await?;
+    let mut suspects = first.data_files();
+    suspects.retain(|(data, _)| data_files.contains(&*data.name));
+    let mut faults = lasting_faults(tables, suspects).await?;
+    for _ in 0..ATTEMPTS {
+        let (state, mut namer) = begin().await?;
+        let current: BTreeMap<_, _> =
+            state.data_files().into_iter().map(|files| (&files.0.name, files)).collect();
+        let mut changes = Changes::default();
+        faults.retain_mut(|fault| {
+            let has_file =
+                |files: &&WithDeletes<'_>| both(**files).any(|file| file.name == fault.file);
+            let Some(&files) = current.get(&fault.data_file).filter(has_file) else { return false };
+            fault.rows = rows_of(files);
+            changes.removed.extend(both(files).map(|file| file.name.clone()));
+            true
+        });
+        namer.pointer.lost_offsets += faults.iter().map(|fault| fault.rows).sum::<u64>();
         namer.pointer.gap_ms = tables.core.env.clock.wall().0;
         if faults.is_empty()
             || commit::finish(tables, (state, namer), Some(changes), Vec::new()).await?.is_some()
@@ -169,5 +199,25 @@ pub(super) async fn give_up(
             return Ok(faults);
         }
     }
-    Err("other commits came first; pause the table, and repeat the command".to_owned())
+    Err("other commits came first; repeat the command".to_owned())
+}
+
+async fn lasting_faults(
+    tables: &Tables,
+    mut suspects: Vec<WithDeletes<'_>>,
+) -> Result<Vec<Fault>, String> {
+    let mut faults = Vec::new();
+    for _ in 0..CONFIRMATIONS.0 {
+        if !faults.is_empty() {
+            tokio::time::sleep(CONFIRMATIONS.1).await;
+        }
+        faults.clear();
+        for files in std::mem::take(&mut suspects) {
+            if let Some(fault) = fault_of(tables, files, true).await? {
+                suspects.push(files);
+                faults.push(fault);
+            }
+        }
+    }
+    Ok(faults)
 }

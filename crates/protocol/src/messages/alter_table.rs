@@ -43,7 +43,7 @@ impl AlterTableRequest<'_> {
     /// Removes a table that is paused or has no topic. Needs DELETE on the topic.
     pub const DROP: i8 = 2;
     /// Checks the metadata, and some data files with names `after` this one: their sizes, and with `is_deep` their bytes. Needs
-    /// READ on the topic.
+    /// READ or DELETE on the topic.
     pub const VERIFY: i8 = 3;
     /// Removes those `data_files` that have a fault, and returns these faults. Needs DELETE on the topic.
     pub const GIVE_UP: i8 = 4;
