@@ -170,13 +170,13 @@ pub async fn sync(client: &Client, name: &str, timeout: Duration) -> Result<()> 
     alter(client, &request, timeout.saturating_add(WAIT), |_| ()).await
 }
 
-/// Drops a table that is paused or has no topic.
+/// Drops a table that is paused or has no topic. With `rebuilds`, drops a running one, which is then created again.
 ///
 /// # Errors
-/// As [`status`], and if the table is running.
-pub async fn drop(client: &Client, name: &str, validate_only: bool) -> Result<()> {
+/// As [`status`], and if the table has the other state.
+pub async fn drop(client: &Client, name: &str, rebuilds: bool, validate_only: bool) -> Result<()> {
     let request = AlterTableRequest {
-        action: AlterTableRequest::DROP,
+        action: if rebuilds { AlterTableRequest::REBUILD } else { AlterTableRequest::DROP },
         name: name.into(),
         validate_only,
         ..Default::default()

@@ -52,6 +52,14 @@ pub enum TableCommand {
         #[command(flatten)]
         options: ChangeArgs,
     },
+    /// Replace a running table by a new one with the records that its topic still has
+    Rebuild {
+        #[arg(add = ArgValueCandidates::new(completion::topics))]
+        /// The topic
+        topic: String,
+        #[command(flatten)]
+        options: ChangeArgs,
+    },
     /// Check that the files of all tables, or of one, exist and are intact
     Verify {
         #[arg(add = ArgValueCandidates::new(completion::topics))]
@@ -131,20 +139,10 @@ pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()>
             Err(error) => Err(error.into()),
         },
         TableCommand::Drop { topic, options } => {
-            tables::drop(&client, topic, true).await?;
-            let rows = tables::status(&client, Some(topic))
-                .await?
-                .tables
-                .first()
-                .map_or(0, |table| table.rows);
-            let effect =
-                format!("The table {topic} will be deleted with {}.", plural(rows as usize, "row"));
-            if options.dry_run {
-                return output.message(&(effect + "\n"));
-            }
-            context.confirm_loss(&effect, topic, options.yes)?;
-            tables::drop(&client, topic, false).await?;
-            output.message(&format!("Dropped the table {topic}.\n"))
+            remove(context, &client, topic, false, options).await
+        }
+        TableCommand::Rebuild { topic, options } => {
+            remove(context, &client, topic, true, options).await
         }
         TableCommand::Verify { topic, deep } => {
             damage::verify(context, &client, topic.as_deref(), *deep).await
@@ -172,6 +170,26 @@ pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()>
             })
         }
     }
+}
+
+async fn remove(
+    context: &Context,
+    client: &Client,
+    name: &str,
+    rebuilds: bool,
+    options: &ChangeArgs,
+) -> Result<()> {
+    tables::drop(client, name, rebuilds, true).await?;
+    let rows = tables::status(client, Some(name)).await?.tables.first().map_or(0, |one| one.rows);
+    let next = if rebuilds { " A new one gets the records that the topic still has." } else { "" };
+    let effect =
+        format!("The table {name} will be deleted with {}.{next}\n", plural(rows as usize, "row"));
+    if options.dry_run {
+        return context.output.message(&effect);
+    }
+    context.confirm_loss(effect.trim_end(), name, options.yes)?;
+    tables::drop(client, name, rebuilds, false).await?;
+    context.output.message(&format!("Dropped the table {name}.{next}\n"))
 }
 
 /// A sentence about the offsets from the last stable ones on. They can have committed records, but are no lag of a table.

@@ -45,7 +45,7 @@ pub use alter_partition_reassignments::{
     AlterPartitionReassignments, ReassignPartition, ReassignResult,
 };
 pub use alter_scram_credentials::{AlterScramCredentials, ScramChange};
-pub use alter_table::{AlterTable, TableChange, check_drop};
+pub use alter_table::{AlterTable, TableChange};
 pub use alter_tier::{
     AlterTier, PointerChange, PointerUpdate, RestoredPartitions, TierChange, check_empty,
     restored_shards,

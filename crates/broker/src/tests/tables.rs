@@ -297,6 +297,20 @@ async fn a_lower_interval_ends_the_wait_for_the_next_round() {
 }
 
 #[tokio::test]
+async fn a_table_that_is_built_again_gets_the_records_that_retention_has_kept() {
+    let test = Test::start(1, NEVER, &[NO_RECORDS]).await;
+    test.set_outage(true);
+    test.append().await;
+    let old = test.pointer().table_id;
+    assert_eq!(test.alter(AlterTableRequest::REBUILD, 0).await.0, ErrorCode::None);
+    assert_eq!(test.alter(AlterTableRequest::SYNC, 500).await.0, ErrorCode::RequestTimedOut);
+    test.set_outage(false);
+    test.await_rows(80).await;
+    assert_ne!(test.pointer().table_id, old);
+    test.cluster.stop().await;
+}
+
+#[tokio::test]
 async fn another_broker_continues_and_an_old_commit_changes_nothing() {
     let test = Test::start(2, NEVER, &[]).await;
     let (old, mut rows) = (test.pointer(), 0);

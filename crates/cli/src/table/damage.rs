@@ -69,12 +69,17 @@ fn remedies(table: &TableStatus, faults: &[Fault], is_deep: bool) -> String {
     let name = &table.name;
     let mut text =
         "Put the files back, for example from earlier versions in the bucket.\n".to_owned();
-    if table.state != "no-topic" {
+    let commands = match &*table.state {
+        "running" => Some(format!("`chronik table rebuild {name}`")),
+        "paused" => Some(format!(
+            "`chronik table drop {name}`, `chronik topic alter {name} -c table.enable=true`"
+        )),
+        _ => None,
+    };
+    if let Some(commands) = commands {
         let _ = writeln!(
             text,
-            "Or build the table again, with only the records that its topic still has: \
-             `chronik topic alter {name} -c table.enable=false`, `chronik table drop {name}`, \
-             `chronik topic alter {name} -c table.enable=true`."
+            "Or build the table again, with only the records that its topic still has: {commands}."
         );
     }
     if has_metadata(faults) {

@@ -35,7 +35,7 @@ pub enum TableChange {
     Commit(Box<TableCommit>),
     /// Creates a table of a catalog, or a further part of its positions.
     Restore(Box<TableCommit>),
-    /// Drops the table with this ID.
+    /// Drops the table with this ID. If it is running, its writer creates a new one.
     Drop {
         /// Its name.
         name: String,
@@ -64,7 +64,6 @@ pub(super) fn handle(update: &mut MetadataUpdate, request: AlterTable) -> Result
             (is_creating && is_free).then_some(Change::TableCommit(commit))
         }
         TableChange::Drop { name, table_id } => {
-            check_drop(image, &name)?;
             let is_meant =
                 image.table(&name).is_some_and(|old| old.pointer.table_id == table_id.into());
             is_meant.then_some(Change::RemoveTable(RemoveTable { name }))
@@ -89,25 +88,6 @@ fn is_next(image: &MetadataImage, TableCommit { pointer, .. }: &TableCommit) -> 
                     && (is_next || mutations::ignore_table_generation())
             }
         }
-}
-
-/// Checks that no topic writes to the table.
-///
-/// # Errors
-/// The remedy.
-pub fn check_drop(image: &MetadataImage, name: &str) -> Result<(), ApiError> {
-    match image
-        .topic_named(name)
-        .filter(|topic| has_running_table(topic) && image.table_of(topic).is_some())
-    {
-        Some(_) => Err(ApiError::new(
-            ErrorCode::PolicyViolation,
-            format!(
-                "The table {name} is running. Pause it first: `chronik topic alter {name} -c table.enable=false`."
-            ),
-        )),
-        None => Ok(()),
-    }
 }
 
 #[cfg(test)]

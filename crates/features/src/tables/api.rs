@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chronik_controller::{ApiError, TableChange, check_drop, has_running_table};
+use chronik_controller::{ApiError, TableChange, has_running_table};
 use chronik_core::feature::Caller;
 use chronik_metadata::MetadataImage;
 use chronik_protocol::messages::{
@@ -59,12 +59,12 @@ pub async fn alter(
             )
             .await?;
         }
-        AlterTableRequest::DROP => {
+        AlterTableRequest::DROP | AlterTableRequest::REBUILD => {
             require(caller, Operation::Delete, name)?;
             let (core, image) = (&tables.core, tables.core.image());
             let table_id =
                 image.table(name).ok_or_else(|| not_found(name))?.pointer.table_id.into();
-            check_drop(&image, name)?;
+            check_state(&image, name, request.action == AlterTableRequest::REBUILD)?;
             if !request.validate_only {
                 let change =
                     super::request(core, TableChange::Drop { name: name.to_owned(), table_id });
@@ -97,6 +97,21 @@ pub async fn alter(
         }
     }
     Ok(AlterTableResponse::default())
+}
+
+/// A running table returns after its removal. Unlike a pause, that does not let retention pass it.
+fn check_state(image: &MetadataImage, name: &str, must_run: bool) -> Result<(), ApiError> {
+    let is_running = image
+        .topic_named(name)
+        .is_some_and(|topic| has_running_table(topic) && image.table_of(topic).is_some());
+    let message = match (is_running, must_run) {
+        (true, false) => format!(
+            "The table {name} is running. Pause it first: `chronik topic alter {name} -c table.enable=false`."
+        ),
+        (false, true) => format!("The table {name} is paused, or its topic is deleted."),
+        _ => return Ok(()),
+    };
+    Err(ApiError::new(ErrorCode::PolicyViolation, message))
 }
 
 fn storage_error(cause: String) -> ApiError {

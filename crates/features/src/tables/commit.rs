@@ -11,7 +11,7 @@ use chronik_table::{Changes, State};
 use super::{Tables, files};
 use crate::tier::catalogs;
 
-/// The state at the metadata file with this name.
+/// The state at the metadata file with this name. An empty name identifies no table.
 pub(super) type KnownState = (String, State);
 
 /// Checks that this broker has the store of the cluster.
@@ -38,10 +38,11 @@ pub(super) async fn begin(
 ) -> Result<(State, Namer), String> {
     let core = &tables.core;
     check_store(tables, image)?;
-    let state = match known.take().filter(|(name, _)| *name == pointer.metadata_file) {
-        Some((_, state)) => state,
-        None => files::load(tables, &pointer).await.map_err(|cause| cause.text)?,
-    };
+    let state =
+        match known.take().filter(|(name, _)| !name.is_empty() && *name == pointer.metadata_file) {
+            Some((_, state)) => state,
+            None => files::load(tables, &pointer).await.map_err(|cause| cause.text)?,
+        };
     let catalog = image.catalogs().next_back().map_or(0, |newest| newest.number);
     Ok((state, Namer { pointer, cluster: core.cluster_id, catalog, random: core.env.rng.u64() }))
 }

@@ -201,6 +201,9 @@ impl Work {
         let topic = image.topic(self.topic_id).ok_or("the topic is deleted")?;
         let config = core.partitions.settings_of(&image, topic).config.table;
         let Some(table) = image.table_of(topic) else {
+            // A table that is built again has neither the faults nor the times of the old one.
+            *self.writer.damage.lock() = None;
+            self.round_at = core.now();
             return self.create(topic, &config).await.map(|()| Next::Now);
         };
         let interval = Duration::from_millis(config.commit_interval_ms.cast_unsigned());

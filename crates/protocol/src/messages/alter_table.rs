@@ -47,4 +47,6 @@ impl AlterTableRequest<'_> {
     pub const VERIFY: i8 = 3;
     /// Removes those `data_files` that have a fault, and returns these faults. Needs DELETE on the topic.
     pub const GIVE_UP: i8 = 4;
+    /// Removes a running table, so that a new one reads the topic from its start. Needs DELETE on the topic.
+    pub const REBUILD: i8 = 5;
 }

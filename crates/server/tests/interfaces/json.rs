@@ -151,7 +151,7 @@ const NOT_RUN: &str = "\
     mirror delete, mirror resume, mirror resync, partition elect, \
     partition move-dir, quorum inspect, quorum recover, \
     partition move, profile delete, profile import, profile set, profile use, \
-    quota set, quota unset, schema delete, schema import, start, table drop, table give-up, tier give-up, tier restore, top, topic alter, topic trim, user create, \
+    quota set, quota unset, schema delete, schema import, start, table drop, table give-up, table rebuild, tier give-up, tier restore, top, topic alter, topic trim, user create, \
     transaction abort, transaction describe, user delete, user password, version";
 
 /// Objects whose keys are data.
