@@ -600,7 +600,12 @@ fn table_samples(version: u32) -> Vec<Sample> {
             &vec![Ok(read), Err(ErrorCode::NotLeaderOrFollower)],
             version,
         ),
-        sample(kind::ASK_TABLE_WRITER, "", &AskWriter { topic_id, starts_round: true }, version),
+        sample(
+            kind::ASK_TABLE_WRITER,
+            "",
+            &AskWriter { topic_id, starts_round: true, checks_files: true },
+            version,
+        ),
         sample(kind::TABLE_WRITER, "", &Some("cause".to_owned()), version),
     ];
     requests.into_iter().chain(others).collect()

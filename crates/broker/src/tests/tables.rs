@@ -37,7 +37,7 @@ struct Test {
 }
 
 impl Test {
-    /// The topic `t` with a running table. Garbage is deleted after `delay`, which is also the interval of checks.
+    /// The topic `t` with a running table. Garbage is deleted after `delay`.
     async fn start(nodes: i32, delay: Duration, configs: &[(&str, &str)]) -> Self {
         let store = SimStore::new(1);
         let tier = TierOptions {
@@ -46,7 +46,7 @@ impl Test {
             upload_interval: OFTEN,
             delete_delay: delay,
             catalog_interval: delay,
-            check_interval: delay,
+            check_interval: NEVER,
             upload_bytes: 16 << 10,
             cache_bytes: 16 << 10,
             ..TierOptions::default()
@@ -250,7 +250,7 @@ async fn unread_objects_that_are_given_up_are_a_gap() {
 
 #[tokio::test]
 async fn a_missing_file_is_a_problem_and_only_files_with_a_fault_are_given_up() {
-    let test = Test::start(1, Duration::from_millis(100), &[]).await;
+    let test = Test::start(1, NEVER, &[]).await;
     for rows in [80, 160, 240] {
         test.append().await;
         test.await_rows(rows).await;
@@ -261,7 +261,6 @@ async fn a_missing_file_is_a_problem_and_only_files_with_a_fault_are_given_up() 
     bytes[9] ^= 1;
     test.store.insert(&files[1], bytes.into());
     test.store.remove(&files[0]);
-    eventually("the problem", || test.has_problem("table_damaged")).await;
     let faults = [(files[0].clone(), 80), (files[1].clone(), 80)];
     let verify = |is_deep| AlterTableRequest {
         action: AlterTableRequest::VERIFY,
@@ -270,6 +269,7 @@ async fn a_missing_file_is_a_problem_and_only_files_with_a_fault_are_given_up() 
     };
     assert_eq!(test.faults(verify(false)).await, faults[..1]);
     assert_eq!(test.faults(verify(true)).await, faults);
+    eventually("the problem", || test.has_problem("table_damaged")).await;
 
     let data_files = || files.iter().map(Into::into).collect();
     let give_up = || AlterTableRequest {

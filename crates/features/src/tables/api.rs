@@ -74,7 +74,11 @@ pub async fn alter(
         AlterTableRequest::VERIFY => {
             require(caller, Operation::Read, name)
                 .or_else(|_| require(caller, Operation::Delete, name))?;
-            return verify(tables, request).await;
+            let response = verify(tables, request).await?;
+            if !response.faults.is_empty() {
+                let_writer_check(tables, name).await;
+            }
+            return Ok(response);
         }
         AlterTableRequest::GIVE_UP if request.validate_only => {
             require(caller, Operation::Delete, name)?
@@ -86,6 +90,7 @@ pub async fn alter(
             for fault in &faults {
                 caller.audit_change(&format!("give up the file {}", fault.data_file));
             }
+            let_writer_check(tables, name).await;
             let faults = faults.into_iter().map(wire_fault).collect();
             return Ok(AlterTableResponse { faults, ..Default::default() });
         }
@@ -112,6 +117,15 @@ fn check_state(image: &MetadataImage, name: &str, must_run: bool) -> Result<(), 
         _ => return Ok(()),
     };
     Err(ApiError::new(ErrorCode::PolicyViolation, message))
+}
+
+/// The writer reports missing files, and stops without its metadata. If it does not respond, its regular search follows.
+async fn let_writer_check(tables: &Tables, name: &str) {
+    let image = tables.core.image();
+    if let Some(topic) = image.topic_named(name) {
+        let request = AskWriter { topic_id: topic.id, starts_round: false, checks_files: true };
+        messages::ask_writer(tables, tables.writer_of(&image, topic), request).await;
+    }
 }
 
 fn storage_error(cause: String) -> ApiError {
@@ -233,7 +247,7 @@ async fn describe_one(
         if has_running_table(topic) {
             let (writer, question) = (
                 tables.writer_of(image, topic),
-                AskWriter { topic_id: topic.id, starts_round: false },
+                AskWriter { topic_id: topic.id, starts_round: false, checks_files: false },
             );
             (table.state, table.writer) = ("running".into(), writer.map_or(-1, |id| id.0));
             table.cause = messages::ask_writer(tables, writer, question)

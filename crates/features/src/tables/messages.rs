@@ -77,6 +77,8 @@ impl PartitionRead {
 pub struct AskWriter {
     pub topic_id: TopicId,
     pub starts_round: bool,
+    /// Whether it looks for missing files now.
+    pub checks_files: bool,
 }
 
 pub type Reads = Vec<Result<PartitionRead, ErrorCode>>;
@@ -123,6 +125,9 @@ pub(super) async fn ask_writer(
 
 fn answer(tables: &Tables, request: AskWriter) -> Option<String> {
     let writer = tables.writers.lock().get(&request.topic_id).cloned()?;
+    if request.checks_files {
+        writer.check_files();
+    }
     if request.starts_round {
         writer.wake();
     }
@@ -153,7 +158,7 @@ chronik_core::messages! {
         1 = from, 2 = lost, 3 = has_diverged, 4 = is_check, 5 = next, 6 = purged_end, 7 = stable_end, 8 = bytes,
         9 = waiting_bytes, 10 = replica,
     }
-    struct AskWriter { 1 = topic_id, 2 = starts_round }
+    struct AskWriter { 1 = topic_id, 2 = starts_round, 3 = checks_files }
 }
 
 chronik_core::later_versions!(ReadForTable, PartitionRequest, PartitionRead, AskWriter);

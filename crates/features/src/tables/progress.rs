@@ -130,7 +130,7 @@ pub(super) async fn catch_up(
         if is_current {
             return true;
         }
-        let request = AskWriter { topic_id, starts_round: true };
+        let request = AskWriter { topic_id, starts_round: true, checks_files: false };
         *obstacle = messages::ask_writer(tables, tables.writer_of(&image, topic), request)
             .await
             .or(progress.failure());

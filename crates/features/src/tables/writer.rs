@@ -43,6 +43,7 @@ const PAUSE_AFTER_SCAN: u32 = 3;
 pub(super) struct Writer {
     stopped: watch::Sender<bool>,
     is_woken: AtomicBool,
+    is_check_wanted: AtomicBool,
     woken: Notify,
     /// Since when and why it fails.
     failure: Mutex<Option<(Monotonic, String)>>,
@@ -58,6 +59,7 @@ impl Writer {
         let writer = Arc::new(Self {
             stopped,
             is_woken,
+            is_check_wanted: AtomicBool::new(false),
             woken,
             failure: Mutex::default(),
             lag: Mutex::default(),
@@ -88,6 +90,12 @@ impl Writer {
     /// Starts a round without waiting for the interval.
     pub fn wake(&self) {
         self.is_woken.store(true, Ordering::Release);
+        self.woken.notify_one();
+    }
+
+    /// Looks for missing files without waiting for the interval.
+    pub fn check_files(&self) {
+        self.is_check_wanted.store(true, Ordering::Release);
         self.woken.notify_one();
     }
 
@@ -300,7 +308,8 @@ impl Work {
     async fn check_files(&mut self, image: &MetadataImage, pointer: &TablePointer) {
         let tables = Arc::clone(&self.tables);
         let losses = catalogs::losses(&tables.tier, image);
-        if tables.core.now() < self.check_files_at && losses == self.store_losses {
+        let is_wanted = self.writer.is_check_wanted.swap(false, Ordering::AcqRel);
+        if !is_wanted && tables.core.now() < self.check_files_at && losses == self.store_losses {
             return;
         }
         // Without its metadata files, the table must stop, so that retention keeps the records for a new one.
