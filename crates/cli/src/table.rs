@@ -25,6 +25,9 @@ use crate::{
     units::{bytes, parse_duration, plural},
 };
 
+/// The time limit of the search for open transactions.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// A command for tables.
 #[derive(Debug, Subcommand)]
 pub enum TableCommand {
@@ -125,7 +128,7 @@ pub(crate) async fn run(context: &Context, command: &TableCommand) -> Result<()>
         }
         TableCommand::Sync { topic, wait } => match tables::sync(&client, topic, *wait).await {
             Ok(()) => {
-                let rest = behind_transactions(&client, topic).await.unwrap_or_default();
+                let rest = behind_transactions(&client, topic).await;
                 output.message(&format!("The table {topic} is current.{rest}\n"))
             }
             Err(chronik_client::Error::Rejected { rejection, .. })
@@ -193,20 +196,28 @@ async fn remove(
 }
 
 /// A sentence about the offsets from the last stable ones on. They can have committed records, but are no lag of a table.
-pub(crate) async fn behind_transactions(client: &Client, name: &str) -> Option<String> {
+pub(crate) async fn behind_transactions(client: &Client, name: &str) -> String {
+    match tokio::time::timeout(LOOKUP_TIMEOUT, unstable_offsets(client, name)).await {
+        Ok(Some(0)) => String::new(),
+        Ok(Some(count)) => format!(
+            " It lacks {} in or behind open transactions; `chronik transaction list` shows these.",
+            plural(count as usize, "offset")
+        ),
+        Ok(None) | Err(_) => {
+            " It is unknown whether it lacks records behind open transactions.".to_owned()
+        }
+    }
+}
+
+/// `None` if a partition does not respond.
+async fn unstable_offsets(client: &Client, name: &str) -> Option<i64> {
     let metadata = client.metadata(Topics::Named(&[name])).await.ok()?;
     let partitions = extent::partitions(metadata.topic(name)?);
     // In this order, new records are not counted.
     let all = extent::read(client, &partitions, Isolation::ReadUncommitted).await.ok()?;
     let stable = extent::read(client, &partitions, Isolation::ReadCommitted).await.ok()?;
     let behind = |(all, stable): (&Extent, &Extent)| Some((all.end? - stable.end?).max(0));
-    let count: i64 = all.values().zip(stable.values()).filter_map(behind).sum();
-    (count > 0).then(|| {
-        format!(
-            " It lacks {} in or behind open transactions; `chronik transaction list` shows these.",
-            plural(count as usize, "offset")
-        )
-    })
+    all.values().zip(stable.values()).map(behind).sum()
 }
 
 /// A line for each table that ends because a mirror deletes its topic, and creates one with the same name.

@@ -103,8 +103,7 @@ async fn effects(client: &Client, topics: &[Topic]) -> String {
         };
         let mut table = tables.iter().find(|table| table.name == *topic.name).and_then(fate_of);
         if let Some(text) = &mut table {
-            let behind = behind_transactions(client, &topic.name);
-            text.extend(tokio::time::timeout(LOOKUP_TIMEOUT, behind).await.ok().flatten());
+            *text += &behind_transactions(client, &topic.name).await;
         }
         lines.push(format!(
             "Topic {} contains {records}{size}.{readers}{}",
