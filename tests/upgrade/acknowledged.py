@@ -24,6 +24,13 @@ class Acknowledged:
     # The ID under which the object store has the catalogs, and the topics that a restore from it brings back whole.
     cluster_id: str = ""
     restorable: list[str] = field(default_factory=list)
+    # For each table: its UUID, and its rows once it has all records, as `table_reader.py` prints them.
+    table_ids: dict[str, str] = field(default_factory=dict)
+    table_rows: dict[str, list[str]] = field(default_factory=dict)
+    # The data directory of each replica, if the nodes have two.
+    placement: list[str] = field(default_factory=list)
+    # The names of the applied setup files, oldest first.
+    setup_files: list[str] = field(default_factory=list)
     # Transactional IDs.
     open_transactions: list[str] = field(default_factory=list)
     # For each user: the SCRAM mechanism and password, the topics that it may read, and its quotas.
@@ -42,7 +49,7 @@ class Acknowledged:
         del self.settings[topic], self.start_offsets[topic], self.records[topic]
 
     def writable_topics(self) -> list[str]:
-        return [topic for topic in self.records if topic not in self.mirrored]
+        return [topic for topic in self.records if topic not in self.mirrored and topic not in self.table_rows]
 
     def is_compacted(self, topic: str) -> bool:
         return self.settings[topic].get("cleanup.policy") == "compact"

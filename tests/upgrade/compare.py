@@ -8,6 +8,7 @@ import admin
 import groups
 import mirror
 import schemas
+import tables
 from acknowledged import Acknowledged, compact, line
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient
@@ -39,6 +40,7 @@ def compare(cluster: ReleaseCluster, state: Acknowledged) -> None:
     if state.mirror:
         eventually(lambda: expect("the mirror", mirror.describe(cluster.brokers[-1]), state.mirror))
     compare_logins(cluster.brokers[-1], state)
+    compare_tables(cluster.brokers[-1], state)
 
 
 def expect(what: str, found: object, expected: object) -> None:
@@ -140,6 +142,25 @@ def compare_group_offsets(cluster: ReleaseCluster, state: Acknowledged) -> None:
 def compare_groups(node: Node, state: Acknowledged) -> None:
     expect("types of groups", groups.types(node), state.group_types)
     expect("start offsets of queues", {group: groups.queue_start(node, group) for group in state.queue_starts}, state.queue_starts)
+
+
+def compare_tables(node: Node, state: Acknowledged) -> None:
+    """Each table is the one that the release created, has exactly the expected rows, and has intact files."""
+    if not state.table_rows:
+        return
+
+    tables.sync(node, state)
+    found = tables.read(node, list(state.table_rows))
+    for topic, rows in state.table_rows.items():
+        expect(f"UUID of {topic}", tables.metadata(node, topic)["table-uuid"], state.table_ids[topic])
+        expect(f"missing rows of {topic}", sorted(set(rows) - set(found[topic]))[:5], [])
+        expect(f"unexpected rows of {topic}", sorted(set(found[topic]) - set(rows))[:5], [])
+        expect(f"number of rows of {topic}", len(found[topic]), len(rows))
+
+    for table in groups.chronik(node, "table", "status"):
+        for counter in ("error_rows", "lost_offsets", "divergences"):
+            expect(f"{counter} of {table['name']}", table[counter], 0)
+    tables.chronik(node, "verify", "--deep")
 
 
 def compare_logins(node: Node, state: Acknowledged) -> None:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import mirror
 import releases
+import setup_file
 import tier
 from acknowledged import Acknowledged
 from nodes import ReleaseCluster
@@ -36,11 +37,13 @@ class Fixture:
 
     def save(self, cluster: ReleaseCluster, state: Acknowledged) -> None:
         # Without their zeros, the journals of all nodes fit into the window of the compression.
-        for path in cluster.folder.glob("**/data/journal/*.journal"):
+        for path in cluster.folder.glob("**/*.journal"):
             command(["fallocate", "--dig-holes", path])
         (FOLDER / self.commit).mkdir(parents=True, exist_ok=True)
         options = ["--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner"]
-        paths = [*(node.data for node in cluster.nodes), *cluster.folder.glob(f"{mirror.FOLDER}/*/data"), *cluster.folder.glob(tier.FOLDER)]
+        paths = [volume for node in cluster.nodes for volume in node.volumes]
+        for pattern in (f"{mirror.FOLDER}/*/data", tier.FOLDER, setup_file.FOLDER):
+            paths += cluster.folder.glob(pattern)
         folders = [path.relative_to(cluster.folder) for path in paths]
         command(["tar", *options, "-cJf", FOLDER / f"{self.name}.tar.xz", *folders], cwd=cluster.folder)
         (FOLDER / f"{self.name}.json").write_text(json.dumps(asdict(state), indent=1) + "\n")

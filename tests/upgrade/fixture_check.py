@@ -5,15 +5,24 @@ import shutil
 from pathlib import Path
 
 import admin
+import caching
 import groups
 import journal
 import mirror
 import releases
 import schemas
+import setup_file
+import tables
 import tier
 import versions
+import volumes
 from acknowledged import Acknowledged, offset_of
-from compare import compare, compare_committed_records, compare_group_offsets
+from compare import (
+    compare,
+    compare_committed_records,
+    compare_group_offsets,
+    compare_tables,
+)
 from fixture import Fixture
 from nodes import Node, ReleaseCluster
 from runner.common import Failure, command
@@ -27,19 +36,26 @@ CLUSTER_RANGES_START = 1 << 44
 def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = True) -> None:
     with ReleaseCluster(folder, fixture.host, fixture.size, program) as cluster, mirror.source_of(cluster, program) as source:
         state = fixture.load(cluster)
+        if state.placement:
+            volumes.connect(cluster)
+            volumes.check_contents(cluster, state)
+        if state.setup_files:
+            setup_file.select(cluster, state.setup_files[-1])
         if state.restorable:
             tier.check_only_in_store(cluster)
             check_restore(fixture, state, program, folder)
             tier.connect(cluster, fixture.has_backup)
+
         node = cluster.nodes[0]
         ends = {(topic, at): offset_of(lines[-1]) + 1 for topic, records in state.records.items() for at, lines in enumerate(records)}
-        newest_files = [journal.entries(node, {})[-1].file for node in cluster.nodes]
+        newest_files = [journal.newest_files(node) for node in cluster.nodes]
         if state.mirrored:
             source.start()
         cluster.start()
         # A new producer aborts the open transaction, unless its timeout has done so.
         resumed = [TransactionWriter(cluster, state, name) for name in state.open_transactions]
         compare(cluster, state)
+        volumes.check_placement(cluster, state)
 
         admin.configure(node, "", "message.max.bytes", "3000000")
         state.settings[""]["message.max.bytes"] = "3000000"
@@ -47,7 +63,9 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
         state.add_topic("later", 1, {})
         writer = Writer(cluster, state)
         write_to_all_topics(writer)
+        tables.write(cluster, state)
         mirror.write(cluster, source, state)
+        compare_tables(node, state)
         # After `kill -9`, the next recovery is to replay entries of both programs.
         if not fixture.killed:
             cluster.flush()
@@ -59,17 +77,23 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
         for topic in list(state.mirrored):
             mirror.fail_over(cluster, state, topic)
         write_to_all_topics(writer)
+        tables.write(cluster, state)
         for transactions in resumed:
             transactions.commit("transactions", 2)
             if finish:
                 check_new_producer_id(cluster, state, transactions.name)
         topic_names = admin.topic_names(node)
 
+        caching.await_written(cluster, state)
         cluster.kill()
         for node, newest in zip(cluster.nodes, newest_files):
-            check_not_refilled(node, [entry for entry in journal.entries(node, topic_names) if entry.file > newest], ends)
+            check_not_refilled(node, [entry for entry in journal.entries(node, topic_names) if entry.file > newest[entry.volume]], ends)
+
+        if state.setup_files:
+            setup_file.select(cluster, state.setup_files[0])
         cluster.start()
         compare(cluster, state)
+        volumes.check_placement(cluster, state)
         for node in cluster.nodes:
             if damage := DAMAGE.search(node.log_path.read_text()):
                 raise Failure(f"node {node.number} logged: {damage[0]}")
@@ -77,7 +101,7 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
 
 
 def check_restore(fixture: Fixture, state: Acknowledged, program: Path, folder: Path) -> None:
-    """An empty node gets the records, and with a backup the offsets of groups, from a copy of the store."""
+    """An empty node gets the records, and with a backup the offsets of groups and the tables, from a copy of the store."""
     with ReleaseCluster(folder / "restored", fixture.host, 1, program) as cluster:
         shutil.copytree(folder / tier.FOLDER, cluster.folder / tier.FOLDER)
         tier.connect(cluster, has_backup=False)
@@ -88,6 +112,7 @@ def check_restore(fixture: Fixture, state: Acknowledged, program: Path, folder: 
         if fixture.has_backup:
             restored.group_offsets = {"readers": state.group_offsets["readers"]}
             compare_group_offsets(cluster, restored)
+            compare_tables(cluster.nodes[0], state)
 
 
 def check_new_producer_id(cluster: ReleaseCluster, state: Acknowledged, name: str) -> None:

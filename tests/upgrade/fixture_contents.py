@@ -5,11 +5,15 @@ import re
 from pathlib import Path
 
 import admin
+import caching
 import groups
 import journal
 import mirror
 import schemas
+import setup_file
+import tables
 import tier
+import volumes
 from acknowledged import offset_of
 from compare import OBSOLETE_SETTING, compare, initial_state
 from confluent_kafka import TopicPartition
@@ -25,9 +29,13 @@ from nodes import (
     TIMEOUT_S,
     Node,
     ReleaseCluster,
+    has_caching_on_all_replicas,
     has_mirror_and_tier,
     has_registry,
     has_security,
+    has_setup_file,
+    has_tables,
+    has_volumes,
 )
 from runner.common import Failure, await_state
 from writer import COMPACTED, TransactionWriter, Writer, client_settings, group_client
@@ -91,6 +99,28 @@ class Contents:
         mirror.create(self.cluster, self.source, self.state)
         tier.add_topic(self.cluster, self.state)
 
+    def add_tables(self) -> None:
+        if not has_tables(self.node.program):
+            return
+
+        tables.create(self.cluster, self.state)
+        tables.write(self.cluster, self.state)
+        tables.sync(self.node, self.state)
+
+        # The first rows are then only in the tables, so a program cannot get them from the topics again.
+        for topic in (tables.APPEND, tables.DEBEZIUM):
+            self.delete_records(topic, tables.FIRST_ROWS)
+
+    def restart(self) -> None:
+        """Each restart applies another setup file."""
+        self.cluster.stop()
+        if has_setup_file(self.node.program):
+            setup_file.prepare(self.cluster, self.state)
+
+        self.cluster.start()
+        if self.state.setup_files:
+            setup_file.note_applied(self.cluster, self.state)
+
     def write_records(self) -> None:
         """Writes to all topics, with all codecs, and in transactions."""
         for codec in CODECS:
@@ -128,6 +158,8 @@ class Contents:
         self.create_topic("transactions", 2)
         self.create_topic("trimmed", 1, {"segment.ms": "10000"})
         self.create_topic("deleted", 1)
+        if has_caching_on_all_replicas(self.node.program):
+            self.create_topic(caching.TOPIC, 1, caching.TOPIC_SETTINGS)
         self.configure("", "message.max.bytes", "2000000")
         with contextlib.suppress(admin.Refused):
             admin.configure(self.node, "", OBSOLETE_SETTING, "header")
@@ -137,14 +169,14 @@ class Contents:
         # A restart of three nodes changes the leaders, so the topics get different numbers of leader epochs.
         for number in (1, 2, 3):
             if number > 1:
-                cluster.stop()
-                cluster.start()
+                self.restart()
             self.create_topic(f"since-start-{number}", len(cluster.nodes))
             self.write_records()
         self.delete_records("since-start-1", 3)
         self.add_groups()
         if has_registry(self.node.program):
             schemas.write_contents(self.node, self.state)
+        self.add_tables()
         self.compact()
         cluster.flush()
         self.write_after_flush()
@@ -173,7 +205,12 @@ class Contents:
             # The highest ID then belongs to no schema.
             schemas.register_and_remove(self.node, self.state, "unflushed")
         self.write_records()
+        tables.write(cluster, self.state)
         compare(cluster, self.state)
+
+        if self.state.table_rows:
+            tables.check_delete_files(self.node)
+            tables.write(cluster, self.state)
         if has_mirror_and_tier(self.node.program):
             tier.await_catalog(cluster, self.state)
         if self.transactions:
@@ -183,6 +220,12 @@ class Contents:
             # An upload ends before an open transaction.
             self.state.restorable = [topic for topic in self.state.restorable if topic != "transactions"]
 
+        caching.await_written(cluster, self.state)
+        if self.state.table_rows:
+            tables.check_behind_topics(self.node)
+        if has_volumes(self.node.program):
+            self.state.placement = sorted(volumes.placement(cluster))
+
 
 def check_journals(cluster: ReleaseCluster, topic_names: dict[str, str]) -> None:
     """The journals contain the entries whose layout is most likely to be misread."""
@@ -191,7 +234,7 @@ def check_journals(cluster: ReleaseCluster, topic_names: dict[str, str]) -> None
         for entry in journal.entries(node, topic_names):
             if entry.topic and entry.text.startswith("flushed"):
                 # A flush writes the same epochs to this file; its second line is their number.
-                checkpoint = node.data / f"{entry.topic}-{entry.partition}/leader-epoch-checkpoint"
+                checkpoint = node.folder / entry.volume / f"{entry.topic}-{entry.partition}/leader-epoch-checkpoint"
                 epochs.add(min(3, int(checkpoint.read_text().split()[1])))
             resets += bool(entry.topic) and entry.text.startswith("reset to")
     if missing := {1, 2, 3} - epochs:
@@ -204,6 +247,8 @@ def write_fixture(fixture: Fixture, program: Path, folder: Path) -> None:
     with ReleaseCluster(folder, fixture.host, fixture.size, program) as cluster, mirror.source_of(cluster, program) as source:
         if has_mirror_and_tier(program):
             tier.connect(cluster, fixture.has_backup)
+        if has_volumes(program):
+            volumes.connect(cluster)
         cluster.start()
         contents = Contents(cluster, source)
         contents.write()

@@ -64,6 +64,22 @@ def has_mirror_and_tier(program: Path) -> bool:
     return is_at_least(program, 0, 9)
 
 
+def has_tables(program: Path) -> bool:
+    return is_at_least(program, 0, 11)
+
+
+def has_volumes(program: Path) -> bool:
+    return is_at_least(program, 0, 11)
+
+
+def has_caching_on_all_replicas(program: Path) -> bool:
+    return is_at_least(program, 0, 11)
+
+
+def has_setup_file(program: Path) -> bool:
+    return is_at_least(program, 0, 11)
+
+
 class Node(Process):
     def __init__(self, folder: Path, host: str, number: int, program: Path, settings: dict[str, object]) -> None:
         super().__init__(folder / f"node{number}")
@@ -75,6 +91,15 @@ class Node(Process):
         self.port, self.sasl_port, self.controller_port, self.admin_port = (base + number for base in range(21000, 21400, 100))
         self.registry_port = 21400 + number
         self.address, self.admin_address = f"{host}:{self.port}", f"{host}:{self.admin_port}"
+
+    @property
+    def volumes(self) -> list[Path]:
+        """The data directories, the primary one first."""
+        return [self.folder / name for name in str(self.settings.get("log.dirs", self.data.name)).split(",")]
+
+    def data_arguments(self) -> list[str]:
+        """Relative to the folder of the node, so that no path of this machine gets into a fixture."""
+        return ["--data-dir", ",".join(volume.name for volume in self.volumes)]
 
     def arguments(self) -> list[object]:
         secure = has_security(self.program)
@@ -89,8 +114,7 @@ class Node(Process):
         }
         if has_registry(self.program):
             settings["schema.registry.listener"] = f"{self.host}:{self.registry_port}"
-        # A relative path, so that no path of this machine gets into a fixture.
-        return [self.program, "start", "--data-dir", self.data.name, *overrides(settings)]
+        return [self.program, "start", *self.data_arguments(), *overrides(settings)]
 
     def http(self, path: str, body: bytes | None = None) -> str:
         """A request to the admin listener: GET, or POST with a body."""

@@ -38,19 +38,30 @@ def check_never_ready(node: Node) -> None:
         raise Failure(f"node {node.number} became ready:\n{node.tail()}")
 
 
+def check_refused(node: Node, old: Path) -> None:
+    launch(node, old)
+    await_state("the refusal of the previous release", lambda: not node.alive() or REJECTED.search(node.log()), TIMEOUT_S, POLL_S)
+    # A node that is only a controller reports that it is ready before it has contact with the others.
+    if node.is_broker:
+        check_never_ready(node)
+    node.kill()
+
+
 def old_controller(folder: Path, host: str) -> None:
-    """A node of the previous release prevents the finish, also if it is only a controller."""
+    """A node of the previous release prevents a higher level, also if it is only a controller."""
     old, new = releases.program(releases.commits()[-1]), releases.program_under_test()
+    raises_level = versions.has_higher_level(new, old, folder, host)
+
     with ReleaseCluster(folder, host, 3, old, dict.fromkeys(REPLICATED, "2")) as cluster:
         controller = cluster.nodes[-1]
         controller.is_broker = False
         state = start_with_records(cluster)
         for node in cluster.brokers:
             cluster.restart(node, new)
-        versions.check_finish_is_refused(cluster)
+        versions.check_finish_while_mixed(cluster, raises_level)
         # After this restart, the old node is not the active controller.
         cluster.restart(controller, old)
-        versions.check_finish_is_refused(cluster)
+        versions.check_finish_while_mixed(cluster, raises_level)
         cluster.restart(controller, new)
         versions.finish(cluster)
         versions.finish(cluster)
@@ -58,8 +69,10 @@ def old_controller(folder: Path, host: str) -> None:
 
 
 def after_finish(folder: Path, host: str, is_broker: bool) -> None:
-    """The previous release does not join after the finish, neither with the data of a node nor without."""
+    """The previous release joins after the finish only if no level was raised, both with the data of a node and without."""
     old, new = releases.program(releases.commits()[-1]), releases.program_under_test()
+    raises_level = versions.has_higher_level(new, old, folder, host)
+
     with ReleaseCluster(folder, host, 3, old, dict.fromkeys(REPLICATED, "3" if is_broker else "2")) as cluster:
         node = cluster.nodes[-1]
         node.is_broker = is_broker
@@ -71,12 +84,15 @@ def after_finish(folder: Path, host: str, is_broker: bool) -> None:
             cluster.stop(node)
             if not keep_data:
                 shutil.rmtree(node.data)
-            launch(node, old)
-            await_state("the refusal of the previous release", lambda: not node.alive() or REJECTED.search(node.log()), TIMEOUT_S, POLL_S)
-            # A node that is only a controller reports that it is ready before it has contact with the others.
-            if is_broker:
-                check_never_ready(node)
-            node.kill()
+
+            if raises_level:
+                check_refused(node, old)
+            else:
+                cluster.start(old)
+                versions.check_report(cluster, finished=True)
+                compare(cluster, state)
+                cluster.stop(node)
+
             Writer(cluster, state).write("records", 10)
             cluster.start(new)
             compare(cluster, state)

@@ -11,6 +11,8 @@ from runner.common import REPOSITORY, SetupError, command
 LIST = Path(__file__).with_name("releases.txt")
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chronik/releases"
 BUILD_TIMEOUT_S = 3600
+# The tests put little load on a release, so the time of its build matters more than its speed.
+BUILD_SETTINGS = ['profile.dev.package."*".opt-level=0', "profile.dev.debug=false", "profile.dev.incremental=false"]
 
 
 def commits() -> list[str]:
@@ -49,7 +51,8 @@ def program(commit: str) -> Path:
         command(["tar", "-xf", "source.tar"], cwd=source)
         # In a shared build directory, Cargo can take the crates of one version for those of another.
         environment = {**os.environ, "CARGO_TARGET_DIR": str(target), "CARGO_BUILD_BUILD_DIR": str(target)}
-        command(["cargo", "build", "--locked", "--bin", binary.name], cwd=source, env=environment, timeout=BUILD_TIMEOUT_S)
+        options = [word for setting in BUILD_SETTINGS for word in ("--config", setting)]
+        command(["cargo", "build", "--locked", *options, "--bin", binary.name], cwd=source, env=environment, timeout=BUILD_TIMEOUT_S)
         (target / "debug" / binary.name).rename(binary)
     return binary
 

@@ -21,6 +21,8 @@ ELECTIONS_MAX = 10
 
 def rolling(folder: Path, host: str, secret: bool) -> None:
     old, new = releases.program(releases.commits()[-1]), releases.program_under_test()
+    raises_level = versions.has_higher_level(new, old, folder, host)
+
     with ReleaseCluster(folder, host, 3, old, {"cluster.secret": "5e" * 32} if secret else {}) as cluster, mirror.source_of(cluster, old) as origin:
         tier.connect(cluster, has_backup=secret)
         cluster.start()
@@ -28,9 +30,9 @@ def rolling(folder: Path, host: str, secret: bool) -> None:
         with Load(cluster, origin, state) as load:
             load.await_rounds()
             for source, target in ((old, new), (new, old), (old, new)):
-                replace_all(cluster, load, source, target)
+                replace_all(cluster, load, source, target, raises_level)
                 schemas.check_writes(cluster, state)
-            versions.check_report(cluster, finished=False)
+            versions.check_report(cluster, finished=not raises_level)
             versions.finish(cluster)
             schemas.check_writes(cluster, state)
             load.await_rounds()
@@ -50,19 +52,19 @@ def use_all_features(contents: Contents) -> Acknowledged:
     return contents.state
 
 
-def replace_all(cluster: ReleaseCluster, load: Load, source: Path, target: Path) -> None:
+def replace_all(cluster: ReleaseCluster, load: Load, source: Path, target: Path, raises_level: bool) -> None:
     """The active controller is replaced last. While the cluster is mixed, both programs are the active controller."""
     controller = cluster.active_controller()
     *others, last = sorted(cluster.nodes, key=lambda node: node is controller)
     for node in others:
         cluster.restart(node, target)
-        run_mixed(cluster, load, source)
-    run_mixed(cluster, load, target)
+        run_mixed(cluster, load, source, raises_level)
+    run_mixed(cluster, load, target, raises_level)
     cluster.restart(last, target)
     load.await_rounds()
 
 
-def run_mixed(cluster: ReleaseCluster, load: Load, controller_program: Path) -> None:
+def run_mixed(cluster: ReleaseCluster, load: Load, controller_program: Path, raises_level: bool) -> None:
     for _ in range(ELECTIONS_MAX):
         controller = cluster.active_controller()
         if controller.program != controller_program:
@@ -71,7 +73,7 @@ def run_mixed(cluster: ReleaseCluster, load: Load, controller_program: Path) -> 
         # The next program of each node finds segments, and later records in the journal.
         cluster.flush()
         load.await_rounds()
-        versions.check_finish_is_refused(cluster)
+        versions.check_finish_while_mixed(cluster, raises_level)
         if cluster.active_controller() is controller:
             return
     raise Failure(f"{controller_program} did not stay the active controller")

@@ -26,7 +26,7 @@ def connect(cluster: ReleaseCluster, has_backup: bool) -> None:
 
 
 def first_segments(cluster: ReleaseCluster) -> list[Path]:
-    return [path for node in cluster.nodes for path in node.data.glob(f"{TOPIC}-*/{0:020}.log")]
+    return [path for node in cluster.nodes for volume in node.volumes for path in volume.glob(f"{TOPIC}-*/{0:020}.log")]
 
 
 def add_topic(cluster: ReleaseCluster, state: Acknowledged) -> None:

@@ -3,6 +3,7 @@
 import functools
 import json
 import subprocess
+from pathlib import Path
 from typing import Any
 
 import groups
@@ -54,10 +55,25 @@ def check_report(cluster: ReleaseCluster, finished: bool) -> None:
         eventually(functools.partial(check, node))
 
 
-def check_finish_is_refused(cluster: ReleaseCluster) -> None:
+def supported_levels(program: Path, folder: Path, host: str) -> dict[str, int]:
+    """The highest level of each feature, from a node that runs only for this request."""
+    with ReleaseCluster(folder, host, 1, program) as cluster:
+        cluster.start()
+        report = json.loads(chronik(cluster.nodes[0], 0, "versions", "--format", "json"))
+    return {feature["name"]: feature["supported"] for feature in report["features"]}
+
+
+def has_higher_level(new: Path, old: Path, folder: Path, host: str) -> bool:
+    new_levels = supported_levels(new, folder / "new-levels", host)
+    old_levels = supported_levels(old, folder / "old-levels", host)
+    return any(level > old_levels.get(feature, 0) for feature, level in new_levels.items())
+
+
+def check_finish_while_mixed(cluster: ReleaseCluster, raises_level: bool) -> None:
+    """A node of the previous release prevents the finish. With equal levels, the command succeeds and has nothing to do."""
     for node in cluster.brokers:
-        chronik(node, CONDITION_NOT_MET, "finish-upgrade", "--yes")
-    check_report(cluster, finished=False)
+        chronik(node, CONDITION_NOT_MET if raises_level else 0, "finish-upgrade", "--yes")
+    check_report(cluster, finished=not raises_level)
 
 
 def finish(cluster: ReleaseCluster) -> None:

@@ -45,13 +45,18 @@ class Writer:
         """Sends `count` records to each partition."""
         for partition in range(len(self.state.records[topic])):
             for _ in range(count):
-                with NUMBERING:
-                    number = self.state.sent = self.state.sent + 1
-                record = {
-                    "timestamp": FIRST_TIMESTAMP_MS + 1000 * number, "key": b"deleted" if tombstones else b"key%d" % (number % KEYS),
-                    "value": None if tombstones else b"%016d" % number, "headers": [("n", b"%d" % number)],
-                }
-                self.producer.produce(topic, partition=partition, on_delivery=functools.partial(self.on_delivery, record), **record)
+                number = self.next_number()
+                key = b"deleted" if tombstones else b"key%d" % (number % KEYS)
+                self.send_record(topic, partition, number, key, None if tombstones else b"%016d" % number)
+
+    def next_number(self) -> int:
+        with NUMBERING:
+            self.state.sent += 1
+            return self.state.sent
+
+    def send_record(self, topic: str, partition: int, number: int, key: bytes, value: bytes | None) -> None:
+        record = {"timestamp": FIRST_TIMESTAMP_MS + 1000 * number, "key": key, "value": value, "headers": [("n", b"%d" % number)]}
+        self.producer.produce(topic, partition=partition, on_delivery=functools.partial(self.on_delivery, record), **record)
 
     def on_delivery(self, record: dict, error: KafkaError | None, message: Message) -> None:
         if error:
