@@ -1,0 +1,16 @@
+"""Debezium: without a broker, Ctrl-C while both servers run, and two runs with the same rows."""
+
+from pathlib import Path
+
+from example import TOOLS, DefaultBroker, Example, expect_text
+
+
+def run(folder: Path) -> None:
+    postgres = next(TOOLS.glob("postgres/usr/lib/postgresql/*/bin"))
+    example = Example("postgres-to-sql", folder, programs=postgres)
+    example.expect_error("no broker listens")
+
+    with DefaultBroker(folder / "broker"):
+        example.interrupt_at("Debezium's snapshot")
+        for _ in range(2):
+            expect_text(example.run(), example.documented)
