@@ -1,0 +1,63 @@
+"""The cluster in Compose: a first run, a second on the same volumes, and a client of the host while one node is down."""
+
+import os
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import engine
+from example import TIMEOUT_S, Example, expect_text
+from runner.common import REPOSITORY, await_state
+
+EXIT_INCOMPLETE = 9
+
+
+def run(folder: Path) -> None:
+    # The copy has secrets of its own.
+    copy = folder / "examples/compose-cluster"
+    shutil.copytree(REPOSITORY / "examples/compose-cluster", copy, ignore=shutil.ignore_patterns(".env"))
+    shutil.copy(REPOSITORY / "examples/common.sh", copy.parent)
+
+    with engine.storage(folder / "store") as store:
+        write_docker(folder / "docker", store)
+        example = Example("compose-cluster", folder, root=folder, programs=folder)
+        expect_text(normalized(example.run()), normalized(example.documented))
+        expect_text(normalized(example.run()), normalized(example.documented.replace("offset 0", "offset 1")))
+
+        with engine.Project(copy, store) as project:
+            project.up(["node1", "node2", "node3"])
+            project.containers["node2"].stop(signal.SIGKILL)
+
+            orders = await_state("a leader for each partition", lambda: read_from_host(copy), 60, every_s=0.5)
+            expect_text(orders, '{"id": 1, "amount": 950}\n' * 2)
+
+
+def write_docker(path: Path, store: Path) -> None:
+    variables = [f"ENGINE_STORE={store}", f"PYTHONPATH={REPOSITORY}/tests/clients"]
+    program = shlex.join([*variables, sys.executable, "-B", str(Path(__file__).with_name("docker.py"))])
+    path.write_text(f'#!/bin/sh\nexec env {program} "$@"\n')
+    path.chmod(0o755)
+
+
+def read_from_host(copy: Path) -> str | None:
+    """Runs the commands of the README that follow `docker compose up`. Returns None while a partition has no leader."""
+    readme = (copy / "README.md").read_text()
+    script = re.search(r"^docker compose up .*?\n(.*?)```", readme, re.DOTALL | re.MULTILINE)[1]
+
+    programs = Path(os.environ["CHRONIK_BIN"]).parent
+    environment = {"PATH": f"{programs}:{os.environ['PATH']}", "HOME": str(copy)}
+    result = subprocess.run(["bash", "-ec", script], cwd=copy, env=environment, stdout=subprocess.PIPE, text=True, timeout=TIMEOUT_S, check=False)
+    if result.returncode == EXIT_INCOMPLETE:
+        return None
+
+    result.check_returncode()
+    return result.stdout
+
+
+def normalized(output: str) -> str:
+    """The number of partitions grows with the internal topics."""
+    return re.sub(r"\d+ partitions", "N partitions", output)
