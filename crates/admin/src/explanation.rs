@@ -57,10 +57,19 @@ pub fn explain(error: Error) -> Explanation {
         ),
         Error::Advertised { via, broker, error } => advertised(&via.to_string(), broker, &error),
         Error::Rejected { about, rejection } => rejected(&about, &rejection),
+        Error::EndedEarly { .. } => Explanation::new(Cause::Other, error.to_string()).help(
+            "During the read, the topic was created again or an election removed records. Read it again.",
+        ),
         Error::Unsupported { .. } => Explanation::new(Cause::Other, error.to_string())
             .help("The cluster is older than this feature, or restricts it."),
         Error::TimedOut { api, .. } | Error::Closed { api, .. } if is_change(api) => {
             unknown_outcome(Cause::Unreachable, &error.to_string())
+        }
+        Error::TimedOut { api: "Fetch", .. } => {
+            Explanation::new(Cause::Unreachable, error.to_string()).help(
+                "A response can have 16 MiB; on a slow link, add `--timeout 2m`. \
+                 `chronik cluster health` shows whether brokers are missing.",
+            )
         }
         // A listener with SASL closes the connection at the first request that needs a login.
         Error::Closed { api: "Metadata", .. } => {

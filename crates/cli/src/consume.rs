@@ -23,7 +23,7 @@ use chronik_admin::filter::Filter;
 use chronik_client::{
     Client, Error, Fetched, Isolation, PartitionName, Position, Range, ReadOptions, Reader,
 };
-use chronik_types::Monotonic;
+use chronik_types::{Monotonic, Uuid};
 use clap::Args;
 use futures_util::FutureExt as _;
 
@@ -133,6 +133,11 @@ impl ConsumeArgs {
         }
     }
 
+    /// Whether the command ends at a position, instead of waiting for new records.
+    fn is_bounded(&self) -> bool {
+        self.all || self.to.is_some()
+    }
+
     fn read_options(&self) -> ReadOptions {
         ReadOptions { isolation: self.isolation(), ..ReadOptions::default() }
     }
@@ -164,7 +169,15 @@ pub(crate) async fn run(context: &Context, args: &ConsumeArgs) -> Result<()> {
     }
     let result = tokio::select! {
         result = consumption.run() => result,
-        () = crate::interrupted() => return if is_parquet { Err(Failure::other("interrupted; the Parquet file is incomplete")) } else { Ok(()) },
+        () = crate::interrupted() => {
+            if is_parquet {
+                return Err(Failure::other("interrupted; the Parquet file is incomplete"));
+            }
+            if args.is_bounded() {
+                return Err(Failure::new(Exit::Partial, "interrupted; the result is incomplete"));
+            }
+            return Ok(());
+        }
         () = closed_pipe() => return Ok(()),
     };
     // The records before a failure are valid.
@@ -186,6 +199,25 @@ type Offsets = BTreeMap<PartitionName, i64>;
 
 impl Consumption<'_> {
     async fn run(&mut self) -> Result<()> {
+        let topic_ids = self.topic_ids().await?;
+        self.read().await?;
+
+        // Fetches name their topic, so they continue in a new topic of the same name.
+        if self.args.is_bounded() && self.topic_ids().await? != topic_ids {
+            let text = "the result is incomplete, because a topic was deleted and created again during the read";
+            let help = "The output can contain records of both topics. Read it again.";
+            return Err(Failure::new(Exit::Partial, text).help(help));
+        }
+        Ok(())
+    }
+
+    async fn topic_ids(&self) -> Result<Vec<Uuid>> {
+        let names: Vec<&str> = self.args.topics.iter().map(String::as_str).collect();
+        let metadata = require(&self.client, &names).await?;
+        names.iter().map(|name| Ok(existing(&metadata, name)?.id)).collect()
+    }
+
+    async fn read(&mut self) -> Result<()> {
         let partitions = self.partitions().await?;
         let extents = extent::read(&self.client, &partitions, self.args.isolation()).await?;
         let (starts, ends) = bounds(&extents);
@@ -195,8 +227,8 @@ impl Consumption<'_> {
             self.context.output.note(&format!("{partition} has no leader."));
         }
         let began = self.context.env.clock.monotonic();
-        let ConsumeArgs { all, number, .. } = self.args;
-        let is_bounded = *all || self.args.to.is_some();
+        let number = self.args.number;
+        let is_bounded = self.args.is_bounded();
         for place in self.args.from.iter().chain(&self.args.to) {
             self.check_offset(place, &extents)?;
         }
@@ -339,13 +371,19 @@ impl Consumption<'_> {
     /// Prints existing records, ordered by time. Returns false when the limit is reached.
     async fn print_merged(&mut self, ranges: Vec<Range>) -> Result<bool> {
         let mut merge = Merge::new(&self.client, ranges, self.args.read_options());
-        while let Some(record) = merge.next().await? {
-            if !self.sink.print(&record).await? {
-                return Ok(false);
-            }
+        let mut wants_more = true;
+        while wants_more && let Some(record) = merge.next().await? {
+            wants_more = self.sink.print(&record).await?;
         }
         self.sink.printer.flush()?;
-        Ok(true)
+
+        // A read without an end continues after deleted records, as it does among new ones.
+        let follows = wants_more && !self.args.is_bounded();
+        match merge.check_complete() {
+            Err(failure) if follows => self.context.output.note(&failure.message),
+            result => result?,
+        }
+        Ok(wants_more)
     }
 
     /// Prints new records as they arrive, also those of partitions that are `offline` now.
@@ -389,10 +427,7 @@ impl Consumption<'_> {
                     }
                 }
                 Ok(Some(Fetched::Reset { partition, from, to })) => {
-                    let text = format!(
-                        "{partition}: offset {from} does not exist any more; continuing at {to}"
-                    );
-                    self.context.output.note(&text);
+                    self.sink.note_reset(&partition, from, to);
                 }
                 Ok(None) => return self.sink.printer.flush(),
                 // The cluster can return, and the positions are known.

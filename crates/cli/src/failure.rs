@@ -125,11 +125,13 @@ impl From<OutOfRange> for Failure {
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
+        let is_partial = matches!(error, Error::EndedEarly { .. });
         let Explanation { cause, message, help } = explain(error);
         let exit = match cause {
             Cause::Unreachable => Exit::Unreachable,
             Cause::WrongLogin | Cause::NotAuthorized => Exit::NotAuthorized,
             Cause::NotFound => Exit::NotFound,
+            Cause::Other if is_partial => Exit::Partial,
             Cause::Other => Exit::Failed,
         };
         Self { exit, message, help }

@@ -155,6 +155,18 @@ pub enum Error {
         /// The error of the decoder.
         reason: String,
     },
+    /// The log of a partition ends before the range that is read.
+    #[error(
+        "the result is incomplete, because {partition} now ends at offset {log_end}, not at {range_end}"
+    )]
+    EndedEarly {
+        /// The partition.
+        partition: PartitionName,
+        /// The offset after its last readable record.
+        log_end: i64,
+        /// The end of the range.
+        range_end: i64,
+    },
     /// The cluster rejected the request, or a part of it.
     #[error("{about}: {rejection}")]
     Rejected {

@@ -2,6 +2,11 @@
 //!
 //! There is at most one fetch in flight for each leader. It runs while the caller processes the records of
 //! the previous one.
+//!
+//! **Invariants**
+//! - A partition has a cursor until the caller has received the last records of its range.
+//! - No offset is left out silently. Deleted records are a [`Fetched::Reset`], and a log that ends
+//!   before its range is an [`Error::EndedEarly`].
 
 use std::{
     collections::{BTreeMap, HashSet, VecDeque},
@@ -70,7 +75,7 @@ pub enum Fetched {
         partition: PartitionName,
         /// The missing offset.
         from: i64,
-        /// The next offset.
+        /// The next offset. In a range with an end, it is between `from` and that end.
         to: i64,
     },
 }
@@ -83,6 +88,7 @@ pub struct Reader {
     /// Leaders with a fetch in flight.
     busy: HashSet<i32>,
     tasks: JoinSet<Outcome>,
+    /// The parts of one response that the caller has not received yet, at most one of each partition.
     ready: VecDeque<Fetched>,
     /// Finding the leaders: a task is running, or the attempts since all partitions were readable.
     is_locating: bool,
@@ -91,7 +97,7 @@ pub struct Reader {
     error: Option<Error>,
 }
 
-/// The state of one partition, until its range is completely read.
+/// The state of one partition, until the caller has received its whole range.
 struct Cursor {
     next_offset: i64,
     end: Option<i64>,
@@ -150,7 +156,7 @@ impl Reader {
         self.cursors.remove(partition);
     }
 
-    /// Whether more records of the partition can follow.
+    /// Whether [`Self::next`] can return more records of the partition.
     #[must_use]
     pub fn is_reading(&self, partition: &PartitionName) -> bool {
         self.cursors.contains_key(partition)
@@ -166,10 +172,11 @@ impl Reader {
     /// and can continue after an error.
     ///
     /// # Errors
-    /// The cluster rejects the request, or a partition was not readable within the time limit of the client.
+    /// The cluster rejects the request, a partition was not readable within the time limit of the client, or
+    /// its log ends before its range.
     pub async fn next(&mut self) -> Result<Option<Fetched>, Error> {
         loop {
-            if let Some(fetched) = self.ready.pop_front() {
+            if let Some(fetched) = self.take_ready() {
                 return Ok(Some(fetched));
             }
             if self.cursors.is_empty() {
@@ -197,6 +204,15 @@ impl Reader {
         }
     }
 
+    fn take_ready(&mut self) -> Option<Fetched> {
+        let fetched = self.ready.pop_front()?;
+        let (Fetched::Records { partition, .. } | Fetched::Reset { partition, .. }) = &fetched;
+        if self.cursors.get(partition).is_some_and(Cursor::is_complete) {
+            self.cursors.remove(partition);
+        }
+        Some(fetched)
+    }
+
     fn start_tasks(&mut self) {
         if !self.is_locating && self.cursors.values().any(|cursor| cursor.leader.is_none()) {
             self.is_locating = true;
@@ -205,7 +221,7 @@ impl Reader {
         let mut parts: BTreeMap<i32, Vec<(&PartitionName, &Cursor)>> = BTreeMap::new();
         for (partition, cursor) in &self.cursors {
             match cursor.leader {
-                Some(leader) if !cursor.is_paused && !self.busy.contains(&leader) => {
+                Some(leader) if cursor.needs_records() && !self.busy.contains(&leader) => {
                     parts.entry(leader).or_default().push((partition, cursor));
                 }
                 _ => {}
@@ -307,6 +323,13 @@ impl Reader {
                 // After an error of its object store, a broker returns no records during its next attempt.
                 cursor.is_failing &= next_offset == from && from < end_offset;
                 if next_offset == from {
+                    // A new leader can report a lower end for a moment. So this is an error only if it
+                    // lasts for the time limit.
+                    if let Some(range_end) = cursor.end.filter(|_| end_offset <= from) {
+                        cursor.fail();
+                        self.error =
+                            Some(Error::EndedEarly { partition, log_end: end_offset, range_end });
+                    }
                     return Ok(());
                 }
                 cursor.served += 1;
@@ -314,17 +337,17 @@ impl Reader {
                 // A batch can contain records after the end of the range.
                 records.retain(|record| cursor.end.is_none_or(|end| record.offset < end));
                 let lag = end_offset.saturating_sub(next_offset).max(0);
-                let is_complete = cursor.is_complete();
-                if is_complete {
-                    self.cursors.remove(&partition);
-                }
                 self.ready.push_back(Fetched::Records { partition, records, lag });
             }
             Found::Reset { offset: to } => {
-                cursor.next_offset = to;
-                if cursor.is_complete() {
+                // If the log grows again, the rest of the range has other records than the caller asked for.
+                if let Some(range_end) = cursor.end.filter(|_| to < from) {
                     self.cursors.remove(&partition);
+                    return Err(Error::EndedEarly { partition, log_end: to, range_end });
                 }
+
+                let to = cursor.end.map_or(to, |end| to.min(end));
+                cursor.next_offset = to;
                 self.ready.push_back(Fetched::Reset { partition, from, to });
             }
             Found::Failed(rejection) => {
@@ -352,6 +375,10 @@ impl Cursor {
 
     fn is_complete(&self) -> bool {
         self.end.is_some_and(|end| self.next_offset >= end)
+    }
+
+    fn needs_records(&self) -> bool {
+        !self.is_paused && !self.is_complete()
     }
 
     /// The leader can have changed.

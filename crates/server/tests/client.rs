@@ -286,3 +286,49 @@ fn a_reader_continues_after_deleted_records() {
         cluster.stop().await;
     });
 }
+
+#[test]
+fn a_partition_is_being_read_until_the_caller_has_its_last_records() {
+    multi_threaded(async {
+        let cluster = Cluster::start(1, &[]).await;
+        let client = connect(&cluster).await;
+        create(&client, "t", 3, 1).await;
+        let mut producer = Producer::new(&client, ProducerOptions::default()).await.unwrap();
+        let partitions = [0, 1, 2].map(|index| PartitionName::new("t", index));
+        for partition in &partitions {
+            producer.append(partition, &record(0, 0), ()).unwrap();
+            producer.next().await.unwrap();
+        }
+
+        // One response has the records of all three.
+        let ranges = partitions.clone().map(|partition| Range { partition, from: 0, end: Some(1) });
+        let mut reader = Reader::new(&client, ranges.into(), ReadOptions::default());
+        for left in [2, 1, 0] {
+            reader.next().await.unwrap().unwrap();
+            assert_eq!(partitions.iter().filter(|name| reader.is_reading(name)).count(), left);
+        }
+        assert!(reader.next().await.unwrap().is_none());
+        cluster.stop().await;
+    });
+}
+
+#[test]
+fn a_range_beyond_the_end_of_the_log_is_an_error() {
+    multi_threaded(async {
+        let cluster = Cluster::start(1, &[]).await;
+        let client = connect(&cluster).await;
+        create(&client, "t", 1, 1).await;
+        let connection = ConnectionOptions::new("test", Duration::from_secs(4));
+        let options = Options { bootstrap: vec![client.contact()], connection };
+        let client = Client::connect(client.env(), options).await.unwrap();
+
+        // The broker returns no records for the first offset, and an error for the second.
+        for from in [0, 3] {
+            let range = Range { partition: PartitionName::new("t", 0), from, end: Some(5) };
+            let mut reader = Reader::new(&client, vec![range], ReadOptions::default());
+            let error = reader.next().await.unwrap_err().to_string();
+            assert!(error.ends_with("t-0 now ends at offset 0, not at 5"), "{error}");
+        }
+        cluster.stop().await;
+    });
+}

@@ -40,6 +40,7 @@ mod program;
 mod queues;
 mod quorum;
 mod races;
+mod reading;
 mod rebalance;
 mod records;
 mod repair;

@@ -138,7 +138,8 @@ async fn read(
                 // Markers and aborted records would remain as lag.
                 next.extend(reader.next_offset(&partition).map(|offset| (partition, offset)));
             }
-            Some(Fetched::Reset { partition, to, .. }) => {
+            Some(Fetched::Reset { partition, from, to }) => {
+                sink.note_reset(&partition, from, to);
                 next.insert(partition, to);
             }
             // Without assigned partitions, the member waits for the next rebalance.

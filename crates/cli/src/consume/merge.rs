@@ -2,12 +2,17 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, BinaryHeap, VecDeque},
+    collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque},
 };
 
 use chronik_client::{
     Client, ConsumedRecord, Error, Fetched, PartitionName, Range, ReadOptions, Reader,
 };
+
+use crate::{exit::Exit, failure::Failure};
+
+/// The number of deleted ranges that an error names.
+const NAMED_MAX: usize = 10;
 
 /// Reads bounded ranges, ordered by time.
 pub(super) struct Merge {
@@ -16,55 +21,90 @@ pub(super) struct Merge {
     queues: BTreeMap<PartitionName, VecDeque<ConsumedRecord>>,
     /// The timestamp and partition of the first record of each queue.
     heads: BinaryHeap<Reverse<(i64, PartitionName)>>,
-    /// Partitions without fetched records that are not completely read.
-    missing: usize,
+    /// Partitions with an empty queue that are not completely read. Each could have the next record.
+    awaited: BTreeSet<PartitionName>,
+    /// Descriptions of the offsets that were deleted before the reader reached them.
+    deleted: Vec<String>,
 }
 
 impl Merge {
     pub fn new(client: &Client, ranges: Vec<Range>, options: ReadOptions) -> Self {
-        let names: Vec<_> = ranges.iter().map(|range| range.partition.clone()).collect();
+        let mut awaited: BTreeSet<_> = ranges.iter().map(|range| range.partition.clone()).collect();
         let reader = Reader::new(client, ranges, options);
-        let is_reading = |name: &PartitionName| reader.is_reading(name);
-        let queues: BTreeMap<_, _> =
-            names.into_iter().filter(is_reading).map(|name| (name, VecDeque::new())).collect();
-        Self { reader, missing: queues.len(), queues, heads: BinaryHeap::new() }
+        awaited.retain(|partition| reader.is_reading(partition));
+        Self {
+            reader,
+            queues: BTreeMap::new(),
+            heads: BinaryHeap::new(),
+            awaited,
+            deleted: Vec::new(),
+        }
     }
 
     /// The next record; `None` at the end of all ranges.
     pub async fn next(&mut self) -> Result<Option<ConsumedRecord>, Error> {
-        while self.missing > 0 {
+        // A slow caller never waits for a fetch, and would not notice a signal.
+        tokio::task::consume_budget().await;
+
+        // While no record is queued, only the reader can decide that the ranges have ended.
+        while !self.awaited.is_empty() || self.heads.is_empty() {
             match self.reader.next().await? {
-                Some(Fetched::Records { partition, records, .. }) => self.add(&partition, records),
-                // The records before `to` have been deleted.
-                Some(Fetched::Reset { partition, .. }) => self.add(&partition, Vec::new()),
+                Some(Fetched::Records { partition, records, .. }) => self.add(partition, records),
+                Some(Fetched::Reset { partition, from, to }) => {
+                    if from < to {
+                        self.deleted.push(format!("{partition}: offsets {from} to {}", to - 1));
+                    }
+                    self.add(partition, Vec::new());
+                }
                 None => break,
             }
         }
+
         let Some(Reverse((_, partition))) = self.heads.pop() else { return Ok(None) };
-        let Some(queue) = self.queues.get_mut(&partition) else { return Ok(None) };
-        let record = queue.pop_front();
-        if let Some(next) = queue.front() {
-            self.heads.push(Reverse((next.record.timestamp.0, partition)));
-        } else if self.reader.is_reading(&partition) {
-            self.reader.set_paused(&partition, false);
-            self.missing += 1;
-        }
+        let record = self.queues.get_mut(&partition).and_then(VecDeque::pop_front);
+        assert!(record.is_some(), "each head is the first record of a queue");
+        self.schedule(partition);
         Ok(record)
     }
 
-    fn add(&mut self, partition: &PartitionName, records: Vec<ConsumedRecord>) {
-        let Some(queue) = self.queues.get_mut(partition) else { return };
-        let was_empty = queue.is_empty();
-        queue.extend(records);
-        let is_reading = self.reader.is_reading(partition);
-        match queue.front() {
-            Some(first) if was_empty => {
-                self.heads.push(Reverse((first.record.timestamp.0, partition.clone())));
-                self.missing -= 1;
-            }
-            None if !is_reading => self.missing -= 1,
-            _ => {}
+    /// Fails if records were deleted before the reader reached them.
+    pub fn check_complete(&self) -> Result<(), Failure> {
+        if self.deleted.is_empty() {
+            return Ok(());
         }
-        self.reader.set_paused(partition, !queue.is_empty());
+
+        let mut lines: Vec<String> = self.deleted.iter().take(NAMED_MAX).cloned().collect();
+        if self.deleted.len() > NAMED_MAX {
+            lines.push(format!("and {} more ranges", self.deleted.len() - NAMED_MAX));
+        }
+        let message = format!(
+            "the result is incomplete, because records were deleted before they were read\n  {}",
+            lines.join("\n  ")
+        );
+        Err(Failure::new(Exit::Partial, message).help(
+            "Retention or `chronik topic trim` has deleted them. Before a long export, raise \
+             retention.ms and retention.bytes of the topic.",
+        ))
+    }
+
+    fn add(&mut self, partition: PartitionName, records: Vec<ConsumedRecord>) {
+        let queue = self.queues.entry(partition.clone()).or_default();
+        let has_head = !queue.is_empty();
+        queue.extend(records);
+        self.reader.set_paused(&partition, true);
+        if !has_head {
+            self.awaited.remove(&partition);
+            self.schedule(partition);
+        }
+    }
+
+    /// Makes the next record of a partition its head, or fetches more records if its queue is empty.
+    fn schedule(&mut self, partition: PartitionName) {
+        if let Some(next) = self.queues.get(&partition).and_then(VecDeque::front) {
+            self.heads.push(Reverse((next.record.timestamp.0, partition)));
+        } else if self.reader.is_reading(&partition) {
+            self.reader.set_paused(&partition, false);
+            self.awaited.insert(partition);
+        }
     }
 }

@@ -22,7 +22,7 @@ use crate::{
 
 /// Checks the arguments before anything is read.
 pub(super) fn check(context: &Context, args: &ConsumeArgs) -> Result<()> {
-    let reason = if !args.all && args.to.is_none() {
+    let reason = if !args.is_bounded() {
         "needs an end: --all or --to"
     } else if args.topics.len() > 1 {
         "takes one topic"
@@ -89,6 +89,7 @@ impl Consumption<'_> {
         };
         let (mut export, mut counts) =
             (Export::new(Decoder::new(Columns::default(), TableMode::Append, latest)), [(0, 0); 2]);
+        let mut completeness = Ok(());
         for (pass, (rows, errors)) in counts.iter_mut().enumerate() {
             if pass > 0 {
                 export.write_to(io::stdout()).map_err(failed)?;
@@ -132,6 +133,8 @@ impl Consumption<'_> {
                 *errors += usize::from(export.add(&row, &mut found).map_err(failed)?);
                 *rows += 1;
             }
+            // The file is finished in any case, so that its rows are readable.
+            completeness = merge.check_complete();
         }
         io::Write::flush(&mut export.finish().map_err(failed)?)?;
         let [_, (rows, errors)] = counts;
@@ -141,6 +144,6 @@ impl Consumption<'_> {
             String::new()
         };
         self.context.output.note(&format!("Wrote {}{with_errors}.", plural(rows, "row")));
-        Ok(())
+        completeness
     }
 }

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use chronik_client::ConsumedRecord;
+use chronik_client::{ConsumedRecord, PartitionName};
 
 use super::{
     decode::{Converted, Decoding},
@@ -50,6 +50,13 @@ impl Sink {
     /// Whether the conditions select a record.
     pub async fn selects(&mut self, record: &ConsumedRecord) -> Result<bool> {
         Ok(self.select(record, RecordPrinter::flush).await?.is_some())
+    }
+
+    /// Reports that a read without an end continues at another offset.
+    pub fn note_reset(&self, partition: &PartitionName, from: i64, to: i64) {
+        let text =
+            format!("{partition}: offset {from} does not exist any more; continuing at {to}");
+        self.output.note(&text);
     }
 
     /// The decoded record with the message about it, if it is selected.

@@ -392,15 +392,17 @@ async fn read_one(view: &View, partition: &PartitionName, offset: i64) -> Result
     let mut reader = Reader::new(client, vec![range], ReadOptions::default());
     let next = async {
         loop {
-            match reader.next().await? {
-                Some(Fetched::Records { records, .. }) => {
+            match reader.next().await {
+                Ok(Some(Fetched::Records { records, .. })) => {
                     if let Some(found) = records.into_iter().find(|record| record.offset == offset)
                     {
                         return Ok(Some(found));
                     }
                 }
                 // The offset does not exist.
-                Some(Fetched::Reset { .. }) | None => return Ok(None),
+                Ok(Some(Fetched::Reset { .. }) | None)
+                | Err(chronik_client::Error::EndedEarly { .. }) => return Ok(None),
+                Err(error) => return Err(error.into()),
             }
         }
     };

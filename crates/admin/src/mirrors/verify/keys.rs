@@ -132,9 +132,9 @@ async fn read(
         let next = tokio::time::timeout(STALL, reader.next()).await.map_err(|_| side.stalled())?;
         match next.map_err(|error| side.locate(error))? {
             Some(Fetched::Records { records, .. }) => records.iter().for_each(&mut visit),
-            Some(Fetched::Reset { from, to, .. }) if to > from => {}
-            // The log is truncated, so its keys differ.
-            Some(Fetched::Reset { .. }) | None => return Ok(()),
+            // Retention has deleted the first records.
+            Some(Fetched::Reset { .. }) => {}
+            None => return Ok(()),
         }
     }
 }
