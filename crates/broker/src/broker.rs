@@ -19,6 +19,7 @@ use tokio::sync::Semaphore;
 use crate::authentication::scram_sessions::ScramSessions;
 use crate::authentication::token_keys::ProviderKeys;
 use crate::fetch_sessions::FetchSessions;
+use crate::first_batches::RejectedFirstBatches;
 use crate::librdkafka::{CoordinatorSearches, LostBrokers};
 use crate::producer_ids::ProducerIds;
 use crate::request::context::RequestContext;
@@ -37,6 +38,7 @@ pub(crate) struct Broker {
     pub pattern_slots: Arc<Semaphore>,
     pub fetch_sessions: FetchSessions,
     pub producer_ids: ProducerIds,
+    pub rejected_first_batches: RejectedFirstBatches,
     pub lost_brokers: LostBrokers,
     pub coordinator_searches: CoordinatorSearches,
     pub scram_sessions: ScramSessions,
@@ -86,6 +88,7 @@ impl Broker {
             pattern_slots: Arc::new(Semaphore::new(PATTERN_THREADS_MAX)),
             fetch_sessions: FetchSessions::new(options.fetch_session_slots),
             producer_ids: ProducerIds::default(),
+            rejected_first_batches: RejectedFirstBatches::default(),
             lost_brokers: LostBrokers::new(options.node_id, core.now()),
             coordinator_searches: CoordinatorSearches::new(has_records.then(|| core.now())),
             scram_sessions: ScramSessions::default(),

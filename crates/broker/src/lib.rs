@@ -17,6 +17,7 @@ mod authentication;
 mod authorization;
 mod broker;
 mod fetch_sessions;
+mod first_batches;
 #[doc(hidden)]
 pub mod fuzzing;
 mod librdkafka;

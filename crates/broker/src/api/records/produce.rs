@@ -39,6 +39,7 @@ use chronik_security::quota::Quota;
 use chronik_types::{Acks, ErrorCode, Monotonic, TopicId, TopicPartition};
 use response::{Appended, PartitionOutcome, RejectedAppend, RequestedTopic, response};
 
+use crate::first_batches::SentBatch;
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
 use crate::request::quotas::millis;
@@ -95,7 +96,7 @@ pub(crate) async fn handle(
     let needs_no_response = matches!(acks, Ok(Acks::None));
     let is_transactional = transactional_id.is_some();
     let params = acks.map(|acks| AppendParams { acks, is_transactional, deadline });
-    let outcomes = append_all(ctx, &params, batches, buffer).await;
+    let outcomes = append_all(ctx, &params, &topics, batches, buffer).await;
     ctx.phase_ended(Phase::Append);
     drop(memory);
     if needs_no_response {
@@ -197,13 +198,26 @@ fn range_within(whole: &[u8], part: &[u8]) -> Option<Range<usize>> {
 async fn append_all(
     ctx: &RequestContext,
     params: &Result<AppendParams, RequestError>,
+    topics: &[RequestedTopic],
     batches: Vec<PartitionBatch>,
     mut buffer: BytesMut,
 ) -> Vec<PartitionOutcome> {
     let mut consumed = 0;
     let mut outcomes = Vec::with_capacity(batches.len());
-    for PartitionBatch { topic, index, range, partition } in batches {
+    for PartitionBatch { topic, index, range, mut partition } in batches {
         let batch = range.and_then(|range| split_out(&mut buffer, &mut consumed, range));
+        if let Some((topic, bytes)) = topics.get(topic).zip(batch.as_deref()) {
+            let sent =
+                SentBatch { topic_name: &topic.name, topic_id: topic.id, partition: index, bytes };
+            let first_batches = &ctx.broker.rejected_first_batches;
+            match &partition {
+                Err(error) => first_batches.remember(sent, error.code, ctx.received),
+                Ok(_) if first_batches.admits(sent, ctx.received) => {}
+                // Every client repeats a batch after this error, and keeps the order.
+                Ok(_) => partition = Err(ErrorCode::NotLeaderOrFollower.into()),
+            }
+        }
+
         let result = match (partition, params) {
             (Err(error), _) => Err(error.into()),
             (Ok(_), Err(error)) => Err(error.clone().into()),

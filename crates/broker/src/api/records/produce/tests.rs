@@ -85,3 +85,41 @@ async fn a_request_that_waits_for_capacity_ends_with_the_leadership() {
     drop(permits);
     cluster.stop().await;
 }
+
+pub(crate) fn sequenced(producer: i64, sequence: i32) -> Bytes {
+    let mut builder =
+        BatchBuilder::new().producer(ProducerId(producer), ProducerEpoch(0), sequence);
+    builder.append(Timestamp(1), None, Some(b"value"), &[]).unwrap();
+    builder.build().unwrap().freeze()
+}
+
+#[tokio::test]
+async fn a_batch_does_not_overtake_a_first_one_that_arrived_before_the_topic() {
+    let cluster = Cluster::start(1, Duration::from_secs(30)).await;
+    let produce = async |producer, sequence| {
+        let records = Records::Chunks(vec![sequenced(producer, sequence)]);
+        let request = ProduceRequest {
+            transactional_id: None,
+            acks: -1,
+            timeout_ms: 20_000,
+            topic_data: vec![TopicProduceData {
+                name: "orders".into(),
+                partition_data: vec![PartitionProduceData { index: 0, records }],
+                ..Default::default()
+            }],
+        };
+        let frame = send(cluster.broker(1), VERSION, &request).await.expect("a response");
+        let (_, response) = decode_response::<ProduceRequest<'_>>(&frame, VERSION).unwrap();
+        ErrorCode::from_code(response.responses[0].partition_responses[0].error_code).unwrap()
+    };
+    assert_eq!(produce(7, 0).await, ErrorCode::UnknownTopicOrPartition);
+    assert_eq!(produce(8, 50).await, ErrorCode::UnknownTopicOrPartition);
+
+    cluster.create_topic("orders", 1, &[1]);
+    assert_eq!(produce(7, 1).await, ErrorCode::NotLeaderOrFollower);
+    // This producer has written to an earlier topic of the same name.
+    assert_eq!(produce(8, 50).await, ErrorCode::None);
+    assert_eq!(produce(7, 0).await, ErrorCode::None);
+    assert_eq!(produce(7, 1).await, ErrorCode::None);
+    cluster.stop().await;
+}
