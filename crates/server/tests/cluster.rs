@@ -264,3 +264,23 @@ fn clients_cannot_bypass_their_login_through_the_controller_listener() {
         cluster.stop().await;
     });
 }
+
+#[test]
+fn the_metadata_request_that_creates_a_topic_returns_its_leaders() {
+    multi_threaded(async {
+        for acks in ["metadata.acks=quorum", "metadata.acks=leader"] {
+            let cluster = Cluster::start(3, &[acks, "num.partitions=2"]).await;
+            let topic = MetadataRequestTopic { name: Some("new".into()), ..Default::default() };
+            let request = MetadataRequest { topics: Some(vec![topic]), ..Default::default() };
+
+            // One node creates the topic, and the others find that it exists.
+            let calls = cluster.nodes().map(|node| node.call(12, &request));
+            for response in futures_util::future::join_all(calls).await {
+                let partitions = &response.topics[0].partitions;
+                let led = partitions.iter().filter(|partition| partition.leader_id > 0);
+                assert_eq!(led.count(), 2, "{acks}: {response:?}");
+            }
+            cluster.stop().await;
+        }
+    });
+}

@@ -243,3 +243,16 @@ test('the cluster describes itself', DEADLINE, () =>
     assert.equal(clusterId.length, 22)
     assert.ok(controller >= 1 && controller <= BROKERS.length)
   }))
+
+// Kafka reports the topic as unknown while it creates it, and the subscription fails.
+test('the first subscription to a missing topic succeeds', { ...DEADLINE, skip: process.env.TARGET === 'kafka' }, async () => {
+  const topic = unique('missing')
+  const consumer = kafka.consumer({ groupId: topic })
+  await consumer.connect()
+  try {
+    await consumer.subscribe({ topics: [topic] })
+  } finally {
+    await consumer.disconnect()
+  }
+  await withAdmin(admin => eventually(async () => (await admin.listTopics()).includes(topic), `the topic ${topic}`))
+})

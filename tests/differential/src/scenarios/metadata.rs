@@ -4,7 +4,7 @@ use chronik_protocol::api::ApiKey;
 use chronik_protocol::messages::*;
 use chronik_types::Uuid;
 
-use super::setup::{await_partitions, brief, metadata_of, topic, versions};
+use super::setup::{await_partitions, brief, coordinator, metadata_of, topic, versions};
 use crate::session::{Failure, Session};
 
 fn named(name: &'static str) -> MetadataRequestTopic<'static> {
@@ -18,6 +18,8 @@ fn of(topics: Vec<MetadataRequestTopic<'static>>) -> MetadataRequest<'static> {
 /// Known and unknown topics by name and ID, and automatic creation.
 pub fn topics(s: &mut Session) -> Result<(), Failure> {
     let id = topic(s, "asked", 2, &[])?;
+    // Otherwise it would depend on other scenarios whether `__consumer_offsets` exists.
+    coordinator(s, "asked")?;
     let long: &'static str = Box::leak("x".repeat(250).into_boxed_str());
     for version in versions(ApiKey::Metadata) {
         let mut ask = |label: &str, request: &MetadataRequest<'_>| {

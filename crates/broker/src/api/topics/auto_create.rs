@@ -1,19 +1,42 @@
 //! Creation of the topics that a client names.
 
+use std::time::Duration;
+
 use chronik_config_keys::SCHEMA_REGISTRY_MANAGED;
-use chronik_controller::{CreateTopics, Request};
+use chronik_controller::{CreateTopics, Request, Response};
 use chronik_core::controller::auto_create::{
     AUTO_CREATE_TIMEOUT, internal_topic, log_failures, with_defaults,
 };
+use chronik_types::ErrorCode;
 use chronik_types::internal_topics::{
     AUDIT, CONSUMER_OFFSETS, HISTORY, SCHEMAS, SHARE_GROUP_STATE, TRANSACTION_STATE,
 };
 
+use crate::api::topics::topic_view::TopicView;
 use crate::request::context::RequestContext;
 
-/// Creates topics that a client requested by name, with the defaults of the broker. Errors are only logged,
-/// because the client retries its request.
+/// The longest wait for the commit of a creation that the controller has accepted.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Creates topics that a client requested by name, and waits briefly until they have leaders.
 pub(crate) async fn auto_create(ctx: &RequestContext, names: Vec<String>) {
+    let view = TopicView::of(&ctx.broker);
+    let (mut accepted, absent): (Vec<String>, Vec<String>) =
+        names.into_iter().partition(|name| view.topics().topic_named(name).is_some());
+    if !absent.is_empty() {
+        accepted.extend(create(ctx, absent).await);
+    }
+
+    // With `metadata.acks=leader`, the response precedes the commit, and only committed topics have leaders.
+    let mut committed = ctx.broker.committed.clone();
+    let all_committed = committed
+        .wait_for(|state| accepted.iter().all(|name| state.image.topic_named(name).is_some()));
+    let _ = tokio::time::timeout(COMMIT_TIMEOUT, all_committed).await;
+}
+
+/// Creates topics with the defaults of the broker, and returns those that the controller has now. Errors are
+/// only logged, because the client retries its request.
+async fn create(ctx: &RequestContext, names: Vec<String>) -> Vec<String> {
     let broker = &ctx.broker;
     let mut topics = Vec::with_capacity(names.len());
     for name in names {
@@ -33,5 +56,16 @@ pub(crate) async fn auto_create(ctx: &RequestContext, names: Vec<String>) {
     // The client sends its request again, so exceeding the quota can be an error.
     let change = CreateTopics { topics, validate_only: false, client: ctx.mutating_client(0) };
     let deadline = broker.after(AUTO_CREATE_TIMEOUT);
-    log_failures(ctx.send_limited(Request::CreateTopics(change), deadline).await.0);
+    let (response, _) = ctx.send_limited(Request::CreateTopics(change), deadline).await;
+
+    let mut accepted = Vec::new();
+    if let Ok(Response::CreateTopics(Ok(results))) = &response {
+        let existing = results.iter().filter(|topic| match &topic.result {
+            Ok(_) => true,
+            Err(error) => error.code == ErrorCode::TopicAlreadyExists,
+        });
+        accepted.extend(existing.map(|topic| topic.name.clone()));
+    }
+    log_failures(response);
+    accepted
 }

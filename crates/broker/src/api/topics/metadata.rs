@@ -45,7 +45,7 @@ pub(crate) async fn handle<'r>(
         return topic_ids_not_supported(topics);
     }
     ctx.await_pending_failover().await;
-    let view = TopicView::of(broker);
+    let mut view = TopicView::of(broker);
     let all = match &request.topics {
         None => true,
         // Version 0 has no null list; its empty list requests all topics.
@@ -61,7 +61,15 @@ pub(crate) async fn handle<'r>(
     } else {
         let requested = request.topics.unwrap_or_default();
         let create = request.allow_auto_topic_creation && broker.options.auto_create_topics;
-        named(broker, ctx, &view, requested, create).await
+        let mut topics = named(broker, ctx, &view, &requested);
+        let missing = missing_names(&topics, &view.committed);
+        if create && !missing.is_empty() {
+            // Kafka reports such a topic as unknown, which ends the first subscription of kafkajs.
+            auto_create::auto_create(ctx, missing).await;
+            view = TopicView::of(broker);
+            topics = named(broker, ctx, &view, &requested);
+        }
+        topics
     };
     let topics = topics
         .into_iter()
@@ -127,15 +135,13 @@ fn brokers(
         .collect()
 }
 
-async fn named<'r>(
+fn named<'r>(
     broker: &Arc<Broker>,
     ctx: &RequestContext,
     view: &TopicView,
-    requested: Vec<MetadataRequestTopic<'r>>,
-    create: bool,
+    requested: &[MetadataRequestTopic<'r>],
 ) -> Vec<MetadataResponseTopic<'r>> {
     let mut topics = Vec::with_capacity(requested.len());
-    let mut missing = Vec::new();
     let mut seen = HashSet::new();
     for topic in requested {
         let id = TopicId(topic.topic_id);
@@ -150,11 +156,10 @@ async fn named<'r>(
         if !seen.insert((known, unknown_name)) {
             continue;
         }
-        topics.push(match (found, topic.name) {
+        topics.push(match (found, topic.name.clone()) {
             (Some(topic), _) => present(broker, ctx, view, topic),
             (None, Some(name)) if !by_id => {
                 let code = if validate_topic_name(&name).is_ok() {
-                    missing.push(name.to_string());
                     ErrorCode::UnknownTopicOrPartition
                 } else {
                     ErrorCode::InvalidTopicException
@@ -164,11 +169,15 @@ async fn named<'r>(
             (None, _) => absent(None, id.0, ErrorCode::UnknownTopicId),
         });
     }
-    if create && !missing.is_empty() {
-        // As in Kafka, this response still reports an unknown topic. The client retries.
-        auto_create::auto_create(ctx, missing).await;
-    }
     topics
+}
+
+/// The valid names that no committed topic has. Another request can be creating such a topic already.
+fn missing_names(topics: &[MetadataResponseTopic<'_>], committed: &MetadataImage) -> Vec<String> {
+    let invalid = ErrorCode::InvalidTopicException.code();
+    let valid = topics.iter().filter(|topic| topic.error_code != invalid);
+    let names = valid.filter_map(|topic| topic.name.as_deref());
+    names.filter(|name| committed.topic_named(name).is_none()).map(str::to_owned).collect()
 }
 
 fn absent(
