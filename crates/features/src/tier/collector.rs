@@ -49,6 +49,17 @@ pub(super) async fn run(tier: &Tier) {
             tokio::time::sleep(interval).await;
             // An operator can have put objects back, and a leader can have replaced them.
             for pointer in tier.objects.damaged(&tier.core.image()) {
+                // During a repair, this check could read the replaced list, and note all its offsets as
+                // damaged again. `tier give-up` would then name intact records as lost.
+                let led = tier.led.get(pointer.tp());
+                let _round = match &led {
+                    Some(led) => Some(led.round.lock().await),
+                    None => None,
+                };
+                let Some(pointer) = tier.core.image().pointer(pointer.tp()).cloned() else {
+                    continue;
+                };
+
                 // The failed request is a cause of its own.
                 let _ = verify::check(tier, &pointer).await;
             }
