@@ -106,7 +106,7 @@ fn sealed(data: &[u8]) -> Vec<u8> {
     batch[..LENGTH_AT].fill(0);
     batch[LENGTH_AT..LENGTH_AT + 4].copy_from_slice(&length.to_be_bytes());
     batch[MAGIC_AT] = 2;
-    let crc = crc_fast::crc32_iscsi(&batch[COVERED_FROM..]);
+    let crc = chronik_types::crc32c(&batch[COVERED_FROM..]);
     batch[CRC_AT..COVERED_FROM].copy_from_slice(&crc.to_be_bytes());
     batch
 }

@@ -1,26 +1,18 @@
 //! CRC-32C: the checksum of record batches and of the journal.
 
-use crc_fast::{CrcAlgorithm, Digest, checksum_combine, crc32_iscsi};
+pub use chronik_types::crc32c;
+use chronik_types::{crc32c_combined, crc32c_of_parts};
 
 /// Bytes of a batch before the part that its CRC covers; the last four are the CRC.
 const BATCH_PREFIX_BYTES: usize = 21;
 /// Batch size from which combining CRCs is cheaper than computing one.
 const COMBINE_BYTES_MIN: usize = 768 << 10;
 
-/// CRC-32C of `bytes`.
-#[must_use]
-pub fn crc32c(bytes: &[u8]) -> u32 {
-    crc32_iscsi(bytes)
-}
-
 /// CRC-32C of the eight bytes of `salt` and `bytes`. The salt rejects data of an earlier use of the
 /// file, and data that a client crafted.
 #[must_use]
 pub fn salted(salt: u64, bytes: &[u8]) -> u32 {
-    let mut digest = Digest::new(CrcAlgorithm::Crc32Iscsi);
-    digest.update(&salt.to_le_bytes());
-    digest.update(bytes);
-    u32::try_from(digest.finalize()).unwrap_or(0)
+    crc32c_of_parts(&mut [&salt.to_le_bytes(), bytes].into_iter())
 }
 
 /// CRC-32C of a whole record batch, derived from the batch's own, verified CRC; `None` when
@@ -32,9 +24,7 @@ pub fn batch_crc(batch: &[u8]) -> Option<u32> {
     }
     let (prefix, rest) = batch.split_at_checked(BATCH_PREFIX_BYTES)?;
     let own = prefix.last_chunk::<4>().map(|bytes| u32::from_be_bytes(*bytes))?;
-    let algorithm = CrcAlgorithm::Crc32Iscsi;
-    let whole = checksum_combine(algorithm, crc32c(prefix).into(), own.into(), rest.len() as u64);
-    u32::try_from(whole).ok()
+    Some(crc32c_combined(crc32c(prefix), own, rest.len() as u64))
 }
 
 #[cfg(test)]

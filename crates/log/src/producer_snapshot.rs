@@ -70,7 +70,7 @@ pub(crate) fn encode_kafka(producers: &Producers) -> Vec<u8> {
 
 fn framed(body: &[u8]) -> Vec<u8> {
     let mut bytes = VERSION.to_be_bytes().to_vec();
-    bytes.extend_from_slice(&crc_fast::crc32_iscsi(body).to_be_bytes());
+    bytes.extend_from_slice(&chronik_types::crc32c(body).to_be_bytes());
     bytes.extend_from_slice(body);
     bytes
 }
@@ -104,7 +104,7 @@ fn check_version(bytes: &[u8]) -> Result<(), NewerFormat> {
     let version = u32::try_from(i16::from_be_bytes([high, low])).unwrap_or(0);
     match NewerFormat::check("the producer snapshot", version, VERSION as u32) {
         Err(newer)
-            if *crc == crc_fast::crc32_iscsi(body).to_be_bytes()
+            if *crc == chronik_types::crc32c(body).to_be_bytes()
                 && decode(&framed(body)).is_err() =>
         {
             Err(newer)
@@ -120,7 +120,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Producers, &'static str> {
         return Err("unsupported version of the producer snapshot");
     }
     let crc = u32::from_be_bytes(fields.take()?);
-    if crc != crc_fast::crc32_iscsi(fields.rest) {
+    if crc != chronik_types::crc32c(fields.rest) {
         return Err("the checksum of the producer snapshot is wrong");
     }
     let count = fields.i32()?;

@@ -3,7 +3,7 @@
 //! **Not here:** reading frames from a socket (`frame_reader`); writing them (`frame_writer`).
 
 use bytes::{BufMut, Bytes, BytesMut};
-use crc_fast::{CrcAlgorithm, Digest, crc32_iscsi};
+use chronik_types::{crc32c, crc32c_of_parts};
 
 use crate::Message;
 
@@ -104,7 +104,7 @@ impl FrameHeader {
     /// Verifies the checksum of `frame`, which has the length of this header.
     pub(crate) fn check(&self, frame: &[u8]) -> Result<(), FrameError> {
         let covered = frame.get(CRC_START..).unwrap_or_default();
-        if crc32_iscsi(covered) == self.crc { Ok(()) } else { Err(FrameError::Checksum) }
+        if crc32c(covered) == self.crc { Ok(()) } else { Err(FrameError::Checksum) }
     }
 }
 
@@ -188,10 +188,7 @@ impl EncodedFrame {
 
 fn checksum(first: &[u8], parts: &[Bytes]) -> u32 {
     if parts.is_empty() {
-        return crc32_iscsi(first);
+        return crc32c(first);
     }
-    let mut digest = Digest::new(CrcAlgorithm::Crc32Iscsi);
-    digest.update(first);
-    parts.iter().for_each(|part| digest.update(part));
-    u32::try_from(digest.finalize()).unwrap_or(0)
+    crc32c_of_parts(&mut std::iter::once(first).chain(parts.iter().map(|part| &part[..])))
 }

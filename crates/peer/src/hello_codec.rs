@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use chronik_protocol::api::INTERNAL_API_KEY;
+use chronik_types::crc32c;
 use chronik_types::{BrokerId, DirectoryId, Uuid};
-use crc_fast::crc32_iscsi;
 use prost::Message as _;
 
 use crate::{
@@ -232,7 +232,7 @@ fn envelope(fields: &impl prost::Message) -> Bytes {
     bytes.put_i16(ENVELOPE_VERSION);
     bytes.put_u32(0);
     bytes.put_slice(MAGIC);
-    bytes.put_u32(crc32_iscsi(&contents));
+    bytes.put_u32(crc32c(&contents));
     bytes.put_slice(&contents);
     bytes.freeze()
 }
@@ -260,7 +260,7 @@ pub(crate) fn take_envelope(read: &mut BytesMut) -> Result<Option<Bytes>, HelloE
         return Err(HelloError::UnknownProtocol);
     }
     let crc = bytes.try_get_u32().unwrap_or_default();
-    if crc != crc32_iscsi(bytes) {
+    if crc != crc32c(bytes) {
         return Err(HelloError::Checksum);
     }
     let contents = Bytes::copy_from_slice(bytes);

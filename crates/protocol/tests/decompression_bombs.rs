@@ -107,7 +107,7 @@ fn batch_around(codec: CompressionType, records: &[u8]) -> BytesMut {
     let length = batch.len() as i32 - 12;
     batch[8..12].copy_from_slice(&length.to_be_bytes());
     batch[21..23].copy_from_slice(&i16::from(codec.id()).to_be_bytes());
-    let crc = crc_fast::crc32_iscsi(&batch[21..]);
+    let crc = chronik_types::crc32c(&batch[21..]);
     batch[17..21].copy_from_slice(&crc.to_be_bytes());
     batch
 }

@@ -104,7 +104,8 @@ impl SnapshotFiles {
                 Err(error) => return Err(error),
             };
             let parts = bytes.split_last_chunk::<4>();
-            let is_intact = parts.is_some_and(|(body, sum)| crc(body) == u32::from_be_bytes(*sum));
+            let is_intact = parts
+                .is_some_and(|(body, sum)| chronik_types::crc32c(body) == u32::from_be_bytes(*sum));
             let damage = Damage { file, segment: Offset::ZERO, position: 0, offsets };
             Ok((bytes.len() as u64, (!is_intact).then_some(damage)))
         })
@@ -252,11 +253,6 @@ fn list(env: &Env, dir: &Path) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-fn crc(bytes: &[u8]) -> u32 {
-    let sum = crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32Iscsi, bytes);
-    u32::try_from(sum).unwrap_or_default()
-}
-
 fn encode(snapshot: &Snapshot) -> Vec<u8> {
     let meta = &snapshot.meta;
     let membership_log_id = meta.last_membership.log_id();
@@ -278,7 +274,7 @@ fn encode(snapshot: &Snapshot) -> Vec<u8> {
         out.put_slice(&chunk);
     }
     out.put_u32(0);
-    let sum = crc(&out);
+    let sum = chronik_types::crc32c(&out);
     out.put_u32(sum);
     out.into()
 }
@@ -287,7 +283,7 @@ fn decode(mut bytes: Bytes) -> Result<Snapshot, DecodeError> {
     let body_len =
         bytes.len().checked_sub(4).ok_or_else(|| DecodeError::corrupt("the file is too short"))?;
     let mut tail = bytes.split_off(body_len);
-    if tail.get_u32() != crc(&bytes) {
+    if tail.get_u32() != chronik_types::crc32c(&bytes) {
         return Err(DecodeError::corrupt("the checksum does not match"));
     }
     let magic = bytes.try_get_u64().map_err(DecodeError::corrupt)?;

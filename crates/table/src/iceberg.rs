@@ -135,7 +135,7 @@ impl State {
         }
         self.metadata.expire(now_ms);
         let bytes = serde_json::to_vec(&self.metadata)?;
-        let metadata_file = namer.next(FileType::Metadata, crc_fast::crc32_iscsi(&bytes), 0);
+        let metadata_file = namer.next(FileType::Metadata, chronik_types::crc32c(&bytes), 0);
         files.push((metadata_file.clone(), bytes.into()));
         let [data, deletes] =
             [Content::Data, Content::Deletes].map(|content| Totals::of(self.files(content)));
@@ -200,7 +200,7 @@ impl State {
             snapshot_id,
             sequence,
         );
-        let name = namer.next(FileType::Avro, crc_fast::crc32_iscsi(&list), 0);
+        let name = namer.next(FileType::Avro, chronik_types::crc32c(&list), 0);
         let [data, deletes] =
             [Content::Data, Content::Deletes].map(|content| Totals::of(self.files(content)));
         let counts = [

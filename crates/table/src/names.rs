@@ -141,6 +141,6 @@ impl Namer {
 /// Checks the bytes that the CRC in a name covers.
 pub(crate) fn check(name: &str, bytes: &[u8]) -> crate::Result<()> {
     let is_intact =
-        FileName::parse(name).is_some_and(|name| name.crc == crc_fast::crc32_iscsi(bytes));
+        FileName::parse(name).is_some_and(|name| name.crc == chronik_types::crc32c(bytes));
     if is_intact { Ok(()) } else { Err(crate::Error::Checksum) }
 }

@@ -47,7 +47,7 @@ impl Catalog {
         let header = Header { defaults: self.defaults.clone() }.encode_to_vec();
         let mut head = [&MAGIC[..], &[FORMAT]].concat();
         head.put_u32_le(u32::try_from(header.len()).unwrap_or(u32::MAX));
-        head.put_u32_le(crc_fast::crc32_iscsi(&header));
+        head.put_u32_le(chronik_types::crc32c(&header));
         head.extend(header);
         std::iter::once(head.into()).chain(snapshot::write(&image)).collect()
     }
@@ -72,7 +72,7 @@ fn read_header(bytes: &[u8]) -> Result<(ConfigMap, &[u8]), Damage> {
     let (crc, rest) = rest.split_first_chunk().ok_or(Damage::Short)?;
     let (header, rest) =
         rest.split_at_checked(u32::from_le_bytes(*length) as usize).ok_or(Damage::Short)?;
-    if crc_fast::crc32_iscsi(header) != u32::from_le_bytes(*crc) {
+    if chronik_types::crc32c(header) != u32::from_le_bytes(*crc) {
         return Err(Damage::Checksum);
     }
     Ok((Header::decode(header).map_err(|_| Damage::Malformed)?.defaults, rest))

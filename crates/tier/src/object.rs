@@ -83,7 +83,7 @@ impl Block {
         let check = |block: &Self| {
             let length = usize::try_from(block.bytes).ok().filter(|length| *length <= bytes.len());
             let own = bytes.split_to(length.ok_or(Damage::Short)?);
-            let is_intact = crc_fast::crc32_iscsi(&own) == block.crc || mutations::skip_block_crc();
+            let is_intact = chronik_types::crc32c(&own) == block.crc || mutations::skip_block_crc();
             if is_intact { Ok(own) } else { Err(Damage::Checksum) }
         };
         blocks.iter().map(check).collect()
@@ -172,7 +172,7 @@ impl Trailer {
     /// If they are not the trailer of this object.
     pub fn read(object: &TierObject, bytes: &[u8]) -> Result<Self, Damage> {
         let bytes = bytes.get(..object.trailer_bytes as usize).ok_or(Damage::Short)?;
-        if crc_fast::crc32_iscsi(bytes) != object.trailer_crc {
+        if chronik_types::crc32c(bytes) != object.trailer_crc {
             return Err(Damage::Checksum);
         }
         let (message, [.., format]) =
@@ -211,7 +211,7 @@ impl Trailer {
     pub fn identify(named: TierObject, position: u64, bytes: &[u8]) -> Result<TierObject, Damage> {
         let (trailer_bytes, trailer_crc) = (
             u32::try_from(bytes.len()).map_err(|_| Damage::Malformed)?,
-            crc_fast::crc32_iscsi(bytes),
+            chronik_types::crc32c(bytes),
         );
         let named =
             TierObject { trailer_position: position, trailer_bytes, trailer_crc, end: 0, ..named };
@@ -306,7 +306,7 @@ impl ObjectBuilder {
             }
         }
         let (position, bytes, crc) =
-            (self.bytes(), block.len() as u64, crc_fast::crc32_iscsi(&block));
+            (self.bytes(), block.len() as u64, chronik_types::crc32c(&block));
         self.blocks.push(Block {
             first,
             end: self.offsets.end,
@@ -358,7 +358,7 @@ impl ObjectBuilder {
         let object = TierObject {
             trailer_position: bytes,
             trailer_bytes: u32::try_from(encoded.len()).unwrap_or(u32::MAX),
-            trailer_crc: crc_fast::crc32_iscsi(&encoded),
+            trailer_crc: chronik_types::crc32c(&encoded),
             first,
             end,
             bytes,

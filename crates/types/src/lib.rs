@@ -1,10 +1,11 @@
 //! Basic types shared by all crates: offsets, epochs, ids, error codes, time.
 //!
-//! The crate has no logic beyond ordering and checked arithmetic, no I/O, and no dependency on
+//! The crate has no logic beyond ordering, checked arithmetic and CRC-32C, no I/O, and no dependency on
 //! other crates of the workspace. Each kind of number has its own type, so that the compiler
 //! rejects a leader epoch where an offset is expected.
 
 mod acks;
+mod crc;
 mod epoch;
 mod error_code;
 mod host_port;
@@ -20,6 +21,7 @@ mod transaction;
 mod uuid;
 
 pub use acks::{Acks, InvalidAcks};
+pub use crc::{crc32c, crc32c_combined, crc32c_of_parts};
 pub use epoch::{BrokerEpoch, LeaderEpoch, ProducerEpoch};
 pub use error_code::ErrorCode;
 pub use host_port::HostPort;

@@ -17,7 +17,7 @@ const METADATA: &str = "partition.metadata";
 fn newer_snapshot(bytes: &mut Vec<u8>) {
     bytes[1] += 1;
     bytes.push(0);
-    let crc = crc_fast::crc32_iscsi(&bytes[6..]);
+    let crc = chronik_types::crc32c(&bytes[6..]);
     bytes[2..6].copy_from_slice(&crc.to_be_bytes());
 }
 

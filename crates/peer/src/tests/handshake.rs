@@ -170,7 +170,7 @@ fn the_encoding_matches_the_documented_format() {
     let mut golden = vec![0, 0, 0, u8::try_from(20 + contents.len()).unwrap()]; // length
     golden.extend([0x43, 0x48, 0, 1, 0, 0, 0, 0]); // API key, version, correlation id
     golden.extend(b"CHRONIKP");
-    golden.extend(crc_fast::crc32_iscsi(&contents).to_be_bytes());
+    golden.extend(chronik_types::crc32c(&contents).to_be_bytes());
     golden.extend(contents);
     let hello = Hello {
         versions: VersionRange { min: 1, max: 1 },

@@ -342,7 +342,7 @@ pub fn verify_crc(batch: &[u8]) -> Result<(), BatchError> {
 
 /// The CRC-32C (Castagnoli) of the bytes that the CRC field covers.
 pub(crate) fn compute_crc(batch: &[u8]) -> u32 {
-    crc_fast::crc32_iscsi(batch.get(field::ATTRIBUTES..).unwrap_or_default())
+    chronik_types::crc32c(batch.get(field::ATTRIBUTES..).unwrap_or_default())
 }
 
 /// Iterates over the batches in `bytes`. Ignores a partial batch at the end. The iterator ends after

@@ -39,7 +39,7 @@ fn damaged(at: usize, byte: u8) -> Vec<u8> {
 
 fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
     let (body, checksum) = bytes.split_last_chunk_mut::<4>().unwrap();
-    *checksum = crc_fast::crc32_iscsi(body).to_be_bytes();
+    *checksum = chronik_types::crc32c(body).to_be_bytes();
     bytes
 }
 

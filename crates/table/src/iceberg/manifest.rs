@@ -213,7 +213,7 @@ impl Manifest {
             ("content", if content == Content::Data { "data" } else { "deletes" }.to_owned()),
         ];
         let bytes = out.into_file(entries.len(), &header);
-        let name = namer.next(FileType::Avro, crc_fast::crc32_iscsi(&bytes), 0);
+        let name = namer.next(FileType::Avro, chronik_types::crc32c(&bytes), 0);
         let file = ManifestFile {
             name,
             bytes: bytes.len() as u64,

@@ -157,7 +157,7 @@ impl Stored {
         let chunk = of_group.columns().get(column).ok_or(Error::Malformed)?;
         let (range, at) = (range_of(chunk), 8 * (group * of_group.num_columns() + column));
         let bytes = self.part(&range).ok_or(Error::Checksum)?;
-        if self.checksums.get(at..at + 8) != Some(&format!("{:08x}", crc_fast::crc32_iscsi(&bytes)))
+        if self.checksums.get(at..at + 8) != Some(&format!("{:08x}", chronik_types::crc32c(&bytes)))
         {
             return Err(Error::Checksum);
         }

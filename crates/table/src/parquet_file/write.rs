@@ -250,7 +250,7 @@ pub(crate) fn finish(mut file: SerializedFileWriter<Vec<u8>>) -> Result<Finished
         let (start, length) = chunk.byte_range();
         let bytes =
             file.inner().get(start as usize..(start + length) as usize).ok_or(Error::Malformed)?;
-        checksums += &format!("{:08x}", crc_fast::crc32_iscsi(bytes));
+        checksums += &format!("{:08x}", chronik_types::crc32c(bytes));
     }
     let rows = groups.iter().map(|group| group.num_rows().cast_unsigned()).sum();
     let of_column = |index: usize| {
@@ -262,7 +262,7 @@ pub(crate) fn finish(mut file: SerializedFileWriter<Vec<u8>>) -> Result<Finished
     bytes.shrink_to_fit();
     let footer = footer_bytes(&bytes)
         .and_then(|length| bytes.get(bytes.len().checked_sub(length as usize)?..));
-    let crc = crc_fast::crc32_iscsi(footer.ok_or(Error::Malformed)?);
+    let crc = chronik_types::crc32c(footer.ok_or(Error::Malformed)?);
     Ok(Finished { bytes: bytes.into(), crc, rows, stats })
 }
 
