@@ -9,6 +9,7 @@ use chronik_protocol::{
 };
 use chronik_security::sasl::ClientCredentials;
 use chronik_types::HostPort;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
 use crate::{
@@ -119,13 +120,15 @@ impl Client {
         })
     }
 
-    async fn connect_to_any(
-        addresses: &[HostPort],
-        options: &ConnectionOptions,
-    ) -> Result<Connection, Error> {
-        let attempts: Vec<_> =
-            addresses.iter().map(|address| Connection::open(address, options)).collect();
-        first_success(attempts).await.map_err(Error::of_attempts)
+    fn connect_to_any<'a>(
+        addresses: &'a [HostPort],
+        options: &'a ConnectionOptions,
+    ) -> BoxFuture<'a, Result<Connection, Error>> {
+        Box::pin(async move {
+            let attempts: Vec<_> =
+                addresses.iter().map(|address| Connection::open(address, options)).collect();
+            first_success(attempts).await.map_err(Error::of_attempts)
+        })
     }
 
     /// A client of the same cluster with its own connections. Requests that wait at the broker delay all
@@ -271,8 +274,8 @@ impl Client {
     ///
     /// # Errors
     /// See [`Error`].
-    pub async fn metadata(&self, topics: Topics<'_>) -> Result<Metadata, Error> {
-        Ok(self.metadata_with(topics, |_| ()).await?.0)
+    pub fn metadata<'a>(&'a self, topics: Topics<'a>) -> BoxFuture<'a, Result<Metadata, Error>> {
+        Box::pin(async move { Ok(self.metadata_with(topics, |_| ()).await?.0) })
     }
 
     /// The same, with the leader epoch of each partition.

@@ -26,6 +26,7 @@ use chronik_protocol::{
 };
 use chronik_security::sasl::ClientCredentials;
 use chronik_types::HostPort;
+use futures_util::future::BoxFuture;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     sync::{Notify, mpsc, oneshot},
@@ -145,25 +146,27 @@ impl Connection {
     ///
     /// # Errors
     /// The address is not reachable, not that of a Kafka broker, or the login fails.
-    pub async fn open(
-        address: &HostPort,
-        options: &ConnectionOptions,
-    ) -> Result<Self, ConnectError> {
-        let opening = async {
-            let stream = dial(address).await?;
-            let inner = match &options.security.tls {
-                Some(tls) => {
-                    let stream = tls.connect(&address.host, stream).await;
-                    Inner::open(stream.map_err(ConnectFailure::Tls)?, address, options).await?
-                }
-                None => Inner::open(stream, address, options).await?,
+    pub fn open<'a>(
+        address: &'a HostPort,
+        options: &'a ConnectionOptions,
+    ) -> BoxFuture<'a, Result<Self, ConnectError>> {
+        Box::pin(async move {
+            let opening = async {
+                let stream = dial(address).await?;
+                let inner = match &options.security.tls {
+                    Some(tls) => {
+                        let stream = tls.connect(&address.host, stream).await;
+                        Inner::open(stream.map_err(ConnectFailure::Tls)?, address, options).await?
+                    }
+                    None => Inner::open(stream, address, options).await?,
+                };
+                Ok(Self { inner: Arc::new(inner) })
             };
-            Ok(Self { inner: Arc::new(inner) })
-        };
-        let opened = tokio::time::timeout(options.timeout, opening).await;
-        opened
-            .unwrap_or(Err(ConnectFailure::TimedOut(options.timeout)))
-            .map_err(|reason| ConnectError { address: address.clone(), reason })
+            let opened = tokio::time::timeout(options.timeout, opening).await;
+            opened
+                .unwrap_or(Err(ConnectFailure::TimedOut(options.timeout)))
+                .map_err(|reason| ConnectError { address: address.clone(), reason })
+        })
     }
 
     /// The address of the broker.
@@ -211,6 +214,7 @@ impl Connection {
     ) -> Result<Reply<M>, Error> {
         let version = self.version::<M>(max).ok_or_else(|| self.unsupported(M::KEY.name()))?;
         let timeout = self.inner.options.timeout.saturating_add(wait);
+        let request = self.inner.encode(version, request)?;
         let frame = self.inner.exchange(version, request, timeout).await?;
         Ok(Reply { frame, version, address: self.inner.address.clone(), request: PhantomData })
     }
@@ -312,16 +316,16 @@ impl Inner {
         }
     }
 
-    async fn exchange<'m, M: Request<'m>>(
+    /// Not generic, so that it is compiled once and not for each API.
+    async fn exchange(
         &self,
         version: i16,
-        request: &M,
+        request: EncodedRequest,
         timeout: Duration,
     ) -> Result<Bytes, Error> {
-        let api = M::KEY.name();
+        let api = request.api;
         let (respond, response) = oneshot::channel();
         tracing::debug!(address = %self.address, version, "request {api}");
-        let request = self.encode(version, request)?;
         let exchange = async {
             self.enqueue(request, Some(respond)).await?;
             response.await.map_err(|_| self.closed(api))

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use chronik_protocol::messages::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use chronik_types::Timestamp;
+use futures_util::future::BoxFuture;
 
 use crate::{
     client::Client,
@@ -74,12 +75,14 @@ impl Client {
     ///
     /// # Errors
     /// See [`Error`]. The results can contain further errors.
-    pub async fn list_offsets(
+    pub fn list_offsets(
         &self,
         partitions: Vec<(PartitionName, Position)>,
         isolation: Isolation,
-    ) -> Result<Results<PartitionName, Option<FoundOffset>>, Error> {
-        self.call_leaders(partitions, |leader, part| request(leader, part, isolation)).await
+    ) -> BoxFuture<'_, Result<Results<PartitionName, Option<FoundOffset>>, Error>> {
+        Box::pin(async move {
+            self.call_leaders(partitions, |leader, part| request(leader, part, isolation)).await
+        })
     }
 }
 

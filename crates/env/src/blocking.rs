@@ -1,5 +1,8 @@
 //! Blocking work: runs code that waits for a disk outside the asynchronous tasks.
 
+#[cfg(not(chronik_sim))]
+mod erased;
+
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Runs `work` on the runtime's blocking pool and returns its result.
@@ -12,14 +15,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// When `work` panics, the caller panics as well.
 #[cfg(not(chronik_sim))]
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    match tokio::task::spawn_blocking(work).await {
-        Ok(value) => value,
-        Err(error) => match error.try_into_panic() {
-            Ok(panic) => std::panic::resume_unwind(panic),
-            // The runtime is shutting down and does not poll this task again.
-            Err(_) => std::future::pending().await,
-        },
-    }
+    erased::unbox(erased::run(erased::boxed(work)).await)
 }
 
 /// Runs `work` in place, then waits for the simulated duration of its disk calls.
@@ -40,12 +36,7 @@ pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
 /// When `work` panics or the operating system cannot start a thread, the caller panics as well.
 #[cfg(not(chronik_sim))]
 pub async fn background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    let with_low_priority = move || {
-        crate::platform::current().lower_thread_priority();
-        work()
-    };
-    let joined = blocking(move || std::thread::spawn(with_low_priority).join()).await;
-    joined.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    erased::unbox(erased::run(erased::with_low_priority(erased::boxed(work))).await)
 }
 
 /// The same as [`blocking`], because a simulation has no priorities.

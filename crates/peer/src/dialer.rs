@@ -7,6 +7,7 @@ use std::sync::{
 
 use chronik_env::{Clock, Rng, net};
 use chronik_types::BrokerId;
+use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::timeout};
 
 use crate::{
@@ -78,51 +79,56 @@ pub(crate) struct LocalNode {
 impl LocalNode {
     /// Makes one attempt to connect to `target`. Fails if `expected_node` is set and another node
     /// responds.
-    pub(crate) async fn connect(
-        &self,
-        target: &Address,
+    pub(crate) fn connect<'a>(
+        &'a self,
+        target: &'a Address,
         expected_node: Option<BrokerId>,
         channel: Channel,
         purpose: ConnectionPurpose,
-    ) -> Result<OutboundConnection, HandshakeError> {
-        let local = self.identity.get();
-        let hello = Hello {
-            identity: local.clone(),
-            versions: VersionRange { min: self.version_min.load(Ordering::Relaxed), ..VERSIONS },
-            channel,
-            purpose,
-            expected_node,
-            expected_directory: target.directory_id,
-            keepalive_timeout: self.options.keepalive_timeout,
-        };
-        let limit = self.options.connect_timeout;
-        let connect = async |authentication| -> Result<_, HandshakeError> {
-            let stream = net::connect(&target.host, target.port).await?;
-            stream.set_nodelay(true)?;
-            let peer = handshake::connect(Box::new(stream), &hello, authentication).await?;
-            // The first release has no authentication.
-            if peer.version == 1 && matches!(authentication, &Authentication::None) {
-                self.first_release.check(&peer.hello.identity, target).await?;
-            }
-            Ok(peer)
-        };
-        let attempt = async {
-            let authentication = &self.options.authentication;
-            let mut result = connect(authentication).await;
-            if let Err(HandshakeError::Rejected(rejection)) = &result
-                && rejection.code == RejectionCode::NoClusterSecret
-                && (authentication.is_optional() || mutations::client_always_falls_back())
-            {
-                result = connect(&Authentication::None).await;
-            }
-            if let Err(HandshakeError::Rejected(rejection)) = &result
-                && rejection.code == RejectionCode::DeclaredLost
-            {
-                self.declared_lost.send_replace(Some(rejection.text.clone()));
-            }
-            Ok(OutboundConnection { local, peer: result? })
-        };
-        timeout(limit, attempt).await.unwrap_or(Err(HandshakeError::TimedOut(limit)))
+    ) -> BoxFuture<'a, Result<OutboundConnection, HandshakeError>> {
+        Box::pin(async move {
+            let local = self.identity.get();
+            let hello = Hello {
+                identity: local.clone(),
+                versions: VersionRange {
+                    min: self.version_min.load(Ordering::Relaxed),
+                    ..VERSIONS
+                },
+                channel,
+                purpose,
+                expected_node,
+                expected_directory: target.directory_id,
+                keepalive_timeout: self.options.keepalive_timeout,
+            };
+            let limit = self.options.connect_timeout;
+            let connect = async |authentication| -> Result<_, HandshakeError> {
+                let stream = net::connect(&target.host, target.port).await?;
+                stream.set_nodelay(true)?;
+                let peer = handshake::connect(Box::new(stream), &hello, authentication).await?;
+                // The first release has no authentication.
+                if peer.version == 1 && matches!(authentication, &Authentication::None) {
+                    self.first_release.check(&peer.hello.identity, target).await?;
+                }
+                Ok(peer)
+            };
+            let attempt = async {
+                let authentication = &self.options.authentication;
+                let mut result = connect(authentication).await;
+                if let Err(HandshakeError::Rejected(rejection)) = &result
+                    && rejection.code == RejectionCode::NoClusterSecret
+                    && (authentication.is_optional() || mutations::client_always_falls_back())
+                {
+                    result = connect(&Authentication::None).await;
+                }
+                if let Err(HandshakeError::Rejected(rejection)) = &result
+                    && rejection.code == RejectionCode::DeclaredLost
+                {
+                    self.declared_lost.send_replace(Some(rejection.text.clone()));
+                }
+                Ok(OutboundConnection { local, peer: result? })
+            };
+            timeout(limit, attempt).await.unwrap_or(Err(HandshakeError::TimedOut(limit)))
+        })
     }
 }
 

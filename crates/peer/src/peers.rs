@@ -185,24 +185,27 @@ impl Peers {
         }
     }
 
-    async fn send(
-        &self,
-        call_queue: &CallQueue,
+    fn send<'a>(
+        &'a self,
+        call_queue: &'a CallQueue,
         request: Message,
         deadline: Monotonic,
-    ) -> Result<Message, CallError> {
-        let mut call = match timeout(self.remaining(deadline), call_queue.enqueue(request)).await {
-            Ok(call) => call?,
-            Err(_) => {
-                return Err(CallError::NotSent(
-                    "timed out waiting for space in the send queue".to_owned(),
-                ));
+    ) -> BoxFuture<'a, Result<Message, CallError>> {
+        Box::pin(async move {
+            let mut call =
+                match timeout(self.remaining(deadline), call_queue.enqueue(request)).await {
+                    Ok(call) => call?,
+                    Err(_) => {
+                        return Err(CallError::NotSent(
+                            "timed out waiting for space in the send queue".to_owned(),
+                        ));
+                    }
+                };
+            match timeout(self.remaining(deadline), call.response()).await {
+                Ok(response) => response,
+                Err(_) => Err(call.timed_out()),
             }
-        };
-        match timeout(self.remaining(deadline), call.response()).await {
-            Ok(response) => response,
-            Err(_) => Err(call.timed_out()),
-        }
+        })
     }
 
     /// Sends `request` to the node at `address`, on a separate connection, and also returns the

@@ -15,6 +15,7 @@ use chronik_log::{LogConfig, Volume};
 use chronik_metadata::{MetadataBatch, MetadataImage};
 use chronik_peer::{Message, Peers, Suspicions, detect_crashes};
 use chronik_types::{BrokerId, DirectoryId, LeaderEpoch, Monotonic, Offset, Uuid};
+use futures_util::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::{InitializeError, RaftError};
 use openraft::impls::ProgressResponder;
@@ -174,69 +175,77 @@ impl MetadataNode {
     ///
     /// # Errors
     /// When the log, the vote or a snapshot cannot be read, or openraft fails to start.
-    pub async fn start(env: Env, storage: Volume, options: Options) -> Result<Self, StartError> {
-        let started = env.clock.monotonic();
-        let config = settings::config(options.timeouts, options.snapshots)?;
-        let mut stored =
-            StoredState::read(&env, storage, &options.snapshot_dir, &options.journal_dir).await?;
-        let is_alone = options.voters.iter().all(|voter| *voter == options.node_id);
-        let store = stored.repair(options.node_id, is_alone).await?;
-        let StoredState { files, snapshot, abstention, .. } = stored;
-        let (state, committed) = MetadataStateMachine::new(env.clone(), files.clone(), snapshot);
-        let snapshot_last = committed.borrow().applied;
-        if let Some(last) = snapshot_last {
-            store.reconcile_with_snapshot(last).await?;
-        }
-        if let Some(last) = snapshot_last.max(store.last_log_id()) {
-            store.raise_term(last.leader_id.term, node_of(options.node_id)).await?;
-        }
-        let snapshot_end = committed.borrow().end();
-        let recovered_end = store.recovered_committed_end().await?.max(snapshot_end);
-        let id = node_of(options.node_id);
-        let had_leader = store.had_leader();
-        let network = NetworkFactory::new(env.clone(), options.peers.clone());
-        let raft = Raft::new(id, config, network, store.clone(), state);
-        let raft = seeded(&env.rng, raft).await?;
-        tokio::spawn(tick::pause_while_alone(raft.clone()));
-        let lease_time = options.timeouts.election_timeout_max;
-        let lease_monitor = LeaseMonitor::new(raft.clone(), id, lease_time);
-        let lease = lease_monitor.clone().watch();
-        let node = Self {
-            suspicions: detect_crashes(options.peers.clone(), Arc::clone(&env.clock)),
-            env,
-            raft,
-            store,
-            snapshots: files,
-            abstention,
-            lease_monitor,
-            committed,
-            lease,
-            node_id: options.node_id,
-            own: options.member,
-            cluster_id: options.decision.cluster_id,
-            voters: Arc::new(options.voters),
-            voters_are_configured: options.voters_are_configured,
-            given_up: Arc::new(options.given_up),
-            peers: options.peers,
-            started,
-            had_leader,
-            previous_leader: PreviousLeaderTracker::default(),
-            membership: Arc::default(),
-            lease_time,
-            recovered_end,
-        };
-        if is_alone && node.abstention.is_active() {
-            node.continue_if_only_member().await?;
-        }
-        if !node.abstention.is_active() {
-            node.raft.runtime_config().elect(true);
-            node.initialize_or_elect(options.decision.role).await?;
-        }
-        node.spawn_abstention_task();
-        node.spawn_address_updates();
-        node.spawn_join_task();
-        node.spawn_crash_elections();
-        Ok(node)
+    pub fn start(
+        env: Env,
+        storage: Volume,
+        options: Options,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(async move {
+            let started = env.clock.monotonic();
+            let config = settings::config(options.timeouts, options.snapshots)?;
+            let mut stored =
+                StoredState::read(&env, storage, &options.snapshot_dir, &options.journal_dir)
+                    .await?;
+            let is_alone = options.voters.iter().all(|voter| *voter == options.node_id);
+            let store = stored.repair(options.node_id, is_alone).await?;
+            let StoredState { files, snapshot, abstention, .. } = stored;
+            let (state, committed) =
+                MetadataStateMachine::new(env.clone(), files.clone(), snapshot);
+            let snapshot_last = committed.borrow().applied;
+            if let Some(last) = snapshot_last {
+                store.reconcile_with_snapshot(last).await?;
+            }
+            if let Some(last) = snapshot_last.max(store.last_log_id()) {
+                store.raise_term(last.leader_id.term, node_of(options.node_id)).await?;
+            }
+            let snapshot_end = committed.borrow().end();
+            let recovered_end = store.recovered_committed_end().await?.max(snapshot_end);
+            let id = node_of(options.node_id);
+            let had_leader = store.had_leader();
+            let network = NetworkFactory::new(env.clone(), options.peers.clone());
+            let raft = Raft::new(id, config, network, store.clone(), state);
+            let raft = seeded(&env.rng, raft).await?;
+            tokio::spawn(tick::pause_while_alone(raft.clone()));
+            let lease_time = options.timeouts.election_timeout_max;
+            let lease_monitor = LeaseMonitor::new(raft.clone(), id, lease_time);
+            let lease = lease_monitor.clone().watch();
+            let node = Self {
+                suspicions: detect_crashes(options.peers.clone(), Arc::clone(&env.clock)),
+                env,
+                raft,
+                store,
+                snapshots: files,
+                abstention,
+                lease_monitor,
+                committed,
+                lease,
+                node_id: options.node_id,
+                own: options.member,
+                cluster_id: options.decision.cluster_id,
+                voters: Arc::new(options.voters),
+                voters_are_configured: options.voters_are_configured,
+                given_up: Arc::new(options.given_up),
+                peers: options.peers,
+                started,
+                had_leader,
+                previous_leader: PreviousLeaderTracker::default(),
+                membership: Arc::default(),
+                lease_time,
+                recovered_end,
+            };
+            if is_alone && node.abstention.is_active() {
+                node.continue_if_only_member().await?;
+            }
+            if !node.abstention.is_active() {
+                node.raft.runtime_config().elect(true);
+                node.initialize_or_elect(options.decision.role).await?;
+            }
+            node.spawn_abstention_task();
+            node.spawn_address_updates();
+            node.spawn_join_task();
+            node.spawn_crash_elections();
+            Ok(node)
+        })
     }
 
     /// Ends the abstention of a node without other members, because no other copy of its log exists.

@@ -34,6 +34,7 @@ use chronik_raft::bootstrap::{
 };
 use chronik_raft::{Member, MetadataNode, SnapshotSettings};
 use chronik_types::{BrokerId, Uuid};
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -202,127 +203,135 @@ impl Starting {
     ///
     /// # Errors
     /// See [`StartError`].
-    pub async fn start(self) -> Result<Node, StartError> {
-        // After the upgrade, a voter that is too old must not keep the others from starting.
-        if !self.features.has_left_version_1() {
-            let voters = self.options.cluster.quorum.voters.iter();
-            let others = voters.filter(|voter| voter.id != self.options.node_id).collect();
-            let checked = releases::check_voters(&self.env, &self.peers, others).await;
-            checked.map_err(|(node, reason)| StartError::IncompatibleVoter { node, reason })?;
-        }
-        let decision = self.decide().await?;
-        let identity = self.data_directories.write_cluster_id(&self.env, decision.cluster_id)?;
-        self.own_identity.set_cluster_id(decision.cluster_id);
-        let (env, options) = (self.env, self.options);
-        let cached_topics = cached_topics::read(&*env.disk, primary_dir(&options))
-            .map_err(StartError::CachedTopics)?;
-        let shared = self.data_directories.shared();
-        let (primary, completions, mut report) = Volume::open(
-            env.clone(),
-            storage_options(&options, shared, &identity, &self.features),
-        )?;
-        let storage = Storage::new(primary.clone());
-        journal_starts::count(
-            &*env.disk,
-            primary_dir(&options),
-            &journal_dir(&options),
-            options.journal_dir.is_some(),
-        )
-        .inspect_err(|_| storage.shutdown())?;
-        let write_list =
-            || self.data_directories.write_list(&env).inspect_err(|_| storage.shutdown());
-        // A directory with the only metadata log must remain usable after the start without it has failed.
-        if !self.data_directories.gives_up {
-            write_list()?;
-        }
-        let completions = tokio::spawn(chronik_env::wake_through_io(completions.run()));
-        let (stop, stopped) = watch::channel(false);
-        let directories = (&self.data_directories, self.features.has_volumes());
-        let volumes =
-            Volumes::open(env.clone(), storage.clone(), directories, stopped.clone(), &mut report)
-                .await;
-        let mut volumes = volumes.inspect_err(|_| storage.shutdown())?;
-        log_recovery(&report);
-        background::spawn_flush(&primary, &stopped);
-        let quorum = chronik_raft::Options {
-            node_id: options.node_id,
-            member: Member {
-                directory: self.bootstrap_options.directory,
-                endpoint: self.bootstrap_options.endpoint,
-                promotable: options.cluster.roles.controller,
-            },
-            snapshot_dir: snapshot_dir(&options),
-            journal_dir: journal_dir(&options),
-            timeouts: options.election,
-            snapshots: SnapshotSettings::with_interval(options.cluster.snapshot_every),
-            voters: options.cluster.quorum.voters.iter().map(|voter| voter.id).collect(),
-            voters_are_configured: options.cluster.quorum.bootstrap_servers.is_empty(),
-            given_up: identity::given_up(&options.static_configs),
-            decision,
-            peers: self.peers.clone(),
-        };
-        let metadata = MetadataNode::start(env.clone(), primary, quorum).await?;
-        if self.data_directories.gives_up {
-            write_list()?;
-        }
-        let follow_features = self.features.follow(
-            env.clone(),
-            self.peers.clone(),
-            storage.primary().clone(),
-            metadata.committed(),
-        );
-        tokio::spawn(tasks::until(stopped.clone(), follow_features));
-        let mut registry = prometheus_client::registry::Registry::default();
-        let metrics = CoreMetrics::register(&mut registry);
-        let (controller, controlling) = controller::start(
-            env.clone(),
-            metadata.clone(),
-            self.peers.clone(),
-            identity.cluster_id,
-            &options,
-            metrics.cluster.clone(),
-        );
-        let lifecycle = Lifecycle::new(
-            env.clone(),
-            options.clone(),
-            &identity,
-            metadata.clone(),
-            controller.clone(),
-            self.incarnations,
-            (storage.clone(), report, cached_topics),
-        );
+    pub fn start(self) -> BoxFuture<'static, Result<Node, StartError>> {
+        Box::pin(async move {
+            // After the upgrade, a voter that is too old must not keep the others from starting.
+            if !self.features.has_left_version_1() {
+                let voters = self.options.cluster.quorum.voters.iter();
+                let others = voters.filter(|voter| voter.id != self.options.node_id).collect();
+                let checked = releases::check_voters(&self.env, &self.peers, others).await;
+                checked.map_err(|(node, reason)| StartError::IncompatibleVoter { node, reason })?;
+            }
+            let decision = self.decide().await?;
+            let identity =
+                self.data_directories.write_cluster_id(&self.env, decision.cluster_id)?;
+            self.own_identity.set_cluster_id(decision.cluster_id);
+            let (env, options) = (self.env, self.options);
+            let cached_topics = cached_topics::read(&*env.disk, primary_dir(&options))
+                .map_err(StartError::CachedTopics)?;
+            let shared = self.data_directories.shared();
+            let (primary, completions, mut report) = Volume::open(
+                env.clone(),
+                storage_options(&options, shared, &identity, &self.features),
+            )?;
+            let storage = Storage::new(primary.clone());
+            journal_starts::count(
+                &*env.disk,
+                primary_dir(&options),
+                &journal_dir(&options),
+                options.journal_dir.is_some(),
+            )
+            .inspect_err(|_| storage.shutdown())?;
+            let write_list =
+                || self.data_directories.write_list(&env).inspect_err(|_| storage.shutdown());
+            // A directory with the only metadata log must remain usable after the start without it has failed.
+            if !self.data_directories.gives_up {
+                write_list()?;
+            }
+            let completions = tokio::spawn(chronik_env::wake_through_io(completions.run()));
+            let (stop, stopped) = watch::channel(false);
+            let directories = (&self.data_directories, self.features.has_volumes());
+            let volumes = Volumes::open(
+                env.clone(),
+                storage.clone(),
+                directories,
+                stopped.clone(),
+                &mut report,
+            )
+            .await;
+            let mut volumes = volumes.inspect_err(|_| storage.shutdown())?;
+            log_recovery(&report);
+            background::spawn_flush(&primary, &stopped);
+            let quorum = chronik_raft::Options {
+                node_id: options.node_id,
+                member: Member {
+                    directory: self.bootstrap_options.directory,
+                    endpoint: self.bootstrap_options.endpoint,
+                    promotable: options.cluster.roles.controller,
+                },
+                snapshot_dir: snapshot_dir(&options),
+                journal_dir: journal_dir(&options),
+                timeouts: options.election,
+                snapshots: SnapshotSettings::with_interval(options.cluster.snapshot_every),
+                voters: options.cluster.quorum.voters.iter().map(|voter| voter.id).collect(),
+                voters_are_configured: options.cluster.quorum.bootstrap_servers.is_empty(),
+                given_up: identity::given_up(&options.static_configs),
+                decision,
+                peers: self.peers.clone(),
+            };
+            let metadata = MetadataNode::start(env.clone(), primary, quorum).await?;
+            if self.data_directories.gives_up {
+                write_list()?;
+            }
+            let follow_features = self.features.follow(
+                env.clone(),
+                self.peers.clone(),
+                storage.primary().clone(),
+                metadata.committed(),
+            );
+            tokio::spawn(tasks::until(stopped.clone(), follow_features));
+            let mut registry = prometheus_client::registry::Registry::default();
+            let metrics = CoreMetrics::register(&mut registry);
+            let (controller, controlling) = controller::start(
+                env.clone(),
+                metadata.clone(),
+                self.peers.clone(),
+                identity.cluster_id,
+                &options,
+                metrics.cluster.clone(),
+            );
+            let lifecycle = Lifecycle::new(
+                env.clone(),
+                options.clone(),
+                &identity,
+                metadata.clone(),
+                controller.clone(),
+                self.incarnations,
+                (storage.clone(), report, cached_topics),
+            );
 
-        let committed = metadata.committed();
-        let parts = CoreParts { storage, metadata, committed, controller, metrics, stopped };
-        let broker = Broker::new(
-            env,
-            (options, self.feature_options),
-            identity.cluster_id,
-            parts,
-            &mut registry,
-        );
-        let (broker, registry) = (Arc::new(broker), Arc::new(Mutex::new(registry)));
-        broker.monitoring.add_start_event(&report);
-        self.dispatcher.quorum_started(&broker);
-        // The registration needs journal space, and a flush can need open logs.
-        broker.spawn(open_blocking_logs(Arc::clone(&broker.core)));
-        let lifecycle = Arc::new(lifecycle);
-        if broker.options.cluster.roles.broker {
-            tokio::select! {
-                biased;
-                reason = self.peers.declared_lost() => return Err(StartError::DeclaredLost(reason)),
-                joined = lifecycle.join_when(prepare_volumes(&broker, &mut volumes)) => joined?,
+            let committed = metadata.committed();
+            let parts = CoreParts { storage, metadata, committed, controller, metrics, stopped };
+            let broker = Broker::new(
+                env,
+                (options, self.feature_options),
+                identity.cluster_id,
+                parts,
+                &mut registry,
+            );
+            let (broker, registry) = (Arc::new(broker), Arc::new(Mutex::new(registry)));
+            broker.monitoring.add_start_event(&report);
+            self.dispatcher.quorum_started(&broker);
+            // The registration needs journal space, and a flush can need open logs.
+            broker.spawn(open_blocking_logs(Arc::clone(&broker.core)));
+            let lifecycle = Arc::new(lifecycle);
+            if broker.options.cluster.roles.broker {
+                tokio::select! {
+                    biased;
+                    reason = self.peers.declared_lost() => return Err(StartError::DeclaredLost(reason)),
+                    joined = lifecycle.join_when(prepare_volumes(&broker, &mut volumes)) => joined?,
+                }
+                check_cluster(&broker)?;
+                if report.lossy {
+                    forget_loss(&broker, volumes.journals()).await;
+                }
+                broker.coordinators.load_all();
             }
-            check_cluster(&broker)?;
-            if report.lossy {
-                forget_loss(&broker, volumes.journals()).await;
-            }
-            broker.coordinators.load_all();
-        }
-        background::spawn(&broker, &lifecycle);
-        broker.spawn(lost_quorum::end_when_declared_lost(self.peers, broker.storage.clone()));
-        self.dispatcher.serve_clients(&broker);
-        Ok(Node { broker, lifecycle, registry, stop, completions, controlling })
+            background::spawn(&broker, &lifecycle);
+            broker.spawn(lost_quorum::end_when_declared_lost(self.peers, broker.storage.clone()));
+            self.dispatcher.serve_clients(&broker);
+            Ok(Node { broker, lifecycle, registry, stop, completions, controlling })
+        })
     }
 
     /// Determines the cluster and the quorum role of this node.

@@ -17,6 +17,7 @@ use chronik_metadata::MetadataImage;
 use chronik_peer::{CallError, Channel, Message, Peers};
 use chronik_raft::{Leadership, MetadataNode};
 use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, Monotonic, Offset};
+use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::control::{self, kind};
@@ -136,17 +137,19 @@ impl ControllerHandle {
         self.send_until(AuthorizedRequest { request, acls: None, principal: None }, deadline).await
     }
 
-    async fn send_until(
+    fn send_until(
         &self,
         request: AuthorizedRequest,
         deadline: Monotonic,
-    ) -> Result<(Response, Offset), ControllerError> {
-        let timeout = self.time_until(deadline);
-        if timeout.is_zero() {
-            return Err(ControllerError::TimedOut);
-        }
-        let response = self.inner.send_with_retries(request, deadline);
-        tokio::time::timeout(timeout, response).await.unwrap_or(Err(ControllerError::TimedOut))
+    ) -> BoxFuture<'_, Result<(Response, Offset), ControllerError>> {
+        Box::pin(async move {
+            let timeout = self.time_until(deadline);
+            if timeout.is_zero() {
+                return Err(ControllerError::TimedOut);
+            }
+            let response = self.inner.send_with_retries(request, deadline);
+            tokio::time::timeout(timeout, response).await.unwrap_or(Err(ControllerError::TimedOut))
+        })
     }
 
     /// Handles a request that the node `from` has forwarded. A node cannot act for another broker.

@@ -15,6 +15,7 @@ use chronik_protocol::messages::{
 };
 use chronik_security::acl;
 use chronik_types::ErrorCode;
+use futures_util::future::BoxFuture;
 use futures_util::future::join_all;
 
 use crate::mirror::definition::{self, next_version};
@@ -53,64 +54,72 @@ pub async fn describe(
 }
 
 /// Handles AlterMirror.
-pub async fn alter(
-    mirrors: &Mirrors,
-    caller: &dyn Caller,
-    request: &AlterMirrorRequest<'_>,
-) -> Outcome {
-    let image = mirrors.core.image();
-    check_mirrors_level(&image)?;
-    let mirror = match (image.mirror(&request.name), request.action) {
-        (None, AlterMirrorRequest::CREATE) => {
-            // Also with `validate_only`, after which `--replace` deletes topics.
-            check_mirror_name(&request.name)?;
-            let (env, name) = (&mirrors.core.env, request.name.to_string());
-            let (id, created_ms) = (env.rng.uuid().into(), env.clock.wall().0);
-            return define(
-                mirrors,
-                caller,
-                request,
-                record::Mirror { name, id, created_ms, copies_acls: true, ..Default::default() },
-            )
-            .await;
-        }
-        (Some(_), AlterMirrorRequest::CREATE) => {
-            let message = format!(
-                "The mirror {} exists already. Change it with `chronik mirror alter`.",
-                request.name
-            );
-            return Err(ApiError::new(ErrorCode::DuplicateResource, message));
-        }
-        (None, _) => {
-            let message = "There is no mirror with this name; `chronik mirror list` shows all.";
-            return Err(ApiError::new(ErrorCode::ResourceNotFound, message));
-        }
-        (Some(mirror), _) => mirror,
-    };
-    let command = Command { mirrors, caller, request, mirror, image: &image };
-    let next = next_version(&mirror.definition);
-    match request.action {
-        AlterMirrorRequest::ALTER => return define(mirrors, caller, request, next).await,
-        AlterMirrorRequest::PROMOTE => return command.promote().await,
-        AlterMirrorRequest::FAILOVER => {
-            return command.stop(&command.topics(MirrorState::Stopping)?, true).await;
-        }
-        AlterMirrorRequest::RESYNC => return command.resync().await,
-        AlterMirrorRequest::DELETE => return command.delete().await,
-        AlterMirrorRequest::PAUSE | AlterMirrorRequest::RESUME => {
-            let is_paused = request.action == AlterMirrorRequest::PAUSE;
-            if is_paused != next.is_paused {
-                command.define(record::Mirror { is_paused, ..next }).await?;
+pub fn alter<'a>(
+    mirrors: &'a Mirrors,
+    caller: &'a dyn Caller,
+    request: &'a AlterMirrorRequest<'a>,
+) -> BoxFuture<'a, Outcome> {
+    Box::pin(async move {
+        let image = mirrors.core.image();
+        check_mirrors_level(&image)?;
+        let mirror = match (image.mirror(&request.name), request.action) {
+            (None, AlterMirrorRequest::CREATE) => {
+                // Also with `validate_only`, after which `--replace` deletes topics.
+                check_mirror_name(&request.name)?;
+                let (env, name) = (&mirrors.core.env, request.name.to_string());
+                let (id, created_ms) = (env.rng.uuid().into(), env.clock.wall().0);
+                return define(
+                    mirrors,
+                    caller,
+                    request,
+                    record::Mirror {
+                        name,
+                        id,
+                        created_ms,
+                        copies_acls: true,
+                        ..Default::default()
+                    },
+                )
+                .await;
+            }
+            (Some(_), AlterMirrorRequest::CREATE) => {
+                let message = format!(
+                    "The mirror {} exists already. Change it with `chronik mirror alter`.",
+                    request.name
+                );
+                return Err(ApiError::new(ErrorCode::DuplicateResource, message));
+            }
+            (None, _) => {
+                let message = "There is no mirror with this name; `chronik mirror list` shows all.";
+                return Err(ApiError::new(ErrorCode::ResourceNotFound, message));
+            }
+            (Some(mirror), _) => mirror,
+        };
+        let command = Command { mirrors, caller, request, mirror, image: &image };
+        let next = next_version(&mirror.definition);
+        match request.action {
+            AlterMirrorRequest::ALTER => return define(mirrors, caller, request, next).await,
+            AlterMirrorRequest::PROMOTE => return command.promote().await,
+            AlterMirrorRequest::FAILOVER => {
+                return command.stop(&command.topics(MirrorState::Stopping)?, true).await;
+            }
+            AlterMirrorRequest::RESYNC => return command.resync().await,
+            AlterMirrorRequest::DELETE => return command.delete().await,
+            AlterMirrorRequest::PAUSE | AlterMirrorRequest::RESUME => {
+                let is_paused = request.action == AlterMirrorRequest::PAUSE;
+                if is_paused != next.is_paused {
+                    command.define(record::Mirror { is_paused, ..next }).await?;
+                }
+            }
+            other => {
+                return Err(ApiError::new(
+                    ErrorCode::InvalidRequest,
+                    format!("The action {other} does not exist."),
+                ));
             }
         }
-        other => {
-            return Err(ApiError::new(
-                ErrorCode::InvalidRequest,
-                format!("The action {other} does not exist."),
-            ));
-        }
-    }
-    Ok(AlterMirrorResponse::default())
+        Ok(AlterMirrorResponse::default())
+    })
 }
 
 async fn define(

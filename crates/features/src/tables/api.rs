@@ -12,6 +12,7 @@ use chronik_protocol::messages::{
 use chronik_security::acl::Operation;
 use chronik_tier::{Cause, CauseKind};
 use chronik_types::ErrorCode;
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 
 use super::damage::{self, Fault};
@@ -43,65 +44,67 @@ fn not_found(name: &str) -> ApiError {
     ApiError::new(ErrorCode::ResourceNotFound, message)
 }
 
-pub async fn alter(
-    tables: &Tables,
-    caller: &dyn Caller,
-    request: &AlterTableRequest<'_>,
-) -> Result<AlterTableResponse<'static>, ApiError> {
-    let name = &*request.name;
-    match request.action {
-        AlterTableRequest::SYNC => {
-            require(caller, Operation::Read, name)?;
-            sync(
-                tables,
-                name,
-                Duration::from_millis(request.timeout_ms.max(0).unsigned_abs().into()),
-            )
-            .await?;
-        }
-        AlterTableRequest::DROP | AlterTableRequest::REBUILD => {
-            require(caller, Operation::Delete, name)?;
-            let (core, image) = (&tables.core, tables.core.image());
-            let table_id =
-                image.table(name).ok_or_else(|| not_found(name))?.pointer.table_id.into();
-            check_state(&image, name, request.action == AlterTableRequest::REBUILD)?;
-            if !request.validate_only {
-                let change =
-                    super::request(core, TableChange::Drop { name: name.to_owned(), table_id });
-                super::outcome(caller.change(change, core.after(CONTROLLER_TIMEOUT)).await)?;
+pub fn alter<'a>(
+    tables: &'a Tables,
+    caller: &'a dyn Caller,
+    request: &'a AlterTableRequest<'a>,
+) -> BoxFuture<'a, Result<AlterTableResponse<'static>, ApiError>> {
+    Box::pin(async move {
+        let name = &*request.name;
+        match request.action {
+            AlterTableRequest::SYNC => {
+                require(caller, Operation::Read, name)?;
+                sync(
+                    tables,
+                    name,
+                    Duration::from_millis(request.timeout_ms.max(0).unsigned_abs().into()),
+                )
+                .await?;
             }
-        }
-        AlterTableRequest::VERIFY => {
-            require(caller, Operation::Read, name)
-                .or_else(|_| require(caller, Operation::Delete, name))?;
-            let response = verify(tables, request).await?;
-            if !response.faults.is_empty() {
+            AlterTableRequest::DROP | AlterTableRequest::REBUILD => {
+                require(caller, Operation::Delete, name)?;
+                let (core, image) = (&tables.core, tables.core.image());
+                let table_id =
+                    image.table(name).ok_or_else(|| not_found(name))?.pointer.table_id.into();
+                check_state(&image, name, request.action == AlterTableRequest::REBUILD)?;
+                if !request.validate_only {
+                    let change =
+                        super::request(core, TableChange::Drop { name: name.to_owned(), table_id });
+                    super::outcome(caller.change(change, core.after(CONTROLLER_TIMEOUT)).await)?;
+                }
+            }
+            AlterTableRequest::VERIFY => {
+                require(caller, Operation::Read, name)
+                    .or_else(|_| require(caller, Operation::Delete, name))?;
+                let response = verify(tables, request).await?;
+                if !response.faults.is_empty() {
+                    let_writer_check(tables, name).await;
+                }
+                return Ok(response);
+            }
+            AlterTableRequest::GIVE_UP if request.validate_only => {
+                require(caller, Operation::Delete, name)?
+            }
+            AlterTableRequest::GIVE_UP => {
+                require(caller, Operation::Delete, name)?;
+                let files = request.data_files.iter().map(|file| &**file).collect();
+                let faults = damage::give_up(tables, name, files).await.map_err(storage_error)?;
+                for fault in &faults {
+                    caller.audit_change(&format!("give up the file {}", fault.data_file));
+                }
                 let_writer_check(tables, name).await;
+                let faults = faults.into_iter().map(wire_fault).collect();
+                return Ok(AlterTableResponse { faults, ..Default::default() });
             }
-            return Ok(response);
-        }
-        AlterTableRequest::GIVE_UP if request.validate_only => {
-            require(caller, Operation::Delete, name)?
-        }
-        AlterTableRequest::GIVE_UP => {
-            require(caller, Operation::Delete, name)?;
-            let files = request.data_files.iter().map(|file| &**file).collect();
-            let faults = damage::give_up(tables, name, files).await.map_err(storage_error)?;
-            for fault in &faults {
-                caller.audit_change(&format!("give up the file {}", fault.data_file));
+            other => {
+                return Err(ApiError::new(
+                    ErrorCode::InvalidRequest,
+                    format!("The action {other} is unknown."),
+                ));
             }
-            let_writer_check(tables, name).await;
-            let faults = faults.into_iter().map(wire_fault).collect();
-            return Ok(AlterTableResponse { faults, ..Default::default() });
         }
-        other => {
-            return Err(ApiError::new(
-                ErrorCode::InvalidRequest,
-                format!("The action {other} is unknown."),
-            ));
-        }
-    }
-    Ok(AlterTableResponse::default())
+        Ok(AlterTableResponse::default())
+    })
 }
 
 /// A running table returns after its removal. Unlike a pause, that does not let retention pass it.

@@ -20,6 +20,7 @@ use chronik_security::acl;
 use chronik_tier::catalog::to_restore;
 use chronik_tier::{Cause, CauseKind};
 use chronik_types::{ErrorCode, TopicPartition, Uuid};
+use futures_util::future::BoxFuture;
 
 use crate::tier::partition::{TierSettings, pointer_for};
 use crate::tier::store::Operation;
@@ -231,53 +232,57 @@ async fn send(tier: &Tier, caller: &dyn Caller, change: TierChange) -> Result<()
 }
 
 /// Handles AlterTier.
-pub async fn alter(
-    tier: &Tier,
-    caller: &dyn Caller,
-    request: &AlterTierRequest<'_>,
-) -> Result<AlterTierResponse<'static>, ApiError> {
-    let image = tier.core.image();
-    check_tier_level(&image)?;
-    if !tier.has_store(&image) {
-        let message = format!(
-            "Node {} has no object store. Set remote.log.storage.url, and restart it.",
-            tier.core.options.node_id
-        );
-        return Err(ApiError::new(ErrorCode::InvalidConfig, message));
-    }
-    match request.action {
-        AlterTierRequest::GIVE_UP => give_up(tier, caller, request, &image).await,
-        AlterTierRequest::RESTORE | AlterTierRequest::RESTORE_REST => {
-            begin_restore(tier, caller, request, &image).await
+pub fn alter<'a>(
+    tier: &'a Tier,
+    caller: &'a dyn Caller,
+    request: &'a AlterTierRequest<'a>,
+) -> BoxFuture<'a, Result<AlterTierResponse<'static>, ApiError>> {
+    Box::pin(async move {
+        let image = tier.core.image();
+        check_tier_level(&image)?;
+        if !tier.has_store(&image) {
+            let message = format!(
+                "Node {} has no object store. Set remote.log.storage.url, and restart it.",
+                tier.core.options.node_id
+            );
+            return Err(ApiError::new(ErrorCode::InvalidConfig, message));
         }
-        AlterTierRequest::CLAIM if request.validate_only => Ok(AlterTierResponse::default()),
-        AlterTierRequest::CLAIM => catalogs::claim(tier, |change| send(tier, caller, change))
-            .await
-            .map(|()| AlterTierResponse::default()),
-        AlterTierRequest::VERIFY => {
-            let tp = partition_of(&image, request)?;
-            let Some(pointer) = image.pointer(tp) else { return Ok(AlterTierResponse::default()) };
-            let depth = if request.is_deep { Depth::Blocks } else { Depth::Trailers };
-            let verified = verify::objects(tier, pointer, request.from..i64::MAX, depth, true)
+        match request.action {
+            AlterTierRequest::GIVE_UP => give_up(tier, caller, request, &image).await,
+            AlterTierRequest::RESTORE | AlterTierRequest::RESTORE_REST => {
+                begin_restore(tier, caller, request, &image).await
+            }
+            AlterTierRequest::CLAIM if request.validate_only => Ok(AlterTierResponse::default()),
+            AlterTierRequest::CLAIM => catalogs::claim(tier, |change| send(tier, caller, change))
                 .await
-                .map_err(store_error)?;
-            Ok(AlterTierResponse {
-                objects: signed(verified.objects),
-                bytes: signed(verified.bytes),
-                faults: verified
-                    .faults
-                    .into_iter()
-                    .map(|cause| wire_cause(&image, Some(tp), cause))
-                    .collect(),
-                next: verified.next.unwrap_or(-1),
-                ..Default::default()
-            })
+                .map(|()| AlterTierResponse::default()),
+            AlterTierRequest::VERIFY => {
+                let tp = partition_of(&image, request)?;
+                let Some(pointer) = image.pointer(tp) else {
+                    return Ok(AlterTierResponse::default());
+                };
+                let depth = if request.is_deep { Depth::Blocks } else { Depth::Trailers };
+                let verified = verify::objects(tier, pointer, request.from..i64::MAX, depth, true)
+                    .await
+                    .map_err(store_error)?;
+                Ok(AlterTierResponse {
+                    objects: signed(verified.objects),
+                    bytes: signed(verified.bytes),
+                    faults: verified
+                        .faults
+                        .into_iter()
+                        .map(|cause| wire_cause(&image, Some(tp), cause))
+                        .collect(),
+                    next: verified.next.unwrap_or(-1),
+                    ..Default::default()
+                })
+            }
+            other => Err(ApiError::new(
+                ErrorCode::InvalidRequest,
+                format!("The action {other} does not exist."),
+            )),
         }
-        other => Err(ApiError::new(
-            ErrorCode::InvalidRequest,
-            format!("The action {other} does not exist."),
-        )),
-    }
+    })
 }
 
 fn partition_of(
