@@ -2,6 +2,6 @@ apiVersion: v2
 name: chronik
 description: Chronik Stream, a Kafka-compatible cluster.
 type: application
-version: 0.11.0
+version: 0.12.0
 # Node IDs come from the numbers of the pods, which older versions do not provide.
 kubeVersion: ">=1.28.0-0"
