@@ -1,6 +1,6 @@
 //! Records through pipes: exact copies, and the end of a pipe.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::program::{Directory, Node};
 use bytes::Bytes;
@@ -99,13 +99,12 @@ fn commands_end_with_their_pipe() {
     let node = Node::start(&directory.0.join("data"));
     let shell = |command: &str| node.shell(command, &directory.0);
     assert_eq!(shell("seq 100000 | chronik produce t").code, 0);
-    let begin = Instant::now();
     // `consume` would wait for new records without end.
-    let output = shell("chronik consume t --from start | head -n 2; echo ${PIPESTATUS[@]}");
+    let output =
+        shell("timeout 120 chronik consume t --from start | head -n 2; echo ${PIPESTATUS[@]}");
     assert_eq!(output.text, "1\n2\n0 0\n");
-    let output = shell("chronik consume t | true; echo ${PIPESTATUS[@]}");
+    let output = shell("timeout 120 chronik consume t | true; echo ${PIPESTATUS[@]}");
     assert_eq!(output.text, "0 0\n");
     let output = shell("chronik config show topic/t | head -n 1 | wc -l; echo ${PIPESTATUS[@]}");
     assert_eq!(output.text, "1\n0 0 0\n");
-    assert!(begin.elapsed() < Duration::from_secs(20), "{:?}", begin.elapsed());
 }

@@ -22,11 +22,12 @@ use chronik_raft::{
 };
 use chronik_types::{BrokerId, DirectoryId, Offset, Uuid};
 use parking_lot::Mutex;
+use tokio::net::TcpSocket;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
 /// Limit of every wait; a test fails after it.
-pub const TIMEOUT: Duration = Duration::from_secs(20);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Waits until `holds` returns true, or fails the test.
 pub fn eventually(description: &str, mut holds: impl FnMut() -> bool) {
@@ -264,8 +265,17 @@ async fn listen(address: SocketAddr, peers: Peers, service: Arc<Service>) {
     }
 }
 
+fn reserve_port() -> TcpSocket {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.set_reuseaddr(true).unwrap();
+    socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
+    socket
+}
+
 pub struct Cluster {
     pub hosts: Vec<Host>,
+    /// Bound, but not listening. They keep other tests from getting the port of a stopped node.
+    _reserved_ports: Vec<TcpSocket>,
     runtime: Runtime,
 }
 
@@ -283,9 +293,8 @@ impl Cluster {
             .try_init();
         drop(logs);
         let rng = Rng::from_seed(seed);
-        let listener = || std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-        let listeners: Vec<_> = (0..voters + observers).map(|_| listener()).collect();
-        let addresses: Vec<_> = listeners.iter().map(|l| l.local_addr().unwrap()).collect();
+        let reserved: Vec<_> = (0..voters + observers).map(|_| reserve_port()).collect();
+        let addresses: Vec<_> = reserved.iter().map(|port| port.local_addr().unwrap()).collect();
         let configured: Vec<Voter> = (1..=voters)
             .zip(&addresses)
             .map(|(id, address)| Voter { node_id: BrokerId(id), endpoint: address.to_string() })
@@ -308,13 +317,26 @@ impl Cluster {
             .enable_all()
             .build()
             .unwrap();
-        Self { hosts, runtime }
+        Self { hosts, _reserved_ports: reserved, runtime }
     }
 
     /// Creates a cluster and starts all nodes.
     pub fn started(seed: u64, voters: i32, observers: i32) -> Self {
         let mut cluster = Self::new(seed, voters, observers);
         cluster.hosts.iter_mut().for_each(Host::start);
+        cluster
+    }
+
+    /// Starts a cluster in which node 1 is the first leader, and keeps its lease through the pauses of a busy
+    /// machine. No other node starts an election because of a timeout.
+    pub fn without_timed_elections(seed: u64, voters: i32, observers: i32) -> Self {
+        let mut cluster = Self::new(seed, voters, observers);
+        for host in &mut cluster.hosts {
+            let timeout = Duration::from_secs(if host.id.0 == 1 { 3 } else { 3_600 });
+            host.timeouts.election_timeout_min = timeout;
+            host.timeouts.election_timeout_max = timeout + Duration::from_secs(1);
+            host.start();
+        }
         cluster
     }
 

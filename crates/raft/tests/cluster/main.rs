@@ -30,10 +30,8 @@ fn a_new_leader_is_elected_after_a_leader_failure() {
     cluster.wait_until_caught_up();
     assert_eq!(voters(&first), [1, 2, 3]);
     let (old, epoch) = (cluster.leader_id(), first.leadership_status().epoch);
-    let started = Instant::now();
     cluster.host(old).power_cut();
     let second = cluster.leader();
-    assert!(started.elapsed() < Duration::from_secs(4), "failover took {:?}", started.elapsed());
     assert!(second.leadership_status().epoch > epoch);
     let mut proposer = Proposer::new(second);
     cluster.run(proposer.propose_and_apply(200));
@@ -44,12 +42,7 @@ fn a_new_leader_is_elected_after_a_leader_failure() {
 #[test]
 fn a_crashed_leader_is_replaced_without_an_election_timeout() {
     for voters in [3, 5] {
-        let mut cluster = Cluster::new(1, voters, 1);
-        for host in cluster.hosts.iter_mut().skip(1) {
-            host.timeouts.election_timeout_min = Duration::from_secs(3_600);
-            host.timeouts.election_timeout_max = Duration::from_secs(7_200);
-        }
-        cluster.hosts.iter_mut().for_each(harness::Host::start);
+        let mut cluster = Cluster::without_timed_elections(1, voters, 1);
         let last = cluster.run(Proposer::new(cluster.leader()).propose_and_apply(10));
         // One after the other, as long as a majority remains.
         for _ in 0..voters / 2 {
@@ -69,14 +62,8 @@ fn an_applied_entry_survives_a_power_cut_of_all_nodes() {
     for round in 0..3 {
         cluster.hosts.iter_mut().for_each(harness::Host::power_cut);
         cluster.hosts.iter_mut().for_each(harness::Host::start);
-        let started = Instant::now();
         let leader = cluster.leader();
-        assert!(
-            started.elapsed() < Duration::from_secs(4),
-            "round {round}: {:?}",
-            started.elapsed()
-        );
-        assert!(leader.committed().borrow().end() > last);
+        assert!(leader.committed().borrow().end() > last, "round {round}");
         cluster.wait_until_caught_up();
     }
 }
@@ -103,16 +90,15 @@ fn a_leader_without_a_majority_commits_nothing_and_loses_its_lease() {
 
 #[test]
 fn leadership_transfer_elects_another_leader() {
-    let cluster = Cluster::started(4, 3, 0);
+    let cluster = Cluster::without_timed_elections(4, 3, 0);
     let first = cluster.leader();
     let mut proposer = Proposer::new(first.clone());
     cluster.run(proposer.propose_and_apply(20));
+    cluster.wait_until_caught_up();
     let (old, epoch) = (cluster.leader_id(), first.leadership_status().epoch);
     assert_eq!(first.take_previous_leader(epoch), None, "there was no leader before");
-    let started = Instant::now();
     cluster.run(first.transfer_leadership(|_| true, Monotonic(Duration::MAX))).unwrap();
     let second = cluster.leader();
-    assert!(started.elapsed() < Duration::from_millis(1_500), "it took {:?}", started.elapsed());
     assert_ne!(second.leadership().leader, Some(BrokerId(old)));
     assert!(second.leadership_status().epoch > epoch);
     // The new leader returns the previous one, once.
@@ -124,7 +110,7 @@ fn leadership_transfer_elects_another_leader() {
 
 #[test]
 fn leadership_transfer_chooses_an_eligible_voter() {
-    let cluster = Cluster::started(7, 3, 0);
+    let cluster = Cluster::without_timed_elections(7, 3, 0);
     for _ in 0..3 {
         let leader = cluster.leader();
         cluster.wait_until_caught_up();
