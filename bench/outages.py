@@ -78,7 +78,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
     if "CHRONIK_BIN" not in os.environ:
-        subprocess.run(["cargo", "build", "--quiet", "--release", "--bin", "chronik", "-p", "chronik-server"], cwd=ROOT, check=True)
+        subprocess.run(["cargo", "build", "--quiet", "--release", "--bin", "chronik"], cwd=ROOT, check=True)
         os.environ["CHRONIK_BIN"] = str(ROOT / "target/release/chronik")
     real_clients.install()
     results: dict[str, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))

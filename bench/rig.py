@@ -27,7 +27,7 @@ STARTED = []
 def build(with_bench=True):
     if SERVER != BUILT:
         return
-    command = ["cargo", "build", "--quiet", "--release", "--bin", "chronik", "-p", "chronik-server"]
+    command = ["cargo", "build", "--quiet", "--release", "--bin", "chronik", "-p", "chronik-server", "-p", "chronik-shared-features"]
     subprocess.run([*command, *["--bin", "chronik-bench", "-p", "chronik-bench"] * with_bench], cwd=ROOT, check=True)
 
 

@@ -11,7 +11,7 @@ COPY . .
 # The caches keep the dependencies between builds. Cargo compares the times of files, so our own are made newer.
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/source/target,sharing=locked \
   find crates -name '*.rs' -exec touch {} + \
-  && cargo build --locked --profile "$PROFILE" --bin chronik && strip -o /chronik "target/$PROFILE/chronik"
+  && cargo build --locked --profile "$PROFILE" --package chronik-server --bin chronik && strip -o /chronik "target/$PROFILE/chronik"
 
 FROM scratch AS prebuilt
 COPY chronik /chronik

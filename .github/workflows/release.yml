@@ -35,7 +35,7 @@ jobs:
           version=$(cargo pkgid --locked -p chronik-server | sed 's/.*[@#]//')
           [[ $GITHUB_REF_NAME == "v$version" ]] || { echo "the tag must be v$version"; exit 1; }
       - run: cargo install --locked cargo-deb@3.8.0
-      - run: cargo build --locked --profile dist --bin chronik --bin chronik-server
+      - run: cargo build --locked --profile dist --package chronik-server
       - run: packaging/deb
       - name: Collect the files
         run: |

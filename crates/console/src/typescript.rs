@@ -23,7 +23,7 @@ use ts_rs::{Config, TS};
 use crate::{api, failure::ApiError, history, problems, provider_login, session};
 
 const HEADER: &str = "\
-// Types of the API, `/api/v1`. Generated from the Rust types by `UPDATE=1 cargo test -p chronik-console`; do not edit.
+// Types of the API, `/api/v1`. Generated from the Rust types by `UPDATE=1 cargo test-crate chronik-console`; do not edit.
 // A value that the cluster did not report is null, never 0. Times are milliseconds since the Unix epoch.
 ";
 
@@ -138,5 +138,5 @@ fn the_declarations_of_the_pages_are_current() {
         return;
     }
     let current = include_str!("../web/api.d.ts");
-    assert!(current == expected, "run `UPDATE=1 cargo test -p chronik-console`");
+    assert!(current == expected, "run `UPDATE=1 cargo test-crate chronik-console`");
 }

@@ -1,4 +1,4 @@
-// Types of the API, `/api/v1`. Generated from the Rust types by `UPDATE=1 cargo test -p chronik-console`; do not edit.
+// Types of the API, `/api/v1`. Generated from the Rust types by `UPDATE=1 cargo test-crate chronik-console`; do not edit.
 // A value that the cluster did not report is null, never 0. Times are milliseconds since the Unix epoch.
 
 /**

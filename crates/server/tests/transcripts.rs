@@ -2,7 +2,7 @@
 //!
 //! A transcript is a code block of type `console`. A line that begins with `$ ` is a command for bash; its
 //! output follows, and `? N` if its exit code is not 0. Times, IDs, durations and ports can differ.
-//! `UPDATE=1 cargo test -p chronik-server transcripts::` writes the current output to the documents.
+//! `UPDATE=1 cargo test-crate chronik-server transcripts::` writes the current output to the documents.
 //!
 //! `BROKER=kafka` runs the same commands against Apache Kafka. `transcripts/kafka.md` contains the output that differs
 //! there, with the reason.

@@ -1,6 +1,6 @@
 //! Text scenarios: files in `testdata` with commands (`> ...`), each followed by its expected effects.
 //!
-//! `UPDATE_SCENARIOS=1 cargo test -p chronik-coordinator scenarios` updates the expected effects.
+//! `UPDATE_SCENARIOS=1 cargo test-crate chronik-coordinator scenarios` updates the expected effects.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

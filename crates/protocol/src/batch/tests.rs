@@ -380,6 +380,30 @@ fn their_compression(codec: CompressionType) -> theirs::Compression {
     }
 }
 
+/// The feature `zstd` of `kafka-protocol` would add legacy formats to the C library, and so compile it and most
+/// of the program a second time. The tests pass zstd's own functions instead.
+fn their_decode(mut batch: Bytes, codec: CompressionType) -> theirs::RecordSet {
+    let zstd = |bytes: &mut Bytes, _| Ok(Bytes::from(zstd::decode_all(&bytes[..])?));
+    let custom = (codec == CompressionType::Zstd).then_some(zstd);
+    theirs::RecordBatchDecoder::decode_with_custom_compression(&mut batch, custom).unwrap()
+}
+
+fn their_encode(records: &[theirs::Record], codec: CompressionType) -> BytesMut {
+    let zstd = |plain: &mut BytesMut, batch: &mut BytesMut, _| {
+        batch.extend_from_slice(&zstd::encode_all(&plain[..], 3)?);
+        Ok(())
+    };
+    let custom = (codec == CompressionType::Zstd).then_some(zstd);
+    let options = theirs::RecordEncodeOptions { version: 2, compression: their_compression(codec) };
+
+    let mut batch = BytesMut::new();
+    theirs::RecordBatchEncoder::encode_with_custom_compression(
+        &mut batch, records, &options, custom,
+    )
+    .unwrap();
+    batch
+}
+
 /// The `kafka-protocol` crate stores headers in a map.
 fn with_unique_headers(mut records: Vec<TestRecord>) -> Vec<TestRecord> {
     for record in &mut records {
@@ -419,7 +443,7 @@ proptest! {
             .compression(codec, None)
             .producer(ProducerId(5), ProducerEpoch(1), 0);
         let batch = build(builder, &records);
-        let set = theirs::RecordBatchDecoder::decode(&mut batch.freeze()).unwrap();
+        let set = their_decode(batch.freeze(), codec);
         let expected: Vec<_> =
             records.iter().enumerate().map(|(i, r)| their_record(i as i64, r)).collect();
         prop_assert_eq!(set.compression, their_compression(codec));
@@ -433,9 +457,7 @@ proptest! {
     ) {
         let encoded: Vec<_> =
             records.iter().enumerate().map(|(i, r)| their_record(i as i64, r)).collect();
-        let mut bytes = BytesMut::new();
-        let options = theirs::RecordEncodeOptions { version: 2, compression: their_compression(codec) };
-        theirs::RecordBatchEncoder::encode(&mut bytes, &encoded, &options).unwrap();
+        let bytes = their_encode(&encoded, codec);
         verify_crc(&bytes).unwrap();
         let read: Vec<_> = read_all(&bytes).unwrap().into_iter().map(|(_, r)| r).collect();
         prop_assert_eq!(read, records);
