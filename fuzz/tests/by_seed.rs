@@ -48,7 +48,7 @@ fn run_target(name: &str, inputs: u64) {
     // Shown when the test fails.
     println!("{name}: seed {seed}");
     let rng = Rng::from_seed(seed);
-    for n in 0..inputs {
+    for n in 0..chronik_env::test_rounds(inputs) {
         let input = input(&rng.fork(&n.to_string()), &samples);
         let outcome = std::panic::catch_unwind(|| run(&input));
         assert!(outcome.is_ok(), "{name} fails on input {n} of seed {seed}: {input:?}");

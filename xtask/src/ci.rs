@@ -44,9 +44,12 @@ const BACKGROUND: Lane = &[
 ];
 
 /// The command of the README. Property tests have a fixed seed, so that a change fails only because of its own fault.
-const TESTS: Stage =
-    Stage::new("tests", 40, "env PROPTEST_RNG_SEED=1 cargo test --workspace --no-fail-fast")
-        .isolated();
+const TESTS: Stage = Stage::new(
+    "tests",
+    40,
+    "env CHRONIK_ALL_ROUNDS=1 PROPTEST_RNG_SEED=1 cargo test --workspace --no-fail-fast",
+)
+.isolated();
 const DIFFERENTIAL: Stage = suite("differential", "tests/differential/run", &["kafka"]);
 const AUTHORIZATION: Stage = suite("authorization", "tests/differential/run --secured", &["kafka"]);
 const CLIENTS: Stage = suite("clients", "tests/clients/run --target chronik", &["clients"]);
@@ -75,7 +78,11 @@ const RELEASE: Stage = Stage::new("release", 60, "cargo build --release --bin ch
 /// Long campaigns and repetitions, for a release or a night.
 const SOAK: Lane = &[
     RELEASE,
-    Stage::new("properties", 180, "env PROPTEST_CASES=5000 cargo test --workspace --lib"),
+    Stage::new(
+        "properties",
+        180,
+        "env CHRONIK_ALL_ROUNDS=1 PROPTEST_CASES=5000 cargo test --workspace --lib",
+    ),
     Stage::new("fuzz", 90, "fuzz/run"),
     Stage::new("sim-hour", 120, "cargo xtask sim --minutes 60"),
     // The mutations that no test of a crate detects.

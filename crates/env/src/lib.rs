@@ -49,7 +49,7 @@ pub use disk::{
 pub use io_wake::wake_through_io;
 pub use log_limit::LogLimit;
 pub use platform::{ProcessUsage, memory_bytes, process_usage};
-pub use process_env::{arguments, env_var, env_vars, program};
+pub use process_env::{arguments, env_var, env_vars, program, test_rounds};
 pub use real::RealDisk;
 pub use rng::Rng;
 pub use sim::{

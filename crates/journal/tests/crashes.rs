@@ -4,9 +4,12 @@
 #[allow(dead_code, reason = "the unit tests use the rest")]
 mod model;
 
+use chronik_env::test_rounds;
+
 #[test]
 fn long_run_agrees_with_model() {
-    let counts = model::run_many(1_000_000, 600_000, 4_000);
-    let replays_one_seed = counts.operations < 600_000;
-    assert!(counts.durable > 200_000 || replays_one_seed, "{counts:?}");
+    let operations = test_rounds(600_000);
+    let counts = model::run_many(1_000_000, operations, 4_000);
+    let replays_one_seed = counts.operations < operations;
+    assert!(counts.durable > operations / 3 || replays_one_seed, "{counts:?}");
 }

@@ -11,10 +11,12 @@
 #[allow(dead_code, reason = "the short run uses the rest")]
 mod model;
 
+use chronik_env::test_rounds;
+
 #[test]
 fn long_model_test_of_random_operations_and_crashes() {
-    let coverage = model::run_seeds(1_000_000, 300_000, 3_000);
-    assert!(coverage.appends > 50_000, "{coverage:?}");
+    let coverage = model::run_seeds(1_000_000, test_rounds(300_000), 3_000);
+    assert!(coverage.appends > test_rounds(50_000), "{coverage:?}");
 }
 
 /// Seeds that have found a bug.
@@ -41,7 +43,7 @@ fn regression_seeds_pass() {
 
 #[test]
 fn one_run_empties_the_journal_after_many_crashes() {
-    for seed in 100..104 {
+    for seed in 100..100 + test_rounds(4) {
         if let Err(error) = model::crash_loop(seed, 300) {
             panic!("seed {seed}: {error}");
         }

@@ -103,13 +103,16 @@ fn check_from(
 #[test]
 fn final_value_per_key_equals_the_model_for_every_start_offset() {
     let mut coverage = Coverage::default();
-    for seed in 1..=200 {
+    let seeds = chronik_env::test_rounds(200);
+    for seed in 1..=seeds {
         if let Err(error) = run(seed, &mut coverage) {
             panic!("seed {seed}: {error}");
         }
     }
     println!("{coverage:?}");
-    assert!(coverage.rounds > 500 && coverage.removed_records > 3_000 && coverage.purges > 50);
+    assert!(coverage.rounds > seeds * 5 / 2);
+    assert!(coverage.removed_records as u64 > seeds * 15);
+    assert!(coverage.purges > seeds / 4);
 }
 
 #[test]
