@@ -167,6 +167,9 @@ pub(crate) async fn run(context: &Context, command: &BenchCommand) -> Result<()>
     let (BenchCommand::Produce(args) | BenchCommand::Consume(args) | BenchCommand::E2e(args)) =
         command;
     check_options(command, args)?;
+    if let Some(notice) = crate::UNOPTIMIZED_NOTICE {
+        context.output.note(&format!("Note: {notice}."));
+    }
     context.confirm_change("Write records for a measurement.", args.yes)?;
     let client = context.client().await?;
     let topic = topic::Topic::prepare(context, &client, args.topic.as_deref()).await?;

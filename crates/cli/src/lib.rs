@@ -84,6 +84,15 @@ pub use output::{Format, Output};
 pub use produce::producer;
 pub use signals::{end_on_signals, interrupted};
 
+/// The line with which a node and `chronik bench` say that they are slow; `None` in an optimized build.
+pub const UNOPTIMIZED_NOTICE: Option<&str> = if cfg!(debug_assertions) {
+    Some(
+        "this build is not optimized; `cargo build --release` makes the fast one, target/release/chronik",
+    )
+} else {
+    None
+};
+
 use self::{args::Color, context::Context};
 
 /// Threads that decode records while the main thread prints them.

@@ -158,6 +158,9 @@ fn print_ready_line(running: &Running, config: &NodeConfig) {
     if let Some(url) = running.registry_url() {
         tracing::info!("schema registry at {url}");
     }
+    if let Some(notice) = chronik_cli::UNOPTIMIZED_NOTICE {
+        tracing::info!("{notice}");
+    }
     let mut stdout = io::stdout().lock();
     // Standard output can be closed.
     let _ = writeln!(

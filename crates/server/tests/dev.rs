@@ -147,6 +147,7 @@ fn topics_and_overrides_are_in_force_when_the_addresses_appear() {
     assert!(log.contains(&console), "{log}");
     let registry = format!("schema registry at {}\n", dev.nodes[1]["registry"].as_str().unwrap());
     assert!(log.contains(&registry), "{log}");
+    assert_eq!(log.contains("this build is not optimized"), cfg!(debug_assertions), "{log}");
     let messages = dev.end();
     assert_eq!(messages.matches("offsets.topic.compression.codec").count(), 1, "{messages}");
     assert!(is_empty(&folder));
