@@ -25,6 +25,7 @@ const PAGES = [
   ["topic-settings", "/topics/orders/settings", /retention\.ms/],
   ["groups", "/groups", /billing/],
   ["group", "/groups/billing", /Stable/],
+  ["schemas", "/schemas", /demo-shipments-value/],
   ["transactions", "/transactions", /open transaction/],
   ["mirrors-empty", "/mirrors", /chronik mirror check --from/],
   ["nodes", "/nodes", /Busiest clients/],

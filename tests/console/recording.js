@@ -91,8 +91,10 @@ async function show(path, ...texts) {
 async function record() {
   const messages = "/topics/greetings/messages?follow=1";
   await step(1);
-  await type("cluster", "chronik dev --nodes 3", /:9092 .*:9644 .*\n[^]*Logs:/);
+  await type("cluster", "chronik dev --nodes 3 --traffic", /:9092 .*:9644 .*\n[^]*Logs:/);
   await show("/nodes", "All nodes are active.", "127.0.0.1:9094");
+  await frame(2500);
+  await show("/groups", "billing", "demo-packers");
   await frame(2500);
 
   await step(2);

@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use chronik_admin::topics::NewTopic;
+use chronik_admin::{schemas::Registry, topics::NewTopic};
 use chronik_client::{Client, ConnectionOptions, Options};
 use chronik_env::{Env, env_var};
 use clap::Args;
@@ -56,7 +56,7 @@ pub struct DevArgs {
     /// Number of nodes
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
-    /// Produce and consume orders all the time
+    /// Produce and consume records all the time, with a group, a schema, a queue and a table
     #[arg(long)]
     traffic: bool,
     /// Keep the data in this directory instead of deleting it at the end
@@ -146,9 +146,9 @@ fn check(args: &DevArgs, directory: &Path) -> Result<()> {
             Failure::usage(text).help("`--keep DIR` or the variable TMPDIR selects the directory.")
         );
     }
-    let mut names = BTreeSet::from_iter(args.traffic.then_some(traffic::TOPIC));
+    let mut names = BTreeSet::from_iter(traffic::TOPICS.into_iter().filter(|_| args.traffic));
     match args.topics.iter().find(|topic| !names.insert(&topic.name)) {
-        Some(topic) if args.traffic && topic.name == traffic::TOPIC => {
+        Some(topic) if args.traffic && traffic::TOPICS.contains(&topic.name.as_str()) => {
             Err(Failure::usage(format!("--traffic creates the topic {} itself", topic.name)))
         }
         Some(topic) => Err(Failure::usage(format!("--topic {} occurs twice", topic.name))),
@@ -179,20 +179,20 @@ async fn serve(
     if !args.topics.is_empty() {
         topics::create(&connect().await?, &options, &args.topics).await?;
     }
-    if let (Some(setup), Some(first)) = (setup, nodes.values().next()) {
-        let url =
-            first.plan.registry_port.map_or(registry::NONE.to_owned(), |_| first.plan.registry());
-        let properties = Properties::from([(registry::URL.to_owned(), url)]);
-        let found = registry::locate(env, &properties, &options.bootstrap, TIMEOUT, false)?;
-        let (client, registry) = (connect().await?, found.map(|found| found.registry));
+    if let Some(setup) = setup {
+        let client = connect().await?;
+        let registry = find_registry(env, &nodes)?;
         setup.apply_at_start(&client, &options.connection, registry.as_ref()).await?;
         topics::await_leaders(&client, &options, &setup.topics().collect::<Vec<_>>()).await?;
     }
     show(output, &mut nodes)?;
     introduce(output, nodes.values().next().map(|node| &node.plan), directory);
     let _traffic = match args.traffic {
-        true => Some(traffic::start(&connect().await?, cleanup).await?),
-        false => None,
+        true => {
+            let registry = find_registry(env, &nodes)?;
+            traffic::start(&connect().await?, registry.as_ref(), cleanup, output).await?
+        }
+        false => tokio::task::JoinSet::new(),
     };
     let mut cluster = DevCluster { env, output, cleanup, options, nodes };
     let mut input = lines(None, false);
@@ -211,6 +211,16 @@ async fn serve(
     }
     // Standard input is closed, as in a background process. Signals end the cluster.
     std::future::pending().await
+}
+
+/// The schema registry of the first node; `None` if it is disabled.
+fn find_registry(env: &Env, nodes: &BTreeMap<u16, Node>) -> Result<Option<Registry>> {
+    let first = nodes.values().next().map(|node| &node.plan);
+    let Some(plan) = first.filter(|plan| plan.registry_port.is_some()) else { return Ok(None) };
+
+    let properties = Properties::from([(registry::URL.to_owned(), plan.registry())]);
+    let found = registry::locate(env, &properties, &[plan.address()], TIMEOUT, false)?;
+    Ok(found.map(|found| found.registry))
 }
 
 enum Request {

@@ -7,6 +7,7 @@ use std::{
     net::{TcpListener, TcpStream},
     path::Path,
     process::{Child, Command, Stdio},
+    thread::sleep,
     time::{Duration, Instant},
 };
 
@@ -212,4 +213,27 @@ fn wrong_arguments_are_explained_and_leave_nothing() {
         assert!(error.contains(text) && output.stdout.is_empty(), "{words:?}: {error}");
         assert!(is_empty(&folder), "{words:?}");
     }
+}
+
+#[test]
+fn traffic_fills_a_group_a_schema_a_queue_and_a_table() {
+    let folder = Directory::new("dev-traffic");
+    let dev = Dev::start(&mut chronik(&["dev", "--traffic"], &folder.0));
+    let registry = dev.nodes[0]["registry"].as_str().unwrap();
+    let expectations = [
+        ("group list", r"billing +Stable.*classic"),
+        ("group list", r"demo-packers +Stable.*share"),
+        (&format!("schema list --registry {registry}"), "demo-shipments-value"),
+        // Without the schema, the column would be a `double`.
+        ("table status demo-shipments", r"grams +long"),
+        ("table status -f %{rows}/%{error_rows}", r"^[1-9]\d*/0$"),
+    ];
+    for (command, pattern) in expectations {
+        let started = Instant::now();
+        while !Regex::new(pattern).unwrap().is_match(&dev.run(command)) {
+            assert!(started.elapsed() < Duration::from_secs(60), "{}", dev.run(command));
+            sleep(Duration::from_millis(100));
+        }
+    }
+    dev.end();
 }
