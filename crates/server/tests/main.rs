@@ -17,6 +17,7 @@ mod command_line;
 mod compatibility;
 mod console;
 mod containers;
+mod detours;
 mod dev;
 mod diagnosis;
 mod directories;

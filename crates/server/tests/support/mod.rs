@@ -118,6 +118,14 @@ impl Cluster {
         self.nodes.insert(id, node);
     }
 
+    /// Restarts a voter with a wrong address of another one, so that it cannot connect to that node.
+    pub async fn cut_link(&mut self, from: i32, to: i32) {
+        let voter = |port| format!("{to}@127.0.0.1:{port}");
+        let voters = self.voters.replace(&voter(self.controller_ports[&to]), &voter(free_port()));
+        self.stop_node(from).await;
+        self.add(from, "broker,controller", &[&format!("controller.quorum.voters={voters}")]).await;
+    }
+
     pub async fn stop_node(&mut self, id: i32) {
         self.nodes.remove(&id).unwrap().running.stop().await;
     }
