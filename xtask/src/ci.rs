@@ -5,6 +5,9 @@ use std::path::Path;
 use crate::runner::{Lane, Runner};
 use crate::stage::Stage;
 
+/// The first stage, because it finds the most common faults of a change.
+const CHECKS: Stage = Stage::new("checks", 40, "cargo xtask check");
+
 /// One build for the tests and the suites, so that the suites check the assertions of debug builds, too.
 const BUILD: Stage = Stage::new("build", 60, "cargo build --workspace --bins --tests");
 
@@ -19,7 +22,7 @@ const PROGRAMS: &[(&str, &str)] = &[
 const STEPS: &[&[Lane]] = &[
     &[&[TESTS]],
     &[
-        &[CLIENTS, FIXTURE, IMAGE],
+        &[CLIENTS, FIXTURE, IMAGE, EXAMPLES],
         &[
             DIFFERENTIAL,
             AUTHORIZATION,
@@ -35,12 +38,11 @@ const STEPS: &[&[Lane]] = &[
     &[&[CHAOS, OUTAGES, MIRROR, TIER, TABLES]],
 ];
 
-/// The stages beside all steps. `checks` locks the folder of the debug build, so it starts long after `tests`.
+/// The stages beside all steps.
 const BACKGROUND: Lane = &[
     Stage::new("lint", 30, ".ci/lint").needs(&["lint"]).background(),
     Stage::new("site", 10, "docs/build").needs(&["mdbook"]).background(),
     Stage::new("sim", 60, "cargo xtask sim --quick").background(),
-    Stage::new("checks", 40, "cargo xtask check").background(),
 ];
 
 /// The command of the README. Property tests have a fixed seed, so that a change fails only because of its own fault.
@@ -65,15 +67,17 @@ const MIRROR: Stage = suite("mirror", "tests/mirror/run", &["clients"]);
 const TIER: Stage = suite("tier", "tests/tier/run", &["clients", "minio"]);
 const TABLES: Stage = suite("tables", "tests/tables/run", &["programs", "readers", "minio"]);
 const SCHEMAS: Stage = suite("schemas", "tests/schemas/run", &["programs", "schemas"]);
-const RELEASES: Stage = suite("releases", "tests/upgrade/run --fixtures", &["programs", "clients"]);
+const RELEASES: Stage =
+    suite("releases", "tests/upgrade/run --fixtures", &["programs", "clients", "readers"]);
 const FIXTURE: Stage = suite("fixture", "tests/packages/run fixture", &["clients"]);
 const IMAGE: Stage = suite("image", "tests/packages/run image", &["programs", "clients"]);
+const EXAMPLES: Stage = suite("examples", "tests/examples/run", &["programs", "examples"]);
 const CONSOLE: Stage = suite("console", "tests/console/run", &["console"]);
 const CHAOS: Stage = suite("chaos", "tests/chaos/run", &["programs", "clients"]);
 const OUTAGES: Stage =
     suite("outages", "tests/chaos/outages.py", &["programs", "clients", "promtool"]);
 
-const RELEASE: Stage = Stage::new("release", 60, "cargo build --release --bin chronik-server");
+const RELEASE: Stage = Stage::new("release", 60, "cargo build --release");
 
 /// Long campaigns and repetitions, for a release or a night.
 const SOAK: Lane = &[
@@ -175,6 +179,7 @@ const SOAK: Lane = &[
         &["programs", "readers", "minio", "faketime", "debezium", "engines"],
     ),
     suite("schemas-long", "tests/schemas/run --long", &["programs", "schemas"]),
+    suite("examples-long", "tests/examples/run --long", &["programs", "examples", "examples-long"]),
     Stage::new("wheel", 60, "tests/packages/run wheel").needs(&["programs"]),
     Stage::new("cargo-install", 60, "tests/packages/run cargo").needs(&["programs"]),
     Stage::new("deb", 90, "tests/packages/run deb").needs(&["programs", "cargo-deb"]),
@@ -192,7 +197,7 @@ const SOAK: Lane = &[
         "env BROKER=kafka cargo test --workspace --test program transcripts::",
     )
     .needs(&["programs", "kafka"]),
-    Stage::new("partitions", 90, "bench/partitions.py"),
+    Stage::new("partitions", 90, "env CHRONIK_BIN=target/release/chronik bench/partitions.py"),
     Stage::new("metrics-scale", 20, "tests/console/run --scrapes").needs(&["console"]),
     Stage::new("console-scale", 90, "tests/console/run --scale").needs(&["console"]),
 ];
@@ -213,7 +218,7 @@ pub fn ci(root: &Path, names: &[String]) -> Result<bool, String> {
     let runner = Runner::new(root, PROGRAMS, Some(root.join("target/ci")));
     let is_ready = std::thread::scope(|scope| {
         let installed = scope.spawn(|| runner.install(&ci_stages()));
-        runner.run(&BUILD) && installed.join().unwrap_or(false)
+        runner.run(&CHECKS) && runner.run(&BUILD) && installed.join().unwrap_or(false)
     });
     if is_ready {
         std::thread::scope(|scope| {
@@ -230,6 +235,19 @@ pub fn soak(root: &Path, names: &[String]) -> Result<bool, String> {
     Ok(run_in_sequence(Runner::new(root, &[], None), &stages))
 }
 
+/// Prints the stages that test a finished build, as a JSON array.
+pub fn print_names(arguments: &[String]) -> Result<(), String> {
+    let stages = match arguments {
+        [list] if list == "suites" => STEPS.concat().concat(),
+        [list] if list == "soak" => SOAK.to_vec(),
+        _ => return Err("usage: cargo xtask stages suites|soak".to_owned()),
+    };
+    let names = stages.iter().map(|stage| stage.name);
+    let names: Vec<_> = names.filter(|name| ![TESTS.name, RELEASE.name].contains(name)).collect();
+    println!("{names:?}");
+    Ok(())
+}
+
 fn run_in_sequence(runner: Runner, stages: &[Stage]) -> bool {
     if runner.install(stages) {
         for stage in stages {
@@ -242,7 +260,7 @@ fn run_in_sequence(runner: Runner, stages: &[Stage]) -> bool {
 }
 
 fn ci_stages() -> Vec<Stage<'static>> {
-    [&[BUILD], STEPS.concat().concat().as_slice(), BACKGROUND].concat()
+    [&[CHECKS, BUILD], STEPS.concat().concat().as_slice(), BACKGROUND].concat()
 }
 
 fn named(names: &[String]) -> Result<Vec<Stage<'static>>, String> {

@@ -67,7 +67,8 @@ fn prose_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
 
 /// Paths in backticks that begin with a folder of this repository.
 fn named_paths(line: &str) -> impl Iterator<Item = &str> {
-    const FOLDERS: &[&str] = &["crates/", "docs/", "tests/", "bench/", "xtask/", "config/", ".ci/"];
+    const FOLDERS: &[&str] =
+        &["crates/", "docs/", "tests/", "bench/", "xtask/", "config/", "examples/", ".ci/"];
     line.split('`').skip(1).step_by(2).filter_map(|quoted| {
         let first = quoted.split_whitespace().next()?;
         let path = first.trim_start_matches("./").trim_end_matches([',', '.', ':']);

@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "a development tool that runs on the real machine")]
 
+mod builds;
 mod ci;
 mod commands;
 mod deps;
@@ -20,8 +21,9 @@ const USAGE: &str = "usage: cargo xtask <command>
 
   ci       every check and test; `ci STAGE...` runs some (tests/README.md lists them)
   soak     long campaigns and repetitions; `soak STAGE...` runs some
+  stages   `stages suites` and `stages soak` print names as JSON, for the jobs of the workflows
   check    formatting, lints, tidy: what must hold before a commit (changes nothing)
-  tidy     dependency edges, file sizes, vocabulary, paths that documents name
+  tidy     dependency edges and features, file sizes, vocabulary, paths that documents name
   sim      clusters in the deterministic simulator (`sim --help`)
 ";
 
@@ -34,6 +36,7 @@ fn main() -> ExitCode {
         "check" => tidy(&root).and_then(|()| commands::check(&root)).map(|()| true),
         "ci" => ci::ci(&root, &arguments),
         "soak" => ci::soak(&root, &arguments),
+        "stages" => ci::print_names(&arguments).map(|()| true),
         "sim" => sim::run(&root, &arguments).map(|()| true),
         _ => Err(USAGE.to_owned()),
     };
@@ -57,6 +60,7 @@ fn root() -> PathBuf {
 fn tidy(root: &std::path::Path) -> Result<(), String> {
     let mut faults = Vec::new();
     faults.extend(deps::faults(root));
+    faults.extend(builds::faults(root));
     faults.extend(files::faults(root));
     faults.extend(sources::faults(root));
     faults.extend(docs::faults(root));

@@ -35,6 +35,8 @@ const USAGE: &str = "usage: cargo xtask sim [what] [options]
 
 /// Compiler flags of a simulation build: simulated environment and a seeded async runtime.
 const RUSTFLAGS: &str = "--cfg chronik_sim --cfg tokio_unstable";
+/// The folder of that build.
+const TARGET: &str = "target/sim";
 /// Seeds of every run.
 const REGULAR: Range<u64> = 1..401;
 /// The part of them that runs for every change.
@@ -150,20 +152,31 @@ pub fn run(root: &Path, words: &[String]) -> Result<(), String> {
     runner.run_until(first, begin + Duration::from_secs(60 * minutes))
 }
 
+/// A command of Cargo, such as `build`, with the flags and the folder of the simulator.
+pub fn cargo_for_simulator(root: &Path, subcommand: &str) -> Command {
+    let mut cargo = crate::commands::cargo(root);
+    cargo.args([
+        subcommand,
+        "--package",
+        "chronik-sim",
+        "--profile",
+        "sim",
+        "--target-dir",
+        TARGET,
+    ]);
+    cargo.env("RUSTFLAGS", RUSTFLAGS);
+    cargo
+}
+
 fn build(root: &Path) -> Result<PathBuf, String> {
-    let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
-    let target = root.join("target/sim");
-    let status = Command::new(cargo)
-        .args(["build", "--quiet", "--package", "chronik-sim", "--profile", "sim", "--target-dir"])
-        .arg(&target)
-        .env("RUSTFLAGS", RUSTFLAGS)
-        .current_dir(root)
+    let status = cargo_for_simulator(root, "build")
+        .arg("--quiet")
         .status()
         .map_err(|error| format!("cargo could not be run: {error}"))?;
     if !status.success() {
         return Err("the simulator could not be built".to_owned());
     }
-    Ok(target.join("sim/chronik-sim"))
+    Ok(root.join(TARGET).join("sim/chronik-sim"))
 }
 
 struct Runner {

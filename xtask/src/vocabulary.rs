@@ -68,8 +68,12 @@ pub fn findings(root: &Path) -> Vec<String> {
             findings
                 .push(format!("{path}: begin the module doc with a noun phrase, not {first:?}"));
         }
+        // Few words occur in a file at all, and only those are searched in each line.
+        let folded = text.to_ascii_lowercase();
+        let occurring: Vec<_> =
+            WORDS.iter().filter(|(word, _)| folded.contains(&word.to_ascii_lowercase())).collect();
         for (number, line) in text.lines().enumerate() {
-            for (word, instead) in WORDS.iter().filter(|(word, _)| contains(line, word)) {
+            for (word, instead) in occurring.iter().filter(|(word, _)| contains(line, word)) {
                 findings.push(format!("{path}:{}: {word:?}: write {instead}", number + 1));
             }
         }

@@ -30,11 +30,11 @@ pub fn last_record_of_each_key_exists(plan: &Plan, history: &History) {
         }
     }
     for ((tp, key), (offset, token)) in latest {
-        let log = committed.get(&tp).into_iter().flatten();
+        let mut log = committed.get(&tp).into_iter().flatten();
         let of_key = |(_, token): &(&Offset, &Token)| {
             sent[*token].key.is_some_and(|found| found.number == key)
         };
-        let found = log.filter(of_key).next_back().map(|(offset, token)| (*offset, *token));
+        let found = log.rfind(of_key).map(|(offset, token)| (*offset, *token));
         // Compaction can remove a tombstone before a client knows that the tombstone was written.
         let can_be_deleted = || {
             let of_key = |record: &&Sent| {
