@@ -14,13 +14,14 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  ci:
+  checks:
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [checks, lint, site, sim]
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    # The chaos suite needs root, network namespaces and loop devices, and an init process that reaps killed nodes.
-    container:
-      image: rust:1-bookworm
-      options: --init --privileged --volume /dev:/dev
+    timeout-minutes: 60
+    container: rust:1-bookworm
     steps:
       - uses: actions/checkout@v7
         with:
@@ -28,16 +29,67 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/prepare
-      - uses: actions/cache@v5
+      - uses: ./.github/actions/cached-run
         with:
-          path: ~/.cache/chronik
-          key: ci-${{ hashFiles('rust-toolchain.toml', 'Cargo.toml', 'Cargo.lock', '.ci/linters/*') }}
-      - run: .ci/run
-      - if: failure()
+          cache: ${{ matrix.stage }}
+          command: .ci/run ${{ matrix.stage }}
+
+  tests:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: rust:1-bookworm
+      options: --init --privileged
+    outputs:
+      suites: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+      - uses: ./.github/actions/cached-run
+        with:
+          cache: tests
+          command: .ci/run build tests
+      # The suites also run if only a test has failed.
+      - id: list
+        if: ${{ !cancelled() && hashFiles('target/debug/chronik-server') != '' }}
+        run: echo "names=$(cargo xtask stages suites)" >>"$GITHUB_OUTPUT"
+      # An artifact does not keep the modes of its files.
+      - if: ${{ !cancelled() && steps.list.outcome == 'success' }}
+        run: tar -cf programs.tar target/debug/chronik target/debug/chronik-server target/debug/chronik-differential
+      - if: ${{ !cancelled() && steps.list.outcome == 'success' }}
         uses: actions/upload-artifact@v7
         with:
-          name: logs
-          path: target/ci/*.log
+          name: debug-programs
+          path: programs.tar
+          retention-days: 3
+
+  suites:
+    needs: tests
+    if: ${{ !cancelled() && needs.tests.outputs.suites != '' }}
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: ${{ fromJSON(needs.tests.outputs.suites) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    # The chaos suite needs root, network namespaces and loop devices, and an init process that reaps killed nodes.
+    container:
+      image: rust:1-bookworm
+      options: --init --privileged --volume /dev:/dev
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+      - uses: actions/download-artifact@v8
+        with:
+          name: debug-programs
+      - run: tar -xf programs.tar
+      - run: cargo xtask ci "$STAGE"
+        env:
+          STAGE: ${{ matrix.stage }}
 
   macos:
     runs-on: macos-15

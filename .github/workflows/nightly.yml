@@ -13,9 +13,10 @@ defaults:
     shell: bash
 
 jobs:
-  stages:
+  release:
     runs-on: ubuntu-24.04
-    timeout-minutes: 10
+    timeout-minutes: 70
+    container: rust:1-bookworm
     outputs:
       names: ${{ steps.list.outputs.names }}
     steps:
@@ -23,19 +24,24 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install
-      # The error for an unknown stage lists all stages. Those of `soak` follow `release`, the build that each job runs first.
+      - run: cargo xtask soak release
       - id: list
-        run: |
-          names=$( (cargo xtask soak '?' 2>&1 || true) | grep -oP 'the stages are:.* release \K.*' | jq -Rc 'split(" ")')
-          echo "names=$names" >>"$GITHUB_OUTPUT"
+        run: echo "names=$(cargo xtask stages soak)" >>"$GITHUB_OUTPUT"
+      # An artifact does not keep the modes of its files.
+      - run: tar -cf programs.tar target/release/chronik target/release/chronik-server
+      - uses: actions/upload-artifact@v7
+        with:
+          name: release-programs
+          path: programs.tar
+          retention-days: 3
 
   # One job for each stage, because GitHub ends a job after six hours.
   soak:
-    needs: stages
+    needs: release
     strategy:
       fail-fast: false
       matrix:
-        stage: ${{ fromJSON(needs.stages.outputs.names) }}
+        stage: ${{ fromJSON(needs.release.outputs.names) }}
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     container:
@@ -48,7 +54,11 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/prepare
-      - run: cargo xtask soak release "$STAGE"
+      - uses: actions/download-artifact@v8
+        with:
+          name: release-programs
+      - run: tar -xf programs.tar
+      - run: cargo xtask soak "$STAGE"
         env:
           STAGE: ${{ matrix.stage }}
       - if: failure()
