@@ -199,16 +199,28 @@ type Offsets = BTreeMap<PartitionName, i64>;
 
 impl Consumption<'_> {
     async fn run(&mut self) -> Result<()> {
-        let topic_ids = self.topic_ids().await?;
-        self.read().await?;
+        if !self.args.is_bounded() {
+            return self.read().await;
+        }
 
         // Fetches name their topic, so they continue in a new topic of the same name.
-        if self.args.is_bounded() && self.topic_ids().await? != topic_ids {
-            let text = "the result is incomplete, because a topic was deleted and created again during the read";
-            let help = "The output can contain records of both topics. Read it again.";
-            return Err(Failure::new(Exit::Partial, text).help(help));
+        let before = self.topic_ids().await?;
+        self.read().await?;
+        match self.topic_ids().await {
+            Ok(after) if after == before => Ok(()),
+            Ok(_) => {
+                let text = "the result is incomplete, because a topic was deleted and created again during the read";
+                let help = "The output can contain records of both topics. Read it again.";
+                Err(Failure::new(Exit::Partial, text).help(help))
+            }
+            // After a failure, a script would repeat a complete copy, and so duplicate it.
+            Err(Failure { message, .. }) => {
+                self.context.output.note(&format!(
+                    "The whole range was read, but it is unknown whether a topic was created again meanwhile: {message}"
+                ));
+                Ok(())
+            }
         }
-        Ok(())
     }
 
     async fn topic_ids(&self) -> Result<Vec<Uuid>> {

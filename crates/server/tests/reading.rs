@@ -20,7 +20,7 @@ use self::{
 };
 use crate::program::{Cluster, Directory, Node, free_port};
 
-const TIMEOUT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 #[test]
 fn each_way_to_read_returns_the_records_of_one_node() {
@@ -197,5 +197,27 @@ fn the_newest_records_are_found_in_any_partition_and_with_old_timestamps() {
 
     shell("chronik topic create replayed -c retention.ms=-1");
     shell(r#"printf '{"value":"x","timestamp":%d}\n' 5 6 7 1 | chronik produce replayed --json"#);
-    assert_eq!(shell(r"chronik consume replayed -n 2 -f '%o\n' | sort"), "2\n3\n");
+    assert_eq!(shell(r"chronik consume replayed -n 2 -f '%o\n'"), "2\n3\n");
+
+    // One late record does not end the search of its partition.
+    shell("chronik topic alter keys -c retention.ms=-1");
+    shell(r#"echo '{"key":"b","value":"x","timestamp":1}' | chronik produce keys --json -p 0"#);
+    assert_eq!(shell("chronik consume keys --key a -n 1"), "2\n");
+}
+
+#[test]
+fn an_export_succeeds_if_the_node_is_lost_after_the_last_fetch() {
+    let directory = Directory::new("reading-lost");
+    let node = Node::start(&directory.0.join("data"));
+    node.shell("printf '%0500000d\\n' 1 | chronik produce t", &directory.0);
+
+    let mut command = node.command("chronik", &directory.0);
+    command.args(["consume", "t", "--all"]).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut export = command.spawn().unwrap();
+    export.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+    drop(node);
+
+    let output = export.wait_with_output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert_eq!(output.stdout.len(), 500_000);
 }

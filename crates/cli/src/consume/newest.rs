@@ -2,13 +2,33 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use chronik_client::{Client, ConsumedRecord, Range, ReadOptions};
+use chronik_client::{Client, ConsumedRecord, PartitionName, Range, ReadOptions};
+use chronik_types::Timestamp;
 
 use super::{merge::Merge, sink::Sink};
 use crate::failure::Result;
 
 /// Growth of the searched part of a partition from step to step.
 const GROWTH: i64 = 8;
+/// The number of consecutive records, all older than the result, at which the search of a partition ends.
+/// A single one proves nothing, because a producer can set any timestamp.
+const OLDER_RECORDS: usize = 64;
+
+/// The progress of the search in one partition.
+#[derive(Default)]
+struct Searched {
+    selected: usize,
+    /// The timestamps of the first records of the last step.
+    first_times: Vec<Timestamp>,
+}
+
+impl Searched {
+    /// Whether earlier offsets cannot belong to the result. `oldest` is its first timestamp, once it is full.
+    fn is_done(&self, wanted: usize, oldest: Option<Timestamp>) -> bool {
+        let older = self.first_times.iter().filter(|time| Some(**time) <= oldest);
+        self.selected >= wanted || older.count() == OLDER_RECORDS
+    }
+}
 
 /// The newest selected records, ordered by time. Searches growing parts of the ranges, until none can have newer
 /// ones. A key is searched in all partitions, because Java and librdkafka choose different ones for it.
@@ -19,9 +39,9 @@ pub(super) async fn find(
     options: ReadOptions,
     sink: &mut Sink,
 ) -> Result<Vec<ConsumedRecord>> {
-    let mut found: VecDeque<ConsumedRecord> = VecDeque::new();
+    let mut found = Vec::new();
+    let mut searched: BTreeMap<PartitionName, Searched> = BTreeMap::new();
     let mut step = i64::try_from(wanted).unwrap_or(i64::MAX);
-    let mut searched_since = BTreeMap::new();
     let mut left = ranges;
     while wanted > 0 && left.iter().any(|range| Some(range.from) < range.end) {
         let mut part = left.clone();
@@ -30,43 +50,53 @@ pub(super) async fn find(
             range.from = end.saturating_sub(step).max(whole.from);
             whole.end = Some(range.from);
         }
+
         let mut merge = Merge::new(client, part, options);
         let mut newest = VecDeque::new();
+        searched.values_mut().for_each(|progress| progress.first_times.clear());
         while let Some(record) = merge.next().await? {
-            let time = record.record.timestamp;
-            let since = searched_since.entry(record.partition.clone()).or_insert(time);
-            *since = time.min(*since);
-
+            let progress = searched.entry(record.partition.clone()).or_default();
+            if progress.first_times.len() < OLDER_RECORDS {
+                progress.first_times.push(record.record.timestamp);
+            }
             if sink.selects(&record).await? {
+                progress.selected += 1;
                 newest.push_back(record);
             }
             if newest.len() > wanted {
                 newest.pop_front();
             }
         }
-        // Other partitions can have older records in the part that was searched before.
-        newest.extend(found.drain(..));
-        let mut all = last_of_each_partition(newest.into(), wanted);
-        all.sort_by_key(|record| record.record.timestamp);
-        let surplus = all.len().saturating_sub(wanted);
-        found.extend(all.into_iter().skip(surplus));
+        found.extend(newest);
+        found = last_by_time(found, wanted);
 
         // The same number of offsets covers a shorter time in a busy partition, and can contain only
-        // transaction markers. So each partition is searched back to the oldest record of the result.
-        if let Some(oldest) = found.front().filter(|_| found.len() == wanted) {
-            left.retain(|range| {
-                let since = searched_since.get(&range.partition);
-                since.is_none_or(|since| *since > oldest.record.timestamp)
-            });
-        }
+        // transaction markers. So a full result does not end the search of every partition.
+        let oldest = found.first().filter(|_| found.len() == wanted);
+        let oldest = oldest.map(|first| first.record.timestamp);
+        left.retain(|range| {
+            !searched.get(&range.partition).is_some_and(|progress| progress.is_done(wanted, oldest))
+        });
         step = step.saturating_mul(GROWTH);
     }
-    Ok(found.into())
+    Ok(found)
 }
 
-/// Within a partition, the offset decides which records are the newest, because a producer can set any timestamp.
-fn last_of_each_partition(mut records: Vec<ConsumedRecord>, wanted: usize) -> Vec<ConsumedRecord> {
+/// The last records in the order of a [`Merge`]: by offset within a partition, and by time between partitions.
+fn last_by_time(mut records: Vec<ConsumedRecord>, wanted: usize) -> Vec<ConsumedRecord> {
     records.sort_by(|a, b| (&a.partition, a.offset).cmp(&(&b.partition, b.offset)));
-    let partitions = records.chunk_by(|a, b| a.partition == b.partition);
-    partitions.flat_map(|all| all.iter().skip(all.len().saturating_sub(wanted))).cloned().collect()
+
+    // A record with an older timestamp than its predecessor stays behind that one.
+    let mut timed = Vec::with_capacity(records.len());
+    for partition in records.chunk_by(|a, b| a.partition == b.partition) {
+        let mut latest = i64::MIN;
+        for consumed in partition {
+            latest = latest.max(consumed.record.timestamp.0);
+            timed.push((latest, consumed));
+        }
+    }
+    timed.sort_by_key(|(time, _)| *time);
+
+    let surplus = timed.len().saturating_sub(wanted);
+    timed.into_iter().skip(surplus).map(|(_, consumed)| consumed.clone()).collect()
 }
