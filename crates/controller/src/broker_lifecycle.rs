@@ -18,6 +18,8 @@
 //! - The members of an in-sync set have the records *on disk*. So a broker that restarts with intact
 //!   storage remains eligible, and the last member of an in-sync set remains in it even if its broker
 //!   fails. A broker with lossy storage loses both, as after an unclean shutdown in Kafka.
+//!
+//! **Not here:** which brokers are fenced together (`outage`).
 
 use std::collections::BTreeSet;
 
@@ -91,12 +93,17 @@ pub(crate) fn end_earlier_incarnation(
     });
 }
 
-/// Fences a broker and moves its leaderships to other brokers.
-pub(crate) fn fence(options: &Options, update: &mut MetadataUpdate, id: BrokerId) {
-    let Some(broker) = update.image().broker(id) else { return };
-    let event = BrokerIdAndEpoch { broker_id: id.0, broker_epoch: broker.epoch.0 };
-    update.push(Change::FenceBroker(event));
-    move_leaderships_away(options, update, id);
+/// Fences brokers and moves their leaderships to other brokers.
+pub(crate) fn fence(options: &Options, update: &mut MetadataUpdate, ids: &[BrokerId]) {
+    if ids.is_empty() {
+        return;
+    }
+    for id in ids {
+        let Some(broker) = update.image().broker(*id) else { continue };
+        let event = BrokerIdAndEpoch { broker_id: id.0, broker_epoch: broker.epoch.0 };
+        update.push(Change::FenceBroker(event));
+    }
+    move_leaderships_away(options, update, ids);
 }
 
 /// Unfences a broker, and elects it for partitions without a leader. After a crash, those with other replicas are
@@ -117,14 +124,18 @@ pub(crate) fn unfence(
     change_partitions(options, update, is_affected, |_, replica| replica == id, |_, change| change);
 }
 
-/// Elects other leaders for the partitions of a broker that is no longer active, and removes it from
-/// in-sync sets.
-pub(crate) fn move_leaderships_away(options: &Options, update: &mut MetadataUpdate, id: BrokerId) {
+/// Elects other leaders for the partitions of brokers that are no longer active, and removes them from
+/// in-sync sets, in one change of each partition.
+pub(crate) fn move_leaderships_away(
+    options: &Options,
+    update: &mut MetadataUpdate,
+    ids: &[BrokerId],
+) {
     let is_affected = |_: &Topic, partition: &Partition| {
-        is_leader_or_in_sync(partition, id) && partition.replicas.len() > 1
+        ids.iter().any(|id| is_leader_or_in_sync(partition, *id)) && partition.replicas.len() > 1
     };
     change_partitions(options, update, is_affected, MetadataImage::is_active, |_, change| {
-        change.without(id)
+        change.without_inactive(ids)
     });
 }
 

@@ -16,9 +16,9 @@ use crate::mutation_quota::MutationQuotas;
 use crate::options::Options;
 use crate::proposals::Proposals;
 use crate::request::{Context, Request, Response};
-use crate::sessions::Sessions;
+use crate::sessions::{Ending, Sessions};
 use crate::topic_configs::TopicConfigs;
-use crate::{balance, broker_lifecycle, disk_faults, mutations, request_bytes};
+use crate::{balance, broker_lifecycle, disk_faults, mutations, outage, request_bytes};
 
 /// Time between two rounds of leader balancing when one round was not enough.
 const REBALANCE_BACKOFF: Duration = Duration::from_millis(100);
@@ -263,11 +263,12 @@ impl Controller {
     pub fn on_deadline(&mut self, now: Monotonic) {
         let Some(proposals) = self.proposals.as_mut() else { return };
         self.sessions.observe(now);
-        let expired = self.sessions.expired(&self.speculative, now);
+        let dead = self.sessions.dead(&self.speculative, now);
+        let fenced = outage::fenced_together(&self.speculative, &self.sessions, now, &dead);
+        self.sessions.set_fencing_postponed(fenced.is_none(), now);
+
         let mut update = MetadataUpdate::new(std::mem::take(&mut self.speculative));
-        for broker in expired {
-            broker_lifecycle::fence(&self.options, &mut update, broker);
-        }
+        broker_lifecycle::fence(&self.options, &mut update, &fenced.unwrap_or_default());
         if self.auto_rebalance.on_deadline(&self.options, &mut update, now) {
             self.balance_at = self.balance_at.and(Some(now));
         }
@@ -280,8 +281,8 @@ impl Controller {
         add_to_batch(proposals, &mut self.speculative, update, Durability::Committed);
     }
 
-    /// Fences a broker before its session expires, because its process has ended: since `since`, its
-    /// address refuses connections. Returns `false` if it is fenced already, or if it has sent a request
+    /// Makes the fencing of a broker due before its session expires, because its process has ended: since `since`, its
+    /// address refuses connections. Returns `false` if that is known already, or if it has sent a request
     /// after that time.
     pub fn on_broker_crash(&mut self, now: Monotonic, id: BrokerId, since: Monotonic) -> bool {
         let Some(proposals) = self.proposals.as_mut() else { return false };
@@ -289,16 +290,16 @@ impl Controller {
         if !self.speculative.is_active(id) || self.sessions.has_contact_after(id, since) {
             return false;
         }
-        let mut update = MetadataUpdate::new(std::mem::take(&mut self.speculative));
-        broker_lifecycle::fence(&self.options, &mut update, id);
         if mutations::stop_refusing_brokers()
-            && let Some(broker) = update.image().broker(id)
+            && let Some(broker) = self.speculative.broker(id)
         {
             let event = BrokerIdAndEpoch { broker_id: id.0, broker_epoch: broker.epoch.0 };
+            let mut update = MetadataUpdate::new(std::mem::take(&mut self.speculative));
+            broker_lifecycle::fence(&self.options, &mut update, &[id]);
             update.push(Change::BrokerInControlledShutdown(event));
+            add_to_batch(proposals, &mut self.speculative, update, Durability::Committed);
         }
-        add_to_batch(proposals, &mut self.speculative, update, Durability::Committed);
-        true
+        self.sessions.end(id, Ending::Crash, now)
     }
 
     /// The time of the next call of [`Self::on_deadline`]; `None` while inactive.

@@ -142,7 +142,7 @@ impl Handlers<'_> {
                 Response::AlterPartition(alter_partition::handle(options, update, request))
             }
             Request::AlterOfflineReplicas(request) => Response::AlterOfflineReplicas(
-                alter_offline_replicas::handle(options, update, &request),
+                alter_offline_replicas::handle(options, sessions, update, context.now, &request),
             ),
             Request::TransferLeadership(request) => {
                 Response::TransferLeadership(transfer_leadership::handle(options, update, &request))

@@ -69,6 +69,7 @@ mod mutation_quota;
 mod mutations;
 mod new_partitions;
 mod options;
+mod outage;
 mod overridden_settings;
 mod partition_change;
 mod placement;

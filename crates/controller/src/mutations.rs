@@ -33,6 +33,8 @@ chronik_types::define_mutations! {
     ignore_stalled_disks;
     /// A controller that receives no heartbeats fences all other brokers.
     never_suspect_the_controller;
+    /// A complete replica leaves its claim to brokers that the controller does not hear.
+    leave_claims_to_unheard;
 }
 
 #[cfg(test)]
@@ -42,13 +44,14 @@ mod tests {
     use crate::handlers::{
         allocate_producer_ids, alter_mirror, alter_partition, alter_table, alter_tier,
     };
-    use crate::{broker_lifecycle, disk_faults, durability, sessions, unclean_recovery};
+    use crate::{broker_lifecycle, disk_faults, durability, outage, sessions, unclean_recovery};
 
     #[test]
     fn every_mutation_is_detected_by_a_test() {
         let pointers =
             alter_tier::tests::a_pointer_needs_the_current_epochs_and_the_next_generation;
-        let detected_by: [(&str, fn()); 16] = [
+        let detected_by: [(&str, fn()); 17] = [
+            ("leave_claims_to_unheard", outage::tests::the_survivors_of_an_outage_lead),
             ("ignore_table_generation", alter_table::tests::a_commit_needs_the_next_generation),
             (
                 "elect_without_comparison",

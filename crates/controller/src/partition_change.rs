@@ -129,6 +129,17 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
+    /// Removes brokers that cannot lead from the in-sync set. Without eligible leader replicas only one can keep its
+    /// claim, which is the last of them.
+    pub(crate) fn without_inactive(mut self, brokers: &[BrokerId]) -> Self {
+        for broker in brokers {
+            if self.rules.elr || self.isr.len() > 1 {
+                self = self.without(*broker);
+            }
+        }
+        self
+    }
+
     /// Marks a replica as offline, which removes it from the in-sync set, or as online.
     pub(crate) fn offline(mut self, broker: BrokerId, is_offline: bool) -> Self {
         self.offline.retain(|member| *member != broker);

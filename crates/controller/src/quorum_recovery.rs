@@ -76,7 +76,7 @@ pub fn recover_image(
         update.push(Change::Partition(next));
     }
     for (id, _) in lost {
-        fence(options, &mut update, *id);
+        fence(options, &mut update, &[*id]);
     }
     incomplete.sort();
     without_replica.sort();

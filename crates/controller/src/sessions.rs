@@ -18,6 +18,29 @@ use chronik_types::{BrokerEpoch, BrokerId, Monotonic};
 use crate::disk_faults::DiskChecks;
 use crate::mutations;
 
+/// The time after which a fencing that has to wait is tried again.
+const RECHECK_INTERVAL: Duration = Duration::from_millis(20);
+
+/// What the controller knows about the registered process of a broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Presence {
+    /// It has sent a request within half of the session timeout.
+    Heard,
+    /// It has not, but the controller has not listened for that long.
+    Unknown,
+    /// It is silent, or has ended.
+    Absent,
+}
+
+/// The evidence that a process has ended before its session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    /// Its address refuses connections.
+    Crash,
+    /// Another process has its disk.
+    Restart,
+}
+
 #[derive(Debug)]
 pub(crate) struct Sessions {
     timeout: Duration,
@@ -28,6 +51,9 @@ pub(crate) struct Sessions {
     contacts: BTreeMap<BrokerId, (BrokerEpoch, Monotonic)>,
     /// The previous quorum leader, and the start of its session.
     previous_leader: Option<(BrokerId, Monotonic)>,
+    ended: BTreeMap<BrokerId, Ending>,
+    /// Set while brokers wait to be fenced: the time of the next attempt.
+    fence_at: Option<Monotonic>,
     pub(crate) disk_checks: DiskChecks,
 }
 
@@ -39,6 +65,8 @@ impl Sessions {
             last_running: now,
             contacts: BTreeMap::new(),
             previous_leader: None,
+            ended: BTreeMap::new(),
+            fence_at: None,
             disk_checks: DiskChecks::default(),
         }
     }
@@ -76,6 +104,42 @@ impl Sessions {
     /// Records that a request from the broker was received.
     pub(crate) fn touch(&mut self, id: BrokerId, epoch: BrokerEpoch, now: Monotonic) {
         self.contacts.insert(id, (epoch, now));
+        self.ended.remove(&id);
+    }
+
+    /// Ends the session of a broker, so that it is fenced at the next deadline. Returns whether that is news.
+    pub(crate) fn end(&mut self, id: BrokerId, ending: Ending, now: Monotonic) -> bool {
+        self.fence_at = Some(now);
+        self.ended.insert(id, ending).is_none()
+    }
+
+    /// Whether a new process of the broker waits for its registration.
+    pub(crate) fn has_restarted(&self, id: BrokerId) -> bool {
+        self.ended.get(&id) == Some(&Ending::Restart)
+    }
+
+    pub(crate) fn presence(&self, id: BrokerId, now: Monotonic) -> Presence {
+        if self.ended.contains_key(&id) || self.is_silent(id, now) {
+            return Presence::Absent;
+        }
+        match self.contacts.get(&id) {
+            Some((_, at)) if now.since(*at) < self.timeout / 2 => Presence::Heard,
+            _ => Presence::Unknown,
+        }
+    }
+
+    /// The unfenced brokers of `image` whose sessions have expired or ended.
+    pub(crate) fn dead(&self, image: &MetadataImage, now: Monotonic) -> Vec<BrokerId> {
+        let mut dead = self.expired(image, now);
+        dead.extend(self.ended.keys().filter(|id| image.is_active(**id)));
+        dead.sort_unstable();
+        dead.dedup();
+        dead
+    }
+
+    /// Records whether the fencing of the dead brokers has to be tried again.
+    pub(crate) fn set_fencing_postponed(&mut self, is_postponed: bool, now: Monotonic) {
+        self.fence_at = is_postponed.then(|| now.after(RECHECK_INTERVAL));
     }
 
     /// Whether a request from the broker was received after `since`.
@@ -109,6 +173,9 @@ impl Sessions {
     /// The time of the next check: when the first session expires, and often enough to distinguish a
     /// pause of the controller from an idle time.
     pub(crate) fn next_deadline(&self, image: &MetadataImage) -> Monotonic {
+        if let Some(at) = self.fence_at {
+            return at;
+        }
         let expiry = image
             .brokers()
             .filter(|broker| !broker.fenced)

@@ -148,3 +148,24 @@ fn a_topic_is_found_and_deleted_while_all_disks_are_full() {
     assert!(cluster.run("--timeout 3s topic delete orders --dry-run").contains("Topic orders"));
     assert_eq!(cluster.try_run("topic delete orders --yes"), Ok("Deleted orders.\n".to_owned()));
 }
+
+#[test]
+fn the_survivors_of_an_outage_serve_all_records() {
+    let mut cluster = Cluster::start("outage", &ONE_REPLICA);
+    cluster.run("cluster health --nodes 3 --wait 40s");
+    cluster.run("topic create orders -p 3 -r 3 --if-missing");
+    produce(&cluster, 3, "record-a");
+    // In at least one round, the lost node was not the controller.
+    for lost in 1..=3 {
+        for node in cluster.nodes.iter().flatten() {
+            kill_process(Pid::from_child(node), Signal::STOP).unwrap();
+        }
+        (1..=3).for_each(|id| cluster.kill(id));
+        (1..=3).filter(|id| *id != lost).for_each(|id| cluster.start_node(id, &ONE_REPLICA));
+        produce(&cluster, 3, "later");
+        assert_eq!(cluster.run("consume orders --all").matches("record-").count(), 3);
+
+        cluster.start_node(lost, &ONE_REPLICA);
+        cluster.run("cluster health --nodes 3 --wait 40s");
+    }
+}

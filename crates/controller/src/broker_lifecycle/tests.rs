@@ -282,6 +282,8 @@ pub(crate) fn a_broker_that_refuses_connections_is_fenced_until_its_next_heartbe
     assert!(!cluster.controller.on_broker_crash(cluster.now, BrokerId(2), before));
     assert!(cluster.controller.on_broker_crash(cluster.now, BrokerId(2), cluster.now));
     assert!(!cluster.controller.on_broker_crash(cluster.now, BrokerId(2), cluster.now));
+    assert_eq!(cluster.controller.next_deadline(), Some(cluster.now));
+    cluster.controller.on_deadline(cluster.now);
     cluster.commit();
     assert!(!cluster.committed.is_active(BrokerId(2)));
     assert_eq!(cluster.leader_state(partition), (1, 1, vec![1]));

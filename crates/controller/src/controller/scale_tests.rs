@@ -22,6 +22,7 @@ fn a_failover_takes_few_bytes_for_each_partition_after_the_upgrade() {
             cluster.create(topic(n, &format!("t{n}"), 1_000, 3)).unwrap();
         }
         assert!(cluster.controller.on_broker_crash(cluster.now, BrokerId(2), cluster.now));
+        cluster.controller.on_deadline(cluster.now);
         let batch = cluster.controller.next_batch().unwrap();
         cluster.apply(&batch);
         let is_packed = batch.changes().any(|(it, _)| matches!(it, Change::PartitionChanges(_)));

@@ -3,13 +3,15 @@
 //! An offline replica is like one on a fenced broker: it keeps its claim, so the partition returns with its disk.
 
 use chronik_metadata::record::Change;
-use chronik_types::{BrokerEpoch, BrokerId, TopicPartition};
+use chronik_types::{BrokerEpoch, BrokerId, Monotonic, TopicPartition};
 
 use crate::broker_lifecycle::check_epoch;
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
+use crate::outage;
 use crate::partition_change::{PartitionChangeBuilder, TopicRules};
+use crate::sessions::Sessions;
 
 /// Report of a broker about its own replicas. It needs no check of the level, because only a broker that has seen
 /// [`crate::RECOVERY_LEVEL`] has volumes, and earlier releases cannot return after that.
@@ -26,11 +28,17 @@ pub struct AlterOfflineReplicas {
 /// Handles AlterOfflineReplicas.
 pub(super) fn handle(
     options: &Options,
+    sessions: &Sessions,
     update: &mut MetadataUpdate,
+    now: Monotonic,
     request: &AlterOfflineReplicas,
 ) -> Result<(), ApiError> {
     let id = request.broker_id;
     check_epoch(update.image(), id, request.broker_epoch)?;
+    if !outage::can_hand_over(update.image(), sessions, now, id) {
+        return Err(outage::retry_later());
+    }
+
     for (tp, is_offline) in &request.replicas {
         let image = update.image();
         let Some((topic, partition)) = image.topic(tp.topic_id).zip(image.partition(*tp)) else {

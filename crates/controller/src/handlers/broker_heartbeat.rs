@@ -9,6 +9,7 @@ use crate::disk_faults;
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
+use crate::outage;
 use crate::sessions::Sessions;
 
 /// Heartbeat of a broker.
@@ -78,6 +79,17 @@ pub(super) fn handle(
         return Err(ApiError::bare(ErrorCode::BrokerIdNotRegistered));
     };
     let stops = request.wants_shutdown || broker.in_controlled_shutdown;
+    let leaves_partitions =
+        stops || request.wants_fence || request.disk_full || request.disk_stalled;
+    if leaves_partitions && !outage::can_hand_over(update.image(), sessions, now, id) {
+        // A later heartbeat has the same request.
+        return Ok(BrokerHeartbeatReply {
+            is_caught_up: request.is_caught_up,
+            is_fenced: broker.fenced,
+            should_shut_down: false,
+        });
+    }
+
     let mut should_shut_down = false;
     if broker.fenced {
         should_shut_down = stops;
@@ -89,15 +101,15 @@ pub(super) fn handle(
             // The broker can stop after the commit: its next heartbeat then finds no leadership to move.
             let event = BrokerIdAndEpoch { broker_id: id.0, broker_epoch: epoch.0 };
             update.push(Change::BrokerInControlledShutdown(event));
-            move_leaderships_away(options, update, id);
+            move_leaderships_away(options, update, &[id]);
         } else {
             // No other broker can lead the remaining partitions; they are unavailable until this one
             // restarts.
-            fence(options, update, id);
+            fence(options, update, &[id]);
             should_shut_down = true;
         }
     } else if request.wants_fence {
-        fence(options, update, id);
+        fence(options, update, &[id]);
     }
     disk_faults::apply(options, &mut sessions.disk_checks, update, &request);
     let is_fenced = update.image().broker(id).is_none_or(|broker| broker.fenced);

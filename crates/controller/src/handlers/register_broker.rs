@@ -7,12 +7,13 @@ use chronik_metadata::{
 use chronik_types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, Monotonic, TopicId, Uuid};
 
 use crate::auto_rebalance;
-use crate::broker_lifecycle::{DataLoss, end_earlier_incarnation};
+use crate::broker_lifecycle::{DataLoss, end_earlier_incarnation, fence};
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutations;
 use crate::options::Options;
-use crate::sessions::Sessions;
+use crate::outage;
+use crate::sessions::{Ending, Sessions};
 
 /// Registration of a broker at its start.
 #[derive(Clone, Debug)]
@@ -104,6 +105,9 @@ pub(super) fn handle(
             if intact || mutations::keep_isr_without_data() {
                 registration.storage = StorageHealth::Intact;
             }
+            if intact && existing.is_active() {
+                keep_claims(options, sessions, update, now, id)?;
+            }
             if !mutations::keep_epochs_after_restart() {
                 let losses = match registration.storage {
                     StorageHealth::Lossy => DataLoss::AllTopics,
@@ -125,6 +129,24 @@ pub(super) fn handle(
     }
     sessions.touch(id, epoch, now);
     Ok(epoch)
+}
+
+/// Fences a restarted broker together with those that have failed with it, so that it keeps its claims.
+fn keep_claims(
+    options: &Options,
+    sessions: &mut Sessions,
+    update: &mut MetadataUpdate,
+    now: Monotonic,
+    id: BrokerId,
+) -> Result<(), ApiError> {
+    sessions.end(id, Ending::Restart, now);
+    let Some(group) = outage::fenced_together(update.image(), sessions, now, &[id]) else {
+        return Err(outage::retry_later());
+    };
+    if group.len() > 1 {
+        fence(options, update, &group);
+    }
+    Ok(())
 }
 
 fn check_cluster(image: &MetadataImage, request: &RegisterBroker) -> Result<(), ApiError> {
