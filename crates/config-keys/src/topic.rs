@@ -69,9 +69,9 @@ topic_table! {
     "file.delete.delay.ms": Long = Some("60000"), AtLeast(0), ["log.segment.delete.delay.ms" SAME],
         "The delay before the file of a deleted segment is removed.";
     "flush.messages": Long = Some("9223372036854775807"), AtLeast(1), ["log.flush.interval.messages" SAME],
-        "Accepted for compatibility: the journal is synced before records are acknowledged.";
+        "With write.caching, the number of unsynced records of a partition at which an acknowledgement waits for the sync. Otherwise each one waits.";
     "flush.ms": Long = Some("9223372036854775807"), AtLeast(0), ["log.flush.interval.ms" SAME, "log.flush.scheduler.interval.ms" SAME],
-        "Accepted for compatibility: the journal is synced before records are acknowledged.";
+        "With write.caching, the time after which the sync of a record begins at the latest; with 0, the acknowledgement waits for it. Otherwise each one waits.";
     "follower.replication.throttled.replicas": List = Some(""), ThrottledReplicas, [],
         "The followers whose replication is throttled, as partition:broker, or * for all.";
     "index.interval.bytes": Int = Some("4096"), AtLeast(0), ["log.index.interval.bytes" SAME],

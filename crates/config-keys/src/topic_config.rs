@@ -255,6 +255,12 @@ pub struct TopicConfig {
 }
 
 impl TopicConfig {
+    /// Whether `flush.messages` or `flush.ms` leaves nothing to `write.caching`.
+    #[must_use]
+    pub fn syncs_each_record(&self) -> bool {
+        self.flush_messages <= 1 || self.flush_ms <= 0
+    }
+
     /// The effective configuration for `layers`. An invalid stored value is ignored, so that the topic
     /// remains usable. Only a newer node can have stored one, because values are validated first.
     #[must_use]

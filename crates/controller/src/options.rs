@@ -3,12 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_config_keys::{ConfigMap, Layers, Value, WriteCaching, broker_key, topic_key};
+use chronik_config_keys::{
+    ConfigMap, Layers, TopicConfig, Value, WriteCaching, broker_key, topic_key,
+};
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_security::quota::Windows;
 use chronik_types::BrokerId;
 
 use crate::durability::MetadataAcks;
+use crate::features::{RECORD_VERSION, RECOVERY_LEVEL};
 use crate::internal_topics::is_internal;
 use crate::schema_topic::is_managed;
 
@@ -113,6 +116,15 @@ impl Options {
         matches!(effective, Some(Value::Text(text)) if WriteCaching::of(&text) != WriteCaching::Off)
             && !is_internal(&topic.name)
             && !is_managed(topic)
+            && !self.syncs_each_record(image, topic)
+    }
+
+    /// A broker with other settings, or of a release that ignores them, names the topic in its registration. Below that
+    /// level it cannot.
+    fn syncs_each_record(&self, image: &MetadataImage, topic: &Topic) -> bool {
+        let syncs = |layers: Layers<'_>| TopicConfig::resolve(&layers).syncs_each_record();
+        image.feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL)
+            && self.with_layers(image, &topic.configs, syncs)
     }
 
     /// The effective value of a topic key.

@@ -256,8 +256,8 @@ impl Log {
         let end = state.offsets.end();
         let Some(written) = &mut state.written else { return Ok(is_acknowledged) };
         let waits = is_cached && (!is_first || mutations::cache_first_append());
-        let due =
-            waits.then(|| self.shared.env.clock.monotonic().after(self.shared.options.cached_time));
+        let cached_time = self.shared.options.cached_time.min(state.config.flush_time);
+        let due = waits.then(|| self.shared.env.clock.monotonic().after(cached_time));
         if withholds || waits {
             self.withhold(written, WithheldAppend { base, end, reservation, due });
         } else {

@@ -101,6 +101,10 @@ pub struct LogConfig {
     pub max_message_bytes: usize,
     /// `write.caching`.
     pub write_caching: WriteCaching,
+    /// `flush.messages`: with `write.caching`, fewer records than this are acknowledged and not durable.
+    pub flush_messages: i64,
+    /// `flush.ms`: with `write.caching`, the write of an append begins after this time at the latest.
+    pub flush_time: Duration,
     /// `producer.id.expiration.ms`: idle time after which the state of a producer is removed.
     pub producer_id_expiration_ms: i64,
     /// `file.delete.delay.ms`. Has no effect: files are unlinked as soon as the log does not need
@@ -129,6 +133,8 @@ impl Default for LogConfig {
             has_reader: false,
             max_message_bytes: 1_048_588,
             write_caching: WriteCaching::Off,
+            flush_messages: i64::MAX,
+            flush_time: Duration::MAX,
             producer_id_expiration_ms: 86_400_000,
             file_delete_delay_ms: 60_000,
         }

@@ -487,11 +487,14 @@ impl Log {
         if !config.cleanup_compact {
             self.shared.cleanup_failures.end(self.partition, Cleanup::Compaction);
         }
+        let caches_less = config.write_caching != WriteCaching::All
+            || config.flush_messages < state.config.flush_messages
+            || config.flush_time < state.config.flush_time;
         if let Some(written) = &mut state.written
-            && config.write_caching != WriteCaching::All
+            && caches_less
             && written.withheld.due().is_some()
         {
-            // A crash no longer counts as a possible loss.
+            // The new settings also protect the records that are cached now.
             self.shared.journal_withheld(self.class, written);
         }
         state.config = config;

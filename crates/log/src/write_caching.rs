@@ -8,6 +8,7 @@
 //!
 //! **Invariants**
 //! - Only acknowledged appends wait in memory, for at most [`Options::cached_time`](crate::Options::cached_time).
+//! - `flush.ms` shortens that time, and `flush.messages` limits the acknowledged records that are not durable.
 //! - No record of an open transaction, and no marker, is acknowledged before it is durable: a crash would remove a
 //!   part of a committed transaction, or a marker that its coordinator does not repeat.
 //! - Nothing is acknowledged early before this run has written to the journal: the seal of the last run would hide the loss.
@@ -115,6 +116,11 @@ impl Log {
             WriteCaching::Leader => self.shared.options.unsynced_bytes_max,
             WriteCaching::All => self.shared.options.unsynced_bytes_max * LIMIT_FACTOR,
         };
+        let unsynced_records = state.offsets.end().since(state.offsets.durable());
+        if unsynced_records >= state.config.flush_messages || state.config.flush_time.is_zero() {
+            return false;
+        }
+
         state.written.as_ref().is_some_and(|written| {
             // During a change of the volume it can be unknown for long which journal keeps the log.
             written.deferred.is_none()
@@ -138,7 +144,7 @@ impl Log {
         written.is_in_cached_logs = true;
         let mut logs = shared.cached.0.lock();
         logs.insert((due, written.id), Arc::clone(self));
-        if logs.len() == 1 {
+        if logs.keys().next() == Some(&(due, written.id)) {
             // The flush task must learn the time.
             shared.request_flush();
         }

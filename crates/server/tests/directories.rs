@@ -394,3 +394,14 @@ fn a_disk_returns_after_a_start_without_it() {
     cluster.run("cluster health --nodes 3 --wait 40s");
     cluster.run_until("consume orders --all", "only-copy");
 }
+
+#[test]
+fn a_topic_with_flush_messages_loses_nothing_on_a_node_with_write_caching() {
+    let machine = Machine(Directory::new("dir-flush-messages"));
+    let node = machine.start("a", &["write.caching=all"]);
+    machine.run(&node, "chronik topic create orders -p 1 -c flush.messages=1");
+    machine.run(&node, "for batch in 1 2 3 4 5; do seq 60 | chronik produce orders; done");
+    drop(node);
+    let node = machine.start("a", &["write.caching=all"]);
+    assert_eq!(machine.run(&node, "chronik consume orders --all | wc -l").trim(), "300");
+}

@@ -47,8 +47,8 @@ fn keys_without_effect_are_shown_with_their_reason() {
         ("KAFKA_NUM_PARTITION=2 chronik config", "did you mean `num.partitions`?"),
         ("chronik topic create t -c preallocate=true", ""),
         (
-            "chronik config set topic/t flush.ms=5",
-            "flush.ms is without effect, because the journal",
+            "chronik config set topic/t remote.copy.lag.ms=5",
+            "remote.copy.lag.ms is without effect, because records",
         ),
         ("chronik config show broker/1 | grep ^num.io.threads", "default; without effect, because"),
         ("chronik config set group/g streams.assignor.name=sticky", ""),
@@ -56,7 +56,7 @@ fn keys_without_effect_are_shown_with_their_reason() {
         let output = node.shell(command, &directory.0);
         assert!(output.code == 0 && output.text.contains(expected), "{command}: {}", output.text);
     }
-    for key in ["preallocate=true", "flush.ms=5", "streams.assignor.name"] {
+    for key in ["preallocate=true", "remote.copy.lag.ms=5", "streams.assignor.name"] {
         let wait = format!(
             "until chronik events | grep '{key} (without effect, because'; do sleep 0.1; done"
         );

@@ -59,11 +59,11 @@ broker_table! { LOG;
     "log.index.interval.bytes": Int = Some("4096"), AtLeast(0), ClusterWide,
         "The number of bytes between two entries of the offset index.";
     "log.flush.interval.messages": Long = Some("9223372036854775807"), AtLeast(1), ClusterWide,
-        "Accepted for compatibility: the journal is synced before records are acknowledged.";
+        "With write.caching, the number of unsynced records of a partition at which an acknowledgement waits for the sync. Otherwise each one waits.";
     "log.flush.interval.ms": Long = None, Any, ClusterWide,
-        "Accepted for compatibility: the journal is synced before records are acknowledged.";
+        "With write.caching, the time after which the sync of a record begins at the latest; with 0, the acknowledgement waits for it. Otherwise each one waits.";
     "log.flush.scheduler.interval.ms": Long = Some("9223372036854775807"), Any, ReadOnly,
-        "Accepted for compatibility: the journal is synced before records are acknowledged.";
+        "The value of log.flush.interval.ms if that key is not set.";
     "log.flush.offset.checkpoint.interval.ms": Int = Some("60000"), AtLeast(0), ReadOnly,
         "Accepted for compatibility: the journal tracks flushed offsets.";
     "log.flush.start.offset.checkpoint.interval.ms": Int = Some("60000"), AtLeast(0), ReadOnly,

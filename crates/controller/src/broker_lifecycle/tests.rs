@@ -135,6 +135,8 @@ fn assert_lossy_after_unclean_shutdown(write_caching: &str) {
     let mut cluster = Cluster::new_cluster(&[]);
     let (cached, synced) = (cluster.create_on(1, &[1]), cluster.create_on(2, &[1]));
     cluster.configure("t1", "write.caching", write_caching);
+    cluster.configure("t2", "write.caching", write_caching);
+    cluster.configure("t2", "flush.messages", "1");
     cluster.start(1, None);
     assert_eq!(cluster.leader_state(cached), (1, 0, vec![1]), "a clean shutdown loses nothing");
     let unclean = RegisterBroker { clean_shutdown: false, ..cluster.registration(1) };

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use chronik_config_keys as keys;
 use chronik_config_keys::{ConfigMap, Layers, TopicConfig};
@@ -78,6 +79,8 @@ impl TopicSettings {
                 keys::WriteCaching::Leader => WriteCaching::Leader,
                 keys::WriteCaching::All => WriteCaching::All,
             },
+            flush_messages: config.flush_messages,
+            flush_time: Duration::from_millis(u64::try_from(config.flush_ms).unwrap_or(0)),
             producer_id_expiration_ms,
             file_delete_delay_ms: config.file_delete_delay_ms,
         };
@@ -188,6 +191,7 @@ impl SettingsSource {
         let internal = is_internal(&topic.name);
         let may_cache = match config.write_caching {
             keys::WriteCaching::Off => false,
+            _ if config.syncs_each_record() => false,
             // Records of internal topics and schemas are never acknowledged before they are durable.
             _ if internal || config.schema_registry_managed => false,
             _ if check_recovery_level(image, "").is_ok() => self.cached_topics.request(topic.id),

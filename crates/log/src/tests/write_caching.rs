@@ -220,3 +220,36 @@ fn nothing_is_acknowledged_early_while_the_journal_ends_with_the_seal_of_the_las
         assert_eq!(test.acknowledged(), Offset(3));
     }
 }
+
+#[test]
+fn flush_messages_limits_the_acknowledged_records_that_a_crash_loses() {
+    for write_caching in [WriteCaching::Leader, WriteCaching::All] {
+        for flush_messages in [1, 2, 5] {
+            let mut test = open();
+            test.log.set_config(Arc::new(LogConfig {
+                write_caching,
+                flush_messages,
+                ..LogConfig::default()
+            }));
+            (0..8).for_each(|_| test.append(1));
+            assert_eq!(test.acknowledged().since(test.log.durable_end()), flush_messages - 1);
+
+            test.storage.write_directly();
+            test.sync_journal();
+            assert_eq!(test.acknowledged(), Offset(9));
+            assert_eq!(test.crash().log.end(), Offset(9));
+        }
+    }
+}
+
+#[test]
+fn flush_ms_shortens_the_time_in_memory() {
+    let mut test = open();
+    let flush_time = Duration::from_millis(50);
+    test.log.set_config(Arc::new(LogConfig { flush_time, ..LogConfig::clone(&cached()) }));
+    test.append(1);
+    pass(&mut test, 49);
+    assert_eq!((test.acknowledged(), test.log.durable_end()), (Offset(2), Offset(1)));
+    pass(&mut test, 1);
+    assert_eq!(test.crash().log.end(), Offset(2));
+}
