@@ -27,6 +27,7 @@ mod append;
 mod cache;
 mod checkpoint;
 mod cleanup_failures;
+mod cleanup_time;
 mod compaction;
 mod completions;
 mod config;

@@ -45,6 +45,11 @@ pub trait LogListener: Send + Sync {
     /// lower offset can follow.
     fn on_durable(&self, durable_end: Offset);
 
+    /// Whether this replica applies `retention.ms` and `retention.bytes`. Otherwise its owner sets the log start offset.
+    fn applies_retention(&self) -> bool {
+        true
+    }
+
     /// Retention has advanced the log start offset to `start`. Called without the lock of the log.
     fn on_start_moved(&self, start: Offset) {
         let _ = start;

@@ -2,6 +2,7 @@
 //! removes old segments.
 //!
 //! **Invariants**
+//! - Only a leader advances the log start offset here. All replicas remove the segments below it.
 //! - Only complete segments below the high watermark and all holds are removed.
 //! - A segment expires only by a timestamp that a checksum covers, because all replicas follow the log
 //!   start offset of the leader. A corrupt segment is removed together with the next one.
@@ -132,7 +133,7 @@ impl Volume {
 impl Log {
     /// Returns whether the log start offset was advanced.
     fn apply_retention(self: &Arc<Self>) -> Result<bool, RetentionError> {
-        let now = self.shared.env.clock.wall().0;
+        let now = self.shared.cleanup_time().0;
         let (config, start) = {
             let mut state = self.lock();
             let expiration = state.config.producer_id_expiration_ms;
@@ -143,7 +144,7 @@ impl Log {
             }
             (config, start)
         };
-        if !config.cleanup_delete {
+        if !config.cleanup_delete || !self.listener.applies_retention() {
             return Ok(false);
         }
         let Some(to) = self.start_by_retention(&config)? else {
@@ -169,7 +170,7 @@ impl Log {
         self: &Arc<Self>,
         config: &LogConfig,
     ) -> Result<Option<Offset>, ReadError> {
-        let now = self.shared.env.clock.wall().0;
+        let now = self.shared.cleanup_time().0;
         let (start, has_segments) = {
             let state = self.lock();
             let (start, is_limited) =

@@ -16,7 +16,7 @@
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -131,6 +131,8 @@ pub(crate) struct SharedVolume {
     pub(crate) counters: FlushCounters,
     pub(crate) compactions: CompactionSchedule,
     pub(crate) cleanup_failures: Arc<CleanupFailures>,
+    /// See [`Storage::set_clock_ahead`](crate::Storage::set_clock_ahead).
+    pub(crate) clock_ahead_ms: Arc<AtomicI64>,
     pub(crate) rebuilds: Rebuilds,
     pub(crate) suspects: Arc<Suspects>,
     /// Limits the warnings about damaged indexes, which each read would repeat.
@@ -672,6 +674,9 @@ impl PreparedVolume {
             compactions: CompactionSchedule::default(),
             cleanup_failures: primary
                 .map(|primary| Arc::clone(&primary.cleanup_failures))
+                .unwrap_or_default(),
+            clock_ahead_ms: primary
+                .map(|primary| Arc::clone(&primary.clock_ahead_ms))
                 .unwrap_or_default(),
             rebuilds: Rebuilds::default(),
             suspects: primary.map(|primary| Arc::clone(&primary.suspects)).unwrap_or_default(),

@@ -15,6 +15,7 @@
 
 pub mod announcement;
 mod balance;
+mod clocks;
 pub mod diagnosis;
 pub mod kinds;
 pub mod local;

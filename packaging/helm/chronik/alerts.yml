@@ -159,6 +159,15 @@ groups:
           description: >-
             `chronik cluster health` shows what prevents the repair. See the section "Damaged records" of docs/operations.md.
 
+      - alert: ChronikClockSkew
+        expr: max by (job) (chronik_problems{kind="clock_skew"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: the clocks of the nodes differ"
+          description: >-
+            Check the time service (NTP) of the machine. Timestamps, retention, certificates and tokens depend on its clock.
+
       - alert: ChronikJournalBlocked
         expr: max by (job) (chronik_problems{kind="journal_blocked"}) > 0
         for: 5m

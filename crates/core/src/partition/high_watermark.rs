@@ -120,6 +120,12 @@ impl LogListener for Partition {
         });
     }
 
+    /// A follower takes the log start offset of its leader. With a wrong clock it would otherwise delete records unnoticed,
+    /// and remove them from all replicas after its next election.
+    fn applies_retention(&self) -> bool {
+        self.is_leader()
+    }
+
     fn on_start_moved(&self, start: Offset) {
         self.update_leader(|leader| leader.on_log_start_moved(start));
     }

@@ -31,6 +31,10 @@ impl LogListener for LogEvents {
         }
     }
 
+    fn applies_retention(&self) -> bool {
+        self.current().is_some_and(|term| term.applies_retention())
+    }
+
     fn on_start_moved(&self, start: Offset) {
         if let Some(term) = self.current() {
             term.on_start_moved(start);

@@ -338,7 +338,7 @@ async fn retain(tier: &Arc<Tier>, partition: &Arc<Partition>, limit: Offset) -> 
     let old = pointer_for(partition, TierKind::Tiered);
     let later_bytes = log.bytes_between(Offset(old.end), log.end());
     let held_from = partition.reader_position().unwrap_or(Offset(i64::MAX));
-    let now_ms = tier.core.env.clock.wall().0;
+    let now_ms = tier.core.storage.cleanup_time().0;
     let retention = Retention { ms, bytes, now_ms, later_bytes, held_from: held_from.0 };
     let mut new = trim(tier, &retention, &old).await.map_err(|cause| cause.text)?;
     if new.newest.is_none()

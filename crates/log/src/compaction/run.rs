@@ -156,7 +156,7 @@ impl Compaction {
 
     fn begin_rewrite(&self, round: CompactionRound) -> Result<Option<Phase>, CompactionError> {
         let Candidate { log, config, segments, options, .. } = &self.candidate;
-        let now = log.shared.env.clock.wall().0;
+        let now = log.shared.cleanup_time().0;
         let mut producers = self.candidate.producers_at(round.end)?;
         producers.expire(now, config.producer_id_expiration_ms);
         let covered = segments.partition_point(|segment| segment.base < round.end);

@@ -18,7 +18,7 @@ impl Volume {
     #[must_use]
     pub fn start_compaction(&self, options: &CompactionOptions) -> Option<Compaction> {
         let shared = &self.shared;
-        let now = shared.env.clock.wall().0;
+        let now = shared.cleanup_time().0;
         for id in shared.compactions.take_changed(now) {
             let Some(log) = shared.log_by_id(id) else { continue };
             if let Err(error) = self.check_for_compaction(id, &log, now) {

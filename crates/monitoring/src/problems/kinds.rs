@@ -44,6 +44,9 @@ kinds! {
     DIRECTORY_OFFLINE: "directory_offline", Bad,
         "Repair or mount the disk, and restart the node. If it is lost, replace it \
          (docs/operations.md#a-failed-disk).";
+    CLOCK_SKEW: "clock_skew", Warn,
+        "Check the time service (NTP) of the machine. Timestamps, retention, certificates and tokens depend on its \
+         clock.";
     JOURNAL_BLOCKED: "journal_blocked", Warn,
         "The log output of the node names the partitions. See docs/cluster.md#a-full-journal.";
     CLEANUP_FAILING: "cleanup_failing", Warn,

@@ -10,12 +10,13 @@ use bytes::Bytes;
 use chronik_core::control::{self, kind};
 use chronik_core::problem::{Problem, Severity};
 use chronik_peer::Message;
-use chronik_types::{BrokerId, Monotonic, Offset};
+use chronik_types::{BrokerId, Monotonic, Offset, Timestamp};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use prost::Message as _;
 
 use super::announcement::{Announcement, Announcer};
+use super::clocks::ClockOffsets;
 use super::diagnosis::{Contact, Evidence, Response, diagnose};
 use super::report::{NodeReport, Start};
 use super::{balance, local, partitions};
@@ -142,6 +143,7 @@ fn own_report(monitoring: &Monitoring) -> NodeReport {
         silent: last.silent.clone(),
         lease_holder: last.lease_holder,
         starts: last.problems.iter().filter_map(start).collect(),
+        time_ms: Some(monitoring.core.env.clock.wall().0),
     }
 }
 
@@ -161,6 +163,25 @@ async fn request_report(monitoring: &Monitoring, node: BrokerId, timeout: Durati
     }
 }
 
+/// Compares the times of the reports, and keeps this node from deleting records early if its own clock is ahead.
+fn compare_clocks(
+    monitoring: &Monitoring,
+    responses: &BTreeMap<BrokerId, Response>,
+    asked_at: Timestamp,
+) -> ClockOffsets {
+    let core = &monitoring.core;
+    let during = asked_at..=core.env.clock.wall();
+    let mut clocks = ClockOffsets::new(core.options.node_id);
+    for (node, response) in responses {
+        if let Response::Report(NodeReport { time_ms: Some(time), .. }) = response {
+            clocks.add(*node, Timestamp(*time), &during);
+        }
+    }
+
+    core.storage.set_clock_ahead(clocks.skew_ms(core.options.node_id));
+    clocks
+}
+
 impl Checker {
     async fn check(&mut self, monitoring: &Monitoring) -> Outcome {
         let (me, clock) = (monitoring.core.options.node_id, &monitoring.core.env.clock);
@@ -176,18 +197,21 @@ impl Checker {
             let timeout = if was_silent { SILENT_TIMEOUT } else { TIMEOUT };
             (*node, request_report(monitoring, *node, timeout).await)
         });
+        let asked_at = clock.wall();
         let mut responses: BTreeMap<_, _> = join_all(requests).await.into_iter().collect();
+        let clocks = compare_clocks(monitoring, &responses, asked_at);
         let ids = |is_silent: bool| {
             let nodes =
                 responses.iter().filter(|(_, one)| (**one == Response::Silent) == is_silent);
             nodes.map(|(node, _)| node.0).collect::<Vec<_>>()
         };
         let (reached, silent) = (ids(false), ids(true));
-        let own = NodeReport {
+        let mut own = NodeReport {
             reached: reached.clone(),
             silent: silent.clone(),
             ..own_report(monitoring)
         };
+        own.faults.extend(clocks.problems());
         responses.insert(me, Response::Report(own));
         let reports = || {
             responses.iter().filter_map(|(node, response)| match response {

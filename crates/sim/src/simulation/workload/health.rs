@@ -12,6 +12,7 @@ use super::consumer::{Isolation, Reader};
 use super::{Stage, pause};
 use crate::checkers::honesty::Honesty;
 use crate::simulation::cluster::Cluster;
+use crate::simulation::faults::Fault;
 use crate::simulation::trace;
 
 const NAME: &str = "health";
@@ -87,7 +88,11 @@ pub async fn check_problems(
         if !response.has_problem_list {
             return Err(format!("node {node} has no list of problems"));
         }
-        let mut problems = response.problems.iter();
+        // A clock that has jumped stays wrong, and is no reason for any other fault.
+        let has_jumps =
+            stage.plan.script.iter().any(|(_, fault)| matches!(fault, Fault::ClockJump { .. }));
+        let mut problems =
+            response.problems.iter().filter(|one| !has_jumps || one.kind != "clock_skew");
         if let Some(problem) =
             problems.find(|one| one.severity != "notice" && !is_ignored(&one.kind))
         {
