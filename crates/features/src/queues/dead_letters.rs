@@ -7,6 +7,7 @@
 //! **Invariants**
 //! - A record is archived only after its letter is replicated, or if no retry can write it. After a failure, a letter
 //!   can be in the topic twice.
+//! - An offset whose record compaction has removed is archived without a letter.
 //! - Letters go only to topics that an operator has marked for them.
 
 mod letters;
@@ -96,8 +97,8 @@ pub(super) async fn run(queues: &Arc<Queues>, driver: &ShareDriver) {
         let mut counts = Counts::default();
         // Boxed, because most share partitions have no dead letters.
         match Box::pin(write(queues, driver, &mut letters)).await {
-            Ok(()) => {
-                counts.dead_letters_written = letters.len() as u64;
+            Ok(written) => {
+                counts.dead_letters_written = written as u64;
                 let now = queues.core.now();
                 driver.dead_letter_error.lock().take_if(|failure| failure.until <= now);
                 limit = (limit * 2).min(LETTERS_MAX);
@@ -161,29 +162,28 @@ fn report(
     }
 }
 
-/// Writes one batch of letters. `letters` is shortened to those that the result concerns.
+/// Writes one batch of letters, and returns their number. `letters` is shortened to those that the result concerns.
 async fn write(
     queues: &Arc<Queues>,
     driver: &ShareDriver,
     letters: &mut Vec<Letter>,
-) -> Result<(), LetterError> {
+) -> Result<usize, LetterError> {
     let Some(config) = group_config(queues, &driver.key.group).dead_letters() else {
         return Err(LetterError::Permanent("the group no longer has a dead-letter topic".into()));
     };
     let (target, max_bytes) = target(queues, &config, driver.key.tp.partition).await?;
-    let mut source = LetterSource {
+    let originals = read_originals(queues, driver, letters)
+        .await
+        .map_err(|code| LetterError::Temporary(format!("their records cannot be read ({code})")))?;
+    let source = LetterSource {
         group: Arc::clone(&driver.key.group),
         topic: Arc::clone(&driver.partition.topic),
         partition: driver.key.tp.partition,
         now: queues.core.env.clock.wall(),
         max_bytes,
-        originals: Vec::new(),
+        originals,
+        copies_records: config.copies_records,
     };
-    if config.copies_records {
-        source.originals = read_originals(queues, driver, letters).await.map_err(|code| {
-            LetterError::Temporary(format!("their records cannot be read ({code})"))
-        })?;
-    }
     let read_bytes = source.originals.iter().map(bytes::Bytes::len).sum();
     let (all, bytes_max) = (letters.clone(), queues.core.options.decompressed_batch_max_bytes);
     let build = move |limit| source.build(&all, limit);
@@ -193,7 +193,7 @@ async fn write(
         .decompression
         .run(read_bytes, bytes_max, build, |built| built.is_over_limit);
     let built = built.await;
-    letters.truncate(built.letters.max(1));
+    letters.truncate((built.letters + built.without_record).max(1));
     let appended = match built.batch {
         Some(batch) => {
             let leader = queues.core.image().partition(target).map(|state| state.leader);
@@ -201,10 +201,11 @@ async fn write(
                 .send(&queues.core, leader, &(target.topic_id, target.partition), batch.freeze())
                 .await
         }
+        None if built.without_record > 0 => Ok(()),
         None => Err(ErrorCode::MessageTooLarge),
     };
     let name = format!("{}-{}", config.topic, target.partition);
-    appended.map_err(|code| match code {
+    appended.map(|()| built.letters).map_err(|code| match code {
         ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge | ErrorCode::InvalidRecord => {
             let remedy =
                 "check its max.message.bytes; a compacted topic accepts only letters with a key";

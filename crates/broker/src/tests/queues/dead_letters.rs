@@ -1,6 +1,7 @@
 //! Dead-letter queues.
 
-use chronik_types::TopicId;
+use chronik_protocol::batch::{BatchBuilder, BatchHeader};
+use chronik_types::{Timestamp, TopicId};
 
 use super::*;
 use crate::testing::content;
@@ -126,4 +127,41 @@ async fn letters_are_split_by_the_size_limit_and_lose_a_value_that_exceeds_it() 
     let letter = |at| format!("{}|jobs|0|{at}|workers|1|Offset rejected by client.", value(at));
     assert_eq!(letters(queue.leader(), topic_id), (0..=20).map(letter).collect::<Vec<_>>());
     queue.cluster.stop().await;
+}
+
+#[tokio::test]
+async fn offsets_that_compaction_has_emptied_get_no_letters() {
+    for copies in ["true", "false"] {
+        let queue = Queue::start().await;
+        let topic_id = queue.cluster.create_topic_with(DEAD, 1, &[1], &[ENABLED]);
+        queue.configure(&[
+            (TOPIC_KEY, DEAD),
+            (COPY.0, copies),
+            ("share.delivery.count.limit", "2"),
+        ]);
+        let mut builder = BatchBuilder::new();
+        for offset in [7, 150, 299] {
+            builder.append_at(offset, Timestamp(1), Some(b"key"), Some(b"job"), &[]).unwrap();
+        }
+        let bytes = builder.build().unwrap();
+        let header = BatchHeader::parse(&bytes).unwrap();
+        queue.append(ValidBatch { batch: bytes, header, ..batch("a", 1) }).await;
+
+        let mut member = queue.member("first");
+        assert_eq!(member.fetch(&[]).await, [(0, 299, 1)]);
+        // The last attempt delivers the offsets in parts.
+        let mut acquired = member.fetch(&[(0, 299, RELEASE)]).await;
+        while !acquired.is_empty() {
+            let released: Vec<_> =
+                acquired.iter().map(|(first, last, _)| (*first, *last, RELEASE)).collect();
+            acquired = member.fetch(&released).await;
+        }
+        queue.wait_for_start(300).await;
+
+        let letters = letters(queue.leader(), topic_id);
+        let offsets: Vec<_> = letters.iter().filter_map(|it| it.split('|').nth(3)).collect();
+        assert_eq!(offsets, ["7", "150", "299"]);
+        assert_eq!(queue.leader().features.queues.totals().dead_letters_written, 3);
+        queue.cluster.stop().await;
+    }
 }

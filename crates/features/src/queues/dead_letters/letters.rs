@@ -40,17 +40,22 @@ pub(super) struct LetterSource {
     pub now: Timestamp,
     /// The size limit of a batch in the dead-letter topic.
     pub max_bytes: usize,
-    /// The batches whose keys and values are copied.
+    /// The batches with the records of the letters, as far as they can be read.
     pub originals: Vec<Bytes>,
+    /// Whether letters get the keys and values of their records.
+    pub copies_records: bool,
 }
 
 /// A batch of letters.
+#[derive(Default)]
 pub(super) struct LetterBatch {
-    /// `None` if the first letter is too large.
+    /// `None` if it has no letter.
     pub batch: Option<BytesMut>,
     /// The number of letters in it.
     pub letters: usize,
-    /// Whether a letter lacks its key and value because of the limit of decompression.
+    /// The number of letters that were left out, because their offsets have no record.
+    pub without_record: usize,
+    /// Whether a batch of the originals was not read because of the limit of decompression.
     pub is_over_limit: bool,
 }
 
@@ -58,38 +63,49 @@ impl LetterSource {
     /// A batch with as many of the first `letters` as fit.
     pub fn build(&self, letters: &[Letter], decompressed_max: usize) -> LetterBatch {
         let mut builder = BatchBuilder::new();
-        let mut is_over_limit = false;
-        let _ = self.add_all(&mut builder, letters, decompressed_max, &mut is_over_limit);
-        let letters = usize::try_from(builder.record_count()).unwrap_or(0);
-        LetterBatch { batch: builder.build().ok(), letters, is_over_limit }
+        let mut built = LetterBatch::default();
+        let _ = self.add_all(&mut builder, letters, decompressed_max, &mut built);
+
+        built.letters = usize::try_from(builder.record_count()).unwrap_or(0);
+        built.batch = builder.build().ok().filter(|_| built.letters > 0);
+        built
     }
 
     /// `None` if the batch is full.
+    ///
+    /// A group acquires the offsets of a batch without reading its records, so it also counts attempts for those that
+    /// compaction has removed. They get no letter. A record that cannot be read gets one, because it may exist.
     fn add_all(
         &self,
         builder: &mut BatchBuilder,
         letters: &[Letter],
         decompressed_max: usize,
-        is_over_limit: &mut bool,
+        built: &mut LetterBatch,
     ) -> Option<()> {
-        let mut rest = letters.iter().peekable();
+        let mut rest = letters;
         for (header, bytes) in self.originals.iter().flat_map(|chunk| batches(chunk)).flatten() {
-            if rest.peek()?.offset > header.last_offset() {
-                continue;
-            }
-            let originals = records(bytes, decompressed_max);
-            *is_over_limit |= originals.as_ref().is_err_and(|error| error.is_over_limit());
-            for original in originals.iter().flatten().flatten() {
-                while let Some(letter) = rest.next_if(|letter| letter.offset <= original.offset) {
-                    self.add(
-                        builder,
-                        letter,
-                        (letter.offset == original.offset).then_some(&original),
-                    )?;
+            built.without_record += take_below(&mut rest, header.base_offset).len();
+            let mut of_batch = take_below(&mut rest, header.next_offset());
+
+            let has_gaps = header.record_count <= header.last_offset_delta;
+            let needs_records = !of_batch.is_empty() && (has_gaps || self.copies_records);
+            match needs_records.then(|| records(bytes, decompressed_max)) {
+                Some(Ok(originals)) => {
+                    for original in originals.iter().flatten() {
+                        built.without_record += take_below(&mut of_batch, original.offset).len();
+                        for letter in take_below(&mut of_batch, original.offset.next()) {
+                            self.add(builder, letter, self.copies_records.then_some(&original))?;
+                        }
+                    }
+                    built.without_record += of_batch.len();
+                    continue;
                 }
+                Some(Err(error)) => built.is_over_limit |= error.is_over_limit(),
+                None => {}
             }
+            of_batch.iter().try_for_each(|letter| self.add(builder, letter, None))?;
         }
-        rest.try_for_each(|letter| self.add(builder, letter, None))
+        rest.iter().try_for_each(|letter| self.add(builder, letter, None))
     }
 
     /// Adds a letter, without key and value if the topic would reject them. `None` if the batch is full.
@@ -129,4 +145,10 @@ impl LetterSource {
         }
         builder.append(self.now, key, value, &headers).ok()
     }
+}
+
+/// Removes the letters with offsets below `end` from the front of `letters`.
+fn take_below<'l>(letters: &mut &'l [Letter], end: Offset) -> &'l [Letter] {
+    let count = letters.partition_point(|letter| letter.offset < end);
+    letters.split_off(..count).unwrap_or_default()
 }
